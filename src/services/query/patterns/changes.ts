@@ -10,19 +10,19 @@ export interface Lengths {
 export interface Change {
   readonly row: Row;
   readonly change: 'new' | 'gone' | 'surging';
-  /** The count at the usual rate of the time before. */
+  /** The count that the row would have at its usual rate in the earlier period. */
   readonly expected: number;
   readonly score: number;
 }
 
 /** Traffic swings by less than this without anything being wrong. */
 const surgeFactor = 3;
-/** The least log-likelihood ratios. At 10, chance explains one in 100,000. */
+/** The minimum log-likelihood ratio for each kind of change. Chance gives a ratio of 10 about once in 100,000 times. */
 const evidence = { new: 6, gone: 8, surging: 10 };
-/** What is absent from this much time, all of it read, is new even with a single line. */
+/** A pattern that is absent from an unsampled earlier period of this length is new, even if it has only one line. */
 const longMs = 10 * 60_000;
 const stepsBefore = 20;
-/** Fewer lines than this in a step are chance, and no burst. */
+/** An excess of fewer lines than this in a step counts as chance, not as a burst. */
 const burstLines = 5;
 const severities: Readonly<Record<string, number>> = { fatal: 16, critical: 16, error: 8, warn: 3 };
 
@@ -39,7 +39,7 @@ export function changesOf(rows: readonly Row[], lengths: Lengths): Change[] {
 const meanWeight = (lines: readonly Line[]): number | undefined =>
   lines.length === 0 ? undefined : weightOf(lines) / lines.length;
 
-/** The evidence is in the lines that were read: an estimate from a sample is no surer for being large. */
+/** The evidence is computed from the lines that were read, because scaling a sample up does not make it more certain. */
 function changeOf(row: Row, lengths: Lengths, usual: { now: number; before: number }): Change | undefined {
   const { lines, linesBefore } = row;
   const { nowMs, beforeMs } = lengths;
@@ -60,12 +60,13 @@ function changeOf(row: Row, lengths: Lengths, usual: { now: number; before: numb
   const steps = trendOf(linesBefore, -beforeMs, stepMs, stepsBefore).sort((a, b) => a - b);
   const median = steps[stepsBefore / 2 - 1] as number;
   if (lines.length === 0) {
-    // By the median, since a burst that is over has not gone missing.
+    // The median rate must give evidence too, so that a burst that has ended is not reported as gone.
     const { expected, ratio } = against(weightOf(linesBefore), beforeMs);
     const isGone = Math.min(ratio, (median * exposure) / stepMs) >= evidence.gone;
     return isGone ? { row, change: 'gone', expected, score: ratio } : undefined;
   }
-  // An earlier incident does not make errors usual. Of other lines, bursts may be.
+  // Bursts of warnings and errors are excluded from the usual rate, because they were incidents. Bursts of other lines
+  // may be normal.
   const calm =
     severity === 1 ? steps : steps.filter((count) => count <= surgeFactor * median + burstLines * weightBefore);
   const calmCount = calm.reduce((sum, count) => sum + count, 0);
@@ -74,17 +75,23 @@ function changeOf(row: Row, lengths: Lengths, usual: { now: number; before: numb
   return isSurging ? { row, change: 'surging', expected, score: ratio * severity } : undefined;
 }
 
-/** Of two rates against one, which would put `share` of the lines into the range. */
+/**
+ * Returns the log-likelihood ratio of a rate for each period against one common rate, which would put `share` of the
+ * lines into the current period.
+ */
 function likelihoodRatio(now: number, before: number, share: number): number {
   const term = (seen: number, part: number): number =>
     seen === 0 ? 0 : seen * Math.log(seen / ((now + before) * part));
   return term(now, share) + term(before, 1 - share);
 }
 
-/** Changes this near to the strongest are taken for one incident. */
+/** Changes whose score is at least this share of the highest are treated as one incident. */
 const incident = { scoreShare: 0.6, changesMax: 8 };
 
-/** A failure is logged again by each caller, about as often. The cause is the one whose lines the others follow closely. */
+/**
+ * Each caller logs a failure again, so its effects are about as frequent as the failure. The change whose lines the
+ * others follow closely is taken as the cause.
+ */
 function withCauseFirst(ranked: readonly Change[]): Change[] {
   const least = incident.scoreShare * (ranked[0]?.score ?? 0);
   const top = ranked.slice(0, incident.changesMax).filter(({ score }) => score >= least);
@@ -94,7 +101,7 @@ function withCauseFirst(ranked: readonly Change[]): Change[] {
   return [...order.map((index) => top[index] as Change), ...ranked.slice(top.length)];
 }
 
-/** The median time from a line of `leading` to the next line of `following`. Both are ascending. */
+/** Returns the median time from a line of `leading` to the next line of `following`. Both lists must be ascending. */
 function lagMs(leading: readonly number[], following: readonly number[]): number {
   let next = 0;
   const lags = leading.map((timeMs) => {

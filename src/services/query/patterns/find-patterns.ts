@@ -1,4 +1,7 @@
-/** FindPatterns. It runs as a query does, with its turn, time limit and rights; workers see the lines, and this thread only bytes. */
+/**
+ * Implements FindPatterns, with the same admission, time limit and permissions as a query. Only workers decode the
+ * lines; this thread handles bytes.
+ */
 import { orAborted } from '../../../lib/async/abort.js';
 import type { TaskName } from '../../../lib/platform/worker-pool.js';
 import type { FindPatternsRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
@@ -79,7 +82,10 @@ const least = (a: bigint, b: bigint): bigint => (a < b ? a : b);
 const most = (a: bigint, b: bigint): bigint => (a > b ? a : b);
 const floorTo = (nanos: bigint, unit: bigint): bigint => nanos - (((nanos % unit) + unit) % unit);
 
-/** Without a bound, a trend reaches as far as the records do; with only a start, also to the present. */
+/**
+ * Replaces a missing bound with the time of the oldest or newest record. A range that has only a start extends at least
+ * to the present.
+ */
 async function boundedRange(source: Source, asked: TimeRange, nowNanos: bigint): Promise<TimeRange> {
   let { startNanos, endNanos } = asked;
   const hasStart = startNanos > allTime.startNanos;
@@ -92,7 +98,10 @@ async function boundedRange(source: Source, asked: TimeRange, nowNanos: bigint):
   return { startNanos, endNanos: most(startNanos, endNanos) };
 }
 
-/** Time in which there could be no records, the future and that before the first one, would make rates look low. */
+/**
+ * Chooses the two periods of a comparison. They exclude the future and the time before the first record, which would
+ * make rates look too low.
+ */
 async function comparedRanges(source: Source, asked: TimeRange, nowNanos: bigint, compareMs: number): Promise<Ranges> {
   const endNanos = least(asked.endNanos, nowNanos);
   const hasStart = asked.startNanos > allTime.startNanos;
@@ -107,12 +116,13 @@ async function comparedRanges(source: Source, asked: TimeRange, nowNanos: bigint
   if (firstNanos === undefined) return { range, before: { startNanos, endNanos: startNanos } };
   if (hasStart || startNanos - firstNanos >= nanosOf(compareMs) / 4n)
     return { range, before: { startNanos: least(firstNanos, startNanos), endNanos: startNanos } };
-  // The topics are too young for two such periods, and the caller has chosen no start. Each period gets half of what there is.
+  // The topics are too young for two such periods, and the caller has chosen no start. Each period gets half of the
+  // available time.
   const middleNanos = most(firstNanos, floorTo((firstNanos + endNanos) / 2n, nanosOf(1000)));
   return { range: { startNanos: middleNanos, endNanos }, before: { startNanos: firstNanos, endNanos: middleNanos } };
 }
 
-/** Lines that are long and all different take too much memory. Then it begins again with a smaller sample. */
+/** Starts again with a smaller sample if the lines exceed the memory limit, as long and distinct lines can. */
 async function readWithinLimits(source: Source, ranges: Ranges, request: FindPatternsRequest): Promise<folding.Read> {
   const { patternRecords, resultBytes } = source.limits;
   const { range, before } = ranges;

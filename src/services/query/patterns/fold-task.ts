@@ -1,4 +1,4 @@
-/** Runs in the query pool: from all that was read to the messages of FindPatterns. */
+/** Runs in the query pool, and turns the hits that were read into the response messages of FindPatterns. */
 import { ProtobufWriter } from '../../../lib/base/protobuf.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { Pattern, PatternRecord, type PatternSummary } from '../../../lib/proto/generated/logboom/v1/query.js';
@@ -20,7 +20,7 @@ export interface Period {
 
 export interface Read {
   readonly now: Period;
-  /** In a comparison. */
+  /** The earlier period, if the request is a comparison. */
   readonly before: Period | undefined;
   readonly startUnixMs: number;
 }
@@ -31,7 +31,7 @@ export interface Folded {
   readonly summary: PatternSummary;
 }
 
-/** Of all trends together. */
+/** The limit on the number of values in all trends together. */
 const trendValuesMax = 2_000_000;
 const field = { patterns: 2, records: 3 };
 
@@ -108,7 +108,7 @@ function changedPatterns(
   }));
 }
 
-/** By topic, shard and seq. */
+/** Returns the records sorted by topic, shard and seq. */
 function encodedRecords(rows: readonly Row[]): Uint8Array[] {
   return rows
     .flatMap(({ pattern, lines }) => lines.map(({ cell: { topic, shard }, seq }) => ({ topic, shard, seq, pattern })))

@@ -1,14 +1,14 @@
-/** The labels in which some lines are concentrated. */
+/** Finds the label values in which the lines of a pattern are concentrated. */
 import type { LabelShare } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { LabelSet } from '../common/masked-pages.js';
 import { weightOf, type Line } from './rows.js';
 
 const shareMin = 0.75;
-/** Among the other lines, the label's share is smaller by this factor. */
+/** A label is reported only if its share among the other lines is smaller by at least this factor. */
 const contrast = 1.5;
 const labelsMax = 3;
 
-/** Answers a function for the lines of one row. */
+/** Returns a function that finds the distinctive labels of one row's lines. */
 export function labelShares(all: readonly Line[]): (lines: readonly Line[]) => LabelShare[] {
   const [totals, total] = [weightsByLabel(all), weightOf(all)];
   return (lines) => {
@@ -29,7 +29,7 @@ export function labelShares(all: readonly Line[]): (lines: readonly Line[]) => L
   };
 }
 
-/** By `name=value`. A name has no `=`. */
+/** The keys are `name=value`, which is unambiguous because a name has no `=`. */
 function weightsByLabel(lines: readonly Line[]): Map<string, number> {
   const bySet = new Map<LabelSet, number>();
   for (const { labels, cell } of lines) bySet.set(labels, (bySet.get(labels) ?? 0) + cell.weight);

@@ -1,4 +1,4 @@
-/** Runs in the query pool: reduces a page of hits to what patterns need of it. */
+/** Runs in the query pool, and reduces a page of hits to the fields that pattern mining needs. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { ProtobufReader } from '../../../lib/base/protobuf.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
@@ -7,7 +7,7 @@ import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import { PageBuilder } from '../scan/shape-collector.js';
 
 interface MaskInput {
-  /** As `encodeHits` gives them. */
+  /** The hits as `encodeHits` encodes them. */
   readonly hits: Uint8Array;
   readonly originNanos: bigint;
 }
@@ -15,7 +15,7 @@ interface MaskInput {
 const levelKey = Buffer.from(`\n${String.fromCharCode(detectedLevelLabel.length)}${detectedLevelLabel}\x12`);
 const field = { seq: 3, time: 4, line: 5, labels: 6, attributes: 7 };
 
-/** Its output is a masked page. */
+/** The task's output is an encoded `MaskedPage`. */
 export const maskTask: Task<MaskInput, Uint8Array> = {
   name: 'mask-hits',
   run({ hits, originNanos }) {
@@ -49,7 +49,7 @@ interface Places {
   level: string;
   lineStart: number;
   lineEnd: number;
-  /** The fields of the labels follow each other. */
+  /** One range covers all labels, because their fields are contiguous. */
   labelsStart: number;
   labelsEnd: number;
 }

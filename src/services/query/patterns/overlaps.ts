@@ -5,15 +5,18 @@ import { compilePatternFilter } from '../pipeline/pattern.js';
 import { compilationOf } from '../pipeline/stage.js';
 import type { Row } from './rows.js';
 
-/** Of one filter: so many patterns, with so many characters. */
+/** The limits on the patterns that one filter excludes: their number and their total length. */
 const excludedMax = { patterns: 32, characters: 8192 };
-/** Of one answer. Random text has thousands of patterns, and the frequent ones are served first. */
+/**
+ * The limit on line tests for one response. Random text has thousands of patterns, so the frequent ones are tested
+ * first.
+ */
 const testsMax = 1_000_000;
 
 interface Known {
   readonly pattern: string;
   lines: number;
-  /** By shape: the shape and an example, which stand for its lines. */
+  /** For each shape, the two texts that represent its lines: the shape itself and an example. */
   readonly texts: Map<string, readonly Line[]>;
 }
 
@@ -24,7 +27,10 @@ function lineOf(text: string): Line {
   return { bytes, start: 0, end: bytes.length };
 }
 
-/** For each pattern, the others whose lines fit it. One that its own lines fit is left out, since they would be lost. */
+/**
+ * Returns, for each pattern, the other patterns whose lines match it. Another pattern that also matches the first one's
+ * lines is omitted, because excluding it would lose those lines.
+ */
 export function overlapsOf(rows: readonly Row[], needsByte: boolean): Map<string, string[]> {
   const all = knownOf(rows);
   const byWord = byWordOf(all);
@@ -57,7 +63,7 @@ export function overlapsOf(rows: readonly Row[], needsByte: boolean): Map<string
   return overlaps;
 }
 
-/** The most frequent first. */
+/** Returns the distinct patterns, most frequent first. */
 function knownOf(rows: readonly Row[]): Known[] {
   const byPattern = new Map<string, Known>();
   for (const { pattern, lines, linesBefore, kinds } of rows) {

@@ -1,4 +1,7 @@
-/** What patterns ask of the shards: the ends of their records, counts over time, and masked hits. */
+/**
+ * The shard searches that FindPatterns makes: for the oldest and newest record, for counts over time, and for masked
+ * hits.
+ */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { TaskName } from '../../../lib/platform/worker-pool.js';
@@ -17,7 +20,7 @@ import type * as masking from './mask-task.js';
 import { lengthMsOf, nanosOf } from './steps.js';
 
 const maskTask: TaskName<typeof masking.maskTask> = { name: 'mask-hits' };
-/** Pages of many shards are on their way at once. */
+/** Pages are limited to this size, because those of many shards are in flight at once. */
 const pageBytes = 4 * 2 ** 20;
 
 export interface Source {
@@ -34,23 +37,26 @@ export interface Cell {
   readonly shard: PinnedShard;
   readonly spans: readonly TimeRange[];
   readonly quota: number;
-  /** The quick way to about as many: the shard masks the hits of this time itself, and leaves a part of them out. */
+  /**
+   * A faster way to get about as many hits: the shard masks the hits of this time range itself, and omits a fraction of
+   * them.
+   */
   readonly scan: Scan | undefined;
-  /** The hits that it stands for. Undefined: those that it has. */
+  /** The number of hits that the cell represents. If it is undefined, the cell represents only the hits that are read. */
   readonly count?: number;
 }
 
 export interface ReadCell {
   readonly topic: string;
   readonly shard: number;
-  /** Masked pages. */
+  /** The hits, as encoded `MaskedPage`s. */
   readonly pages: Uint8Array[];
   readonly records: number;
-  /** How many hits each one that was read stands for. */
+  /** The number of hits that each sampled hit represents. */
   readonly weight: number;
 }
 
-/** The time of the shards' oldest or newest record in the range, whether it matches or not. */
+/** Returns the time of the shards' oldest or newest record in the range, whether it matches the query or not. */
 export async function outermostNanos(
   { run, shards }: Source,
   time: TimeRange,
@@ -70,7 +76,7 @@ export async function outermostNanos(
   return found;
 }
 
-/** For each step, the hits of each shard. The last step may be shorter. */
+/** Returns the number of hits by step and shard. The last step may be shorter than the others. */
 export async function countsOf(source: Source, range: TimeRange, stepMs: number): Promise<number[][]> {
   const { run, shards } = source;
   const whole = Number((range.endNanos - range.startNanos) / nanosOf(stepMs));
@@ -80,7 +86,7 @@ export async function countsOf(source: Source, range: TimeRange, stepMs: number)
     // The line break ends a comment. A line that a parser fails on is a hit, but would fail a metric query.
     const text = `sum(count_over_time(${withoutMode(source.query)}\n| drop __error__, __error_details__ [${windowMs}ms]))`;
     const query = isLokiMode(source.query) ? inLokiMode(text) : text;
-    // A window has its end and lacks its start.
+    // A window includes its end and excludes its start.
     const steps = { firstNanos: endNanos - 1n, stepNanos: nanosOf(windowMs), count };
     const limits = { series: source.limits.series, resultBytes: source.limits.resultBytes };
     return shards.map((shard, rank) => ({
@@ -106,14 +112,14 @@ export async function countsOf(source: Source, range: TimeRange, stepMs: number)
   return counts;
 }
 
-/** What has been read for one answer, and may be. */
+/** The amount that has been read for one response, and its limit. */
 export interface Holdings {
   readonly bytesMax: number;
   bytes: number;
   records: number;
 }
 
-/** It stops early when the holdings are over their limit. */
+/** Stops early once more than `bytesMax` has been read. */
 export async function readCells(
   source: Source,
   cells: readonly Cell[],
@@ -130,7 +136,10 @@ export async function readCells(
   return [...(scanned ?? []), ...cursors.map((cursor) => cursor.result())];
 }
 
-/** Those that have a `scan`. Undefined if they take too much memory, or a node of release 0.2.0 has a shard. */
+/**
+ * Reads the cells that have a `scan`. Returns undefined if they take too much memory, or if a node of release 0.2.0
+ * serves one of the shards.
+ */
 async function scanCells(
   { run, query }: Source,
   cells: readonly Cell[],
@@ -168,7 +177,7 @@ function readCellOf({ shard, count }: Cell, pages: Uint8Array[]): ReadCell {
 }
 
 class Cursor {
-  /** False also when the shard did not answer, which the run has noted as a gap. */
+  /** This is also false if the shard did not respond, which the run has recorded as a gap. */
   hasMore = true;
   readonly #source: Source;
   readonly #cell: Cell;
@@ -210,7 +219,8 @@ class Cursor {
     const { run } = this.#source;
     const { shard, spans, quota } = this.#cell;
     const holdings = this.#holdings;
-    // A first page that lacks the beginning of a shard is what it would have been a moment later.
+    // Records deleted from the start of a shard before the first page are no gap: a query a moment later would not have
+    // seen them either.
     for (const range of trimmed)
       if (this.#after !== undefined || range.fromSeq > shard.firstSeq) run.lose(shard, range);
     if (hits.length > 0 && holdings.bytes <= holdings.bytesMax) {

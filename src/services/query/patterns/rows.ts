@@ -1,4 +1,4 @@
-/** Mines the hits that were read, and sorts them into the rows of an answer. */
+/** Mines the hits that were read, and sorts them into the rows of a response. */
 import { OrderedMiner } from '../../../lib/patterns/ordered-miner.js';
 import { decodePages, type Kind, type LabelSet, type MaskedPage } from '../common/masked-pages.js';
 import type { ReadCell } from './reading.js';
@@ -8,7 +8,7 @@ export interface Row {
   readonly pattern: string;
   readonly lines: Line[];
   readonly linesBefore: Line[];
-  /** Those of both. One may be there several times. */
+  /** The kinds of `lines` and `linesBefore`. The list may have duplicates. */
   readonly kinds: Kind[];
 }
 
@@ -17,13 +17,13 @@ export interface Line {
   readonly kind: Kind;
   readonly labels: LabelSet;
   readonly seq: number;
-  /** Since the start of the range; negative in the time before. */
+  /** The time since the start of the range. It is negative for a line of the earlier period. */
   readonly offsetMs: number;
 }
 
 export interface RowOptions {
   readonly byLevel: boolean;
-  /** As in Loki, `<_>` stands for one byte at least. */
+  /** Whether `<_>` must match at least one byte, as it does in Loki. */
   readonly needsByte: boolean;
 }
 
@@ -69,10 +69,10 @@ function lineOf(cell: ReadCell, page: MaskedPage, hit: number): Line {
   };
 }
 
-/** The lines that show what the row is: those of the range, or without any those before. */
+/** Returns the lines that represent the row: those of the current period, or those of the earlier one if there are none. */
 export const shownLines = ({ lines, linesBefore }: Row): Line[] => (lines.length > 0 ? lines : linesBefore);
 
-/** The level that most of the lines have. */
+/** Returns the most frequent level of the lines. */
 export function levelOf(lines: readonly Line[]): string {
   const weights = new Map<string, number>();
   for (const { kind, cell } of lines) weights.set(kind.level, (weights.get(kind.level) ?? 0) + cell.weight);
@@ -81,13 +81,13 @@ export function levelOf(lines: readonly Line[]): string {
   )[0];
 }
 
-/** The oldest of the lines that have the level. */
+/** Returns the example text of the oldest line that has the level. */
 export function exampleOf(lines: readonly Line[], level: string): string {
   const ofLevel = lines.filter(({ kind }) => kind.level === level);
   return ofLevel.reduce((oldest, line) => (line.offsetMs < oldest.offsetMs ? line : oldest)).kind.example;
 }
 
-/** The weight of the lines in each of `count` steps from `startMs` on. */
+/** Returns the weight of the lines in each of `count` steps from `startMs` on. */
 export function trendOf(lines: readonly Line[], startMs: number, stepMs: number, count: number): number[] {
   const trend = new Array<number>(count).fill(0);
   for (const { offsetMs, cell } of lines) {

@@ -1,17 +1,21 @@
 /**
- * Chooses the hits to read. Of too many, each slice of time gets an equal part of the budget, and each shard an equal part of that.
- * What has fewer hits than its part is read whole, so a busy shard or minute does not crowd out the others.
+ * Chooses the hits to read. If there are too many, each slice of time gets an equal share of the budget, and each shard
+ * an equal share of that. A slice or shard with fewer hits than its share is read completely, so a busy shard or minute
+ * does not crowd out the others.
  */
 import type { TimeRange } from '../common/records.js';
 import type { PinnedShard } from '../fan-out/shards.js';
 import { countsOf, type Cell, type Scan, type Source } from './reading.js';
 import { lengthMsOf, nanosOf } from './steps.js';
 
-/** Each cell is a search. */
+/** A slice is sampled from at most this many shards, because each of them costs a search. */
 const shardsOfSliceMax = 16;
-/** A slice that got the part of many empty ones is sliced again, so that its sample is not one stretch. */
+/** A slice that inherits the shares of many empty ones is sliced again, so that its sample is not one contiguous run. */
 const slicing = { usual: 60, least: 4, depthMax: 4 };
-/** A hit costs several times what a scanned line does, so up to this factor all lines are scanned and some are left out. */
+/**
+ * A hit costs several times as much as a scanned line. So while a cell has at most `factorMax` times its quota, all its
+ * lines are scanned and some are omitted.
+ */
 const thinning = { factorMax: 4, quotaMin: 100 };
 const goldenRatio = (Math.sqrt(5) - 1) / 2;
 
@@ -35,7 +39,7 @@ export async function planOf(source: Source, range: TimeRange, stepMs: number, b
 interface Slices {
   readonly range: TimeRange;
   readonly stepMs: number;
-  /** By slice and shard. */
+  /** The number of hits, indexed by slice and then by shard. */
   readonly counts: readonly (readonly number[])[];
   readonly budget: number;
   readonly runRecords: number;
@@ -62,7 +66,10 @@ async function cellsOf(source: Source, { range, stepMs, counts, budget, runRecor
   return cells;
 }
 
-/** @param phase from 0 to 1. It differs from slice to slice, or what is logged at every full minute would be read every time. */
+/**
+ * @param phase where in the slice the sample starts, from 0 to 1. It differs between slices; otherwise a line that is
+ *   logged at every full minute would always be sampled.
+ */
 function cellsOfSlice(
   shards: readonly PinnedShard[],
   counts: readonly number[],
@@ -84,14 +91,14 @@ function cellsOfSlice(
   });
 }
 
-/** It aims a little below the quota, since how many it takes is a matter of chance. */
+/** Aims a little below the quota, because the number of hits that a scan keeps is random. */
 function scanOf(time: TimeRange, quota: number, count: number): Scan | undefined {
   if (quota === count) return { time, leftOut: 0 };
   if (quota < thinning.quotaMin || count > thinning.factorMax * quota) return undefined;
   return { time, leftOut: 1 - (quota - 3 * Math.sqrt(quota)) / count };
 }
 
-/** Draws shards at even distances among all hits, and answers the hits that each then stands for. */
+/** Samples shards at even distances among all hits, and returns the number of hits that each shard then represents. */
 function drawn(counts: readonly number[], phase: number): number[] {
   const distance = sumOf(counts) / shardsOfSliceMax;
   const drawsBelow = (hits: number): number => Math.ceil(hits / distance - phase);
@@ -102,7 +109,7 @@ function drawn(counts: readonly number[], phase: number): number[] {
   });
 }
 
-/** Equal parts of the budget, but no more than is wanted, and at least 1 where anything is. */
+/** Divides the budget equally. No share exceeds the wanted amount, and every amount above 0 gets at least 1. */
 function fairShares(wanted: readonly number[], budget: number): number[] {
   const shares = wanted.map(() => 0);
   const ascending = [...wanted.keys()].sort((a, b) => (wanted[a] as number) - (wanted[b] as number));

@@ -12,7 +12,7 @@ const usualSteps = 60;
 
 export const nanosOf = (ms: number): bigint => BigInt(ms) * 1_000_000n;
 
-/** Rounded up. */
+/** The length is rounded up to whole milliseconds. */
 export const lengthMsOf = ({ startNanos, endNanos }: TimeRange): number =>
   Number((endNanos - startNanos + 999_999n) / 1_000_000n);
 
@@ -20,6 +20,6 @@ export function usualStepMs(lengthMs: number): number {
   return roundStepsMs.find((stepMs) => stepMs * usualSteps >= lengthMs) ?? widened(dayMs, lengthMs, usualSteps);
 }
 
-/** The least multiple of the step of which `stepsMax` cover the length. */
+/** Returns the smallest multiple of `stepMs` that covers the length in at most `stepsMax` steps. */
 export const widened = (stepMs: number, lengthMs: number, stepsMax: number): number =>
   stepMs * Math.max(1, Math.ceil(lengthMs / stepMs / stepsMax));
