@@ -8,12 +8,12 @@ import type { StreamsLimits } from '../../core/streams/index.js';
 export interface EncodedBatch {
   readonly recordCount: number;
   readonly uncompressedBytes: number;
-  /** Of the uncompressed records. */
+  /** The CRC-32 of the uncompressed records. */
   readonly contentCrc: number;
   readonly compressed: Uint8Array;
 }
 
-/** Large enough to compress well, small enough that another node checks it in about a millisecond. */
+/** A batch of this size compresses well, and another node can still check it in about a millisecond. */
 const batchBytesTarget = 2 ** 20;
 
 /** A thread keeps a few writers, because a new one costs more than the records of a small request do. */
@@ -31,7 +31,7 @@ export class BatchMaker {
     this.#check = hasLabelCodec ? checkLabelledRecordSet : checkRecordSet;
   }
 
-  /** An empty writer, which is to be given to `release` in the end. */
+  /** Returns an empty writer. The caller passes it to `release` when it is done. */
   begin(): RecordSetWriter {
     return spares.pop() ?? new RecordSetWriter(16 * 1024);
   }

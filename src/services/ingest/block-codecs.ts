@@ -1,16 +1,19 @@
-/** Snappy and LZ4. Each decoder answers undefined when the content exceeds `bytesMax`, and never holds much more than that. */
+/**
+ * Decodes Snappy and LZ4. Each decoder returns undefined if the content exceeds `bytesMax`, and never holds much more
+ * than that.
+ */
 import { createRequire } from 'node:module';
 import { crc32c } from '@node-rs/crc32';
 import type * as Lz4 from 'lz4-napi';
 import type * as Snappy from 'snappy';
 import { readVarint32 } from '../../lib/base/protobuf.js';
 
-// Native code, which only a worker that meets the codec has to load.
+// The libraries are native code, so a worker loads one only when it meets the codec.
 const require = createRequire(import.meta.url);
 let snappyLibrary: typeof Snappy | undefined;
 let lz4Library: typeof Lz4 | undefined;
 
-/** Call it before the decoder of that name. */
+/** Loads the library of the named codec. This must precede the first call of its decoder. */
 export function loadCodec(name: string | undefined): void {
   if (name?.includes('snappy')) snappyLibrary ??= require('snappy') as typeof Snappy;
   if (name === 'lz4') lz4Library ??= require('lz4-napi') as typeof Lz4;
@@ -19,10 +22,13 @@ export function loadCodec(name: string | undefined): void {
 const framedMagic = Buffer.from('\xff\x06\0\0sNaPpY', 'latin1');
 const chunkTypes = { compressed: 0, stored: 1, firstSkippable: 0x80 } as const;
 const xerialMagic = Buffer.from('\x82SNAPPY\0', 'latin1');
-/** The magic and two versions. */
+/** The header has the magic and two version numbers. */
 const xerialHeaderBytes = 16;
 
-/** One raw block; snappy's own framing; or xerial's, which Java writes: a header, and blocks that each follow their length. */
+/**
+ * Decodes a raw block, snappy's own framing, or the xerial framing that Java writes: a header, then length-prefixed
+ * blocks.
+ */
 export function unsnappy(bytes: Buffer, bytesMax: number): Buffer | undefined {
   if (framedMagic.equals(bytes.subarray(0, framedMagic.length))) return unframe(bytes, bytesMax);
   if (!xerialMagic.equals(bytes.subarray(0, xerialMagic.length))) return snappyBlock(bytes, bytesMax);
@@ -37,7 +43,7 @@ export function unsnappy(bytes: Buffer, bytesMax: number): Buffer | undefined {
   return content.joined();
 }
 
-/** A chunk has a type and a length of three bytes. One with content begins with the masked CRC-32C of that. */
+/** A chunk has a type and a length of three bytes. A data chunk then has the masked CRC-32C of its uncompressed content. */
 function unframe(bytes: Buffer, bytesMax: number): Buffer | undefined {
   const content = new Pieces();
   for (let at = 0; at < bytes.length;) {
@@ -66,13 +72,13 @@ export function snappyBlock(block: Buffer, bytesMax: number): Buffer | undefined
 
 const lz4Magic = 0x184d_2204;
 const lz4Flags = { independent: 0x20, blockChecksum: 0x10, contentSize: 0x08, contentChecksum: 0x04 } as const;
-/** Version 1, and no dictionary. */
+/** The flags must say version 1 and no dictionary. */
 const lz4Fixed = { mask: 0xc3, value: 0x40 } as const;
 const lz4WindowBytes = 64 * 1024;
-/** No byte of a block stands for more. */
+/** One compressed byte expands to at most this many bytes. */
 const lz4RatioMax = 255;
 
-/** For a Kafka batch, whose CRC covers the same bytes as the frame's checksums do. */
+/** Skips the frame's checksums. This suits a Kafka batch, whose own CRC covers the same bytes. */
 export const unlz4 = (bytes: Buffer, bytesMax: number): Buffer | undefined => lz4Frames(bytes, bytesMax, false);
 
 export const unlz4Checked = (bytes: Buffer, bytesMax: number): Buffer | undefined => lz4Frames(bytes, bytesMax, true);
@@ -83,7 +89,8 @@ function lz4Frames(bytes: Buffer, bytesMax: number, checks: boolean): Buffer | u
   do {
     const frame = lz4Frame(rest, bytesMax, content);
     if (frame === undefined) return undefined;
-    // Only the library's decoder of frames knows the checksums. It has no limit, but the frame's size is known by now.
+    // Only the library's frame decoder verifies checksums. It has no size limit, but the frame's size has been checked
+    // by now.
     if (checks && frame.readUInt8(4) & (lz4Flags.blockChecksum | lz4Flags.contentChecksum))
       (lz4Library as typeof Lz4).decompressFrameSync(frame);
     rest = rest.subarray(frame.length);
@@ -91,7 +98,7 @@ function lz4Frames(bytes: Buffer, bytesMax: number, checks: boolean): Buffer | u
   return content.joined();
 }
 
-/** Adds the content of the first frame, block by block, and answers the frame. */
+/** Adds the content of the first frame, block by block, and returns the frame. */
 function lz4Frame(bytes: Buffer, bytesMax: number, content: Pieces): Buffer | undefined {
   const flags = bytes.readUInt8(4);
   if (bytes.readUInt32LE(0) !== lz4Magic || (flags & lz4Fixed.mask) !== lz4Fixed.value) throw new Error('no LZ4 frame');

@@ -1,4 +1,4 @@
-/** The compressions that senders put around a body, by their names in HTTP's Content-Encoding. */
+/** Decompresses request bodies. The codecs have their names from HTTP's Content-Encoding. */
 import { gunzipSync, inflateRawSync, inflateSync } from 'node:zlib';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { LogboomError } from '../../lib/base/errors.js';
@@ -6,7 +6,7 @@ import { decompressZstd } from '../../lib/zstd/sync.js';
 import { loadCodec, unlz4Checked, unsnappy } from './block-codecs.js';
 import { bodyTooLarge } from './errors.js';
 
-/** Answers undefined when the content exceeds `bytesMax`, and never holds much more than that. */
+/** Returns undefined when the content exceeds `bytesMax`, and never holds much more than that. */
 type Decompress = (bytes: Uint8Array, bytesMax: number) => Uint8Array | undefined;
 
 const chunkBytesMin = 256 * 1024;
@@ -35,7 +35,7 @@ const deflate: Decompress = (bytes, bytesMax) => {
   return withZlib(hasHeader ? inflateSync : inflateRawSync)(bytes, bytesMax);
 };
 
-/** OpenTelemetry's Collector has given both its block and its framed form this name. */
+/** OpenTelemetry's Collector has used the name `snappy` for both the block format and the framed format. */
 const snappy: Decompress = (bytes, bytesMax) => unsnappy(asBuffer(bytes), bytesMax);
 
 const decompressors = new Map<string, Decompress>([
@@ -50,7 +50,7 @@ const decompressors = new Map<string, Decompress>([
   ['lz4', (bytes, bytesMax) => unlz4Checked(asBuffer(bytes), bytesMax)],
 ]);
 
-/** Each takes time and memory up to the limit of a body. */
+/** Encodings are limited, because each can take the time and memory of a body of the maximum size. */
 const encodingsMax = 3;
 
 /**
@@ -78,7 +78,7 @@ function decompress(bytes: Uint8Array, name: string, bytesMax: number): Uint8Arr
     );
   }
   if (bytes.length === 0) return bytes;
-  // Outside the `try`: a library that cannot be loaded is not the body's fault.
+  // This is outside the `try`, because a library that cannot be loaded is not the body's fault.
   loadCodec(name.toLowerCase());
   let content: Uint8Array | undefined;
   try {

@@ -1,4 +1,7 @@
-/** The part of the sink that runs in a worker thread: from the bodies of a group of requests to compressed batches. */
+/**
+ * The part of the sink that runs in a worker thread. It turns the bodies of a group of requests into compressed
+ * batches.
+ */
 import { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { freeBytes } from '../../lib/platform/free-bytes.js';
@@ -32,26 +35,26 @@ export interface DecodeJob {
 export interface DecodedRequest {
   readonly accepted: number;
   readonly remarks: Remarks | undefined;
-  /** What the format has returned. */
+  /** The return value of `Format.decode`. */
   readonly report: unknown;
 }
 
-/** An error loses its class between threads. */
+/** A refusal is sent as plain data, because an error loses its class between threads. */
 export interface RefusedRequest {
   readonly refusal: Pick<LogboomError, 'reason' | 'message' | 'facts'>;
 }
 
 export interface Decoded {
-  /** It goes back to the sink, which may have to route it anew. */
+  /** The body is returned to the sink, which may have to route it again. */
   readonly body: Uint8Array;
-  /** Of the first requests, and of one at least. The others are left for another task. */
+  /** The outcomes of the first requests, at least one. The remaining requests are left for another task. */
   readonly outcomes: readonly (DecodedRequest | RefusedRequest)[];
   readonly shards: readonly BatchesOfShard[];
 }
 
 export type DecodeTask = Task<DecodeJob, Decoded> & { readonly name: 'decode' };
 
-/** A small body may unpack to a large one. A task begins no further request once it has handled so much. */
+/** A small body may unpack to a large one. A task begins no further request once it has handled this many bytes. */
 const taskBytesMax = 8 * 2 ** 20;
 
 export function decodeTask(formats: readonly Format<never>[]): DecodeTask {
@@ -90,7 +93,7 @@ class GroupDecoder {
     return { body, outcomes, shards: this.#batches.finish() };
   }
 
-  /** Its records join those of the others only when it has been read to its end. */
+  /** A request's records join the shared batches only after the whole request has been decoded. */
   #request(place: number, request: RequestJob, body: Uint8Array): DecodedRequest | RefusedRequest {
     const { limits, routing } = this.#job;
     const { shardCount, isPinned, hasLabelCodec } = routing;
@@ -106,7 +109,7 @@ class GroupDecoder {
       report = this.#read(request, body, out);
     } catch (error) {
       if (!(error instanceof LogboomError)) throw error;
-      // Nobody knows how much work it took to find that out.
+      // The work that the oversized request took is unknown, so the task ends here.
       if (error.reason === 'REQUEST_TOO_LARGE') this.#contentBytes = Infinity;
       return { refusal: { reason: error.reason, message: error.message, facts: error.facts } };
     }

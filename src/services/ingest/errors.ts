@@ -2,8 +2,8 @@
 import { GrpcStatus, isLogboomError, LogboomError } from '../../lib/base/errors.js';
 
 /**
- * Whether the node is to blame and not the request, so that the sender must be told to keep its records and send them again.
- * A fault of the node counts, too: senders discard on any other answer.
+ * Whether the node is to blame and not the request, so that the sender must be told to keep its records and send them
+ * again. A fault of the node counts, too: senders discard their records on any other response.
  */
 export function isTransient(error: unknown): boolean {
   if (!isLogboomError(error)) return true;

@@ -4,7 +4,10 @@ import type { BatchMaker, EncodedBatch } from './batch-maker.js';
 import type { ShardBatches } from './shard-batches.js';
 
 export interface GroupBatch extends EncodedBatch {
-  /** Whose records it has, by their places in the group. If they are several, it has all of their records for its shard. */
+  /**
+   * The indexes in the group of the requests whose records the batch holds. A shared batch holds all records that those
+   * requests have for its shard.
+   */
   readonly requests: readonly number[];
 }
 

@@ -1,4 +1,4 @@
-/** What is counted and logged of senders, by protocol. */
+/** The metrics and log messages about senders, by protocol. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { latencyBoundsSeconds } from '../../lib/base/ports/metrics.js';
 import { LogRate } from '../../lib/base/log-rate.js';
@@ -25,7 +25,7 @@ export class IngestMetrics {
   readonly #refused: Counter;
   readonly #bytes: Counter;
   readonly #seconds: Histogram;
-  /** By protocol. A series is found fastest by a label object that it has seen before. */
+  /** The label object of each protocol is cached, because a series is found fastest by an object that was used before. */
   readonly #labels = new Map<string, MetricLabels>();
   readonly #logRates = new Map<string, LogRate>();
 
@@ -86,7 +86,7 @@ export class IngestMetrics {
     if (reason !== 'CANCELLED') this.#warn('a sender was refused', protocol, reason, details);
   }
 
-  /** Many senders do not show what they are told, so the node's log is where an operator learns of it. */
+  /** Many senders do not show the errors that they receive, so an operator learns of them from the node's log. */
   #warn(message: string, protocol: string, reason: string, details: Record<string, unknown>): void {
     const { clock, logger } = this.#environment;
     const key = `${message} ${protocol} ${reason}`;

@@ -6,16 +6,16 @@ import { writeLabels } from '../../lib/records/writer.js';
 export type LabelPair = readonly [key: string, value: string];
 
 export interface LabelSet {
-  /** As the fields of a LabelSet message, which are also those of a record's attributes. */
+  /** The labels, encoded as the fields of a LabelSet message. A record's attributes have the same encoding. */
   readonly encoded: Uint8Array;
   readonly count: number;
-  /** Of keys and values. */
+  /** The total size of the keys and values. */
   readonly textBytes: number;
-  /** Where the records of this source go. */
+  /** The shard to which records with these labels are routed. */
   readonly shard: number;
 }
 
-/** A request may have a set for each record; beyond these they are encoded again. */
+/** The cache is cleared at these limits, because a request may have a different set for each record. */
 const rememberedMax = 4096;
 const rememberedBytesMax = 4 * 2 ** 20;
 

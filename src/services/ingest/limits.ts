@@ -1,9 +1,9 @@
 import type { StreamsLimits } from '../../core/streams/index.js';
 
 export interface IngestLimits {
-  /** Of a body, before and after decompression. */
+  /** The maximum size of a body, both before and after decompression. */
   readonly bodyBytes: number;
-  /** Levels of objects and arrays in a record. */
+  /** The maximum depth of objects and arrays in a record. */
   readonly nesting: number;
   readonly records: StreamsLimits;
 }

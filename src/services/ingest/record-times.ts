@@ -6,7 +6,7 @@ import { TimeParser } from '../../lib/parsers/time/time.js';
 export interface TimeSetting {
   /** With a mode, a record that comes without a time gets the one in its line. */
   readonly mode?: TimeMode | 'none' | undefined;
-  /** The name of the zone of times that state none. */
+  /** The name of the time zone for times that state none. */
   readonly zone?: string | undefined;
 }
 
@@ -21,7 +21,7 @@ const clockSkewMs = 3_600_000;
 const zonesMax = 64;
 const zones = new Map<string, TimeZone | undefined>();
 
-/** Zones are kept, because making one costs more than a small request does. */
+/** Zones are cached, because making one costs more than a small request does. */
 export function zoneNamed(name: string): TimeZone | undefined {
   if (zones.size > zonesMax) zones.clear();
   if (!zones.has(name)) zones.set(name, findTimeZone(name));
@@ -36,7 +36,7 @@ export class RecordTimes {
   /** The time that `read` has found, as the two words of a count of nanoseconds. */
   low = 0;
   high = 0;
-  /** It says why `read` or `ofCount` has failed. */
+  /** The reason why `read` or `ofCount` last failed. */
   problem = '';
   readonly #zone: TimeZone | undefined;
   readonly #parser: TimeParser | undefined;
@@ -53,7 +53,7 @@ export class RecordTimes {
     this.#usualHighMax = ((nowMs + clockSkewMs) * 1e6) / 2 ** 32;
   }
 
-  /** Tells by the upper word of a time that it needs no further check. */
+  /** Whether the upper word of a time shows that it is plausible, so that it needs no further check. */
   isUsual(high: number): boolean {
     return high > usualHighMin && high < this.#usualHighMax;
   }
@@ -71,13 +71,19 @@ export class RecordTimes {
     return true;
   }
 
-  /** Reads an absurd date that is written out, and so may be meant. A number is more likely in the wrong unit. */
+  /**
+   * Parses an implausible time if it is written as a date, which may be intended. A number is more likely to be in the
+   * wrong unit.
+   */
   ofWrittenDate(text: string): bigint | undefined {
     const parser = new TimeParser(this.#zone);
     return !/^[\d.e+]+$|^-/i.test(text) && parser.parse(Buffer.from(text)) ? parser.nanos : undefined;
   }
 
-  /** Returns the nanoseconds of a count that should be nanoseconds, but that senders also give in larger units. */
+  /**
+   * Converts a count to nanoseconds. The count should be in that unit already, but senders also use larger ones.
+   * Returns undefined if no unit gives a plausible time.
+   */
   ofCount(count: bigint): bigint | undefined {
     const { nowMs } = this.finder;
     const problem = absurdTime(count, nowMs);

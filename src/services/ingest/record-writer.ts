@@ -1,4 +1,7 @@
-/** What a format writes its records to. It holds each against the limits, so that the append cannot refuse one for its neighbour. */
+/**
+ * Receives the records of a format. Each record is checked against the limits here, so that one oversized record cannot
+ * make the append refuse its whole batch.
+ */
 import { parseErrorKey } from '../../lib/base/marks.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { isUtf8 } from '../../lib/base/protobuf.js';
@@ -22,48 +25,51 @@ import type { LabelPair, LabelSet, LabelSets } from './label-sets.js';
 
 export interface Routing {
   readonly shardCount: number;
-  /** For records with neither key nor labels. */
+  /** The shard for records that have neither a key nor labels. */
   readonly defaultShard: number;
   /** All records go to `defaultShard`: a producer's numbers count within one stream. */
   readonly isPinned: boolean;
-  /** False below the feature level of labels: they are written as attributes of every record. */
+  /**
+   * This is false while the cluster's feature level has no labels. Labels are then written as attributes of every
+   * record.
+   */
   readonly hasLabelCodec: boolean;
 }
 
 export interface Problem {
   readonly reason: Reason;
   readonly message: string;
-  /** Of the body, for formats that have lines. */
+  /** The line number in the body, for formats that have lines. */
   readonly line?: number;
 }
 
-/** It names the part of a record that could not be stored as it was meant. */
+/** The aspect of a record that could not be stored as the sender intended. */
 export type MarkKind = 'syntax' | 'time' | 'size';
 
 export interface Mark extends Omit<Problem, 'reason'> {
   readonly kind: MarkKind;
 }
 
-/** What the sender is told of the records that were not stored as they came. */
+/** The report to the sender about records that were rejected or marked. */
 export interface Remarks {
   readonly rejectedByReason: ReadonlyMap<Reason, number>;
-  /** Of the first few rejected records. */
+  /** The problems of the first few rejected records. */
   readonly problems: readonly Problem[];
   /** Marked records are among the accepted ones. Each counts once, by its first mark. */
   readonly markedByKind: ReadonlyMap<MarkKind, number>;
-  /** Of the first few marked records. */
+  /** The marks of the first few marked records. */
   readonly marks: readonly Mark[];
 }
 
 export interface WrittenRecords {
-  /** By their numbers. It has holes. */
+  /** A sparse array that is indexed by shard number. */
   readonly shards: readonly ShardBatches[];
   readonly accepted: number;
-  /** Most requests have none, and then need none copied between threads. */
+  /** Most requests have no remarks, and undefined costs nothing to copy between threads. */
   readonly remarks: Remarks | undefined;
 }
 
-/** What the requests of a group use one after the other. */
+/** The objects that the requests of a group reuse, one request at a time. */
 export interface Workspace {
   readonly maker: BatchMaker;
   readonly labelSets: LabelSets;
@@ -89,7 +95,7 @@ export class RecordWriter {
   readonly #marked = new Map<MarkKind, number>();
   readonly #marks: Mark[] = [];
   readonly #fields: ByteBuffer;
-  /** Of the open record: what was not written because it is over the limit already. */
+  /** The bytes of the open record that were not written, because the record is over the limit already. */
   #excessBytes = 0;
   #attributes = 0;
   #attributeBytes = 0;
@@ -116,13 +122,14 @@ export class RecordWriter {
     this.begin();
   }
 
-  /** False while labels are written as attributes, under the lower limits of plain batches. */
+  /** Returns false while labels are written as attributes, under the lower limits of plain batches. */
   get hasLabelCodec(): boolean {
     return this.#routing.hasLabelCodec;
   }
 
   /**
-   * Equal sets are stored once a batch. This sorts and encodes: keep the result for as long as the source stays the same.
+   * Equal sets are stored once per batch. This sorts and encodes: keep the result for as long as the source stays the
+   * same.
    *
    * @throws LogboomError REQUEST_TOO_LARGE
    */
@@ -144,7 +151,7 @@ export class RecordWriter {
     this.#mark = undefined;
   }
 
-  /** Any bytes. */
+  /** The value may be any bytes, and need not be UTF-8. */
   value(bytes: Uint8Array, start = 0, end = bytes.length): void {
     if (!this.#admits(end - start)) return;
     beginValue(this.#fields, end - start);
@@ -162,20 +169,26 @@ export class RecordWriter {
     this.#valueEnd = this.#fields.length;
   }
 
-  /** Nanoseconds since the Unix epoch. A time that 64 bits cannot hold (after 2262) is kept as an attribute. */
+  /**
+   * Sets the time in nanoseconds since the Unix epoch. A time that 64 bits cannot hold (after 2262) is kept as an
+   * attribute.
+   */
   timestamp(nanos: bigint): void {
     this.#isTimeSettled = true;
     if (BigInt.asIntN(64, nanos) !== nanos) this.attribute('timestamp_unix_nanos', String(nanos));
     else writeTimestamp(this.#fields, nanos);
   }
 
-  /** The same as the two halves of a signed 64-bit number, which costs no BigInt. */
+  /** Sets the time from the two halves of a signed 64-bit count of nanoseconds, which avoids a BigInt. */
   timestampWords(low: number, high: number): void {
     this.#isTimeSettled = true;
     writeTimestampWords(this.#fields, low, high);
   }
 
-  /** Takes a count that a protocol defines as nanoseconds, and marks an absurd one. Answers whether the record has got a time. */
+  /**
+   * Sets the time from a count that a protocol defines as nanoseconds, and marks the record if the count is
+   * implausible. Returns whether a time was set.
+   */
   statedTime(count: bigint): boolean {
     const nanos = this.times.ofCount(count);
     if (nanos === undefined) this.mark('time', this.times.problem);
@@ -205,7 +218,7 @@ export class RecordWriter {
     return isFound;
   }
 
-  /** Gives the open record the attribute `parse_error`, and tells the sender of it. */
+  /** Gives the open record the attribute `parse_error`, and reports the mark to the sender. */
   mark(kind: MarkKind, cause: string): void {
     const earlier = this.#mark;
     const causes = earlier === undefined ? cause : `${earlier.cause}; ${cause}`;
@@ -221,7 +234,7 @@ export class RecordWriter {
     this.onUnparsed(`its last ${bytes} bytes are cut off by limits.recordBytes`, 'size');
   }
 
-  /** Why the open record, as far as it is written, would be rejected. */
+  /** Returns the reason for which the open record, as written so far, would be rejected. */
   problemWith(labelSet: LabelSet | undefined): Problem | undefined {
     const labels = this.#routing.hasLabelCodec && labelSet?.count !== 0 ? labelSet : undefined;
     return this.#labelsProblem(labels) ?? this.#sizeProblem(labels) ?? this.#attributesProblem();
@@ -248,7 +261,7 @@ export class RecordWriter {
   }
 
   /**
-   * Records with one key, or else with one label set, go to one shard.
+   * Finishes the open record. Its shard is chosen by its key, or else by its label set.
    *
    * @throws LogboomError REQUEST_TOO_LARGE
    */
@@ -257,7 +270,10 @@ export class RecordWriter {
     if (problem !== undefined) this.reject(problem.reason, problem.message);
   }
 
-  /** As `end`, but a record over a limit is left to the caller, who may begin it again in a smaller form. */
+  /**
+   * Works like `end`, but returns the problem of a record that exceeds a limit. The caller may then write it again in a
+   * smaller form.
+   */
   tryEnd(labelSet?: LabelSet, key?: string | Uint8Array): Problem | undefined {
     if (this.times.isAuto && !this.#isTimeSettled) this.findTime(labelSet);
     const source = labelSet?.count === 0 ? undefined : labelSet;
@@ -277,14 +293,17 @@ export class RecordWriter {
     return undefined;
   }
 
-  /** As `end`, for a record that is an unreadable part of the body. */
+  /** Works like `end`, for a record that holds an unreadable part of the body. */
   endUnread(labelSet?: LabelSet, key?: Uint8Array): void {
     const accepted = this.#accepted;
     this.end(labelSet, key);
     this.#unread += this.#accepted - accepted;
   }
 
-  /** Leaves out one record, begun or not. The sender is told `message`, behind the number of the line or the record. */
+  /**
+   * Rejects one record, whether or not it was begun. The sender receives `message`, prefixed with the number of the
+   * line or record.
+   */
   reject(reason: Reason, message: string): void {
     this.#seen += 1;
     this.#rejected.set(reason, (this.#rejected.get(reason) ?? 0) + 1);
@@ -336,7 +355,7 @@ export class RecordWriter {
       this.attribute(parseErrorKey, cause);
   }
 
-  /** An attribute has three heads, and the reference to the labels has one. */
+  /** The margin covers four field headers: three for an attribute, and one for the reference to the labels. */
   #hasRoom(bytes: number): boolean {
     return this.#fields.length + bytes + 4 * fieldHeadBytesMax <= this.limits.records.recordBytesMax;
   }

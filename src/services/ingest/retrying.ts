@@ -1,4 +1,4 @@
-/** Repeats the sink's calls through elections. */
+/** Retries the sink's API calls, so that they survive leader elections. */
 import { shuttingDown } from '../../server/api/common/admission.js';
 import { jitteredBackoffMs } from '../../lib/async/backoff.js';
 import { isLogboomError } from '../../lib/base/errors.js';
@@ -10,13 +10,16 @@ import type { Environment } from '../../lib/base/ports/environment.js';
 export interface RetryParts {
   readonly environment: Pick<Environment, 'clock' | 'random'>;
   readonly waitMs: number;
-  /** Aborts when the sink stops. */
+  /** This signal aborts when the sink stops. */
   readonly stop: AbortSignal;
 }
 
 const retryBackoff = { minMs: 20, maxMs: 1000 };
 
-/** Senders retry little or not at all, so a late answer is better than an error. A full disk does not pass by waiting. */
+/**
+ * Senders retry little or not at all, so a late response is better than an error. DISK_FULL is not retried, because
+ * waiting does not resolve it.
+ */
 export async function retrying<Result>(
   { environment: { clock, random }, waitMs, stop }: RetryParts,
   context: RequestContext,

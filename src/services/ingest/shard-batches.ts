@@ -6,7 +6,7 @@ import type { LabelSet } from './label-sets.js';
 
 export class ShardBatches {
   readonly full: EncodedBatch[] = [];
-  /** The records behind the full batches. They may yet share a batch with those of other requests. */
+  /** The records that follow the full batches. They may yet share a batch with those of other requests. */
   readonly open: RecordSetWriter;
   readonly #maker: BatchMaker;
 
@@ -16,9 +16,9 @@ export class ShardBatches {
   }
 
   /**
-   * Answers the bytes of labels that the batch did not have yet.
+   * Returns the size of the label set if it is new to the batch, and otherwise 0.
    *
-   * @param fields of the record, without its label set
+   * @param fields the encoded record, without its label set
    */
   add(fields: ByteBuffer, labels: LabelSet | undefined): number {
     const { open } = this;
@@ -33,7 +33,7 @@ export class ShardBatches {
   }
 }
 
-/** The most that a record takes of a batch, with its label set. */
+/** Returns an upper bound on the bytes that a record and its label set take in a batch. */
 export function batchBytesOf(fieldsBytes: number, labels: LabelSet | undefined): number {
   if (labels === undefined) return fieldBytes(fieldsBytes);
   return fieldBytes(fieldsBytes + fieldHeadBytesMax) + fieldBytes(labels.encoded.length);

@@ -1,4 +1,7 @@
-/** Where every ingest protocol writes: a body goes in, and the answer comes when its records are durable on a quorum. */
+/**
+ * Every ingest protocol writes through the sink. A write takes a body, and resolves when its records are durable on a
+ * quorum.
+ */
 import { setMaxListeners } from 'node:events';
 import { shuttingDown } from '../../server/api/common/admission.js';
 import { withAnySignal } from '../../lib/async/abort.js';
@@ -40,42 +43,51 @@ export interface SinkParts {
 }
 
 export interface IngestRequest<Options, Report = unknown> {
-  /** The label of metrics. */
+  /** The value of the `protocol` label in metrics. */
   readonly protocol: string;
   readonly topic: string;
   readonly format: Format<Options, RecordWriter, Report>;
   readonly options: Options;
   readonly body: Uint8Array;
-  /** The caller needs the body no more, nor anything else in its memory. Otherwise it must stay as it is until the write has ended. */
+  /**
+   * The caller transfers the body and its whole underlying buffer to the sink. Otherwise the caller must leave the body
+   * unchanged until the write has ended.
+   */
   readonly givesBody?: boolean;
-  /** As in Content-Encoding. */
+  /** The body's encodings, named and ordered as in Content-Encoding. */
   readonly encodings?: readonly string[] | undefined;
-  /** Makes the write idempotent. Without it, a record may be stored twice when a leader changes. */
+  /** A producer makes the write idempotent. Without one, a record may be stored twice when a leader changes. */
   readonly producer?: IngestProducer | undefined;
-  /** Each of its parts wins over that of the topic's setting. */
+  /** Each field that is set here overrides the same field of the topic's setting. */
   readonly time?: TimeSetting;
-  /** A random number. Writes with the same one put their records without key and labels into the same shard. */
+  /**
+   * A random number that selects the shard for records without a key or labels. Writes with the same number use the
+   * same shard.
+   */
   readonly shardChoice?: number;
-  /** Its protocol cannot refuse, so the listener waits for `turn` before it reads more, and a rate limit lets the request in. */
+  /**
+   * A rate limit does not refuse this request. Its sender could not retry, so the listener awaits `waitForRateLimit`
+   * before it reads more.
+   */
   readonly isPaced?: boolean;
 }
 
 export interface IngestResult<Report = unknown> {
   readonly accepted: number;
   readonly rejected: number;
-  /** Of the first few rejected records. */
+  /** The problems of the first few rejected records. */
   readonly problems: readonly Problem[];
-  /** Of those accepted, how many the producer had stored before. */
+  /** The number of accepted records that the producer had stored before. */
   readonly repeated: number;
-  /** Of those accepted, how many have a mark. */
+  /** The number of accepted records that have a mark. */
   readonly marked: number;
-  /** Of the first few marked records. */
+  /** The marks of the first few marked records. */
   readonly marks: readonly Mark[];
-  /** What the format has returned. */
+  /** The return value of `Format.decode`. */
   readonly report: Report;
 }
 
-/** A sender that waits for its turn learns of a changed limit after so long. */
+/** A throttled sender checks at this interval whether its limit has changed. */
 const turnCheckMs = 1000;
 
 const noBytes = new Uint8Array(0);
@@ -99,7 +111,7 @@ export class Sink {
     this.limits = parts.limits;
     this.#topics = new TopicDirectory(parts.api, parts.environment.clock);
     this.#metrics = new IngestMetrics(parts.environment);
-    // Those who wait are bounded by the listeners' limits on connections.
+    // The queue needs no limit, because the listeners' limits on connections bound the number of waiters.
     this.#budget = new Semaphore(parts.inFlightBytes);
     this.#retry = { environment: parts.environment, waitMs: parts.waitMs, stop: this.#stop.signal };
     this.#queues = new WriteQueues({ ...parts, ...this.#retry });
@@ -108,7 +120,8 @@ export class Sink {
   }
 
   /**
-   * Whether the sender may append to the topic; to be asked before its body is read. `write` asks again.
+   * Checks that the sender may append to the topic. A listener calls this before it reads the body, and `write` checks
+   * again.
    *
    * @throws LogboomError TOKEN_MISSING, TOKEN_INVALID, TOKEN_EXPIRED, STREAM_NAME_INVALID, PERMISSION_DENIED
    */
@@ -124,21 +137,22 @@ export class Sink {
   }
 
   /**
-   * Resolves when the rate limits let this sender go on, or when the signal aborts. The caller is to hold no memory meanwhile, because
-   * other senders need it. Undefined if nobody has to wait.
+   * Resolves when the rate limits allow this sender to continue, or when the signal aborts. The caller must hold no
+   * memory reservation meanwhile, because other senders need it. Returns undefined if no sender is throttled.
    */
   turn(topic: string, context: RequestContext): Promise<void> | undefined {
-    // Whatever has ended the wait, the next write meets and reports.
+    // An error is ignored here, because the next write meets it too and reports it.
     return this.#throttles.isEmpty ? undefined : this.#awaitTurn(topic, context).catch(() => {});
   }
 
-  /** For a listener that has appended by itself, and was told to wait. */
+  /** Records a throttle that a listener received from an append that bypassed the sink. */
   throttled(topic: string, token: string | undefined, throttleMs: number): void {
     this.#throttles.note({ topic, token }, throttleMs);
   }
 
   /**
-   * Memory for a body, from before it is read until its write has ended. Resolves with the function that gives it back.
+   * Reserves memory for a body, from before it is read until its write has ended. Resolves with the function that
+   * releases it.
    *
    * @throws LogboomError QUEUE_FULL, SHUTTING_DOWN; the signal's reason
    */
@@ -156,7 +170,7 @@ export class Sink {
     }
   }
 
-  /** As `reserve`; undefined where that would wait or fail. */
+  /** Works like `reserve`, but returns undefined instead of waiting or failing. */
   tryReserve(bytes: number): (() => void) | undefined {
     return this.#isClosed ? undefined : this.#budget.tryAcquire(bytes);
   }
@@ -195,7 +209,7 @@ export class Sink {
       throw error;
     } finally {
       if (body.isOwned) freeBytes(body.bytes);
-      // Its reservation ends now, and its group may last longer.
+      // The body is dropped because its reservation ends now, while the write's group may live longer.
       body.bytes = noBytes;
       this.#writeCount -= 1;
       if (this.#writeCount === 0) for (const resolve of this.#onIdle.splice(0)) resolve();
@@ -223,7 +237,7 @@ export class Sink {
     if (this.#writeCount > 0) await new Promise<void>((resolve) => this.#onIdle.push(resolve));
   }
 
-  /** Ends what is in progress with SHUTTING_DOWN. */
+  /** Fails the writes in progress with SHUTTING_DOWN. */
   stop(): void {
     this.#isClosed = true;
     this.#stop.abort(shuttingDown());
@@ -328,7 +342,7 @@ export class Sink {
     work: (signal: AbortSignal) => Promise<Value>,
   ): Promise<Value> {
     return withAnySignal([this.#stop.signal, ...signals.filter((signal) => signal !== undefined)], (signal) => {
-      // The calls to all shards of a topic listen to it.
+      // The calls to all shards of a topic listen to this signal.
       setMaxListeners(0, signal);
       return work(signal);
     });

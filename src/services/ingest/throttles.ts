@@ -1,12 +1,13 @@
 /**
- * What the API has told the senders of a topic and token to wait. A request may be many appends, so the sink makes them all on credit,
- * and keeps further requests out meanwhile: a request is then stored whole or refused whole, and a refused one is never parsed.
+ * Tracks how long the API has throttled the senders of each topic and token. A request may need many appends, so the
+ * sink makes all of them even beyond the rate limit, and refuses later requests until the throttle ends. A request is
+ * thus stored or refused as a whole, and a refused one is never parsed.
  */
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import { formatRate } from '../../lib/base/units.js';
 
-/** Who sends where, and the limits that this node knows of. */
+/** A topic and a token, with their rate limits as this node knows them. */
 export interface Flow {
   readonly topic: string;
   readonly token: string | undefined;
@@ -16,7 +17,7 @@ export interface Flow {
 
 interface Throttle {
   untilMs: number;
-  /** The limits under which it began, from when they are known. A change of them ends it. */
+  /** The limits under which the throttle began, set as soon as they are known. The throttle ends if they change. */
   limits?: string | undefined;
 }
 
@@ -30,7 +31,7 @@ const limitsOf = ({ topicLimit, tokenLimit }: Flow): string => `${topicLimit} ${
 export class Throttles {
   readonly #clock: Clock;
   readonly #throttles = new Map<string, Throttle>();
-  /** Of the bodies that are let in and not answered. */
+  /** For each flow, the size of the bodies that are admitted and still in progress. */
   readonly #openBytes = new Map<string, number>();
   #sweepSize = sweepSizeMin;
 
@@ -67,9 +68,10 @@ export class Throttles {
   }
 
   /**
-   * Lets a request in, with others that are under way up to the bytes of one second: the API has not answered those yet.
+   * Admits a request. Requests in progress are limited to one second's worth of bytes, because the API has not yet been
+   * able to throttle them.
    *
-   * @returns the function to call when it is answered; undefined without a limit
+   * @returns the function to call when the request has ended, or undefined if the flow has no limit
    * @throws LogboomError QUEUE_FULL
    */
   admit(flow: Flow, bytes: number): (() => void) | undefined {

@@ -1,4 +1,4 @@
-/** What the sink knows of topics: how many shards each has, which of them holds a producer, the time setting and the rate limit. */
+/** Looks up and caches each topic's shard count, time setting and rate limit, and finds the shard that holds a producer. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { shardName, shardOfKey } from '../../lib/base/shards.js';
 import { timeModes } from '../../lib/parsers/event-time/finder.js';
@@ -14,7 +14,7 @@ export interface Topic {
 
 interface Known extends Topic {
   checkedMs: number;
-  /** It is set while writes wait for a check. */
+  /** This promise is set while writes wait for a refresh of the entry. */
   checked?: Promise<void> | undefined;
 }
 
@@ -34,14 +34,17 @@ export class TopicDirectory {
     this.#clock = clock;
   }
 
-  /** As `describe`; undefined where that would have to ask or to wait. */
+  /** Returns the cached topic, or undefined if `describe` would have to call the API or to wait. */
   known(topic: string): Topic | undefined {
     const known = this.#known.get(topic);
     if (known === undefined || known.checked !== undefined) return undefined;
     return this.#clock.monotonicMs() - known.checkedMs < freshMs ? known : undefined;
   }
 
-  /** Creates a missing topic. A write waits only briefly for the check of an old entry, so that an election in one shard holds up no other. */
+  /**
+   * Creates the topic if it is missing. A write waits only briefly for the refresh of a stale entry, so that an
+   * election in one shard does not delay the other shards.
+   */
   async describe(topic: string, context: RequestContext): Promise<Topic> {
     const known = this.#known.get(topic);
     if (known === undefined) return this.#findOrCreate(topic, context);
@@ -55,7 +58,7 @@ export class TopicDirectory {
           timer.cancel();
           resolve();
         };
-        // Whatever stands in its way, the append meets as well.
+        // A failed refresh is ignored, because the append meets the same error.
         this.#find(topic, check).then(onChecked, onChecked);
       });
     }
@@ -64,7 +67,10 @@ export class TopicDirectory {
     return this.#known.get(topic) ?? known;
   }
 
-  /** The shard that knows the producer; it may have begun there before the topic grew. */
+  /**
+   * Returns the shard that knows the producer. That may differ from the shard of its hash if the topic has grown since
+   * the producer began.
+   */
   async shardOfProducer(
     topic: string,
     producerId: string,
@@ -81,7 +87,7 @@ export class TopicDirectory {
     return { ...known, shard: found < 0 ? usual : found };
   }
 
-  /** As `describe`, but it creates nothing, and is undefined after a failure. */
+  /** Works like `describe`, but creates no topic, and returns undefined on failure. */
   async peek(topic: string, context: RequestContext): Promise<Topic | undefined> {
     return this.known(topic) ?? this.#find(topic, context).catch(() => undefined);
   }

@@ -1,4 +1,7 @@
-/** Stores writes to one topic together: one task parses them, and they share batches. Each is still answered by itself. */
+/**
+ * Stores writes to one topic together: one task parses them, and they share batches. Each write still gets its own
+ * result.
+ */
 import { setMaxListeners } from 'node:events';
 import { linkAbort } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
@@ -22,7 +25,7 @@ export interface GroupParts extends RetryParts {
   readonly limits: IngestLimits;
   /** The memory for batches that are larger than their bodies. */
   readonly growth: Semaphore;
-  /** Takes writes that this group gives up, to send them as another. */
+  /** Takes the writes that this group gives up, and sends them as a new group. */
   readonly sendAgain: (writes: readonly Write[]) => void;
 }
 
@@ -34,22 +37,28 @@ interface Member {
   batchesLeft: number;
   repeated: number;
   failure?: { readonly error: unknown } | undefined;
-  /** The shards that have refused a batch that it shared, so that the fault may be another's. */
+  /** The shards that refused a batch which this write shared with others. Another write may be at fault there. */
   doubtfulShards?: Set<number>;
 }
 
-/** A group takes milliseconds. One that takes this long has a request that stalls the worker, and the others are not to wait for it. */
+/**
+ * Decoding a group takes milliseconds. If it takes this long, one request is stalling the worker, and the others must
+ * not wait for it.
+ */
 const patienceMs = 3000;
 
 export class WriteGroup {
   readonly #parts: GroupParts;
-  /** Those that are neither answered nor passed on. Admission counts no others, so nothing of them is kept. */
+  /**
+   * The writes that are neither settled nor passed on. The memory budget does not count other writes, so the group
+   * keeps no reference to them.
+   */
   readonly #writes = new Set<Write>();
-  /** Aborts when the sink stops, or when all senders have left. */
+  /** This controller aborts when the sink stops, or when all senders have left. */
   readonly #ended = new AbortController();
   readonly #members: (Member | undefined)[] = [];
 
-  /** @param writes with the same topic, token and routing */
+  /** @param writes must have the same topic, token and routing */
   constructor(parts: GroupParts, writes: readonly Write[]) {
     this.#parts = parts;
     const onLeft = (): void => this.#endIfAllLeft();
@@ -59,14 +68,14 @@ export class WriteGroup {
       else this.#writes.add(write);
       write.onLeft = onLeft;
     }
-    // The appends to all shards of a topic listen to it.
+    // The appends to all shards of a topic listen to this signal.
     setMaxListeners(0, this.#ended.signal);
   }
 
   /**
-   * Resolves when every write is answered or passed on, and never rejects.
+   * Resolves when every write is settled or passed on, and never rejects.
    *
-   * @param endTurn is called when the worker is free, and the batches have their memory
+   * @param releasePermit is called when the worker is free, and the batches have their memory
    */
   async run(endTurn: () => void): Promise<void> {
     const [first] = this.#writes;
@@ -90,7 +99,7 @@ export class WriteGroup {
     }
   }
 
-  /** Answers the writes that need no append, passes on those that were not decoded, and makes members of the others. */
+  /** Settles the writes that need no append, passes on those that were not decoded, and makes members of the others. */
   async #decode(first: Write): Promise<readonly BatchesOfShard[]> {
     const writes = [...this.#writes];
     let decoded: Decoded;
@@ -98,7 +107,7 @@ export class WriteGroup {
       decoded = await this.#runTask(first, writes);
     } catch (error) {
       if (writes.length === 1 || this.#ended.signal.aborted) throw error;
-      // Only the one that has killed or stalled the worker will do so again.
+      // Each write is retried alone, so that only the one that killed or stalled the worker fails.
       for (const write of writes) this.#passOn([write]);
       return [];
     }
@@ -120,11 +129,15 @@ export class WriteGroup {
     return shards;
   }
 
-  /** It is awaited even when the senders have left: a body counts against its reservation until a worker has taken it. */
+  /**
+   * The task is awaited even when the senders have left: a body counts against its reservation until a worker has taken
+   * it.
+   */
   async #runTask(first: Write, writes: readonly Write[]): Promise<Decoded> {
     const { workers, limits, environment } = this.#parts;
     const { routing } = first;
-    // By chance: a counter that all topics share would give senders that take turns the same shards every time.
+    // The shard is random, because a counter shared by all topics would give alternating senders the same shards every
+    // time.
     const drawnShard = environment.random.nextUint32() % routing.shardCount;
     const requests = writes.map((write) => jobOf(write, (write.defaultShard ??= drawnShard)));
     const isMoved = writes.length === 1 && first.body.isOwned;
@@ -141,8 +154,8 @@ export class WriteGroup {
   }
 
   /**
-   * Bodies that were compressed better than their batches are need more memory than they have reserved. The group keeps its turn
-   * until it has that, so that no further bodies are decoded meanwhile.
+   * Bodies that were compressed better than their batches are need more memory than they have reserved. The group keeps
+   * its worker permit until it has that memory, so that no further bodies are decoded meanwhile.
    */
   #reserveGrowth(shards: readonly BatchesOfShard[]): Promise<() => void> | undefined {
     let bytes = 0;
@@ -151,7 +164,7 @@ export class WriteGroup {
     return bytes > 0 ? this.#parts.growth.acquire(bytes, this.#ended.signal) : undefined;
   }
 
-  /** One batch after another, so that a retry cannot change their order. */
+  /** Appends one batch at a time, so that a retry cannot reorder the batches. */
   async #appendAll(first: Write, { shard, batches }: BatchesOfShard): Promise<void> {
     let { producer } = first;
     let failed: { readonly error: unknown; readonly batch: GroupBatch } | undefined;
@@ -177,7 +190,7 @@ export class WriteGroup {
     }
   }
 
-  /** Answers whether the producer had stored the batch before. */
+  /** Returns whether the producer had stored the batch before. */
   async #append(
     { topic, routing, context: { authorization }, onThrottled }: Write,
     shard: number,
@@ -233,7 +246,7 @@ export class WriteGroup {
 /** A leader with lower limits than this node's refuses a whole batch for one record, or for its size. */
 function mayBlameOne(error: unknown): boolean {
   if (!isLogboomError(error) || isTransient(error)) return false;
-  // A token that is withdrawn ends an append that may be stored all the same.
+  // Revoking a token fails an append that may still be stored, so such an append must not be sent again.
   return error.reason !== 'STREAM_NOT_FOUND' && error.facts['outcome'] !== 'unknown';
 }
 

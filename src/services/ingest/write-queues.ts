@@ -1,6 +1,6 @@
 /**
- * Gathers concurrent writes into groups. A write that finds nothing under way leaves at once. Those that come meanwhile are the next
- * group, so groups grow with the load, and an idle node adds no wait.
+ * Gathers concurrent writes into groups. A write is sent at once if no other is in progress. The writes that arrive
+ * meanwhile form the next group, so groups grow with the load, and an idle node adds no delay.
  */
 import { withAnySignal } from '../../lib/async/abort.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
@@ -17,22 +17,25 @@ export interface QueuesParts extends Omit<GroupParts, 'growth' | 'sendAgain'> {
 interface Queue {
   readonly writes: Write[];
   bytes: number;
-  /** The writes that are not answered, those under way included, and the most of them since the last group left. */
+  /**
+   * `open` counts the unsettled writes, including those in progress. `openMax` is its peak since the last group was
+   * sent.
+   */
   open: number;
   openMax: number;
-  /** So many writes end the wait for more. */
+  /** The queue stops waiting for more writes once it has this many. */
   expected: number;
   wake: (() => void) | undefined;
 }
 
-/** The records of so many bytes of bodies usually fit into one batch. A larger body has nothing to gain from others. */
+/** Bodies of this total size usually fit into one batch. A larger body gains nothing from grouping. */
 const groupBytes = 2 ** 20;
 const groupWritesMax = 1024;
 /** The longest that a group waits for the one before it, which an election in one of its shards may hold up. */
 const gatherMsMax = 50;
 /**
- * An append costs about as much as ten small requests do. So while several senders are at work, groups keep this distance, unless
- * all of them are waiting.
+ * An append costs about as much as ten small requests. So while several senders are active, groups are sent at this
+ * interval, unless all senders are waiting.
  */
 const groupEveryMs = 20;
 
@@ -57,7 +60,8 @@ export class WriteQueues {
     const { topic, routing, context, body } = write;
     // A batch has one producer, and a repeated request is recognized by batches that are the same as before.
     if (write.producer !== undefined || body.bytes.length >= groupBytes) return void this.#send([write]);
-    // An append is made with one token, which the leader checks, and whose withdrawal ends it.
+    // The token is part of the key, because an append carries one token: the leader checks it, and revoking it fails
+    // the append.
     const key = `${topic} ${routing.shardCount} ${routing.hasLabelCodec} ${context.authorization ?? ''}`;
     const known = this.#queues.get(key);
     const queue = known ?? { writes: [], bytes: 0, open: 0, openMax: 0, expected: groupWritesMax, wake: undefined };
@@ -91,14 +95,14 @@ export class WriteQueues {
     }
   }
 
-  /** Resolves when the next group is to leave, after one has just left. */
+  /** Waits from the sending of one group until the next group is due. */
   async #gather(queue: Queue, ended: Promise<void>): Promise<void> {
     const { clock } = this.#parts.environment;
     const nextMs = clock.monotonicMs() + groupEveryMs;
     queue.openMax = queue.open;
     queue.expected = groupWritesMax;
     await this.#wait(queue, gatherMsMax, ended);
-    // A single sender is all there is to expect, so it never waits.
+    // A lone sender never waits, because no other writes are expected.
     queue.expected = Math.min(groupWritesMax, queue.openMax);
     if (queue.expected > 1) await this.#wait(queue, nextMs - clock.monotonicMs());
   }

@@ -7,14 +7,14 @@ import type { Routing } from './record-writer.js';
 export interface IngestProducer {
   readonly id: string;
   readonly epoch: number;
-  /** Of the first record that is accepted. Rejected records take no number. */
+  /** The number of the first record that is accepted. Rejected records take no number. */
   readonly firstRecordNumber: number;
 }
 
 export interface Body {
-  /** It is replaced when its memory comes back from a worker. */
+  /** This view is replaced when a worker transfers the memory back. */
   bytes: Uint8Array;
-  /** Its memory is the sink's, and can go to a worker without a copy. */
+  /** The sink owns the memory, and can transfer it to a worker without a copy. */
   readonly isOwned: boolean;
 }
 
@@ -26,17 +26,17 @@ export interface Write {
   readonly encodings: readonly string[] | undefined;
   readonly producer: IngestProducer | undefined;
   readonly routing: Omit<Routing, 'defaultShard'>;
-  /** If it is not given, the write's group draws one. */
+  /** If this is undefined, the write's group picks a shard at random. */
   defaultShard: number | undefined;
   readonly timing: Timing;
   readonly context: RequestContext;
-  /** It is set when the write goes a second time, and its records for the other shards are stored already. */
+  /** The shards to which a retried write is limited. Its records for the other shards are stored already. */
   onlyShards: Set<number> | undefined;
-  /** Whoever holds the write sets this, to learn that its sender has left. */
+  /** The queue or group that holds the write sets this callback, to learn that the sender has left. */
   onLeft: (() => void) | undefined;
-  /** Its queue sets this, to learn of the answer before the sender does. */
+  /** The write's queue sets this callback, to learn before the sender does that the write has settled. */
   onAnswered: (() => void) | undefined;
-  /** The API has asked its sender to wait for so long. */
+  /** Reports that the API has throttled the sender for this long. */
   readonly onThrottled: (throttleMs: number) => void;
   /** @param repeated how many of the records the producer had stored before */
   readonly resolve: (decoded: DecodedRequest, repeated: number) => void;
