@@ -20,7 +20,7 @@ const idleMs = 5 * 60_000;
 export class EnginePool {
   readonly #parts: PoolParts;
   readonly #all = new Set<EngineProcess>();
-  /** The one that has waited longest first. */
+  /** The process that has been idle longest comes first. */
   readonly #idle: Idle[] = [];
   readonly #starts: Counter;
   readonly #processes: Gauge;
@@ -33,7 +33,7 @@ export class EnginePool {
     this.#processes.set(0);
   }
 
-  /** The caller has a turn of `sql.concurrent`. */
+  /** The caller must hold a slot of `sql.concurrent`. */
   take(owner: string | undefined): EngineProcess {
     const { configuration, environment } = this.#parts;
     const own = this.#idle.findLast((idle) => idle.owner === owner && idle.engine.isAlive);

@@ -91,7 +91,7 @@ function executionOf({ statement, parameters, format, noPushdown, allowPartial }
 
 function parameterOf({ boolean, integer, real, text, blob, json }: SqlValue): Parameter {
   if (boolean !== undefined) return { value: String(boolean), type: 'BOOLEAN' };
-  // Functions that take an INTEGER refuse a BIGINT, and a literal of this size would be one too.
+  // A small integer is an INTEGER, as a literal would be, because functions that take an INTEGER refuse a BIGINT.
   if (integer !== undefined)
     return { value: integer, type: Math.abs(Number(integer)) < 2 ** 31 ? 'INTEGER' : 'BIGINT' };
   if (real !== undefined) return { value: String(real), type: 'DOUBLE' };

@@ -1,4 +1,4 @@
-/** Runs statements: their turns, their time, their processes and their metrics. */
+/** Runs statements in child processes, with limits on concurrency and time, and records their metrics. */
 import type { CallContext } from '../../server/api/common/context.js';
 import { orAborted } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
@@ -56,7 +56,7 @@ export class Statements {
     this.#running.set(0);
   }
 
-  /** Answers the outcome, unless that is a failure. */
+  /** Returns the outcome, or throws it if it is a failure. */
   async run(job: Job, outer: CallContext, emit: Emit): Promise<Outcome> {
     const { environment, configuration } = this.#parts;
     const { timeoutMs } = configuration.sql;
@@ -111,7 +111,7 @@ export class Statements {
       if (outcome.type === 'failed') throw new LogboomError(outcome.reason, outcome.message, { facts: outcome.facts });
       return outcome;
     } finally {
-      // Ending the process is the one cancellation that works whatever it does.
+      // Killing the process is the only cancellation that works whatever the process is doing.
       if (engine !== undefined && isReusable) this.#pool.keep(engine, authorization);
       else engine?.kill();
       release();
@@ -121,16 +121,16 @@ export class Statements {
 }
 
 function requireText(text: string): void {
-  // DuckDB would check the whole text and run only what is before it.
+  // DuckDB would check the whole text and run only the part before the NUL.
   if (text.includes('\0')) throw invalidStatement('The statement has a NUL character. Write chr(0).', 'Parser');
   if (text.length <= statementLengthMax) return;
   const message = `The statement has more than ${statementLengthMax} characters. Shorten it, or pass values as parameters.`;
   throw new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'statement', max: statementLengthMax } });
 }
 
-/** Answers the questions of the child about one statement. */
+/** Serves the child's requests during one statement. */
 class Conversation {
-  /** Why a question was refused. */
+  /** The error for which a request of the child was first refused. */
   refusal: Error | undefined;
   readonly #parts: TableParts;
   readonly #tables: Tables;

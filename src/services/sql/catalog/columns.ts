@@ -4,7 +4,7 @@ import { systemColumns } from './system-columns.js';
 
 export interface CatalogColumn {
   readonly name: string;
-  /** DuckDB's name. */
+  /** The name of the type in DuckDB. */
   readonly type: string;
 }
 
@@ -27,7 +27,7 @@ function columnOf(notation: string): CatalogColumn {
   return { name, type: `${shorthands[type.charAt(0)]}${type.slice(1)}` };
 }
 
-/** Those of the information schema have it in their names. */
+/** The keys of the information schema's relations have the prefix `information_schema.`. */
 export const catalogColumns: ReadonlyMap<string, readonly CatalogColumn[]> = new Map(
   Object.entries({ ...systemColumns, ...standardColumns }).map(([name, list]) => [
     name,

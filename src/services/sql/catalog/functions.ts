@@ -24,7 +24,7 @@ const typeOids = mapOf([
   ),
 ]);
 
-/** Those of the system's own tables that other relations refer to. `pg_class` does not list them. */
+/** The OIDs of the system tables that other relations refer to. `pg_class` does not list these tables. */
 const systemOids = Object.entries({
   pg_tablespace: 1213,
   pg_type: 1247,
@@ -43,10 +43,10 @@ const systemOids = Object.entries({
 const bare = (name: string): string => `replace(replace(${name}::VARCHAR, '"', ''), 'pg_catalog.', '')`;
 const quoted = (name: string): string =>
   `regexp_replace(replace(${name}, '"', '""'), '(?s)^([0-9].*|.*[^a-z0-9_].*|time|user|order|group|table|select|)$', '"\\1"')`;
-/** Of a table that is given by its name or its OID. */
+/** Returns an expression for the OID of a table that is given by its name or its OID. */
 const tableOid = (name: string): string => `(SELECT any_value(_oid) FROM ${tablesRelation} WHERE
   list_contains([_oid::VARCHAR, _schema || '.' || _name, if(_schema = 'public', _name, NULL)], ${bare(name)}))`;
-/** The catalog has only what the caller may read, and nobody may do more. */
+/** Only read privileges hold: the catalog lists only tables that the caller may read, and nobody may write. */
 const isReading = (count: number): string => `regexp_matches(_${count}, 'select|usage|connect', 'i')`;
 const setting = ({ settings }: SessionFacts): string => `${mapOf([...settings])}[lower(_1)]`;
 
@@ -66,7 +66,7 @@ export const catalogFunctions: Readonly<Record<string, MacroBody>> = {
   ...each<MacroBody>('current_user current_role session_user user', (_, { user }) => quoteString(user)),
   pg_get_userbyid: quoteString(owner),
   ...each('pg_encoding_to_char pg_client_encoding getdatabaseencoding', "'UTF8'"),
-  // Pools send it when they take a connection back. No lock can have been taken.
+  // Connection pools call this when a connection is returned. There are no locks to release.
   pg_advisory_unlock_all: "''",
 
   format_type: `${typeLabels}[_1::INTEGER]`,
@@ -79,7 +79,7 @@ export const catalogFunctions: Readonly<Record<string, MacroBody>> = {
   pg_regproc_name: bare('_1'),
 
   pg_table_is_visible: `_1 IN (SELECT _oid FROM ${tablesRelation} WHERE _schema = 'public')`,
-  // JDBC sorts by the first, and DuckDB refuses to sort by a constant.
+  // The body is not a plain `true`, because JDBC sorts by pg_type_is_visible, and DuckDB refuses to sort by a constant.
   ...each(
     `pg_type_is_visible pg_function_is_visible pg_collation_is_visible pg_opclass_is_visible pg_operator_is_visible
     pg_opfamily_is_visible pg_conversion_is_visible pg_statistics_obj_is_visible`,
@@ -114,7 +114,7 @@ export const catalogFunctions: Readonly<Record<string, MacroBody>> = {
   _pg_expandarray: 'unnest(list_transform(_1, lambda _x, _n: {x: _x, n: _n}))',
 };
 
-/** These are called without parentheses, too. */
+/** The functions that can also be called without parentheses. */
 export const bareFunctions = [
   'current_catalog',
   'current_role',

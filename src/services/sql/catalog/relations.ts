@@ -8,9 +8,9 @@ import type { SessionFacts, TableName } from '../common/sql.js';
 
 type Constant = string | number | boolean | null;
 
-/** As in PostgreSQL, but for `archive`. */
+/** The OIDs follow PostgreSQL's, except that `archive` is Logboom's own schema. */
 export const namespaceOids = { pg_catalog: 11, public: 2200, information_schema: 13_000, archive: 16_000 };
-/** Tables get the numbers from here to 2^31. */
+/** Tables get the OIDs from here to 2^31. */
 const firstTableOid = 16_384;
 const ownerOid = 10;
 const heapOid = 2;
@@ -24,15 +24,15 @@ export const tablesRelation = `${catalogSchema}.readable`;
 
 export const literal = (value: Constant): string => (typeof value === 'string' ? quoteString(value) : String(value));
 
-/** Where the rows of a relation come from, and the expressions of its columns. The other columns are null, or false. */
+/** The source of a relation's rows, and the expressions of its columns. The other columns are null, or false. */
 interface Content {
   readonly from?: string;
   readonly values: Readonly<Record<string, string | number | boolean>>;
-  /** Its other integers are 0, which is how the system's tables say "none". */
+  /** Integer columns without an expression are 0, which means "none" in the system tables. */
   readonly hasZeros?: boolean;
 }
 
-/** Its columns are named as those of the relation. */
+/** Makes a relation's content from literal rows, whose keys are the relation's column names. */
 function listed(list: readonly Readonly<Record<string, Constant>>[], values: Content['values'] = {}): Content {
   const names = Object.keys(list[0] ?? {});
   const rows = list.map((row) => `(${Object.values(row).map(literal).join(', ')})`).join(', ');
@@ -92,7 +92,10 @@ const types = listed(
   },
 );
 
-/** The others are empty: Logboom has no indexes, constraints, sequences and so on. Clients ask all the same. */
+/**
+ * Relations that are not listed here are empty. Logboom has no indexes, constraints, sequences and so on, but clients
+ * still query them.
+ */
 const contents: Readonly<Record<string, Content | ((session: SessionFacts) => Content)>> = {
   pg_am: listed([{ oid: heapOid, amname: 'heap', amtype: 't' }]),
   pg_attribute: forEachTable({
@@ -203,7 +206,10 @@ export function relationQuery(name: string, session: SessionFacts): string {
   return `SELECT ${list.join(', ')} ${content === undefined ? 'WHERE false' : `FROM ${content.from}`}`;
 }
 
-/** Of `tablesRelation`. An OID comes from the name, because clients look it up in one query and use it in the next, on any node. */
+/**
+ * Returns the query that defines `tablesRelation`. An OID is a hash of the name, because clients look it up in one
+ * query and use it in the next, on any node.
+ */
 export function tablesQuery(tables: readonly TableName[]): string {
   const taken = new Set<number>();
   const range = 2 ** 31 - firstTableOid;

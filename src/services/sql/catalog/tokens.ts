@@ -3,15 +3,15 @@ import { LogboomError } from '../../../lib/base/errors.js';
 
 export interface Token {
   readonly kind: 'word' | 'quoted' | 'string' | 'number' | 'parameter' | 'symbol';
-  /** As written. */
+  /** The token as it is written. */
   readonly text: string;
-  /** The white space and comments before it. */
+  /** The white space and comments before the token. */
   readonly lead: string;
   /** A word in lower case; a quoted name or a string without its quotes; otherwise the text. */
   readonly value: string;
 }
 
-/** This runs on the thread of consensus, which so many tokens hold up for some tens of milliseconds. */
+/** Tokenizing runs on the consensus thread, which this many tokens block for some tens of milliseconds. */
 const tokensMax = 20_000;
 
 const space = /\s+|--[^\n\r]*/y;
@@ -40,7 +40,7 @@ export function tokenize(sql: string): Token[] {
   }
 }
 
-/** The statements between semicolons, without the empty ones. */
+/** Splits at semicolons, and drops empty statements. */
 export function splitStatements(tokens: readonly Token[]): Token[][] {
   const statements: Token[][] = [[]];
   for (const token of tokens) {
@@ -53,7 +53,7 @@ export function splitStatements(tokens: readonly Token[]): Token[][] {
 export const textOf = (tokens: readonly Token[]): string =>
   tokens.map(({ lead, text }, index) => (index === 0 ? text : lead + text)).join('');
 
-/** Whether it is one of these keywords or symbols, and not a string or a quoted name that reads the same. */
+/** Whether the token is one of these keywords or symbols, and not a string or a quoted name that reads the same. */
 export const isKey = (token: Token | undefined, ...keys: readonly string[]): boolean =>
   (token?.kind === 'word' || token?.kind === 'symbol') && keys.includes(token.value);
 
@@ -75,7 +75,7 @@ function skipSpace(sql: string, from: number): number {
   }
 }
 
-/** Comments nest. Undefined if this one does not end. */
+/** Returns the end of a comment, which may contain nested ones, or undefined if it is not closed. */
 function commentEnd(sql: string, at: number): number | undefined {
   commentEdge.lastIndex = at;
   for (let depth = 0; ;) {

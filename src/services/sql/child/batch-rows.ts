@@ -7,15 +7,15 @@ import { decodeBatches } from '../common/batches.js';
 import type { BatchesPage } from '../common/messages.js';
 import { appendTimes, attributes, hasRoomAfter, lines, setSeq, times, type PageRows } from './chunk.js';
 
-/** The candidates whose batch is in the thread's room for decompression. */
+/** The candidates whose batch is currently in the thread's shared decompression buffer. */
 let roomOwner: Candidates | undefined;
 
 export class BatchRows implements PageRows {
   readonly #wanted: WantedColumns;
-  /** What is left of the page. `#candidates` reads it. */
+  /** The unread part of the page. `#candidates` shares this object, and sees its changes. */
   readonly #range: { fromSeq: number; readonly toSeq: number };
   readonly #candidates: Candidates;
-  /** The next one is the last. */
+  /** The remaining batches, in reverse order. */
   readonly #batches: Batch[];
 
   constructor({ fromSeq, toSeq, batches }: BatchesPage, query: string, wanted: WantedColumns) {
@@ -35,7 +35,10 @@ export class BatchRows implements PageRows {
     return rows;
   }
 
-  /** Adds rows from `first` on, and answers how many the chunk has then. A header would count erased records too. */
+  /**
+   * Adds rows from index `first` on, and returns the chunk's new row count. Rows are counted one by one, because a
+   * batch header counts erased records too.
+   */
   #decode(batch: Batch, first: number): number {
     const candidates = this.#candidates;
     const { reader } = candidates;
@@ -54,11 +57,11 @@ export class BatchRows implements PageRows {
       if (wanted.line) lines.set(row, reader.bytes, reader.start, reader.end);
       if (wanted.attributes) attributes.set(row, reader.labels, reader.attributes(), wanted.attributeNames);
     }
-    // Where to go on if another scan takes the room meanwhile.
+    // The scan resumes here if another scan overwrites the decompression buffer meanwhile.
     this.#range.fromSeq = reader.seq + 1;
     return row;
   }
 }
 
-/** Rounded down, also before 1970. */
+/** Rounds down, also for times before 1970. */
 const microsOf = (nanos: bigint): bigint => (nanos < 0n ? nanos - 999n : nanos) / 1000n;

@@ -1,4 +1,4 @@
-/** The child's end of the channel to its node. It blocks, because DuckDB's table functions must answer before they return. */
+/** The child's end of the channel to its node. Its calls block, because DuckDB's table functions are synchronous. */
 import { readSync, writeSync } from 'node:fs';
 import { deserialize } from 'node:v8';
 import { LogboomError } from '../../../lib/base/errors.js';

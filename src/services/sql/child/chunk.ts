@@ -1,4 +1,7 @@
-/** The rows that DuckDB gets next. It calls back on the main thread, one call at a time, so all scans share these. */
+/**
+ * The buffers for the next chunk of rows. DuckDB calls back on the main thread, one call at a time, so all scans share
+ * them.
+ */
 import { AttributesColumn, chunkRows, TextColumn } from './columns.js';
 
 /** A chunk of long lines ends early. */
@@ -20,8 +23,8 @@ export function setSeq(row: number, seq: number): void {
   seqWords[2 * row + 1] = seq / 2 ** 32;
 }
 
-/** What is left of a page. */
+/** The rows of a page that DuckDB has not received yet. */
 export interface PageRows {
-  /** Puts the next rows into the chunk, and answers how many; 0 at the end. */
+  /** Puts the next rows into the chunk, and returns their number, which is 0 at the end. */
   fill(): number;
 }

@@ -11,7 +11,10 @@ const appendTimeWords = new Int32Array(appendTimes.buffer);
 export class ColumnRows implements PageRows {
   readonly #fromSeq: number;
   readonly #blocks: readonly BlockReader[];
-  /** By seq, less the first of the page: the number of its block from 1, or 0 when it was ruled out; and its place there. */
+  /**
+   * Both arrays are indexed by seq, relative to the page's first. They hold the number of the row's block (from 1, or 0
+   * if the row was filtered out) and the row's index in that block.
+   */
   readonly #numbers: Uint32Array;
   readonly #places: Uint16Array;
   #next = 0;
@@ -48,10 +51,10 @@ export class ColumnRows implements PageRows {
 
 class BlockReader {
   readonly #columns: RowColumns;
-  /** It is decompressed for the first line, and freed after the last. */
+  /** The block's text is decompressed for the first line, and freed after the last. */
   #text: Buffer | undefined;
   #linesLeft: number;
-  /** By the text with which attributes end: the row of the page that had it written last. */
+  /** For each distinct end of an attributes text, the row of the page for which it was last written, or -1. */
   readonly #written: Int32Array;
 
   constructor(columns: RowColumns) {

@@ -24,7 +24,7 @@ export function putNumbers(
 
 /** All text of a chunk becomes one string that the vector owns, and each row points into it. */
 export class TextColumn {
-  /** Of the text so far. */
+  /** The size of the chunk's text so far, in bytes. */
   size = 0;
   #text = Buffer.allocUnsafeSlow(512 * 1024);
   readonly #starts = new Uint32Array(chunkRows);
@@ -57,11 +57,11 @@ export class TextColumn {
     this.#lengths[row] = this.#lengths[earlierRow] ?? 0;
   }
 
-  /** Bytes that are no UTF-8 become U+FFFD. The column is empty afterwards. */
+  /** Bytes that are not UTF-8 become U+FFFD. The column is empty afterwards. */
   put(vector: duckdb.Vector, rows: number): void {
     if (!isUtf8(this.#text.subarray(0, this.size))) this.#repair(rows);
     const text = this.#text;
-    // Long enough not to be inlined.
+    // The padding keeps DuckDB from inlining the string.
     const size = this.size + inlinedBytesMax + 1;
     text.fill(0, this.size, size);
     duckdb.vector_assign_string_element_len(vector, 0, text.subarray(0, size));

@@ -12,7 +12,7 @@ import type { ChildOptions } from '../common/messages.js';
 import { databaseName } from '../common/sql.js';
 import { serialized, type Node } from '../syntax/tree.js';
 
-/** What Node.js, the library and the buffers of a scan take beside DuckDB's own memory. */
+/** The memory that Node.js, the library and the buffers of a scan use in addition to DuckDB's own. */
 const overheadBytes = 192 * 2 ** 20;
 /** An error may quote a whole record, and travels in a header. */
 const messageLengthMax = 1500;
@@ -24,7 +24,7 @@ interface Parsed {
   readonly position?: string;
 }
 
-/** With `errors_as_json`. */
+/** An error as DuckDB formats it with `errors_as_json`. */
 interface DuckDbError {
   readonly exception_type: string;
   readonly exception_message: string;
@@ -43,7 +43,7 @@ export class Database {
 
   static async open({ memoryBytes, threads }: ChildOptions): Promise<Database> {
     const instance = await DuckDBInstance.create(':memory:', {
-      // Nothing spills to disk. DuckDB refuses this option after the next.
+      // Nothing spills to disk. This option must come first, because DuckDB refuses it once external access is off.
       temp_directory: '',
       enable_external_access: 'false',
       autoinstall_known_extensions: 'false',
@@ -75,7 +75,7 @@ export class Database {
     }
   }
 
-  /** It stays until it is destroyed, at the latest by `close`. */
+  /** The statement lives until the caller destroys it, or until `close`. */
   async prepare(text: string): Promise<DuckDBPreparedStatement> {
     const prepared = await this.#connection.prepare(text);
     this.#prepared.push(prepared);
@@ -110,7 +110,7 @@ export class Database {
     return String(row?.[0]);
   }
 
-  /** Only when no query runs: this blocks the thread that a scan would need. */
+  /** No query may be running, because closing blocks the thread that its scan would need. */
   close(): void {
     for (const prepared of this.#prepared.splice(0)) prepared.destroySync();
     this.#connection.closeSync();
@@ -119,9 +119,9 @@ export class Database {
 }
 
 /**
- * Undefined for an error that is not DuckDB's.
+ * Converts an error of DuckDB. Returns undefined for any other error.
  *
- * @param text undefined if its author would not recognize it, so that a place in it is of no use
+ * @param text the statement, or undefined if it was rewritten, so that a position in it would not help its author
  */
 export function explained(error: unknown, text: string | undefined, memoryBytes: number): LogboomError | undefined {
   // DuckDB takes a message that begins with a brace for JSON already, as it does with `error(line)` of a JSON line.

@@ -7,19 +7,19 @@ import type { Parameter, Statement } from '../common/sql.js';
 import type { Database } from './database.js';
 
 const rounding = /^(U?(TINY|SMALL|BIG|HUGE)INT|U?INTEGER|BIGNUM|DECIMAL)$/;
-/** DuckDB chooses among the forms of these only when it has the value, and then by the other operand. */
+/** DuckDB chooses the overload of these functions only once it has the value, and then by the other operand. */
 const overloaded = new Set('+ - * / // % mod greatest least add subtract multiply divide logboom_div'.split(' '));
 
-/** A number that a cast to an integer changes, whatever the number of its digits. */
+/** Whether the parameter is an untyped number that a cast to an integer would change, however many digits it has. */
 export const isFraction = ({ value, type }: Parameter): boolean =>
   type === undefined &&
   typeof value === 'string' &&
   /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(value.trim()) &&
   /\.\d*[1-9]|e-/i.test(value);
 
-/** For each of its parameters whether DuckDB would round it; undefined where it does not tell. */
+/** Returns, for each parameter, whether DuckDB would round it, or undefined if DuckDB reports no type for it. */
 async function roundingOf(database: Database, text: string): Promise<(boolean | undefined)[]> {
-  // The statement itself reports what is wrong with it.
+  // An error is ignored here, because running the statement reports it.
   const prepared = await database.prepare(text).catch(() => undefined);
   const answers = Array.from({ length: prepared?.parameterCount ?? 0 }, (_, index) => {
     const name = DuckDBTypeId[prepared?.parameterTypeId(index + 1) ?? DuckDBTypeId.INVALID];
@@ -31,9 +31,9 @@ async function roundingOf(database: Database, text: string): Promise<(boolean | 
 }
 
 /**
- * The text with a cast around each fraction that would be rounded.
+ * Returns the text with a cast around each fraction that would be rounded.
  *
- * @param root of `withPlainSpaces(text)`
+ * @param root the tree of `withPlainSpaces(text)`
  */
 export async function withExactFractions(
   database: Database,

@@ -31,7 +31,8 @@ const pieceBytesMax = 32 * 2 ** 20;
 export async function runJob(database: Database, job: Job, { memoryBytes }: ChildOptions): Promise<Outcome> {
   const run = new Run(database, job);
   const finish = (): { isReusable: boolean } => {
-    // While rows are outstanding, DuckDB's threads may wait for this one. What the allocators keep counts against the next statement.
+    // While rows are outstanding, DuckDB's threads may wait for this one. Memory that the allocators keep counts
+    // against the next statement.
     if (run.isStreaming) return { isReusable: false };
     database.close();
     return { isReusable: process.memoryUsage.rss() < 256 * 2 ** 20 + memoryBytes / 8 };
@@ -118,7 +119,7 @@ class Run {
     this.text = text;
   }
 
-  /** The tree in which the places of parameters are right. */
+  /** Returns a tree in which the parameters' byte offsets are correct. */
   async #placed(): Promise<Node> {
     const plain = this.#parameters.length === 0 ? this.text : withPlainSpaces(this.text);
     return plain === this.text ? this.#root : this.#database.parse(plain);
@@ -140,7 +141,7 @@ class Run {
       }));
       return { parameterTypes, columns };
     }
-    // The columns depend on a parameter without a type. Any text settles them as its value will.
+    // The column types depend on an untyped parameter. Any text value gives the same types as the real one will.
     const rows = await this.#database.rows(
       `DESCRIBE ${this.text}`,
       parameterTypes.map(() => '1'),
@@ -151,7 +152,7 @@ class Run {
     };
   }
 
-  /** Answers the number of rows. */
+  /** Returns the number of rows. */
   async execute({ encoding, noPushdown = false }: Execution): Promise<number> {
     if (!noPushdown && this.#uses.length > 0) await this.#pushDown();
     const prepared = await this.#database.prepare(this.text);
@@ -178,7 +179,7 @@ class Run {
         ask('rows', piece);
       }
       rows += chunk.rowCount;
-      // Otherwise its memory stays until the garbage collector, which does not know its size, finds it.
+      // Without a reset, the chunk's memory would wait for the garbage collector, which does not know its size.
       chunk.reset();
     }
     if (this.scanFailure !== undefined) throw new Error('a scan has failed');
@@ -203,7 +204,7 @@ class Run {
     return `CREATE VIEW ${schema}.${quotedIdentifier(name)} AS SELECT ${columns} FROM ${scanFunctionName}(${table})`;
   }
 
-  /** A table that is named several times gets one filter that lets pass what any of them needs. */
+  /** A table that is named several times gets one filter, which passes the rows that any of its uses needs. */
   async #pushDown(): Promise<void> {
     const bounds = boundsOfTables(this.#root, await this.#evaluate(constantsOf(this.#root, this.#parameters)));
     const attributeNames = attributeNamesOf(this.#root);
@@ -216,7 +217,7 @@ class Run {
     this.#pushdowns = pushdowns;
   }
 
-  /** In the statement's transaction, so that `now()` is the same. */
+  /** Evaluates constants in the statement's transaction, so that `now()` has the same value in both. */
   async #evaluate(nodes: readonly Node[]): Promise<Map<Node, Constant>> {
     const constants = new Map<Node, Constant>();
     if (nodes.length === 0) return constants;

@@ -13,7 +13,7 @@ import { chunkRows, putNumbers } from './columns.js';
 
 export const scanFunctionName = 'scan_table';
 
-/** DuckDB asks for the first column when it needs none, so that is the cheapest. */
+/** The cheapest column comes first, because DuckDB asks for the first column when it needs none. */
 const columnTypes = {
   shard: INTEGER,
   seq: BIGINT,
@@ -27,14 +27,14 @@ const columnNames = Object.keys(columnTypes) as ColumnName[];
 
 const shards = new Int32Array(chunkRows);
 
-/** What a statement needs of a table at most. */
+/** An upper bound on the rows and attributes that a statement needs from a table. */
 export interface Pushdown extends Pick<WantedColumns, 'attributeNames'> {
   readonly filter: Filter;
   readonly mayEndEarly: boolean;
 }
 
 /**
- * Its argument is the number of a table.
+ * The table function's argument is the number of a table.
  *
  * @param onFailure gets the error of which DuckDB keeps only the message
  */
@@ -90,7 +90,7 @@ class Scan {
     this.#used = used;
   }
 
-  /** With rows of one page: a LIMIT may need no further one. */
+  /** Fills the chunk from a single page, because a LIMIT may make the next page unnecessary. */
   fill(chunk: DuckDBDataChunk): void {
     let rows = this.#rows?.fill() ?? 0;
     while (rows === 0 && !this.#isOver) rows = this.#nextPage()?.fill() ?? 0;

@@ -11,7 +11,7 @@ export function encodeBatches(batches: readonly Batch[]): Buffer {
 
 export function decodeBatches(bytes: Uint8Array): Batch[] {
   const end = 4 + new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true);
-  // A copy, because doubles must be aligned.
+  // The headers are copied, because doubles must be aligned.
   const headers = new Float64Array(new Uint8Array(bytes.subarray(4, end)).buffer);
   return unpackBatches({ headers, payloads: bytes.subarray(end) as Uint8Array<ArrayBuffer> });
 }

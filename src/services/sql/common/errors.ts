@@ -4,7 +4,7 @@ import { limitExceeded } from '../../query/common/errors.js';
 export const notAllowed = (what: string): LogboomError =>
   new LogboomError('SQL_NOT_ALLOWED', `${what} SQL only reads topics: use SELECT, DESCRIBE, SUMMARIZE or SHOW TABLES.`);
 
-/** @param errorClass as DuckDB names them */
+/** @param errorClass one of DuckDB's error classes */
 export const invalidStatement = (message: string, errorClass = 'Invalid Input'): LogboomError =>
   new LogboomError('SQL_INVALID', message, { facts: { class: errorClass } });
 

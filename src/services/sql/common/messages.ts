@@ -1,6 +1,6 @@
 /**
- * What a node and its child process say to each other. The node sends a job. From then on the child asks, one question at a time,
- * until it reports the outcome. A message is a 32-bit length and a value in V8's serialization.
+ * The protocol between a node and its child process. The node sends a job. The child then makes requests, one at a
+ * time, until it reports the outcome. A message is a 32-bit length and a value in V8's serialization.
  */
 import { serialize } from 'node:v8';
 import type { ErrorFacts, Reason } from '../../../lib/base/errors.js';
@@ -10,7 +10,7 @@ import type { SeqRange, TimeRange } from '../../query/common/records.js';
 import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
 import type { Description, Execution, Statement, TableName } from './sql.js';
 
-/** Not standard output, to which a native library may print. */
+/** The channel avoids standard output, to which a native library may print. */
 export const channelDescriptor = 3;
 export const lengthBytes = 4;
 
@@ -21,7 +21,7 @@ export interface ChildOptions extends WatchOptions {
 
 export type Job = ({ readonly type: 'describe' } & Statement) | ({ readonly type: 'execute' } & Execution);
 
-/** Every record that the statement needs of a table meets all of it. */
+/** Every record that the statement needs from a table meets all of these conditions. */
 export interface Filter {
   /** A LogQL log query. */
   readonly query: string;
@@ -30,10 +30,10 @@ export interface Filter {
   readonly shards: { readonly first: number; readonly last: number };
 }
 
-/** Stored batches of one shard, of which the records in the range count. */
+/** Stored batches of one shard. Only their records within the range belong to the page. */
 export interface BatchesPage extends SeqRange {
   readonly shard: number;
-  /** Of `encodeBatches`. */
+  /** The output of `encodeBatches`. */
   readonly batches: Uint8Array;
   readonly uncompressedBytes: number;
 }
@@ -49,19 +49,19 @@ export type Page = BatchesPage | ColumnsPage;
 export interface ScanRequest {
   readonly table: number;
   readonly filter: Filter;
-  /** Without it, segments are not read. */
+  /** If this is undefined, the node sends batches and does not read the columns of segments. */
   readonly wanted: WantedColumns | undefined;
   /** The statement may need only the first rows. */
   readonly mayEndEarly: boolean;
 }
 
 export interface Questions {
-  /** The number of the table that each name stands for. */
+  /** Returns the number of the table that each name stands for. */
   resolve(names: readonly TableName[]): number[];
   list(nothing: undefined): TableName[];
-  /** Answers the number of the scan. */
+  /** Returns the number of the scan. */
   open(scan: ScanRequest): number;
-  /** Undefined at the end. */
+  /** Returns undefined at the end of the scan. */
   next(scan: number): Page | undefined;
   columns(columns: readonly SqlColumn[]): void;
   rows(bytes: Uint8Array): void;

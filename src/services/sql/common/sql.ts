@@ -1,9 +1,9 @@
-/** SQL for code inside a node. sql.proto says what tables and rights there are. */
+/** The SQL interface for code inside a node. sql.proto describes the tables and permissions. */
 import type { RequestContext } from '../../../server/api/api.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { SqlColumn, SqlStats } from '../../../lib/proto/generated/logboom/v1/sql.js';
 
-/** Of every table, with DuckDB's names of their types. */
+/** The columns of every table, with DuckDB's names of their types. */
 export const tableColumns = [
   { name: 'time', type: 'TIMESTAMP WITH TIME ZONE' },
   { name: 'append_time', type: 'TIMESTAMP WITH TIME ZONE' },
@@ -28,21 +28,24 @@ export interface Parameter {
   readonly type?: string | undefined;
 }
 
-/** What functions tell of a PostgreSQL session. */
+/** The properties of a PostgreSQL session that SQL functions can report. */
 export interface SessionFacts {
   readonly id: number;
   readonly user: string;
   readonly version: string;
-  /** By their names in lower case. */
+  /** The keys are the settings' names in lower case. */
   readonly settings: ReadonlyMap<string, string>;
 }
 
 export interface Statement {
-  /** One statement. */
+  /** The text must hold exactly one statement. */
   readonly text: string;
-  /** For `$1`, `$2` ... */
+  /** The values of `$1`, `$2` and so on. */
   readonly parameters: readonly Parameter[];
-  /** With it, the statement has PostgreSQL's catalog and, unless the setting `dialect` says otherwise, its dialect. */
+  /**
+   * With a session, the statement has PostgreSQL's catalog and, unless the setting `dialect` says otherwise, its
+   * dialect.
+   */
   readonly session?: SessionFacts;
 }
 
@@ -65,12 +68,12 @@ export type Encoding =
 export interface Execution extends Statement {
   readonly encoding: Encoding;
   readonly noPushdown?: boolean;
-  /** As in ExecuteSqlRequest. */
+  /** This field has the same meaning as in ExecuteSqlRequest. */
   readonly allowPartial?: boolean;
 }
 
 export interface Description {
-  /** Undefined where the statement does not settle the type. */
+  /** An entry is undefined if the statement does not determine that type. */
   readonly parameterTypes: readonly (string | undefined)[];
   readonly columns: readonly SqlColumn[];
 }
@@ -78,7 +81,7 @@ export interface Description {
 /** `columns` comes first and `done` last. */
 export type SqlEvent =
   | { readonly type: 'columns'; readonly columns: readonly SqlColumn[] }
-  /** Whole rows. */
+  /** `bytes` always holds whole rows. */
   | { readonly type: 'rows'; readonly bytes: Buffer }
   | { readonly type: 'done'; readonly stats: SqlStats; readonly gaps: readonly Gap[] };
 
@@ -88,11 +91,14 @@ export type SqlEvent =
  * SQL_UNAVAILABLE, STREAM_NOT_FOUND for an unknown table, QUERY_LIMIT_EXCEEDED (the fact `limit` names the setting) and QUEUE_FULL.
  */
 export interface Sql {
-  /** Reads no records. Of the parameters, which may be too few, only the types count. */
+  /**
+   * Describes a statement without reading records. Only the types of the parameters are used, and some parameters may
+   * be missing.
+   */
   describe(statement: Statement, context: RequestContext): Promise<Description>;
   /**
-   * Begins with the first `next`, and makes rows as they are taken. Leaving the loop ends the statement. Until then it keeps its turn
-   * (`sql.concurrent`), and `sql.timeoutMs` runs.
+   * The statement starts at the first `next`, and produces rows as they are consumed. Leaving the loop ends it. Until
+   * then it holds a slot of `sql.concurrent`, and `sql.timeoutMs` runs.
    */
   execute(execution: Execution, context: RequestContext): AsyncGenerator<SqlEvent, void, void>;
 }

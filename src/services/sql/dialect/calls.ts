@@ -22,7 +22,7 @@ import { groupCountOf, parsingFormatOf, regexpOfSimilar, timeFormatOf } from './
 import { extracting, flagged, grouped, regexp, requireFlags, separator } from './regexp-operands.js';
 import { jsonOperators, writtenMark } from './spelling.js';
 
-/** Undefined leaves the call as it is. `operands` has the first two again, and the others. */
+/** A rule returns undefined to leave the call unchanged. `operands` holds all operands, including `first` and `second`. */
 type Rule = (first: Node, second: Node, operands: readonly Node[], node: Node) => Node | undefined;
 
 const isText = (node: Node): boolean => kindOf(node) === 'text' || kindOf(node) === 'literal';
@@ -92,7 +92,7 @@ const datePart: Rule = (part, time, operands, node) => {
 
 const format: Rule = (template, _, [, ...values]) => {
   const text = knownText(template) ?? '';
-  // With braces and a lone percent sign it is DuckDB's, as in `{:.1f}%`.
+  // A format with braces and a lone percent sign, such as `{:.1f}%`, is in DuckDB's notation.
   if (!text.includes('%') || /^[^%]*\}\s*%(?![\w%*-])[^%]*$/.test(text)) return undefined;
   const pieces = text.split(/(%[^]?)/).map((piece) => {
     if (!piece.startsWith('%') || piece === '%%') return string(piece.replace('%%', '%'));
@@ -107,7 +107,7 @@ const format: Rule = (template, _, [, ...values]) => {
   return macro('instead_of', template, call('concat', ...pieces));
 };
 
-/** As a result column shows it. A cast to text spells a boolean out. */
+/** Prints a value as a result column shows it. A cast to text would spell a boolean out. */
 const shown = (node: Node): Node => (kindOf(node) === 'boolean' ? macro('boolean_letter', node) : printed(node));
 
 const concatenation: Rule = (left, right, operands, node) => {
@@ -173,7 +173,8 @@ const rules = new Map(
         ? withOperands(node, left, cast(right, 'DATE'))
         : arithmetic(left, right, operands, node),
     '/': (left, right, operands, node) => {
-      // Dashboards divide the seconds of every row. They are a double at first, and this quotient is one too.
+      // Dashboards divide the seconds of every row. The cast to a decimal is skipped, because both the seconds and the
+      // quotient are doubles.
       const seconds = left.child?.child;
       if (seconds?.function_name === 'date_part' && left.child?.inferred === undefined && isWhole(kindOf(right)))
         return withOperands(node, seconds, right);
@@ -311,7 +312,7 @@ function requireZone(zone: Node): Node {
   );
 }
 
-/** The name as the statement has it, with the operands. */
+/** Restores a JSON operator that spelling.ts disguised for the parser. */
 function writtenCall(node: Node): Node {
   const [left, right = {}] = operandsOf(node);
   const [json, marker] = node.function_name === '->>' && left?.function_name === '->>' ? operandsOf(left) : [];
@@ -323,7 +324,7 @@ function writtenCall(node: Node): Node {
 
 export const isSetFunction = (name: string): boolean => Object.hasOwn(setFunctions, name);
 
-/** A function that returns a set gives a list. */
+/** Translates a call. A set-returning function becomes one that returns a list. */
 export function translateCallAsList(given: Node): Node {
   const node = writtenCall(given);
   const name = folded(node.function_name ?? '');
@@ -334,7 +335,7 @@ export function translateCallAsList(given: Node): Node {
   if (!isPlain) return plain;
   const [first, second = {}] = operands;
   const ruled = first === undefined ? undefined : rules.get(name)?.(first, second, operands, plain);
-  // WITHIN GROUP has the values in its order.
+  // With WITHIN GROUP, the aggregated values are in the ORDER BY clause.
   const ordered = /^(mode|quantile_(cont|disc))$/.test(name)
     ? node.order_bys?.orders?.map((order) => order.expression ?? {})
     : [];

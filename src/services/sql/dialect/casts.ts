@@ -5,7 +5,10 @@ import { folded, type Node } from '../syntax/tree.js';
 import { arrayOf, elementOf, isArray, isWhole, kindOf, kindOfType, withKind, type Kind } from './kinds.js';
 import { call, cast, converted, integer, integerOf, knownText, macro, typeNode, unsupported } from './nodes.js';
 
-/** A `numeric` without a scale has as many digits as it needs, and DuckDB's has three. Two of these can still be multiplied. */
+/**
+ * A `numeric` without a scale has as many digits as it needs, and DuckDB's has three. Two decimals of this scale can
+ * still be multiplied.
+ */
 const defaultScale = 12;
 
 const renamed = new Map(Object.entries({ jsonb: 'JSON', name: 'VARCHAR', bpchar: 'VARCHAR', xid: 'BIGINT' }));
@@ -41,7 +44,7 @@ const duckdbTypes: Partial<Record<Kind, string>> = {
   interval: 'INTERVAL',
 };
 
-/** The value as PostgreSQL prints it, where DuckDB would print it in another way. */
+/** Converts a value to text as PostgreSQL prints it, where DuckDB would print it in another way. */
 export function printed(node: Node): Node {
   const kind = kindOf(node);
   const name = isArray(kind) ? 'array_text' : texts[kind];
@@ -62,7 +65,7 @@ function requirePlainZone(text: string | null | undefined): void {
 }
 
 function listOf(text: string, element: Kind): string {
-  // DuckDB's own notation, which no array of PostgreSQL has.
+  // This is DuckDB's own list notation, which no array of PostgreSQL has.
   if (/^\s*\[[^=]*$/.test(text)) return text;
   const items = text.trim().startsWith('{') ? arrayElementsOf(text) : undefined;
   if (items === undefined) throw unsupported(`The array ${JSON.stringify(text.slice(0, 100))}`, 'Write ARRAY[...].');
@@ -75,7 +78,7 @@ function requireWhole(text: string | null | undefined): void {
   throw invalidStatement(`"${text}" is not an integer. Write it without quotes, or cast it to numeric.`, 'Conversion');
 }
 
-/** A string or a parameter without a type where a value of this kind is needed. */
+/** Coerces a string literal or an untyped parameter to `kind`. Other nodes are unchanged. */
 export function coerced(node: Node, kind: Kind): Node {
   if (kindOf(node) !== 'literal') return node;
   const text = node.class === 'CONSTANT' ? knownText(node) : undefined;
@@ -152,7 +155,7 @@ export function translateCast(node: Node): Node {
     case 'numeric':
       if (modifier === undefined)
         return node.try_cast === true ? { ...toNumeric(child), try_cast: true } : toNumeric(child);
-      // By way of its digits, 1.005 is not a little less than that.
+      // The cast goes through text, so that 1.005 is not rounded as the slightly smaller double.
       return of(from === 'float' || from === 'numeric' ? cast(child, 'VARCHAR') : child);
     case 'text': {
       const text = of(child.object?.().name ?? printed(child));

@@ -1,6 +1,7 @@
 /**
- * Tells a statement that was written for DuckDB, as those for 0.2 were. PostgreSQL has no answer to it, and a translation would change
- * the one that it has always had: `count_if(failed) / count(*)` would be 0. No sign may occur in valid PostgreSQL.
+ * Detects a statement that was written for DuckDB, as those for 0.2 were. PostgreSQL would reject it, and a translation
+ * would change the result that it has always had: `count_if(failed) / count(*)` would be 0. No sign of DuckDB may occur
+ * in valid PostgreSQL.
  */
 import type { Token } from '../catalog/tokens.js';
 
@@ -22,7 +23,7 @@ export const duckdbFunctions = anyOf(String.raw`
 const beforeCall = anyOf(String.raw`
   [-+*/%<>=|(,[] select distinct where and or not by having on case when then else between from join like`);
 
-/** Over the outline of a statement. */
+/** These patterns are matched against the statement's outline, in which literals are replaced by placeholders. */
 const signsOfDuckdb = new RegExp(
   [
     // A common table expression has a list of columns too.
@@ -38,7 +39,7 @@ const signsOfDuckdb = new RegExp(
   ].join('|'),
 );
 
-/** DuckDB alone refuses these, so a statement that has both kinds needs the translation. */
+/** DuckDB refuses these constructs without translation, so a statement with signs of both dialects is translated. */
 const signsOfPostgres = new RegExp(
   String.raw` (?:jsonb|# >|\?) | ${anyOf(String.raw`
     to_char to_date to_jsonb date_bin btrim div every quote_literal array_(?:lower|upper|remove) (?:statement|clock)_timestamp
@@ -51,7 +52,8 @@ export function isWrittenForDuckdb(tokens: readonly Token[]): boolean {
   const outline = ` ${tokens.map(({ kind, value }) => `${placeholders[kind] ?? value} `).join('')}`;
   // In PostgreSQL text has no fields, but the statement may give that name to a JSON value.
   const readsFieldOfText = outline.includes(' line - > > ') && !/ as line | json /.test(outline);
-  // It is the weakest sign. Whoever writes `\_` means PostgreSQL's LIKE, and DuckDB's would find nothing.
+  // `readsFieldOfText` is the weakest sign, and `\_` overrides it: that escape means PostgreSQL's LIKE, and DuckDB's
+  // would find nothing.
   const escapes = tokens.some(({ kind, value }) => kind === 'string' && value.includes('\\_'));
   return ((readsFieldOfText && !escapes) || signsOfDuckdb.test(outline)) && !signsOfPostgres.test(outline);
 }

@@ -1,4 +1,4 @@
-/** One expression whose operands are translated already. */
+/** Translates one expression whose operands are translated already. */
 import { translateCall } from './calls.js';
 import { coerced, translateCast } from './casts.js';
 import { arrayOf, commonKind, elementOf, isArray, kindOf, settled, withKind, type Kind } from './kinds.js';
@@ -26,16 +26,16 @@ export function requireOrdered(node: Node): void {
   if (kindOf(node) === 'json') throw unsupported('An order of JSON values', 'Take the value with ->> and cast it.');
 }
 
-/** The operands as they are compared with each other. */
+/** Converts operands to the form in which they are compared. */
 function comparable(operands: readonly Node[], type = ''): Node[] {
   const [first = {}, second] = operands;
-  // The catalog has the names of a type's functions as text, and drivers compare them with the OID of none.
+  // The catalog has the names of a type's functions as text, and drivers compare them with OID 0, which means none.
   if (operands.length === 2 && isProcedure(first) && integerOf(second) === 0)
     return [call('ifnull', first, string('-')), string('-')];
   const kind = commonKind(operands.map(kindOf));
   if (kind !== 'json') return operands.map((each) => coerced(each, kind));
   if (/THAN|BETWEEN/.test(type)) operands.forEach(requireOrdered);
-  // A text that is no JSON can only be meant as DuckDB takes it.
+  // A text operand is left alone, because comparing it with JSON has a meaning only in DuckDB.
   return operands.map((each) => (kindOf(each) === 'text' ? each : call('json_normalize', each)));
 }
 
@@ -66,7 +66,7 @@ function operator(node: Node): Node {
     case 'ARRAY_SLICE': {
       if (first.function_name === 'regexp_matches') throw setOfMatches();
       if (!isArray(kindOf(first))) return node;
-      // DuckDB counts a negative one from the end.
+      // DuckDB counts a negative index from the end.
       const indexes = others.map((each) =>
         (integerOf(each) ?? -1) >= 0 || each.function_name === 'list_value' ? each : macro('subscript', each),
       );
@@ -80,7 +80,7 @@ function operator(node: Node): Node {
   }
 }
 
-/** In PostgreSQL it gives rows of arrays, and in DuckDB a boolean. */
+/** `regexp_matches` returns rows of arrays in PostgreSQL, but a boolean in DuckDB. */
 export const setOfMatches = (): Error =>
   unsupported('regexp_matches as a value', 'Use regexp_match for the groups, or ~ for a condition.');
 

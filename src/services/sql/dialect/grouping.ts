@@ -3,9 +3,9 @@ import { folded, type Node } from '../syntax/tree.js';
 import { integerOf } from './nodes.js';
 
 /**
- * The query with one expression for all that mean the same.
+ * Merges the grouping expressions that mean the same.
  *
- * @param tableOf of a column that the query's tables have
+ * @param tableOf returns the table of a column, or undefined if none of the query's tables has it
  */
 export function withDistinctGroups(query: Node, tableOf: (name: string) => string | undefined): Node {
   const { group_expressions: groups = [], group_sets: sets = [], select_list: items = [] } = query;

@@ -9,19 +9,19 @@ const pathOf = (keys: readonly string[]): string =>
   `$${keys.map((key) => `."${key.replace(/["\\]/g, '\\$&')}"`).join('')}`;
 const pointerOf = (key: string): string => `/${key.replaceAll('~', '~0').replaceAll('/', '~1')}`;
 
-/** `->` and `->>`. */
+/** Translates `->` and `->>`. */
 export function jsonField(node: Node, json: Node, key: Node): Node {
   const path = isMisread(knownText(key) ?? 'plain') ? converted(key, 'A key', pointerOf) : key;
   return node.function_name === '->' ? call('json_extract', json, path) : withOperands(node, json, path);
 }
 
-/** Undefined for a call with one of DuckDB's paths. */
+/** Returns undefined for a call with one of DuckDB's paths. */
 export const jsonPath = (operator: string, json: Node, keys: readonly Node[]): Node | undefined =>
   keys.length === 1 && /^\$[.[]/.test(knownText(keys[0]) ?? '')
     ? undefined
     : macro(operator, json, call('list_value', ...keys));
 
-/** The query for `jsonb_each` and its relatives. DuckDB's own `json_each` stays as it is. */
+/** Returns the query for `jsonb_each` and its relatives. DuckDB's own `json_each` stays as it is. */
 export function pairsOf(json: Node, asText: boolean): Node {
   const values = call(asText ? 'json_extract_string' : 'json_extract', json, string('$.*'));
   return {
@@ -33,7 +33,10 @@ export function pairsOf(json: Node, asText: boolean): Node {
   };
 }
 
-/** The paths and the JSON texts of the scalars in nested objects, by turns. */
+/**
+ * Returns [path, JSON text, path, JSON text, ...] for the scalars in nested objects, or undefined if the value is not
+ * supported.
+ */
 function leavesOf(value: unknown, keys: readonly string[]): string[] | undefined {
   if (typeof value !== 'object' || value === null) {
     const isRounded = typeof value === 'number' && Math.abs(value) > Number.MAX_SAFE_INTEGER;
@@ -52,7 +55,7 @@ function parsed(text: string): unknown {
   }
 }
 
-/** `@>`. DuckDB's `json_contains` looks at every depth. */
+/** Translates `@>`. DuckDB's `json_contains` does not fit, because it matches at every depth. */
 export function containment(json: Node, wanted: Node): Node {
   const source = wanted.class === 'CAST' && kindOf(wanted) === 'json' ? (wanted.child ?? {}) : wanted;
   const text = knownText(source.class === 'CAST' ? source.child : source);

@@ -1,6 +1,6 @@
 /**
- * The type that PostgreSQL gives an expression, as far as the answer depends on it. DuckDB's own type does not tell: its sum of
- * bigints is an integer and its average a double, and both are `numeric` in PostgreSQL.
+ * The type that PostgreSQL gives an expression, as far as the result depends on it. DuckDB's own type is not enough:
+ * its sum of bigints is an integer and its average a double, and both are `numeric` in PostgreSQL.
  */
 import { each } from '../catalog/functions.js';
 import { folded, type Node } from '../syntax/tree.js';
@@ -17,7 +17,7 @@ type Scalar =
   | 'date'
   | 'timestamp'
   | 'interval'
-  /** A string or a parameter that takes its type from what it meets. */
+  /** A string or a parameter that takes its type from its context. */
   | 'literal'
   | 'unknown';
 
@@ -32,14 +32,14 @@ export const elementOf = (kind: Kind): Kind => (isArray(kind) ? (kind.slice(0, -
 export const arrayOf = (kind: Kind): Kind =>
   isArray(kind) ? 'unknown[]' : `${kind === 'literal' ? 'text' : (kind as Scalar)}[]`;
 
-/** A later one holds the values of an earlier one. */
+/** When two kinds are combined, the later one in this list wins. */
 const widths: readonly Kind[] = ['unknown', 'literal', 'integer', 'bigint', 'numeric', 'float', 'date', 'timestamp'];
 const widthOf = (kind: Kind): number => (widths.includes(kind) ? widths.indexOf(kind) : widths.length);
 
 export const commonKind = (kinds: readonly Kind[]): Kind =>
   kinds.reduce((widest, kind) => (widthOf(kind) > widthOf(widest) ? kind : widest), 'unknown');
 
-/** Of a value that is computed from literals alone. */
+/** A value that is computed from literals alone is text. */
 export const settled = (kind: Kind): Kind => (kind === 'literal' ? 'text' : kind);
 
 const typeKinds = new Map(
@@ -140,7 +140,7 @@ const results = new Map(
   }),
 );
 
-/** Of a function that returns a set, it is the kind of the list of its rows. */
+/** For a set-returning function, the result is the kind of the list of its rows. */
 export function kindOfCall(name: string, operands: readonly Kind[]): Kind {
   const result = results.get(name) ?? 'unknown';
   return typeof result === 'string' ? result : result(operands);

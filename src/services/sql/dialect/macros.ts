@@ -1,4 +1,7 @@
-/** PostgreSQL's functions that DuckDB lacks or answers in another way, and the parts of other translations, as macros. */
+/**
+ * Macros for the functions of PostgreSQL that DuckDB lacks or computes differently, and for parts of other
+ * translations.
+ */
 import { catalogFunctions, each } from '../catalog/functions.js';
 import type { MacroBody } from '../catalog/functions.js';
 
@@ -20,8 +23,8 @@ const keys = `CASE json_type(_1) WHEN 'OBJECT' THEN json_keys(_1) WHEN 'VARCHAR'
 const once = (value: string, body: string): string => `list_transform([${value}], lambda _x: ${body})[1]`;
 
 /**
- * A double that stands for a `numeric` becomes the short decimal that it misses only by its last bits: 0.7 / 0.1 is 7, and no
- * little less. The margin is below a microsecond in the seconds since 1970.
+ * Snaps a double that stands for a `numeric` to a short decimal if the two differ only in the last bits, so that 0.7 /
+ * 0.1 is exactly 7. The margin is below a microsecond in the seconds since 1970.
  */
 const asDecimal = (value: string): string =>
   once(
@@ -30,10 +33,10 @@ const asDecimal = (value: string): string =>
     THEN cast_to_type(round(_x, 6), _x) ELSE _x END`,
   );
 
-/** For `json_NAME` and `jsonb_NAME`. */
+/** Defines both `json_NAME` and `jsonb_NAME`. */
 const json = (name: string, body: MacroBody): Record<string, MacroBody> => each(`json_${name} jsonb_${name}`, body);
 
-/** They give a list. PostgreSQL's functions of these names give a row for each of its elements. */
+/** These macros return a list. PostgreSQL's functions of these names return a row for each of its elements. */
 export const setFunctions: Readonly<Record<string, MacroBody>> = {
   generate_series: (count) => `generate_series(${macroParameters(count)})`,
   generate_subscripts: 'generate_series(1, len(_1))',
@@ -85,10 +88,10 @@ export const functions: ReadonlyMap<string, MacroBody> = new Map(
   }),
 );
 
-/** Only translations call these. */
+/** Only translated statements call these macros. */
 const parts: Readonly<Record<string, MacroBody>> = {
   instead_of: 'CASE WHEN _1 IS NOT NULL THEN _2 END',
-  // DuckDB would round a fraction. With these words the cast fails, and its error shows them.
+  // DuckDB would round a fraction. The appended words make the cast fail, and appear in its error.
   whole_number: `CASE WHEN regexp_matches(_1, '^[\\d\\s+-]*[.eE][\\d\\s+eE-]*$') THEN _1 || ' (not an integer: cast it to numeric)' ELSE _1 END`,
   float_text: `regexp_replace(CASE WHEN isinf(_1) THEN replace(_1::VARCHAR, 'inf', 'Infinity') WHEN isnan(_1) THEN 'NaN'
     ELSE _1::VARCHAR END, '\\.0$', '')`,

@@ -3,7 +3,7 @@ import { folded, nodesOf, type Node } from '../syntax/tree.js';
 import { operandsOf } from './nodes.js';
 import { writtenMark } from './spelling.js';
 
-/** What DuckDB's parser makes of a name, and the name. */
+/** Maps the names that DuckDB's parser produces to PostgreSQL's names. */
 const written = new Map(
   Object.entries({
     count_star: 'count',
@@ -25,7 +25,7 @@ const operators = new Set(['regexp_matches', 'regexp_full_match', 'like_escape',
 
 const spelled = (name = ''): string => written.get(folded(name)) ?? folded(name).replace(writtenMark, '');
 
-/** The name of a column or a function, which a cast and a CASE pass on. */
+/** Returns the name of a column or a function, which a cast and a CASE pass on. */
 function ownName(node: Node | undefined): string | undefined {
   switch (node?.class) {
     case 'COLUMN_REF':
@@ -57,7 +57,7 @@ function ownName(node: Node | undefined): string | undefined {
 const isArrayOfQuery = ({ else_expr: aggregate }: Node): boolean =>
   aggregate?.function_name === 'array_agg' && operandsOf(aggregate)[0]?.class === 'POSITIONAL_REFERENCE';
 
-/** Undefined for an expression that stands for several columns. */
+/** Returns undefined for an expression that stands for several columns. */
 export function defaultName(node: Node): string | undefined {
   if (
     node.class !== 'SUBQUERY' &&

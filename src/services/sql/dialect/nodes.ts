@@ -3,10 +3,10 @@ import { invalidStatement } from '../common/errors.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Node } from '../syntax/tree.js';
 
-/** A call of this and a name is a call of that macro. */
+/** The prefix of the names under which the macros are defined in DuckDB. */
 export const macroPrefix = 'logboom_';
 
-/** Of what DuckDB would answer in another way than PostgreSQL. */
+/** Makes the error for a construct whose result in DuckDB would differ from PostgreSQL's. */
 export const unsupported = (what: string, advice: string): LogboomError =>
   invalidStatement(`${what} is not supported. ${advice}`, 'Not implemented');
 
@@ -32,7 +32,7 @@ export const macro = (name: string, ...operands: readonly Node[]): Node => call(
 
 export const operandsOf = (node: Node): Node[] => (node.arguments ?? []).map(({ expression }) => expression);
 
-/** It keeps DISTINCT, FILTER, ORDER BY and a window. */
+/** The new call keeps DISTINCT, FILTER, ORDER BY and a window. */
 export const withOperands = (node: Node, ...operands: readonly Node[]): Node => ({
   ...node,
   arguments: operands.map((expression) => ({ name: '', expression })),
@@ -53,13 +53,19 @@ export const cast = (child: Node, type: string, ...modifiers: readonly number[])
 export const integerOf = (node: Node | undefined): number | undefined =>
   node?.literal?.kind === 'INTEGER' ? Number(node.literal.text) : undefined;
 
-/** Of a string or a parameter. Null is a parameter that is null, or has no value yet because the statement is only described. */
+/**
+ * Returns the text of a string or parameter, or undefined for a computed value. Returns null for a parameter that is
+ * null, or that has no value because the statement is only described.
+ */
 export function knownText(node: Node | undefined): string | null | undefined {
   if (node?.class === 'CAST' && node.inferred === 'text') return knownText(node.child);
   return node?.literal?.kind === 'STRING' ? node.literal.text : node?.bound;
 }
 
-/** The converted text in the place of a string or a parameter. A parameter stays in the statement, since its client sends it. */
+/**
+ * Replaces a string or parameter with its converted text. A parameter stays in the statement, since its client sends
+ * it.
+ */
 export function converted(node: Node, what: string, convert: (text: string) => string): Node {
   const text = knownText(node);
   if (text === undefined) throw unsupported(`${what} that is computed`, 'Write it as a string or a parameter.');

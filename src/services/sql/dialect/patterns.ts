@@ -1,7 +1,7 @@
 /** PostgreSQL's patterns and formats in the notations of DuckDB. */
 import { unsupported } from './nodes.js';
 
-/** An escape, a bracket expression, or another character. */
+/** Matches an escape, a bracket expression, or another character. */
 const regexpPiece = /\\[^]|\[\^?\]?(?:\[:\w+:\]|\\[^]|[^\]])*\]|[^]/gu;
 /** RE2's own classes have only ASCII. */
 const wordCharacters = '\\pL\\p{Nd}_';
@@ -49,7 +49,7 @@ const wildcards: Readonly<Record<string, string>> = {
   '\\': '\\\\',
 };
 
-/** Of SIMILAR TO, for a match of the whole text. */
+/** Converts a SIMILAR TO pattern to a regular expression that must match the whole text. */
 export function regexpOfSimilar(pattern: string, escape: string): string {
   let result = '(?s)';
   let [isEscaped, isInBrackets] = [false, false];
@@ -64,7 +64,7 @@ export function regexpOfSimilar(pattern: string, escape: string): string {
   return result;
 }
 
-/** A longer one comes before its beginning. */
+/** A field must come before any field that is its prefix. */
 const fields: Readonly<Record<string, string>> = {
   YYYY: '%Y',
   IYYY: '%G',
@@ -101,7 +101,7 @@ const formatPiece = new RegExp(
   'g',
 );
 
-/** For `strftime` and `strptime`. */
+/** Converts a PostgreSQL time format to one for `strftime` and `strptime`. */
 export function timeFormatOf(format: string): string {
   return format.replace(formatPiece, (piece, at: number) => {
     const field = words[piece] ?? fields[piece.toUpperCase()];

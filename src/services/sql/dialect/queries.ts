@@ -32,14 +32,14 @@ interface Column {
   readonly table?: string;
   readonly name: string;
   readonly kind: Kind;
-  /** The name of its table stands for it too. */
+  /** The table's name also refers to this column. */
   readonly isWholeRow?: boolean;
 }
 
 interface Scope {
-  /** Those of the innermost query first. */
+  /** The visible columns, with those of the innermost query first. */
   readonly columns: readonly Column[];
-  /** Common table expressions. */
+  /** The common table expressions in scope, by name. */
   readonly tables: ReadonlyMap<string, readonly Column[]>;
 }
 
@@ -56,14 +56,14 @@ const within = (scope: Scope, columns: readonly Column[]): Scope => ({
   columns: [...columns, ...scope.columns],
 });
 
-/** The columns of a UNION or of VALUES. */
+/** Returns the columns of a UNION or of VALUES. */
 const merged = (branches: readonly (readonly Column[])[]): Column[] =>
   (branches[0] ?? []).map(({ name }, index) => ({
     name,
     kind: commonKind(branches.map((branch) => branch[index]?.kind ?? 'unknown')),
   }));
 
-/** PostgreSQL's name for a column of VALUES. */
+/** Gives a column of VALUES the name that it has in PostgreSQL. */
 const valuesColumn = ({ name }: Column, index: number): Node => ({
   class: 'COLUMN_REF',
   type: 'COLUMN_REF',
@@ -75,7 +75,7 @@ export class Translator {
   readonly #parameters: readonly Parameter[];
   readonly #quotedNames: ReadonlySet<string>;
 
-  /** @param quotedNames keep their case. PostgreSQL writes other names in lower case. */
+  /** @param quotedNames the names that keep their case. PostgreSQL writes other names in lower case. */
   constructor(parameters: readonly Parameter[], quotedNames: ReadonlySet<string>) {
     this.#parameters = parameters;
     this.#quotedNames = quotedNames;

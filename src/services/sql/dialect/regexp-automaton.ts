@@ -1,11 +1,11 @@
 /** Runs a regular expression over all texts at once, to find one of which RE2 and PostgreSQL match different parts. */
 import { isLazy, partsOf, type Regexp } from './regexp-tree.js';
 
-/** A state without `takes` and `holds` leads on without a condition, to the first of `next` by preference. */
+/** A state without `takes` and `holds` is an unconditional transition. `next` is in order of preference. */
 interface State {
   readonly id: number;
   readonly takes?: ((character: string) => boolean) | undefined;
-  /** The text's start and end are empty. */
+  /** An assertion on the neighbouring characters, which are '' at the start and end of the text. */
   readonly holds?: ((before: string, after: string) => boolean) | undefined;
   readonly next: State[];
 }
@@ -37,7 +37,10 @@ const classes: Readonly<Record<string, string>> = {
 
 const escaped = (character: string): string => `\\u{${character.codePointAt(0)?.toString(16)}}`;
 
-/** In JavaScript's notation. A class or an escape that it lacks is taken for one character. */
+/**
+ * Tests a character with a JavaScript regular expression. A class or escape that JavaScript lacks is treated as one
+ * character.
+ */
 function testOf(text: string, ignoresCase: boolean): (character: string) => boolean {
   const part = (each: string): string =>
     classes[each] ?? (/^\\[dDsSwWnrtfv]$/.test(each) ? each : escaped(each.replace(/^\\/, '') || each));
@@ -47,12 +50,12 @@ function testOf(text: string, ignoresCase: boolean): (character: string) => bool
     const pattern = new RegExp(source, ignoresCase ? 'iu' : 'u');
     return (character) => pattern.test(character);
   } catch {
-    // RE2 reports what is wrong with it.
+    // RE2 reports the invalid pattern later.
     return () => false;
   }
 }
 
-/** The states of a tree. Past `statesMax` the rest of it matches nothing. */
+/** Builds the states of a tree, and returns the first. Past `statesMax`, the rest of the tree matches nothing. */
 function build(root: Regexp, end: State, tests: ReadonlyMap<string, (character: string) => boolean>): State {
   let count = end.id;
   const state = (next: State[], condition?: Pick<State, 'takes' | 'holds'>): State => ({
@@ -77,7 +80,7 @@ function build(root: Regexp, end: State, tests: ReadonlyMap<string, (character: 
   return before(end, root);
 }
 
-/** The states that follow between two characters, in the order of RE2's preference. */
+/** Returns the states that are reachable without consuming a character, in the order of RE2's preference. */
 function reached(states: readonly State[], before: string, after: string): State[] {
   const seen = new Set<State>();
   const stack = states.toReversed();
@@ -89,7 +92,7 @@ function reached(states: readonly State[], before: string, after: string): State
   return [...seen];
 }
 
-/** One of each set of characters that the expression does not tell apart. */
+/** Returns one character of each class of characters that the expression does not distinguish. */
 function alphabetOf(texts: readonly string[], tests: readonly ((character: string) => boolean)[]): string[] {
   const ascii = String.fromCharCode(...Array.from({ length: 127 }, (_, index) => index + 1));
   const characters = [...new Set(`${texts.join('')}${ascii}é€`)];
@@ -97,7 +100,7 @@ function alphabetOf(texts: readonly string[], tests: readonly ((character: strin
   return [...new Map(characters.map((character) => [signature(character), character])).values()];
 }
 
-/** After some text. RE2 drops the states that it likes less than a match. */
+/** The active states after some text. `preferred` omits those that RE2 drops because it prefers a match. */
 interface Place {
   readonly before: string;
   readonly all: readonly State[];

@@ -13,7 +13,7 @@ function preferenceOf(node: Regexp): 'longest' | 'shortest' | undefined {
   return node.branches.length > 1 ? 'longest' : node.branches[0]?.map(preferenceOf).find(Boolean);
 }
 
-/** Groups are numbered by their places, and options count from theirs on. */
+/** Whether a branch's position matters: groups are numbered by position, and options apply from their position on. */
 const mustStay = (branch: Branch): boolean =>
   branch.flatMap(partsOf).some(({ type, text }) => type === 'options' || (type === 'group' && text === '('));
 
@@ -43,9 +43,12 @@ export const ambiguous = (pattern: string): Error =>
   );
 
 export interface Matching {
-  /** With it RE2 finds PostgreSQL's match. */
+  /** The pattern with which RE2 finds PostgreSQL's match. */
   readonly pattern: string;
-  /** If the groups of that pattern may be others: this one finds them in the matched text, as PostgreSQL does in a second step. */
+  /**
+   * This is set if `pattern` may capture different groups. It finds the groups in the matched text, as PostgreSQL does
+   * in a second step.
+   */
   readonly ofGroups?: string;
 }
 
@@ -65,7 +68,7 @@ export function matchingOf(pattern: string, ignoresCase: boolean): Matching {
   return { pattern: options + regexpText(uniform), ofGroups: `${options}^(?:${regexpText(sorted)})$` };
 }
 
-/** Where all matches are used, the two disagree on an empty one that follows another. */
+/** Where all matches are used, RE2 and PostgreSQL disagree about an empty match that follows another match. */
 export function requireNoEmptyMatch(pattern: string): void {
   const root = parseRegexp(pattern);
   if (root !== undefined && lengthOf([root], 'min') === 0 && lengthOf([root], 'max') > 0)

@@ -13,7 +13,7 @@ export function requireFlags(flags: Node | undefined, known: RegExp): void {
     throw unsupported('This option of a regular expression', 'Leave it out.');
 }
 
-/** With its flags inside. */
+/** Returns the pattern with its flags embedded. */
 export function flagged(pattern: Node, flags: Node | undefined): Node {
   requireFlags(flags, /^i?$/);
   return converted(pattern, 'A pattern', (text) => withCase(text, flags));
@@ -23,7 +23,10 @@ const ignoresCase = (flags: Node | undefined): boolean => /i[^c]*$/.test(knownTe
 const withCase = (pattern: string, flags: Node | undefined): string =>
   (ignoresCase(flags) ? '(?i)' : '') + regexpOf(pattern);
 
-/** For a function that uses the matched text. `isRepeated` if each empty match shows in its result. */
+/**
+ * Converts a pattern for a function that uses the matched text. `isRepeated` means that each empty match affects the
+ * function's result.
+ */
 export function extracting(
   pattern: Node,
   flags: Node | undefined,
@@ -38,7 +41,7 @@ export function extracting(
   });
 }
 
-/** The text to take groups from, and the pattern for that. */
+/** Returns the text from which to take groups, and the pattern that captures them. */
 export function grouped(text: Node, pattern: Node, flags?: Node): [Node, Node] {
   requireFlags(flags, /^i?$/);
   const { pattern: whole, ofGroups } = matchingOf(knownText(pattern) ?? '', ignoresCase(flags));

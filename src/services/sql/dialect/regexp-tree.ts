@@ -1,6 +1,6 @@
 /** A regular expression of PostgreSQL as a tree, as far as the choice among its matches depends on it. */
 
-/** An escape, a bracket expression, a quantifier, the start of a group, or another character. */
+/** Matches an escape, a bracket expression, a quantifier, the start of a group, or another character. */
 const piecePattern =
   /\\[^]|\[\^?\]?(?:\[:\w+:\]|\\[^]|[^\]])*\]|(?:[*+?]|\{\d+(?:,\d*)?\})\??|\((?:\?:|\?[a-z]+\))?|[^]/gu;
 
@@ -13,7 +13,7 @@ export type Regexp =
       readonly min: number;
       readonly max: number;
     }
-  /** `text` opens it, and is empty for the whole expression. */
+  /** `text` opens the group, and is empty for the whole expression. */
   | { readonly type: 'group'; readonly text: string; readonly branches: readonly Branch[] };
 
 export type Branch = readonly Regexp[];
@@ -32,7 +32,7 @@ function leafOf(text: string): Regexp {
   return { type: /^(\^|\$|\\[AZyY])$/.test(text) ? 'assertion' : 'character', text };
 }
 
-/** Undefined for one that is invalid or has lookahead, which RE2 then reports. */
+/** Returns undefined for a pattern that is invalid or has lookahead, which RE2 then reports. */
 export function parseRegexp(pattern: string): Regexp | undefined {
   const open = [{ type: 'group' as const, text: '', branches: [[]] as Regexp[][] }];
   for (const text of pattern.match(piecePattern) ?? []) {
@@ -61,16 +61,16 @@ export function regexpText(node: Regexp): string {
   return node.text + branches.join('|') + (node.text === '' ? '' : ')');
 }
 
-/** With the root. */
+/** Returns the node and all its descendants. */
 export function partsOf(node: Regexp): Regexp[] {
   const children = node.type === 'group' ? node.branches.flat() : node.type === 'repeat' ? [node.inner] : [];
   return [node, ...children.flatMap(partsOf)];
 }
 
-/** The characters of its shortest or its longest match. */
+/** Returns the length in characters of the branch's shortest or longest match. */
 export function lengthOf(branch: Branch, bound: 'min' | 'max'): number {
   const one = (node: Regexp): number => {
-    // An empty repetition of no end is NaN.
+    // An unbounded repetition of an empty match gives Infinity * 0, which is NaN.
     if (node.type === 'repeat') return node[bound] * one(node.inner) || 0;
     if (node.type === 'group') return Math[bound](...node.branches.map((each) => lengthOf(each, bound)));
     return Number(node.type === 'character');

@@ -28,7 +28,7 @@ function compared(type: string, left: readonly Node[], right: readonly Node[]): 
   return from(0);
 }
 
-/** Any other expression stays as it is. */
+/** Expands a condition on rows. Any other expression is unchanged. */
 export function withoutRows(node: Node): Node {
   const type = node.type ?? '';
   const [first = [], ...others] = (node.class === 'COMPARISON' ? [node.left, node.right] : (node.children ?? [])).map(

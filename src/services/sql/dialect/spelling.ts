@@ -1,9 +1,15 @@
-/** What has to be done before DuckDB parses a statement of PostgreSQL: its parser refuses it, or forgets how it was written. */
+/**
+ * Rewrites a PostgreSQL statement before DuckDB parses it, where the parser would refuse a construct or lose how it was
+ * written.
+ */
 import { isKey, nameOf, quoteString, textOf } from '../catalog/tokens.js';
 import { unsupported } from './nodes.js';
 import type { Token } from '../catalog/tokens.js';
 
-/** The parser makes calls of these from `~`, SIMILAR TO and EXTRACT. A call that is written so gets `writtenMark` before its name. */
+/**
+ * The parser turns `~`, SIMILAR TO and EXTRACT into calls of these functions. An explicit call gets `writtenMark`
+ * before its name, to distinguish it.
+ */
 const madeByParser = ['regexp_matches', 'regexp_full_match', 'date_part'];
 export const writtenMark = 'written:';
 
@@ -39,14 +45,14 @@ function withOperators(tokens: readonly Token[]): Token[] {
   return kept;
 }
 
-/** The symbols that follow each other without a space. */
+/** Returns the symbols that follow each other without a space. */
 function symbolsAt(tokens: readonly Token[], at: number): string {
   const next = tokens.slice(at, at + 4);
   const end = next.findIndex(({ kind, lead }, index) => kind !== 'symbol' || (index > 0 && lead !== ''));
   return textOf(end < 0 ? next : next.slice(0, end));
 }
 
-/** How many tokens are replaced, and by what. */
+/** Returns the number of tokens to replace, followed by their replacement. */
 function replacementAt(tokens: readonly Token[], at: number): [number, ...Token[]] {
   const [before, token = word(''), next] = [tokens[at - 1], tokens[at], tokens[at + 1]];
   if (token.kind === 'symbol') {
@@ -60,7 +66,7 @@ function replacementAt(tokens: readonly Token[], at: number): [number, ...Token[
   if (isKey(token, 'operator') && isKey(next, '(')) {
     const length = tokens.slice(at, at + 7).findIndex((each) => isKey(each, ')'));
     const name = textOf(tokens.slice(at + 2, at + length));
-    // JDBC spells LIKE so, and only the keyword can have an ESCAPE.
+    // JDBC spells LIKE as `OPERATOR(~~)`, and only the keyword can have an ESCAPE.
     if (length > 2) return [length + 1, word(`${name === '~~' ? 'like' : name} `)];
   }
   // The parser makes a cast of `date(x)`, whose column would have the name of x.

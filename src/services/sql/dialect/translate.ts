@@ -1,4 +1,7 @@
-/** Makes DuckDB give PostgreSQL's answer to a statement of PostgreSQL, or refuse it. What only DuckDB has stays as it is. */
+/**
+ * Makes DuckDB either give PostgreSQL's result for a PostgreSQL statement, or refuse it. Constructs that only DuckDB
+ * has are unchanged.
+ */
 import { catalogColumns } from '../catalog/columns.js';
 import { bareFunctions, catalogFunctions } from '../catalog/functions.js';
 import { catalogSchema, relationQuery, tablesQuery, tablesRelation } from '../catalog/relations.js';
@@ -10,7 +13,7 @@ import { macroPrefix, operandsOf } from './nodes.js';
 import { Translator } from './queries.js';
 import type { Parameter, SessionFacts, TableName } from '../common/sql.js';
 
-/** Tools ask the catalog in PostgreSQL's dialect, whichever their user has chosen. */
+/** Tools query the catalog in PostgreSQL's dialect, whichever dialect their user has chosen. */
 export const needsTranslation = (tokens: readonly Token[], dialect: string | undefined): boolean =>
   dialect === 'postgres' ||
   (dialect === 'auto' && !isWrittenForDuckdb(tokens)) ||
@@ -32,7 +35,7 @@ export function translated(root: Node, tokens: readonly Token[], parameters: rea
 export const isOfCatalog = ({ qualified_name: name }: Node): boolean =>
   name?.path.length === 2 && name.path[0] === catalogSchema && catalogColumns.has(name.path[1] ?? '');
 
-/** The statements that make the macros and the relations of the catalog which a translated statement names. */
+/** Returns the statements that create the macros and catalog relations that a translated statement uses. */
 export function definitionsOf(root: Node, session: SessionFacts, listTables: () => readonly TableName[]): string[] {
   const relations = new Set<string>();
   const macros = new Map<string, Set<number>>();

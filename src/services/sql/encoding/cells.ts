@@ -37,7 +37,7 @@ export function cellOf(value: DuckDBValue, type: DuckDBType): SqlValue {
   return json === undefined ? { text: textOf(value) } : { json };
 }
 
-/** On one line. Numbers keep all their digits; those that JSON lacks, and bytes (base64), are strings. */
+/** Returns JSON on one line. Numbers keep all their digits; those that JSON lacks, and bytes (base64), are strings. */
 export function jsonOf(value: DuckDBValue, type: DuckDBType | undefined): string {
   if (typeof value === 'string') return type?.alias === 'JSON' ? embedded(value) : JSON.stringify(value);
   if (typeof value === 'number' && !Number.isFinite(value)) return `"${value}"`;
@@ -46,7 +46,7 @@ export function jsonOf(value: DuckDBValue, type: DuckDBType | undefined): string
   return nestedJsonOf(value, type) ?? JSON.stringify(textOf(value));
 }
 
-/** The number with the fewest digits that is the same FLOAT: 0.1, and not 0.10000000149011612. */
+/** Returns the number with the fewest digits that is the same FLOAT: 0.1, and not 0.10000000149011612. */
 export function shortestFloat(value: number): number {
   for (let digits = 1; digits < 10; digits++) {
     const short = Number(value.toPrecision(digits));

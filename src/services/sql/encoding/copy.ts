@@ -5,7 +5,7 @@ import { postgresEncoder, valueEncoderOf } from './postgres.js';
 import type { ResultColumn, RowEncoder } from '../common/row-encoder.js';
 import type { CopyOptions } from '../common/sql.js';
 
-/** A message's type and length. */
+/** The size of a message's type and length. */
 const headBytes = 5;
 
 function copyData(...parts: readonly Uint8Array[]): Buffer {
@@ -14,7 +14,7 @@ function copyData(...parts: readonly Uint8Array[]): Buffer {
   return message;
 }
 
-/** A row is the body of a DataRow. Clients expect the header in the message of the first. */
+/** A row is the body of a DataRow. Clients expect the header in the message of the first row. */
 function binaryEncoder(columns: readonly ResultColumn[]): RowEncoder {
   const rows = postgresEncoder(columns, [true]);
   let isFirst = true;

@@ -25,12 +25,12 @@ import type { ResultColumn, RowEncoder } from '../common/row-encoder.js';
 import type { ScalarName } from '../postgres/types.js';
 
 type Value = NonNullable<DuckDBValue>;
-/** A string stands for its UTF-8. */
+/** A returned string is sent as UTF-8. */
 type Encode = (value: Value) => string | Uint8Array;
 
 interface Codec {
   readonly text: (value: Value) => string;
-  /** The same as the text unless given. */
+  /** The binary form defaults to the text form. */
   readonly binary?: Encode;
 }
 
@@ -48,7 +48,7 @@ const int64 = (value: bigint): Buffer => fixed(8, (bytes) => bytes.writeBigInt64
 const blob = (value: Value): Uint8Array => (value as DuckDBBlobValue).bytes;
 const daysOf = (value: Value): number => (value as DuckDBDateValue).days;
 
-/** Undefined for a finite date or time. */
+/** Returns undefined for a finite date or time. */
 function infinityOf(value: Value): 'infinity' | '-infinity' | undefined {
   if ((value as { isFinite?: boolean }).isFinite !== false) return undefined;
   return (Object.values(value)[0] as number | bigint) > 0 ? 'infinity' : '-infinity';
@@ -140,7 +140,7 @@ function arrayBinary(item: Codec, oid: number): Encode {
   };
 }
 
-/** Of the decimals that stand for a `numeric` without a scale, and of their products. */
+/** Removes trailing zeros from the decimals that stand for a `numeric` without a scale, and from their products. */
 const trimmed = (value: Value): string => String(value).replace(/\.?0+$/, '');
 
 export function valueEncoderOf({ type, typeName: name }: ResultColumn, isBinary: boolean): Encode {
@@ -156,7 +156,7 @@ class Piece {
   bytes = Buffer.allocUnsafeSlow(16 * 1024);
   length = 0;
 
-  /** Makes room for so many bytes, and returns where they begin. */
+  /** Reserves `count` bytes, and returns their offset. */
   extend(count: number): number {
     const at = this.length;
     this.length += count;

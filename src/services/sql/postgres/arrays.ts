@@ -1,6 +1,6 @@
 /** The text of an array, which literals and parameters share. */
 
-/** Undefined unless it is an array of one dimension. */
+/** Returns undefined unless the text is a one-dimensional array. */
 export function arrayElementsOf(text: string): (string | null)[] | undefined {
   const inner = /^\{(.*)\}$/s.exec(text.trim())?.[1]?.trim();
   if (inner === undefined) return undefined;
@@ -14,6 +14,6 @@ export function arrayElementsOf(text: string): (string | null)[] | undefined {
   return items;
 }
 
-/** As DuckDB casts it to a list. */
+/** Returns a text that DuckDB can cast to a list. */
 export const listText = (items: readonly (string | null)[]): string =>
   `[${items.map((item) => (item === null ? 'NULL' : `"${item.replace(/["\\]/g, '\\$&')}"`)).join(',')}]`;

@@ -5,12 +5,15 @@ export const epochDays = 10_957;
 const dayMicros = 86_400_000_000n;
 export const epochMicros = BigInt(epochDays) * dayMicros;
 
-/** The calendar repeats every 400 years, which takes `Date` to the ends of DuckDB's range. */
+/** The calendar repeats every 400 years, which lets `Date` cover all of DuckDB's range. */
 const cycleDays = 146_097;
 
 const twoDigits = (value: number): string => String(value).padStart(2, '0');
 
-/** @param days since 1970 @param time goes between the date and its era */
+/**
+ * @param days the number of days since 1970
+ * @param time the text to put between the date and its era
+ */
 export function dateText(days: number, time = ''): string {
   const cycles = Math.floor(days / cycleDays);
   const date = new Date((days - cycles * cycleDays) * 86_400_000);
@@ -19,7 +22,7 @@ export function dateText(days: number, time = ''): string {
   return year > 0 ? String(year).padStart(4, '0') + rest : String(1 - year).padStart(4, '0') + rest + ' BC';
 }
 
-/** Of a time of day, or of a duration that is not negative. */
+/** Formats a time of day, or a duration that is not negative. */
 export function timeText(micros: bigint): string {
   const seconds = Number(micros / 1_000_000n);
   const fraction = `.${String(micros % 1_000_000n).padStart(6, '0')}`.replace(/\.?0*$/, '');
@@ -36,7 +39,7 @@ export function timestampText(micros: bigint, zone: string): string {
   return dateText(Number(days), ` ${timeText(micros - days * dayMicros)}${zone}`);
 }
 
-/** In the style `postgres`. */
+/** Formats an interval in the IntervalStyle `postgres`. */
 export function intervalText(months: number, days: number, micros: bigint): string {
   const units = [
     [Math.trunc(months / 12), 'year'],
@@ -50,7 +53,10 @@ export function intervalText(months: number, days: number, micros: bigint): stri
     .join(' ');
 }
 
-/** From digits with an optional sign and point: their count, the weight of the first, sign, scale, and digits of base 10,000. */
+/**
+ * Encodes a decimal text as a binary `numeric`: the digit count, the first digit's weight, the sign, the scale, and the
+ * digits in base 10,000.
+ */
 export function numericBinary(text: string): Buffer {
   const [whole = '', fraction = ''] = text.replace('-', '').split('.');
   const wholeGroups = Math.ceil(whole.length / 4);
@@ -69,7 +75,7 @@ export function numericBinary(text: string): Buffer {
   return bytes;
 }
 
-/** The most that DuckDB's DECIMAL has. */
+/** The maximum precision of DuckDB's DECIMAL. */
 const decimalDigitsMax = 38;
 
 /** A DECIMAL without a scale would round to three digits. */

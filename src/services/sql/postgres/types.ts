@@ -1,6 +1,9 @@
 /** PostgreSQL's types, and which of them stands for each of DuckDB's. */
 
-/** `label` is the name in SQL. `duckdb` has DuckDB's types that become it; a parameter of it gets the first. */
+/**
+ * `label` is the type's name in SQL. `duckdb` lists the DuckDB types that map to it, and a parameter is cast to the
+ * first of them.
+ */
 const scalars = {
   bool: { oid: 16, arrayOid: 1000, bytes: 1, label: 'boolean', duckdb: ['BOOLEAN'] },
   bytea: { oid: 17, arrayOid: 1001, bytes: -1, label: 'bytea', duckdb: ['BLOB'] },
@@ -36,7 +39,7 @@ const scalars = {
     duckdb: ['DECIMAL', 'UBIGINT', 'HUGEINT', 'UHUGEINT', 'BIGNUM'],
   },
   uuid: { oid: 2950, arrayOid: 2951, bytes: 16, label: 'uuid', duckdb: ['UUID'] },
-  // Clients use these for parameters. Only results from the catalog have `oid`.
+  // Clients use the following types for parameters. Only results from the catalog have `oid`.
   name: { oid: 19, arrayOid: 1003, bytes: 64, label: 'name', duckdb: ['VARCHAR'] },
   oid: { oid: 26, arrayOid: 1028, bytes: 4, label: 'oid', duckdb: ['BIGINT', 'OID'] },
   bpchar: { oid: 1042, arrayOid: 1014, bytes: -1, label: 'character', duckdb: ['VARCHAR'] },
@@ -48,7 +51,7 @@ export type ScalarName = keyof typeof scalars;
 
 export interface PostgresType {
   readonly oid: number;
-  /** -1 if it varies. */
+  /** The size of a value, or -1 if it varies. */
   readonly bytes: number;
   readonly label: string;
   /** The type itself, or that of its elements. */
@@ -85,7 +88,7 @@ export const typeOfOid = (oid: number): PostgresType | undefined => byOid.get(oi
 
 export const duckdbNameOf = (scalar: ScalarName): string => scalars[scalar].duckdb[0];
 
-/** A list of scalars is an array, and anything else that is nested is JSON. What PostgreSQL has no type for is text. */
+/** A list of scalars is an array, and anything else that is nested is JSON. A type that PostgreSQL lacks is text. */
 export function typeOfDuckdb(name: string): PostgresType {
   const element = name.replace(/\[\d*\]$/, '');
   if (/^(STRUCT|TUPLE|MAP|UNION|VARIANT)\b|\]$/.test(element)) return postgresType('json');

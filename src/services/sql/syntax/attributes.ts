@@ -1,11 +1,11 @@
-/** Which attributes a statement reads. DuckDB parses the JSON of each row, so it pays to leave out the others. */
+/** Finds the attributes that a statement reads. DuckDB parses the JSON of each row, so it pays to leave out the others. */
 import type { Constant } from './constants.js';
 import { folded, nodesOf, plainCallOf, type Node } from './tree.js';
 
 const column = 'attributes';
 const namesMax = 32;
 
-/** Of `SUBJECT->>'name'`, when the name is one that LogQL does not compute itself. */
+/** Recognizes `SUBJECT->>'name'`, unless LogQL computes that name itself. */
 export function extractionOf(
   node: Node,
   constants?: ReadonlyMap<Node, Constant>,
@@ -20,7 +20,7 @@ export function extractionOf(
   return name === undefined || name === 'detected_level' || name.startsWith('__') ? undefined : { subject, name };
 }
 
-/** Undefined unless it is certain that the statement sees the column only as `attributes->>'name'`. */
+/** Returns undefined unless it is certain that the statement sees the column only as `attributes->>'name'`. */
 export function attributeNamesOf(root: Node): string[] | undefined {
   const nodes = nodesOf(root);
   const names = new Set<string>();
@@ -38,7 +38,7 @@ export function attributeNamesOf(root: Node): string[] | undefined {
     subjects.add(subject);
   }
   const seesMore = (node: Node): boolean => {
-    // What stands before the name of a function may be its first argument.
+    // The qualifier of a function's name may be its first argument, as in a method call.
     const called = node.class === undefined ? undefined : node.qualified_name?.path.slice(0, -1);
     const path = node.column_names ?? called ?? [];
     return !subjects.has(node) && (path.map(folded).includes(column) || wholes.has(folded(path.at(-1) ?? '')));
@@ -46,7 +46,7 @@ export function attributeNamesOf(root: Node): string[] | undefined {
   return names.size > namesMax || nodes.some(seesMore) ? undefined : [...names];
 }
 
-/** Whether it takes columns without naming them in an expression, or gives them other names. */
+/** Whether the node takes columns without naming them in an expression, or gives them other names. */
 const hasUnnamedColumns = (node: Node): boolean =>
   ['STAR', 'POSITIONAL_REFERENCE'].includes(node.class ?? '') ||
   ['PIVOT', 'SHOW_REF'].includes(node.type ?? '') ||

@@ -1,10 +1,13 @@
-/** What a condition implies about a record, in the terms of the search index. Every operation here may only widen. */
+/**
+ * The bounds that a condition puts on a record, in terms of the search index. An operation here may widen bounds, but
+ * must never narrow them.
+ */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { allTime } from '../../query/common/records.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
 import type { Filter } from '../common/messages.js';
 
-/** Both ends count. */
+/** Both ends are inclusive. */
 export type Interval = readonly [low: bigint, high: bigint];
 
 /** The attribute has one of the values or matches one of the regular expressions as a whole, and it is not `other`. */
@@ -16,12 +19,12 @@ interface FieldBounds {
 }
 
 export interface Bounds {
-  /** In nanoseconds. */
+  /** The event time, in nanoseconds. */
   readonly time: Interval;
   readonly seq: Interval;
   readonly shard: Interval;
   readonly fields: readonly FieldBounds[];
-  /** Regular expressions for literals. The line has one of each group. */
+  /** Groups of regular expressions for literals. The line matches one expression of each group. */
   readonly lines: readonly (readonly string[])[];
 }
 
@@ -34,7 +37,7 @@ export const unbounded: Bounds = {
   lines: [],
 };
 
-/** They keep the query within the limits of LogQL. */
+/** These limits keep the query within the limits of LogQL. */
 const groupsMax = 8;
 const alternativesMax = 24;
 const literalCharactersMax = 200;
@@ -66,12 +69,13 @@ export const either = (a: Bounds, b: Bounds): Bounds => ({
   lines: a.lines.slice(0, b.lines.length).map((group, index) => union(group, b.lines[index] ?? [])),
 });
 
-/** A regular expression for exactly the text. */
+/** Returns a regular expression that matches exactly the text. */
 const quoted = (text: string): string => text.replaceAll(/[\\.+*?()|[\]{}^$]/g, '\\$&');
 
-/** The line has each of the pieces. */
+/** Returns the bounds of a line that contains each of the pieces. */
 export function containing(pieces: readonly string[], { ignoresCase = false } = {}): Bounds {
-  // U+FFFD also stands for bytes that are no UTF-8. DuckDB's `lower` and Unicode's case folding differ beyond ASCII, and in U+0130.
+  // U+FFFD also stands for bytes that are not UTF-8. DuckDB's `lower` and Unicode's case folding differ beyond ASCII,
+  // and in U+0130.
   const unsafe = ignoresCase ? /[^ -~]/ : /\uFFFD/;
   const lines = pieces
     .flatMap((piece) => piece.split(unsafe))
@@ -83,8 +87,8 @@ export function containing(pieces: readonly string[], { ignoresCase = false } = 
 }
 
 /**
- * The line matches DuckDB's regular expression. Only the literals that it needs count, because the two engines need not agree on
- * the rest, and DuckDB's is quicker.
+ * Returns the bounds of a line that matches DuckDB's regular expression. Only the literals that the expression requires
+ * are used, because the two engines need not agree on the rest, and DuckDB's is quicker.
  */
 export function matching(regexp: string): Bounds {
   const query = `{} |~ ${stringOf(regexp)}`;
@@ -105,7 +109,7 @@ const someText = '(?s:.+)';
 
 const withField = (field: FieldBounds): Bounds => ({ ...unbounded, fields: [field] });
 
-/** The attribute is there, and consists of the pieces, with anything between them. */
+/** Returns the bounds of an attribute that exists and consists of the pieces, with any text between them. */
 export function fieldOf(name: string, pieces: readonly string[] = []): Bounds {
   const text = pieces.join('');
   const isPlain = text !== '' && !text.includes('\uFFFD');
@@ -114,7 +118,7 @@ export function fieldOf(name: string, pieces: readonly string[] = []): Bounds {
   return withField({ name, values: [], patterns: [isPlain && isShort ? pieces.map(quoted).join(anyText) : someText] });
 }
 
-/** The attribute is there, and is not the text. */
+/** Returns the bounds of an attribute that exists and differs from `other`. */
 export const fieldOtherThan = (name: string, other: string): Bounds =>
   other.includes('\uFFFD') ? fieldOf(name) : withField({ name, values: [], patterns: [someText], other });
 
@@ -147,7 +151,7 @@ export function filterOf({ time, seq, shard, fields, lines }: Bounds): Filter {
 /** LogQL reads JSON's escapes. */
 const stringOf = (text: string): string => JSON.stringify(text);
 
-/** LogQL refuses some of what DuckDB takes, such as a very large regular expression. */
+/** LogQL refuses some input that DuckDB accepts, such as a very large regular expression. */
 function isValid(query: string): boolean {
   try {
     pipelineOf(query);

@@ -3,25 +3,25 @@ import type { Parameter } from '../common/sql.js';
 import { childrenOf, folded, nodesOf, plainCallOf, serialized, type Node } from './tree.js';
 
 export interface Constant {
-  /** DuckDB's name. */
+  /** The name of the type in DuckDB. */
   readonly type: string;
   readonly text: string;
-  /** Undefined if the text is no finite time. */
+  /** The value as a time, or undefined if the text is not a finite time. */
   readonly unixMicros: bigint | undefined;
 }
 
 const constantsMax = 512;
 
-/** They depend only on their arguments and on the start of the transaction. */
+/** These functions depend only on their arguments and on the start of the transaction. */
 const stableFunctions = new Set(
   `+ - * / // || concat date_trunc epoch_ms lower make_timestamp make_timestamptz now strptime timezone today trunc upper
   to_days to_hours to_microseconds to_milliseconds to_minutes to_months to_seconds to_timestamp to_weeks to_years
   logboom_as_decimal`.split(/\s+/),
 );
-/** The parser takes these for columns. */
+/** The parser treats these keywords as column references. */
 const clockWords = new Set(['current_date', 'current_timestamp']);
 
-/** The largest ones in WHERE clauses. */
+/** Returns the outermost constant expressions in WHERE clauses. */
 export function constantsOf(root: Node, parameters: readonly Parameter[]): Node[] {
   const nodes = nodesOf(root);
   // A column of that name would hide the clock, and the statement would have to name it somewhere else.
@@ -51,7 +51,7 @@ export function constantsOf(root: Node, parameters: readonly Parameter[]): Node[
   return nodes.flatMap(({ where_clause: where }) => (where ? within(where) : [])).slice(0, constantsMax);
 }
 
-/** `SELECT` of the constants, for `json_deserialize_sql`. */
+/** Returns a serialized `SELECT` of the constants, for `json_deserialize_sql`. */
 export function selectionOf(constants: readonly Node[], parameters: readonly Parameter[]): string {
   const node = {
     type: 'SELECT_NODE',

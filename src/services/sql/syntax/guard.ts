@@ -1,6 +1,7 @@
 /**
- * Lets only statements pass that read. It is the first of three defences: DuckDB also has external access off and its settings
- * locked (child/database.ts), and the statement runs in a read-only transaction of a database that is dropped afterwards.
+ * Allows only statements that read. This is the first of three defences: DuckDB also has external access off and its
+ * settings locked (child/database.ts), and the statement runs in a read-only transaction of a database that is dropped
+ * afterwards.
  */
 import { notAllowed } from '../common/errors.js';
 import { folded, nodesOf, type Node } from './tree.js';
@@ -9,7 +10,7 @@ const queryTypes = new Set(['SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_
 
 export const isQuery = ({ type = '' }: Node): boolean => queryTypes.has(type);
 
-/** Others read files or settings, or run SQL that is given as text. */
+/** Only these table functions are allowed. Others read files or settings, or run SQL that is given as text. */
 const tableFunctions = new Set([
   'duckdb_keywords',
   'generate_series',

@@ -2,20 +2,23 @@ import { invalidStatement } from '../common/errors.js';
 import type { Statement } from '../common/sql.js';
 import { nodesOf, type Node } from './tree.js';
 
-/** Such as `TIMESTAMP WITH TIME ZONE`, `DECIMAL(18,3)` or `VARCHAR[]`. */
+/** Matches names such as `TIMESTAMP WITH TIME ZONE`, `DECIMAL(18,3)` or `VARCHAR[]`. */
 const typeName = /^\w[\w ]*(?:\(\d+(?:, ?\d+)?\))?(?:\[\])*$/;
 
-/** DuckDB's parser counts each of these as one byte. In the tree of this text, places are right for the given one. */
+/**
+ * Replaces each Unicode space with as many plain spaces as it has bytes. DuckDB's parser counts such a space as one
+ * byte, so only the tree of the result has offsets that are correct for `text`.
+ */
 export const withPlainSpaces = (text: string): string =>
   text.replaceAll(/[\u00A0\u2000-\u200F\u202F\u205F\u2060\u3000\uFEFF]/g, (space) =>
     ' '.repeat(Buffer.byteLength(space)),
   );
 
 /**
- * The text with a cast around each parameter that has a type. A statement is prepared before it has values, so this is the only way
- * to give it the same types when it is described and when it is executed.
+ * Returns the text with a cast around each parameter that has a type. A statement is prepared before it has values, so
+ * this is the only way to give it the same types when it is described and when it is executed.
  *
- * @param root of `withPlainSpaces(text)`
+ * @param root the tree of `withPlainSpaces(text)`
  * @throws LogboomError SQL_INVALID
  */
 export function withParameterTypes({ text, parameters }: Statement, root: Node): string {
@@ -30,7 +33,7 @@ export function withParameterTypes({ text, parameters }: Statement, root: Node):
   });
 }
 
-/** @param root of `withPlainSpaces(text)` */
+/** @param root the tree of `withPlainSpaces(text)` */
 export function withParametersReplaced(
   text: string,
   root: Node,

@@ -1,6 +1,6 @@
 /**
- * Finds what WHERE clauses demand of each table that their SELECT names. DuckDB still applies every condition, so all that matters
- * is that no row is left out which could change the answer. What is not understood demands nothing.
+ * Finds the bounds that WHERE clauses put on each table of their SELECT. DuckDB still applies every condition, so the
+ * only requirement is to omit no row that could change the result. A condition that is not understood gives no bounds.
  */
 import { extractionOf } from './attributes.js';
 import { both, containing, either, fieldOf, fieldOtherThan, matching, unbounded } from './bounds.js';
@@ -8,7 +8,7 @@ import type { Bounds, Interval } from './bounds.js';
 import type { Constant } from './constants.js';
 import { folded, nodesOf, plainCallOf, type Node } from './tree.js';
 
-/** By the nodes of tables. */
+/** The keys of the result are the nodes of table references. */
 export function boundsOfTables(root: Node, constants: ReadonlyMap<Node, Constant>): Map<Node, Bounds> {
   const bounds = new Map<Node, Bounds>();
   for (const { type, where_clause: where, from_table: from, sample } of nodesOf(root)) {
@@ -22,7 +22,7 @@ export function boundsOfTables(root: Node, constants: ReadonlyMap<Node, Constant
   return bounds;
 }
 
-/** Whether it has a LIMIT that waits for no order or groups. It is a guess, on which only speed depends. */
+/** Whether the statement has a LIMIT without ordering or grouping. This is a guess, on which only speed depends. */
 export const hasPlainLimit = (root: Node): boolean =>
   nodesOf(root).some(
     ({ modifiers = [], group_expressions: groups = [], aggregate_handling: handling }) =>
@@ -46,7 +46,7 @@ function filteredTables(from: Node | undefined): Node[] {
 
 type Relation = 'equal' | 'atLeast' | 'atMost';
 
-/** As `left RELATION right`, and as `right RELATION left`. */
+/** For each comparison, the relation of the left operand to the right, and that of the right to the left. */
 const relations: Readonly<Record<string, readonly [Relation, Relation]>> = {
   COMPARE_EQUAL: ['equal', 'equal'],
   COMPARE_GREATERTHAN: ['atLeast', 'atMost'],
@@ -66,7 +66,7 @@ const piecesByFunction = new Map<string, (argument: string) => string[]>([
   ...['~~', '~~*'].map((name) => [name, (text: string) => text.split(/[%_\\]/)] as const),
 ]);
 
-/** `LIKE ... ESCAPE '\'` as a plain LIKE, from which `#match` takes only what holds for both. */
+/** Rewrites `LIKE ... ESCAPE '\'` as a plain LIKE. The bounds that `#match` derives hold for both forms. */
 function withoutBackslashEscape(node: Node): Node {
   const call = plainCallOf(node);
   const isEscaped = /^i?like_escape$/.test(call?.name ?? '') && call?.operands[2]?.literal?.text === '\\';
@@ -148,7 +148,7 @@ class Conditions {
     return name === undefined ? unbounded : fieldOf(name, [text]);
   }
 
-  /** The subject is not NULL, and is not the other. */
+  /** Returns the bounds of a subject that is not NULL and differs from `other`. */
   #differ(subject: Node | undefined, other: Node | undefined): Bounds {
     const name = subject && this.#attributeOf(subject);
     if (name === undefined) return unbounded;
@@ -156,7 +156,7 @@ class Conditions {
     return constant?.type === 'VARCHAR' ? fieldOtherThan(name, constant.text) : fieldOf(name);
   }
 
-  /** Of `NAME(subject, 'TEXT')`. */
+  /** Returns the bounds of a call `NAME(subject, 'TEXT')`. */
   #match(node: Node): Bounds {
     const { name = '', operands: [subject, argument, ...more] = [] } = plainCallOf(withoutBackslashEscape(node)) ?? {};
     const constant = argument && this.#constants.get(argument);
@@ -173,13 +173,13 @@ class Conditions {
     return isRegexp ? matching(text) : unbounded;
   }
 
-  /** Of `attributes->>'name'`. */
+  /** Returns the name in `attributes->>'name'`, or undefined for any other expression. */
   #attributeOf(node: Node): string | undefined {
     const extraction = extractionOf(node, this.#constants);
     return extraction && this.#columnOf(extraction.subject) === 'attributes' ? extraction.name : undefined;
   }
 
-  /** A bare name is the table's, or else ambiguous and an error, unless a join merges columns. */
+  /** An unqualified name either belongs to this table or is an ambiguity error, unless a join merges columns. */
   #columnOf(node: Node): string | undefined {
     const names = node.class === 'COLUMN_REF' ? (node.column_names ?? []).map(folded) : [];
     if (names.length === 1) return this.#mergesColumns ? undefined : names[0];

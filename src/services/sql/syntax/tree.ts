@@ -1,16 +1,16 @@
 /** DuckDB's syntax tree, as `json_serialize_sql` writes it. Only the fields that are looked at are named. */
 
 export interface Node {
-  /** Of expressions only. */
+  /** Only expressions have a class. */
   readonly class?: string;
   readonly type?: string;
   readonly alias?: string;
-  /** In bytes. */
+  /** The node's offset in the statement, in bytes. */
   readonly query_location?: number;
   readonly query_location_length?: number;
   readonly qualified_name?: { readonly path: readonly string[] };
 
-  // Queries.
+  // These fields belong to queries.
   readonly cte_map?: { readonly map: readonly { readonly key: string; readonly value: Node }[] };
   readonly cte_name?: string;
   readonly from_table?: Node;
@@ -28,7 +28,7 @@ export interface Node {
   readonly query_node?: Node;
   readonly subquery?: { readonly node?: Node };
 
-  // Tables.
+  // These fields belong to tables.
   readonly schema_name?: string;
   readonly table_name?: string;
   readonly values?: readonly (readonly Node[])[];
@@ -40,7 +40,7 @@ export interface Node {
   readonly function?: Node;
   readonly query?: Node | null;
 
-  // Expressions.
+  // These fields belong to expressions.
   readonly left?: Node;
   readonly right?: Node;
   readonly child?: Node;
@@ -64,12 +64,13 @@ export interface Node {
   readonly relation_name?: string;
   readonly columns?: boolean;
 
-  // Notes of dialect/, which DuckDB never sees. Functions hide other nodes from a walk of the tree.
-  /** A `Kind`. */
+  // dialect/ adds these annotations, which DuckDB never sees. Nodes are wrapped in functions to hide them from walks of
+  // the tree.
+  /** The expression's `SqlKind`. */
   readonly inferred?: string;
   /** The value of a parameter. */
   readonly bound?: string | null;
-  /** The type that a parameter without one has in PostgreSQL. */
+  /** The type that PostgreSQL would infer for an untyped parameter. */
   readonly wanted?: string;
   /** The string or parameter that an array was made from. */
   readonly written?: () => Node;
@@ -77,31 +78,34 @@ export interface Node {
   readonly object?: () => { readonly oid: Node; readonly name: Node };
 }
 
-/** For `json_deserialize_sql`. */
+/** Serializes a tree for `json_deserialize_sql`. */
 export const serialized = (root: Node, replace: (node: Node) => Node = (node) => node): string =>
   JSON.stringify({ statements: [{ node: root }] }, (key, value: Node | null) => {
-    // "Nowhere" is 2^64 - 1, which a JavaScript number does not hold.
+    // Locations are dropped, because an unknown one is 2^64 - 1, which a JavaScript number cannot hold.
     if (key.startsWith('query_location') || ['inferred', 'bound', 'wanted'].includes(key)) return undefined;
     return value?.class === undefined ? value : replace(value);
   });
 
-/** What the fields of a node hold, be it in lists. */
+/** Returns the objects in a node's fields, including those in lists. */
 export const childrenOf = (node: Node): Node[] =>
   (Object.values(node) as unknown[])
     .flat()
     .filter((value): value is Node => typeof value === 'object' && value !== null);
 
-/** With the root. */
+/** Returns the root and all its descendants. */
 export function nodesOf(root: Node): Node[] {
   const nodes = [root];
   for (const node of nodes) for (const child of childrenOf(node)) nodes.push(child);
   return nodes;
 }
 
-/** As DuckDB compares identifiers: only ASCII letters have a case. */
+/** Folds case as DuckDB does for identifiers: only ASCII letters change. */
 export const folded = (name: string): string => name.replaceAll(/[A-Z]+/g, (letters) => letters.toLowerCase());
 
-/** Undefined for a call with a schema, as a method, or with named arguments, whose arguments may mean something else. */
+/**
+ * Returns undefined for a call with a schema, as a method, or with named arguments, whose arguments may mean something
+ * else.
+ */
 export function plainCallOf(node: Node): { readonly name: string; readonly operands: Node[] } | undefined {
   const given = node.arguments ?? [];
   const isPlain = node.qualified_name?.path.length === 1 && given.every(({ name }) => name === '');
