@@ -1,4 +1,4 @@
-/** The token that a listener appends with when its protocol has no place for one, or the node's own log. */
+/** Supplies a token from a file, for listeners whose protocol cannot carry one, and for the node's own log. */
 import { WatchedFiles } from '../../../server/auth/watched-files.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { Rounds } from '../../../lib/async/rounds.js';
@@ -10,7 +10,7 @@ import type { ListenerParts } from './listener.js';
 const checkEveryMs = 1000;
 
 export class ConfiguredIdentity {
-  /** Of the token that is in force. */
+  /** The context that carries the current token. */
   context: RequestContext = {};
   readonly topic: string;
   readonly #parts: ListenerParts;
@@ -41,7 +41,7 @@ export class ConfiguredIdentity {
       // The log reports its own failures.
       if (this.#name !== 'log') sink.authorize(this.topic, this.context);
     } catch (error) {
-      // Not fatal: an expired token must not keep a restarted node out of its cluster.
+      // This is not fatal, because an expired token must not keep a restarted node out of its cluster.
       const fields = { setting, topic: this.topic, cause: (error as Error).message };
       environment.logger.error('the token of a listener may not append: its senders have to wait', fields);
     }

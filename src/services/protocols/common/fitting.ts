@@ -1,4 +1,7 @@
-/** For protocols that cannot tell a sender that one record was rejected: what exceeds a limit is cut or stored whole, and marked. */
+/**
+ * Fits records to the limits, for protocols that cannot report a single rejected record. A message that exceeds a limit
+ * is truncated or stored unparsed, and marked.
+ */
 import type { IngestLimits } from '../../ingest/limits.js';
 import type { MarkKind, RecordWriter } from '../../ingest/record-writer.js';
 
@@ -9,18 +12,18 @@ type Limit =
 /** The part of a `RecordWriter` that these protocols use. An agent has its own, which also reports the marks. */
 export interface MessageOutput extends Pick<RecordWriter, Writing> {
   readonly limits: Omit<IngestLimits, 'records'> & { readonly records: Pick<IngestLimits['records'], Limit> };
-  /** So many bytes of the open record are missing. */
+  /** Reports that this many bytes were cut off the open record. */
   onCut?(bytes: number): void;
   /** The open record, or a part of it, did not parse. */
   onUnparsed?(why: string, kind?: MarkKind): void;
 }
 
-/** The tags and lengths around an attribute. */
+/** The size of the tags and lengths around an attribute. */
 export const fieldOverheadBytes = 12;
-/** Room for the marks, the time and the reference to the labels. */
+/** The space that is reserved for the marks, the time and the reference to the labels. */
 const marks = { count: 2, bytes: 128 };
 
-/** Whether a record can hold so many labels and attributes, of so many bytes in all, and still has room for a value. */
+/** Whether a record can hold `count` labels and attributes with `bytes` in total, and still has space for a value. */
 export function fieldsFit(out: MessageOutput, count: number, bytes: number): boolean {
   const limits = out.limits.records;
   if (bytes > limits.recordBytesMax / 2) return false;
@@ -31,10 +34,10 @@ export function fieldsFit(out: MessageOutput, count: number, bytes: number): boo
 }
 
 /**
- * Writes as much of the value as the record has room for.
+ * Writes as much of the value as fits into the record.
  *
- * @param fieldBytes of the record's labels and attributes
- * @param missingBytes what was cut off before
+ * @param fieldBytes the size of the record's labels and attributes
+ * @param missingBytes the number of bytes that were cut off earlier
  */
 export function writeFittingValue(out: MessageOutput, value: Buffer, fieldBytes: number, missingBytes = 0): void {
   const length = Math.max(0, Math.min(value.length, out.limits.records.recordBytesMax - fieldBytes - marks.bytes));

@@ -11,11 +11,11 @@ import type { ReceiverSink } from './receiver.js';
 export interface GrowingMemoryParts {
   readonly sink: Pick<ReceiverSink, 'reserve'>;
   readonly clock: Clock;
-  /** One slot for all connections. */
+  /** The single permit to exceed the budget, which all connections share. */
   readonly overdraft: Semaphore;
 }
 
-/** A shorter wait is ordinary load. */
+/** A request asks for the overdraft only after this long, because a shorter wait is normal under load. */
 const overdraftAfterMs = 50;
 
 export class GrowingMemory {

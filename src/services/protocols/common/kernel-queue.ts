@@ -7,7 +7,7 @@ export async function emptyKernelQueue(taken: () => number, clock: Clock, within
   const untilMs = clock.monotonicMs() + withinMs;
   for (let before = -1; before !== taken() && clock.monotonicMs() < untilMs;) {
     before = taken();
-    // The first may end the current turn, which has polled the sockets already.
+    // The first wait may only end the current turn of the event loop, which has polled the sockets already.
     await nextTurn();
     await nextTurn();
   }

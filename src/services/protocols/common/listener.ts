@@ -1,4 +1,4 @@
-/** What a node gives each listener for senders, and asks of it. */
+/** The contract between a node and its protocol listeners. */
 import type { TlsOptions } from 'node:tls';
 import type { Api } from '../../../server/api/api.js';
 import type { Authenticator } from '../../../server/auth/authenticator.js';
@@ -17,7 +17,7 @@ export interface ListenerParts {
   readonly sql: Sql;
   readonly sink: Sink;
   readonly workers: Workers;
-  /** For the results of queries, so that they hold up no sender. */
+  /** The pool that renders query results. It is separate, so that rendering does not delay senders. */
   readonly queryWorkers: Workers;
   readonly authenticator: Authenticator;
   /** The node's certificate (`tls.*`); undefined when it has none. */
@@ -27,20 +27,26 @@ export interface ListenerParts {
 }
 
 export interface ListenerTls {
-  /** For `createServer`, and for `setSecureContext` after a renewal. They demand a client certificate where `tls.clientCaFile` is set. */
+  /**
+   * Returns the options for `createServer`, and for `setSecureContext` after a renewal. They demand a client
+   * certificate where `tls.clientCaFile` is set.
+   */
   options(): TlsOptions;
   onRenewal(callback: () => void): void;
 }
 
 export interface Listener {
   /**
-   * Listens; answers the address as users write it, such as `http://127.0.0.1:7403`.
+   * Starts listening, and returns the address as users write it, such as `http://127.0.0.1:7403`.
    *
    * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
    */
   run(): Promise<string>;
-  /** Takes nothing new; resolves when what it has received is stored and answered. The node waits `shutdown.drainMs` at most. */
+  /**
+   * Stops accepting requests, and resolves when those received are stored and answered. The node waits at most
+   * `shutdown.drainMs`.
+   */
   drain(): Promise<void>;
-  /** Closes every connection at once. Also called after a `run` that failed. */
+  /** Closes every connection at once. The node also calls this after a `run` that failed. */
   stop(): Promise<void> | void;
 }

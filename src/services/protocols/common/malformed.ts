@@ -3,7 +3,7 @@ import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { writeFittingValue } from './fitting.js';
 
-/** More records than real senders put into a request. */
+/** This limit is above the number of records that real senders put into a request. */
 const malformedMax = 100_000;
 const counts = new WeakMap<RecordWriter, number>();
 
@@ -23,7 +23,7 @@ export function countMalformed(out: RecordWriter): void {
   );
 }
 
-/** A cut value leaves this much room for the cause. */
+/** A truncated value leaves this much space for the cause in `parse_error`. */
 export const causeBytes = 256;
 
 /** Stores a part of a request that could not be read as a record of its own, as it was sent. */

@@ -1,4 +1,7 @@
-/** What the listeners for syslog and Lumberjack need of the process that runs them, which is a node or an agent. */
+/**
+ * The interfaces between the syslog and Lumberjack listeners and the process that runs them, which is a node or an
+ * agent.
+ */
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Format } from '../../ingest/format.js';
@@ -12,10 +15,10 @@ export interface ReceiverParts {
   readonly workers: Workers;
   readonly host: string;
   readonly port: number;
-  /** Undefined for plain TCP. */
+  /** The listener uses plain TCP if this is undefined. */
   readonly tls: ListenerTls | undefined;
   readonly connections: number;
-  /** For the rest of a message or a window that has begun. */
+  /** The time that a sender has to finish a message or window that it has begun. */
   readonly receiveTimeoutMs: number;
   readonly drainMs: number;
 }
@@ -25,11 +28,11 @@ export interface ReceiverSink {
   readonly bodyBytes: number;
   /** Whether a call of `reserve` is waiting. */
   readonly isMemoryAwaited: boolean;
-  /** Memory for a body that is being read. Resolves with the function that gives it back. */
+  /** Reserves memory for a body that is being read. Resolves with the function that releases it. */
   reserve(bytes: number, signal: AbortSignal): Promise<() => void>;
   /** Resolves when the records are durable on a quorum. The sink reports a failure itself. */
   write<Options>(format: Format<Options, MessageOutput>, options: Options, body: Buffer): Promise<unknown>;
-  /** Resolves when a rate limit lets the senders go on. Undefined if they need not wait. */
+  /** Resolves when the rate limits allow the senders to continue. Returns undefined if they need not wait. */
   turn?(signal: AbortSignal): Promise<void> | undefined;
   /** Reports a connection that was closed for a fault. */
   refused(error: unknown, peer?: string): void;

@@ -1,4 +1,4 @@
-/** Finds a sender that keeps memory from others with a body that hardly grows. */
+/** Detects a sender whose body hardly grows while it holds memory that others wait for. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
 
@@ -8,10 +8,10 @@ export interface StallWatchParts {
 }
 
 const periodMs = 3000;
-/** A byte now and then is no progress. */
+/** Fewer bytes per period count as a stall, so that an occasional byte cannot hold the memory. */
 const periodBytesMin = 16 * 1024;
 
-/** It is to run while the sender holds memory and the node reads from it. */
+/** The watch must run only while the sender holds memory and the node is reading from it. */
 export class StallWatch {
   readonly #parts: StallWatchParts;
   readonly #onStall: (error: LogboomError) => void;

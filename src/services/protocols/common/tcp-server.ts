@@ -13,7 +13,7 @@ import type { ReceiverParts, ReceiverSink } from './receiver.js';
 
 /** Senders keep idle connections for days, so dead peers are found by TCP keep-alive and not by a timeout. */
 const socketOptions = { noDelay: true, keepAlive: true, keepAliveInitialDelay: 60_000 };
-/** How long the last bytes of a closing connection get to leave. */
+/** The time that a closing connection has to send its last bytes. */
 const lingerMs = 1000;
 /** How long draining waits for connections that are not served yet: in the kernel's queue, or in a TLS handshake. */
 const arrivalMs = 200;
@@ -21,7 +21,7 @@ const arrivalMs = 200;
 /** An IPv4 peer of a dual-stack socket has a prefix. */
 export const peerName = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '');
 
-/** Bytes are read on demand: a sender whose bytes nobody asks for is held back by TCP. */
+/** Bytes are read on demand, so TCP applies backpressure to the sender while `read` is not called. */
 export class Connection {
   readonly socket: Socket;
   readonly peer: string;
@@ -38,15 +38,16 @@ export class Connection {
     this.peer = peerName(socket.remoteAddress ?? 'unknown');
     this.#clock = clock;
     this.#timeoutMs = timeoutMs;
-    // For the reader, a failure is the end of the bytes.
+    // The reader treats a socket error as the end of the stream.
     for (const event of ['readable', 'end', 'error', 'close']) socket.on(event, () => this.#wake?.());
   }
 
   /**
-   * The next bytes; undefined at the end.
+   * Returns the next bytes, or undefined at the end of the stream.
    *
-   * @param isAwaited the sender has begun something, and has `ingest.receiveTimeoutMs` from `restartTimeout` to finish it
-   * @param pauseMs after so much silence the answer is an empty buffer
+   * @param isAwaited the sender has begun a message, and has `ingest.receiveTimeoutMs` from `restartTimeout` to finish
+   *   it
+   * @param pauseMs after this much silence the result is an empty buffer
    * @throws LogboomError DEADLINE_EXCEEDED, INVALID_ARGUMENT
    */
   async read(isAwaited: boolean, pauseMs = Infinity): Promise<Buffer | undefined> {
@@ -74,7 +75,10 @@ export class Connection {
     }
   }
 
-  /** Whether the sender ended the bytes by itself: no reset, no timeout, and no answer to `stopReading`. */
+  /**
+   * Whether the sender closed the stream normally and on its own: not by a reset or a timeout, and not after
+   * `stopReading`.
+   */
   get hasEndedFreely(): boolean {
     return this.socket.readableEnded && this.#ending === undefined;
   }
@@ -98,10 +102,10 @@ export class Connection {
     socket.removeAllListeners('readable').end().resume();
   }
 
-  /** Answers whether the time has passed without an event. */
+  /** Returns whether the time has passed without an event. */
   #wait(timeoutMs: number): Promise<boolean> {
     return new Promise((resolve) => {
-      // After a stall of the process timers come first, so the sockets get one more turn.
+      // After a stall of the process, timers fire before I/O. So the sockets get one more turn of the event loop.
       const onLate = (): void => void setImmediate(resolve, true);
       const timer = timeoutMs === Infinity ? undefined : this.#clock.setTimer(Math.max(0, timeoutMs), onLate);
       this.#wake = () => {
@@ -131,7 +135,7 @@ export class TcpServer {
   readonly #parts: TcpServerParts;
   readonly #name: string;
   readonly #server: Server;
-  /** Those in a TLS handshake too. */
+  /** All open sockets, including those in a TLS handshake. */
   readonly #sockets = new Set<Socket>();
   readonly #served = new Map<Connection, Promise<void>>();
   #accepted = 0;
@@ -143,7 +147,8 @@ export class TcpServer {
     this.#name = name;
     const { connections, receiveTimeoutMs, tls } = parts;
     const accept = (socket: Socket): void => {
-      // A sender that has ended still gets its answers. Not so during a handshake, which would then last until its timeout.
+      // A sender that has half-closed still gets its responses. This is set only now, because a half-open handshake
+      // would last until its timeout.
       socket.allowHalfOpen = true;
       const connection = new Connection(socket, parts.clock, receiveTimeoutMs);
       const served = serve(connection)
@@ -164,7 +169,8 @@ export class TcpServer {
       );
       tls.onRenewal(() => server.setSecureContext(tls.options()));
       server.on('tlsClientError', (error: NodeJS.ErrnoException, socket) => {
-        // Null until a certificate is refused. Without that, a reset is a probe of the port.
+        // `authorizationError` is null unless a certificate was refused. A reset without it is only a probe of the
+        // port.
         const cause = (socket.authorizationError as unknown as string | null) ?? error.code ?? error.message;
         const refusal = new LogboomError('INVALID_ARGUMENT', `the TLS handshake failed: ${cause}`);
         if (cause !== 'ECONNRESET') this.#refuse(socket.remoteAddress, refusal);
@@ -198,7 +204,8 @@ export class TcpServer {
   /**
    * Accepts no more connections; resolves when all are served. `onDrain` tells each to finish.
    *
-   * @param acceptMs bounds the taking of those that the kernel has queued. A busy process takes only one in each turn
+   * @param acceptMs limits the time for accepting the connections that the kernel has queued. A busy process accepts
+   *   only one per turn of the event loop
    */
   async drain(onDrain: (connection: Connection) => void, acceptMs = arrivalMs): Promise<void> {
     const { clock } = this.#parts;
