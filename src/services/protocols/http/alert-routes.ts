@@ -7,7 +7,7 @@ import { isSet } from './records/read-query.js';
 import type { Exchange, Route } from './server/exchange.js';
 import { parsedBody, route } from './server/json-route.js';
 
-/** Parsing so much takes a few milliseconds of the thread that runs consensus. */
+/** Parsing a body of this size takes a few milliseconds of the thread that runs consensus. */
 const bodyBytesMax = 1024 * 1024;
 
 const count = z.int().min(0).optional();

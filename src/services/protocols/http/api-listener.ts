@@ -1,4 +1,4 @@
-/** The port of the HTTP API, with the routes of every protocol that it serves. */
+/** The listener of the HTTP API, with the routes of every protocol that it serves. */
 import { listenerAddress } from '../../../server/config/index.js';
 import { formatAddress } from '../../../lib/platform/listen.js';
 import type { Listener, ListenerParts } from '../common/listener.js';
@@ -17,7 +17,7 @@ import type { Route } from './server/exchange.js';
 import { HttpServer } from './server/http-server.js';
 import { sqlRoute } from './sql-route.js';
 
-/** The routes that proto/openapi.yaml describes. */
+/** Returns the routes that proto/openapi.yaml describes. */
 export function apiRoutes(parts: ListenerParts): Route[] {
   return [
     ...appendRoutes(parts),
@@ -34,7 +34,7 @@ export function apiRoutes(parts: ListenerParts): Route[] {
   ];
 }
 
-/** @param otherRoutes those of other protocols */
+/** @param otherRoutes the routes of other protocols that share the port */
 export function apiListener(parts: ListenerParts, otherRoutes: readonly Route[]): Listener {
   const { environment, configuration, sink, authenticator, tls } = parts;
   const { ingest, api } = configuration;

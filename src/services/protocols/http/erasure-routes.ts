@@ -6,7 +6,7 @@ import type { Route } from './server/exchange.js';
 import { parsedBody, route } from './server/json-route.js';
 import { Query } from './server/query.js';
 
-/** A scope token names every shard. */
+/** The limit is high because a scope token names every shard. */
 const bodyBytesMax = 1024 * 1024;
 
 const text = z.string().optional();
@@ -33,7 +33,7 @@ export function erasureRoutes({ api, environment }: ListenerParts): Route[] {
     ]),
     route('POST', '/v1/erasures', [], async (exchange) => {
       const body = parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), eraseBody);
-      // The search may last, and the budget is for senders.
+      // The body's memory is released early, because the search may take long and senders need the budget.
       exchange.release();
       const times = new URLSearchParams();
       for (const name of timeParameters) if (body[name] !== undefined) times.set(name, body[name]);

@@ -12,9 +12,9 @@ import { withProtoNames } from './server/proto-names.js';
 import { badParameter, Query } from './server/query.js';
 import { write } from './server/sending.js';
 
-/** It is parsed on the thread that runs consensus. */
+/** The limit is low because the body is parsed on the thread that runs consensus. */
 const bodyBytesMax = 256 * 1024;
-/** So much of an answer is held back, so that the failure of a statement with a small result has its status. */
+/** This much of a response is buffered, so that a statement with a small result gets an HTTP error status if it fails. */
 const heldBytesMax = 256 * 1024;
 
 const [lineFeed, comma] = [0x0a, 0x2c];
@@ -64,7 +64,7 @@ export function sqlRoute(parts: ListenerParts): Route {
 /** The body is the statement, or a JSON object: no statement begins with `{`. */
 async function statementOf(exchange: Exchange): Promise<{ statement: string; parameters?: Init<SqlValue>[] }> {
   const text = new TextDecoder().decode(await exchange.readBody(bodyBytesMax));
-  // A statement lasts, and the budget is for senders.
+  // The body's memory is released early, because a statement may take long and senders need the budget.
   exchange.release();
   if (!/^\s*\{/.test(text)) return { statement: text };
   const { statement, parameters = [] } = parsedBody(text, jsonRequest);
@@ -95,7 +95,7 @@ async function* asLines(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGener
   for await (const { data } of messages) if (data.length > 0) yield data;
 }
 
-/** `{"columns": [...], "rows": [...], "gaps": [...], "stats": {...}}` */
+/** Yields `{"columns": [...], "rows": [...], "gaps": [...], "stats": {...}}`. */
 async function* asObject(messages: AsyncIterable<ExecuteSqlResponse>): AsyncGenerator<Chunk> {
   let isFirst = true;
   let hasRows = false;
@@ -121,7 +121,7 @@ async function send(
   chunks: AsyncIterable<Chunk>,
 ): Promise<void> {
   const { response } = exchange;
-  /** A caller that stops reading would keep the statement's turn from others. */
+  /** Without a timeout, a caller that stops reading would hold a slot that other statements need. */
   const inTime = async (writing: Promise<unknown>): Promise<void> => {
     const timer = environment.clock.setTimer(configuration.read.sendTimeoutMs, () => response.destroy());
     await writing.finally(() => timer.cancel());
@@ -137,7 +137,8 @@ async function send(
       for (const part of held.splice(0)) await inTime(write(exchange, part));
     }
   } catch (error) {
-    // The server then cuts the answer off, so that no program takes it for a whole one. This tells a person why.
+    // The server then aborts the response, so that no program mistakes it for a complete one. This line gives a person
+    // the reason.
     if (response.headersSent && isLogboomError(error) && !exchange.signal.aborted) {
       const line = `\n${JSON.stringify(errorJson(error, error.retryable))}\n`;
       await inTime(new Promise((resolve) => response.once('close', resolve).write(line, resolve)));

@@ -1,4 +1,4 @@
-/** `POST` and `PUT /v1/topics/{topic}/records` */
+/** Implements `POST` and `PUT /v1/topics/{topic}/records`. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import type { LabelPair } from '../../../ingest/label-sets.js';
 import { zoneNamed, type TimeSetting } from '../../../ingest/record-times.js';
@@ -38,12 +38,12 @@ const appendParameters = [
 type AppendQuery = Query<(typeof appendParameters)[number]>;
 
 const protocol = 'http';
-/** Each is looked for in every record. */
+/** Named fields are limited, because each is searched for in every record. */
 const namedFieldsMax = 256;
 
 /** A chunked POST that ends within `ingest.receiveTimeoutMs` is stored whole or not at all, so that its sender can repeat it. */
 const patience = { waitMs: Infinity, mayExceedLimit: false };
-/** curl asks with `Expect` before it sends a pipe, which it cannot send again. */
+/** The body of a pipe cannot be sent again, so it is streamed early. curl reveals a pipe by sending `Expect`. */
 const patienceWithPipe = { waitMs: 1000, mayExceedLimit: true };
 
 export function appendRoutes(parts: ListenerParts): Route[] {
@@ -53,7 +53,7 @@ export function appendRoutes(parts: ListenerParts): Route[] {
     sink.authorize(exchange.topic, exchange.context);
     const request = requestOf(exchange);
     const { producer, options } = request;
-    // What cannot be sent again waits for a rate limit, and is not refused.
+    // A body that cannot be sent again waits for a rate limit, and is not refused.
     const isPaced = producer === undefined && (exchange.request.method === 'PUT' || isPipe(exchange));
     if (isPaced) await sink.turn(exchange.topic, exchange.context);
     const body = await bodyOf(exchange, producer);
@@ -166,7 +166,7 @@ function labelOf(text: string): LabelPair {
 
 function encodingOf(exchange: Exchange): string | undefined {
   const charset = /;\s*charset="?([^";\s]{1,40})/i.exec(exchange.header('content-type') ?? '')?.[1];
-  // Text that is declared as ASCII and is not is UTF-8 far more often than the windows-1252 that browsers take it for.
+  // Text that is wrongly declared as ASCII is far more often UTF-8 than windows-1252, which browsers would assume.
   if (charset === undefined || /^(us-)?ascii$/i.test(charset)) return undefined;
   const encoding = encodingNamed(charset);
   if (encoding === undefined)
@@ -186,7 +186,7 @@ function producerOf(query: AppendQuery): IngestProducer | undefined {
   return { id, epoch: epoch ?? 0, firstRecordNumber };
 }
 
-/** A compressed file that is sent as it is would otherwise be stored as lines of garbage. */
+/** Detects a compressed file that is sent without Content-Encoding, which would otherwise be stored as lines of garbage. */
 function encodingsOfFile(body: Buffer): string[] {
   const compression = compressionOf(body.subarray(0, headBytes));
   return compression !== undefined && isSupported(compression) ? [compression] : [];

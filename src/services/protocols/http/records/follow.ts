@@ -1,4 +1,4 @@
-/** Following a topic, or one shard of it. */
+/** Streams the records of a topic, or of one shard, as they arrive. */
 import type { ResponseOf } from '../../../../lib/proto/methods.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange } from '../server/exchange.js';

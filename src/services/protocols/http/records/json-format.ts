@@ -1,4 +1,4 @@
-/** JSON Lines, and what people send in its place: arrays of objects, objects over several lines, objects without line ends. */
+/** Parses JSON Lines and its common variants: arrays of objects, objects that span lines, and objects without line ends. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
 import { JsonError } from '../../../../lib/parsers/common/json-scanner.js';
@@ -21,7 +21,7 @@ export const jsonFormat: TextFormat<JsonOptions> = {
   },
 };
 
-/** The function throws LogboomError INVALID_ARGUMENT. */
+/** The returned function throws LogboomError INVALID_ARGUMENT. */
 export function utf8Converter(encoding: string): (chunk: Buffer, isLast: boolean) => Buffer {
   if (encoding === 'utf-8') return (chunk) => chunk;
   const decoder = new TextDecoder(encoding, { fatal: true });
@@ -44,7 +44,7 @@ class JsonBody {
   readonly #events: JsonEvents;
   /** The end of the line that `out.line` counts. */
   #lineEnd = -1;
-  /** Where the object begins that `#records` has read ahead, or -1. */
+  /** The start of the object that `#records` has read ahead, or -1. */
   #readStart = -1;
   /** Up to here, reading ahead has failed already. Trying again from each line could take quadratic time. */
   #failedUntil = 0;
@@ -94,9 +94,9 @@ class JsonBody {
     return -1;
   };
 
-  /** A whole object is a record also among the lines of a broken one. */
+  /** A valid object becomes a record even if it is among the lines of an invalid one. */
   readonly #take: JsonEventSink = (bytes, start, end, problem) => {
-    // The splitter ends the last line in a copy of what it holds.
+    // The splitter passes the last line in a copy of its buffered bytes, not in the body.
     const isInBody = bytes === this.#body;
     const position = isInBody ? start : this.#body.length + 1 - this.#events.heldBytes;
     this.#moveTo(position);

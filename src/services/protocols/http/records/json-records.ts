@@ -9,17 +9,17 @@ import { TimeHint, type TextOptions } from './text-body.js';
 
 /** Nested fields are named with dots. */
 export interface JsonOptions extends TextOptions {
-  /** Of several, the first that a record has. */
+  /** If a list has several names, the first one that a record has is used. */
   readonly messageFields: readonly string[];
   readonly timeFields: readonly string[];
   readonly keyFields: readonly string[];
   readonly labelFields: readonly string[];
-  /** It names the list of records within each object of the body. */
+  /** The field of each object in the body that holds the list of records. */
   readonly recordsField?: string | undefined;
 }
 
 interface KnownLabels {
-  /** By label field; undefined where the record had none. */
+  /** The value of each label field, or undefined if the record lacked that field. */
   readonly values: readonly (Buffer | undefined)[];
   readonly set: LabelSet;
 }
@@ -38,9 +38,9 @@ export class JsonRecords {
   readonly #firstKeySlot: number;
   readonly #firstLabelSlot: number;
   readonly #slotsByLength: (number[] | undefined)[] = [];
-  /** By slot, the index of that field in the current object, or -1. */
+  /** For each slot, the index of its field in the current object, or -1. */
   readonly #found: Int32Array;
-  /** By a hash of the values. */
+  /** A cache of label sets, indexed by a hash of their values. */
   readonly #knownLabels = new Map<number, KnownLabels>();
   readonly #fixedLabels: LabelSet;
   readonly #fixedKey: Buffer | undefined;
@@ -87,7 +87,8 @@ export class JsonRecords {
     const keyBytes = key < 0 ? this.#fixedKey : this.#valueOf(key);
     const excess = out.tryEnd(labels, keyBytes);
     if (excess === undefined) return;
-    // An object with too many fields fits as a whole. The sender of a stream may never learn of a rejection.
+    // An object with too many fields is stored as one value. So is an oversized object of a streamed request, whose
+    // sender may never learn of a rejection.
     if (excess.reason !== 'ATTRIBUTES_TOO_LARGE' && this.#options.piece === undefined)
       return out.reject(excess.reason, excess.message);
     out.begin();
@@ -97,7 +98,7 @@ export class JsonRecords {
     out.end(labels, keyBytes);
   }
 
-  /** Stores what is no object, with a mark. */
+  /** Stores text that is not a JSON object as a marked record. */
   keep(text: Buffer, cause: string): void {
     keepUnread(this.#out, text, cause, this.#fixedLabels, this.#fixedKey);
   }
@@ -122,7 +123,7 @@ export class JsonRecords {
     }
   }
 
-  /** Of a repeated key the last counts, as with JSON.parse. A null counts as missing. */
+  /** If a key is repeated, the last value counts, as with JSON.parse. A null counts as missing. */
   #findNamedFields(): void {
     const fields = this.#fields;
     const found = this.#found;
@@ -148,7 +149,10 @@ export class JsonRecords {
     return false;
   }
 
-  /** Answers the field that became the timestamp, or -1. One that holds no time stays in the record. */
+  /**
+   * Returns the index of the field that became the timestamp, or -1. A field without a plausible time stays in the
+   * record.
+   */
   #writeTime(message: number): number {
     const out = this.#out;
     const fields = this.#fields;
@@ -167,7 +171,7 @@ export class JsonRecords {
     return -1;
   }
 
-  /** Looks in the object's usual fields, and then in its message. */
+  /** Searches for a time in the object's usual fields, and then in its message. */
   #findTime(message: number): boolean {
     const out = this.#out;
     const { isAuto, finder } = out.times;
@@ -217,7 +221,7 @@ export class JsonRecords {
       for (let at = fields.valueStart(index); at < end; at += 1)
         hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
     }
-    // A small integer, which a Map takes without allocating.
+    // The shift gives a small integer, which a Map stores without allocating.
     return hash >> 2;
   }
 

@@ -1,9 +1,9 @@
-/** A record a line, read as `logboom append` reads a file. */
+/** Makes one record per line, in the same way as `logboom append` reads a file. */
 import { LineReader } from '../../../../lib/content/line-reader.js';
 import { writeFittingValue } from '../../common/fitting.js';
 import { encodingOfBody, resume, TimeHint, type TextFormat, type TextOptions } from './text-body.js';
 
-/** The reader copies the chunk in which it looks for a byte order mark. */
+/** The first chunk is this short, because the reader copies the chunk in which it looks for a byte order mark. */
 const markBytesMax = 4;
 const noBytes = Buffer.alloc(0);
 const jsonDocument = /^\s*(?:\[\s*\{\s*"|\{\r?\n\s*")/;
@@ -15,7 +15,7 @@ export const linesFormat: TextFormat<TextOptions> = {
     resume(out, after);
     const lineBytesMax = out.limits.records.recordBytesMax;
     const encoding = isBinary ? 'utf-8' : (after?.encoding ?? encodingOfBody(body, declared));
-    // A reader that starts behind the beginning looks for no byte order mark.
+    // A reader that starts at a later offset does not look for a byte order mark.
     const start = { offset: after === undefined ? 0 : markBytesMax, head: noBytes };
     const lineEnds = endsLinesOnlyAtLf ? 'lf' : after?.lineEnds;
     const reader = new LineReader({ lineBytesMax, encoding, binary: isBinary, lineEnds }, start);
@@ -30,7 +30,7 @@ export const linesFormat: TextFormat<TextOptions> = {
         return out.reject('RECORD_TOO_LARGE', `it has ${oversizeBytes} bytes, limits.recordBytes is ${lineBytesMax}`);
       out.begin();
       out.value(buffer, start, end);
-      // The sender of a stream may never see an answer, so its long lines are cut and not rejected.
+      // The sender of a stream may never see a response, so its long lines are cut and not rejected.
       if (piece !== undefined && (oversizeBytes > 0 || out.problemWith(labelSet) !== undefined)) {
         out.begin();
         const missingBytes = Math.max(0, oversizeBytes - (end - start));

@@ -1,4 +1,4 @@
-/** What a request for records asks for. */
+/** Parses the parameters of a request for records. */
 import { Codec } from '../../../../lib/base/ports/compressor.js';
 import { shardIndexOf, shardName, topicShardsMax } from '../../../../lib/base/shards.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
@@ -9,7 +9,7 @@ export const sourceParameters = ['shard', 'format', 'stale'] as const;
 export const startParameters = ['since', 'since_unix_ms', 'last', 'from_seq', 'page_token'] as const;
 
 export interface ReadSource extends Omit<Rendering, 'isBackward'> {
-  /** Of the topic, or with `shard` of that stream. */
+  /** The name of the topic or, if `shard` is set, of that shard's stream. */
   readonly name: string;
   /** Fields of every request for records. Batches come as they are stored, so that this thread decompresses none. */
   readonly fields: Pick<RequestInit<'Read'>, 'acceptCodecs' | 'bound'>;
@@ -21,7 +21,7 @@ export function sourceOf(topic: string, query: Query<(typeof sourceParameters)[n
   const format = formatOf(query);
   const shard = query.count('shard', topicShardsMax - 1);
   const fields = { acceptCodecs: Object.values(Codec), bound: isSet(query, 'stale') ? { stale: true } : undefined };
-  // The name of a further shard, such as `web#2`, says which one it is.
+  // A name such as `web#2` selects its shard without the parameter.
   return { name: shardName(topic, shard ?? 0), shard: shard ?? (shardIndexOf(topic) || undefined), format, fields };
 }
 
@@ -46,7 +46,7 @@ export function startOf(query: Query<(typeof startParameters)[number]>, nowMs: n
   };
 }
 
-/** `?follow`, `?follow=true` and `?follow=1` say the same. */
+/** `?follow`, `?follow=true` and `?follow=1` are equivalent. */
 export function isSet<Name extends string>(query: Query<Name>, name: Name): boolean {
   const value = query.text(name) ?? 'false';
   if (!['', 'true', '1', 'false', '0'].includes(value)) throw badParameter(name, 'must be true or false');

@@ -1,4 +1,4 @@
-/** `GET /v1/topics/{topic}/records` and `GET /v1/topics/{topic}/context` */
+/** Implements `GET /v1/topics/{topic}/records` and `GET /v1/topics/{topic}/context`. */
 import { Semaphore, waitingReads } from '../../../../lib/async/semaphore.js';
 import { PageEnd } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import type { BatchSliceMessage } from '../../../../lib/proto/hot-messages.js';
@@ -21,13 +21,13 @@ export const readParameters = [
 ] as const;
 export const contextParameters = ['seq', 'before', 'after', 'same_producer', ...sourceParameters] as const;
 
-/** Of the batches of a page, as they are stored. */
+/** The limit on the stored size of a page's batches. */
 const maxBytes = 3 * 1024 * 1024;
 const uint32Max = 0xffff_ffff;
 
 interface Page {
   readonly batches: readonly BatchSliceMessage[];
-  /** What the answer says beside its records: fields of the JSON, or with plain lines headers. */
+  /** The page's metadata. It is sent as JSON fields, or as headers if the format is plain lines. */
   readonly facts: Readonly<Record<string, string | number | boolean>>;
 }
 
@@ -65,7 +65,7 @@ class HttpReads {
       if (archive !== undefined) throw badParameter('archive', 'cannot be used with follow');
       if (isBackward || limit !== undefined)
         throw badParameter(isBackward ? 'reverse' : 'limit', 'cannot be used with follow');
-      // A browser comes back with the same URL, and this header.
+      // A browser reconnects with the same URL, and gives its position in this header.
       const pageToken = exchange.header('last-event-id');
       return followRecords(this.#parts, exchange, source, pageToken === undefined ? start : { pageToken });
     }

@@ -1,4 +1,4 @@
-/** Runs in a worker thread: from stored batches to the JSON or the lines of an answer. */
+/** Runs in a worker thread, and renders stored batches as the JSON or the lines of a response. */
 import { isUtf8 } from 'node:buffer';
 import { BatchRecords, type LogRecord, type RecordAttribute } from '../../../../client/wire/records.js';
 import type { Task } from '../../../../lib/platform/worker-pool.js';
@@ -35,7 +35,7 @@ function* recordsOf({ slices, isBackward }: RenderJob): Generator<LogRecord> {
   }
 }
 
-/** It has no line break: `JSON.stringify` escapes them, and leaves out what is undefined. */
+/** The result is one line, because `JSON.stringify` escapes line breaks. Undefined fields are omitted. */
 function jsonOf({
   shard,
   seq,
@@ -53,7 +53,7 @@ function jsonOf({
     time: new Date(appendTimeMs),
     ...(isUtf8(value) ? { value: value.toString() } : { value_base64: value.toString('base64') }),
     erased: erased || undefined,
-    // A string: most parsers of JSON would round the number.
+    // This is a string, because most JSON parsers would round the number.
     timestamp_unix_nanos: timestampNanos?.toString(),
     labels: objectOf(labels),
     attributes: objectOf(ownAttributes),

@@ -1,6 +1,6 @@
 /**
- * Writes the records of a page to an answer. A page of compressed batches can grow a thousandfold, so workers render it a chunk at
- * a time, and the next one when the caller has taken the last.
+ * Writes the records of a page to a response. A page of compressed batches can grow a thousandfold, so workers render
+ * it a chunk at a time, and the next one when the caller has taken the last.
  */
 import type { Workers } from '../../../../lib/platform/worker-pool.js';
 import type { BatchSliceMessage } from '../../../../lib/proto/hot-messages.js';
@@ -8,17 +8,17 @@ import type { Exchange } from '../server/exchange.js';
 import { write } from '../server/sending.js';
 
 export interface Rendering {
-  /** `json`: objects with commas between. */
+  /** `json` gives comma-separated objects. */
   readonly format: 'json' | 'lines';
   readonly isBackward: boolean;
-  /** Of all records, when one shard was read as a stream. */
+  /** The shard of all records, if a single shard was read as a stream. */
   readonly shard: number | undefined;
 }
 
 export interface RenderJob extends Omit<Rendering, 'shard'> {
   /** The batch of each `slice` comes without its payload. */
   readonly slices: readonly { readonly slice: BatchSliceMessage; readonly payload: Uint8Array<ArrayBuffer> }[];
-  /** No record of the answer comes before these. */
+  /** No record of the response comes before these. */
   readonly isFirst: boolean;
   /** The chunk ends with the record that takes it to this size. */
   readonly bytesEnough: number;
@@ -49,7 +49,7 @@ export async function writeRecords(
         shard: shard ?? slice.shard,
         batch: batch && { ...batch, records: undefined, compressed: undefined },
       },
-      // A copy: with a view, the whole page would go to the thread.
+      // The payload is copied, because a view would send the whole page to the thread.
       payload: new Uint8Array(batch?.records ?? batch?.compressed ?? []),
     }));
     const job = { slices, format, isBackward, isFirst, bytesEnough: chunkBytes };
@@ -60,14 +60,14 @@ export async function writeRecords(
   }
 }
 
-/** The slices that fill about one chunk. */
+/** Returns the leading slices that fill about one chunk. */
 function firstOf(slices: readonly BatchSliceMessage[]): readonly BatchSliceMessage[] {
   let bytes = 0;
   const last = slices.findIndex(({ batch }) => (bytes += batch?.uncompressedBytes ?? 0) >= chunkBytes);
   return last < 0 ? slices : slices.slice(0, last + 1);
 }
 
-/** What is left of slices after their first `count` records in reading order. */
+/** Returns the slices without their first `count` records in reading order. */
 function after(slices: readonly BatchSliceMessage[], count: number, isBackward: boolean): BatchSliceMessage[] {
   let skipped = count;
   for (const [index, slice] of slices.entries()) {

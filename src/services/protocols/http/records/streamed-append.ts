@@ -27,7 +27,7 @@ export interface AppendTotals {
   hints: readonly string[];
 }
 
-/** What the streamed requests of a listener share. */
+/** The semaphores that all streamed requests of a listener share. */
 export interface StreamSlots {
   readonly requests: Semaphore;
   readonly decompressors: Semaphore;
@@ -37,10 +37,10 @@ export interface StreamSlots {
 const pieceBytes = 2 ** 20;
 /** A line waits this long for others, so that a chatty program does not make a batch of each. */
 const lingerMs = 100;
-/** The memory of a decompressor is outside the budget. */
+/** Decompressors are limited, because their memory is outside the budget. */
 const decompressorsMax = 8;
 
-/** Streams may stay for ever, so they get only half of the connections. */
+/** Streamed requests may stay open indefinitely, so they get only half of the connections. */
 export function streamSlots(connectionsMax: number): StreamSlots {
   return {
     requests: new Semaphore(Math.ceil(connectionsMax / 2)),
@@ -60,7 +60,7 @@ export class StreamedAppend {
   readonly #releases: (() => void)[] = [];
   readonly #totals: AppendTotals = { accepted: 0, rejected: 0, marked: 0, problems: [], marks: [], hints: [] };
   #progress: Progress | undefined;
-  /** What is not stored yet: the unfinished record of the last piece, and what has come since. */
+  /** The bytes that are not stored yet: the unfinished record of the last piece, and the chunks that have arrived since. */
   #held: Buffer[] = [];
   #heldBytes = 0;
   #unfinishedBytes = 0;
@@ -68,7 +68,7 @@ export class StreamedAppend {
   /** The exchange still has the memory of the first chunks, which may be all of the budget. */
   #isInHead = true;
   #hasWriteFailed = false;
-  /** It aborts when the bytes that have come since the last piece have waited long enough. */
+  /** The signal aborts when the bytes that have come since the last piece have waited long enough. */
   #due: { readonly signal: AbortSignal; readonly timer: Timer } | undefined;
 
   constructor(parts: ListenerParts, slots: StreamSlots, exchange: Exchange, request: AppendRequest) {
@@ -210,7 +210,7 @@ export class StreamedAppend {
     if (this.#heldBytes === 0 && end !== 'whole') return;
     const body = Buffer.concat(this.#held.splice(0));
     const options = { ...this.#request.options, piece: { after: this.#progress, end } };
-    // The write has no signal: what a sender wrote before it went away is stored too.
+    // The write has no abort signal, so that the bytes received before the sender disconnected are stored too.
     const { authorization } = this.#exchange.context;
     const result = await this.#parts.sink
       .write({ ...this.#request, options, body }, { authorization })

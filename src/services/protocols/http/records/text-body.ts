@@ -1,4 +1,4 @@
-/** What the formats for lines and for JSON have in common. */
+/** The code that the formats for lines and for JSON share. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { ContentError } from '../../../../lib/content/content-error.js';
 import { encodingOf } from '../../../../lib/content/encoding.js';
@@ -11,7 +11,7 @@ import type { LabelPair } from '../../../ingest/label-sets.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
 
 export interface TextOptions {
-  /** Of a body without a byte order mark; undefined: its bytes stay as they are. */
+  /** The encoding of a body that has no byte order mark. If it is undefined, the bytes are not converted. */
   readonly encoding?: string | undefined;
   /** The body is neither converted nor checked for being text. */
   readonly isBinary?: boolean;
@@ -19,12 +19,12 @@ export interface TextOptions {
   readonly endsLinesOnlyAtLf?: boolean;
   readonly labels: readonly LabelPair[];
   readonly key?: string | undefined;
-  /** It is set when the body is a piece of a streamed request. */
+  /** This is set when the body is a piece of a streamed request. */
   readonly piece?: Piece;
 }
 
 export interface Piece {
-  /** It is undefined until a piece has been consumed. */
+  /** The progress after the earlier pieces, or undefined until a piece has been consumed. */
   readonly after: Progress | undefined;
   /** `open`: more follows, so an unfinished record is left for the next piece. `cut`: the request broke off. */
   readonly end: 'open' | 'whole' | 'cut';
@@ -41,10 +41,10 @@ export interface Progress {
 }
 
 export interface TextReport {
-  /** The next piece must begin with the bytes behind these. */
+  /** The next piece must begin with the bytes that were not consumed. */
   readonly consumedBytes: number;
   readonly progress: Progress;
-  /** They name parameters that the sender may have missed. */
+  /** Hints about parameters that the sender may have missed. */
   readonly hints: readonly string[];
 }
 
@@ -80,7 +80,7 @@ const sampledRecords = 5;
 /** A line that was written just now in another zone may seem up to 12 hours old. */
 const oldMs = 13 * 3_600_000;
 
-/** Looks at the first records of an import for old times that nobody has asked to read. */
+/** Checks the first records of an import for old times, and suggests `time=auto` if no time mode is set. */
 export class TimeHint {
   readonly hints: string[] = [];
   readonly #finder: EventTimeFinder;

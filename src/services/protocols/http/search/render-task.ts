@@ -1,4 +1,4 @@
-/** Runs in the query pool: from messages of QueryService to the items of an answer's JSON, or to its lines. */
+/** Runs in the query pool, and renders messages of QueryService as the JSON items or the lines of a response. */
 import { isUtf8 } from 'node:buffer';
 import {
   FindPatternsResponse,
@@ -13,7 +13,7 @@ import { itemsJson, objectIfAny, objectOf, renderingTask } from './rendering.js'
 import type { Messages } from './searches.js';
 
 export interface RenderJob extends Messages {
-  /** A message of TailQuery has its hits where one of Query has them. */
+  /** `query` also serves TailQuery, whose messages have their hits in the same field. */
   readonly of: 'query' | 'context' | 'sources' | 'patterns' | 'pattern-records';
   readonly format: 'json' | 'lines';
 }

@@ -1,10 +1,13 @@
-/** What the tasks that render answers of QueryService share. They run in the query pool. */
+/** The code shared by the query pool's tasks that render responses of QueryService. */
 import type { Task } from '../../../../lib/platform/worker-pool.js';
 import type { Attribute } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 
 const encoder = new TextEncoder();
 
-/** A task whose text, or bytes with a buffer of their own, go to the main thread without a copy. */
+/**
+ * Makes a task whose output is transferred to the main thread without a copy. If `render` returns bytes, they must have
+ * a buffer of their own.
+ */
 export function renderingTask<Name extends string, Job>(
   name: Name,
   render: (job: Job) => string | Uint8Array<ArrayBuffer>,
@@ -23,12 +26,12 @@ export function objectOf(attributes: readonly Attribute[]): Record<string, strin
   return Object.fromEntries(attributes.map(({ key, value }) => [key, value]));
 }
 
-/** Undefined, which JSON leaves out, in place of an empty object. */
+/** Returns undefined instead of an empty object, so that JSON omits the field. */
 export function objectIfAny(attributes: readonly Attribute[]): Record<string, string> | undefined {
   return attributes.length === 0 ? undefined : objectOf(attributes);
 }
 
-/** The items of a JSON array, with commas between. */
+/** Returns a JSON array without its brackets. */
 export function itemsJson(items: readonly unknown[]): string {
   return JSON.stringify(items).slice(1, -1);
 }

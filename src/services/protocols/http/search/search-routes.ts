@@ -58,7 +58,7 @@ function pageOrFollow(searches: Searches, exchange: Exchange, parameters: URLSea
 async function page(searches: Searches, exchange: Exchange, query: QueryParameters): Promise<void> {
   if (query.text('tail_token') !== undefined) throw badParameter('tail_token', 'can be used only with follow');
   const format = formatOf(query);
-  // `since=10m` must mean the same time on every page, so the token then tells when the first one was asked for.
+  // `since=10m` must mean the same time on every page, so the token carries the time of the first request.
   const [, pageToken, firstMs] = /^(.*?)(?:~(\d{1,15}))?$/s.exec(query.text('page_token') ?? '') ?? [];
   const nowMs = firstMs === undefined ? Math.floor(searches.parts.environment.clock.wallMs()) : Number(firstMs);
   const time = timeOf(query, nowMs);
@@ -96,7 +96,7 @@ function followHits(searches: Searches, exchange: Exchange, query: QueryParamete
   const tail = searches.tail({
     query: needed(query, 'query'),
     topics: query.list('topic'),
-    // A browser comes back with the same URL, and this header.
+    // A browser reconnects with the same URL, and gives its position in this header.
     tailToken: exchange.header('last-event-id') ?? query.text('tail_token'),
   });
   return follow(searches.parts.environment.clock, exchange, tail, {
@@ -104,7 +104,7 @@ function followHits(searches: Searches, exchange: Exchange, query: QueryParamete
     isEmpty: ({ count, rest }) => count === 0 && rest.gaps.length === 0,
     async write({ messages, rest: { gaps } }) {
       const trimmed = gaps.find(({ reason }) => reason === 'RECORD_TRIMMED');
-      // Plain lines can tell of a loss only by ending.
+      // A response in plain lines can report a loss only by ending.
       if (!isEvents && trimmed !== undefined) throw new LogboomError('RECORD_TRIMMED', trimmed.message);
       if (isEvents) await write(exchange, '{"hits":[');
       await writeItems(searches, exchange, { messages, of: 'query', format });
@@ -169,9 +169,9 @@ async function context(searches: Searches, exchange: Exchange, parameters: URLSe
 
 interface Page {
   readonly job: RenderJob;
-  /** Of the list in the JSON. */
+  /** The name of the JSON field that holds the list. */
   readonly name: string;
-  /** The other fields of the JSON, or with plain lines headers. */
+  /** The page's metadata. It is sent as JSON fields, or as headers if the format is plain lines. */
   readonly facts: Readonly<Record<string, unknown>>;
 }
 

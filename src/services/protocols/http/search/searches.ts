@@ -19,13 +19,13 @@ import { SendBudget } from '../server/sending.js';
 export interface Answer<Response> {
   /** The encoded messages that have hits, series, sources or names. */
   readonly messages: Uint8Array[];
-  /** How many of these they have. */
+  /** The number of such items in `messages`. */
   readonly count: number;
-  /** The last message, without them. */
+  /** The last message, decoded without its items. */
   readonly rest: Response;
 }
 
-/** What every task that renders gets. */
+/** The input that all rendering tasks have in common. */
 export interface Messages {
   readonly messages: readonly Uint8Array[];
 }
@@ -44,7 +44,10 @@ const shapes = {
   context: { codec: GetSourceContextResponse, items: [2] },
 };
 
-/** A connection buffers about as much by itself. Such an answer never waits for a slow caller's memory. */
+/**
+ * A response up to this size bypasses the budget, so it never waits for a slow caller. A connection buffers about as
+ * much anyway.
+ */
 const smallBytes = 64 * 1024;
 
 export class Searches {
@@ -55,7 +58,10 @@ export class Searches {
     this.parts = parts;
   }
 
-  /** The whole page, so that a failure has its status and a slow caller does not keep the turn of another query. */
+  /**
+   * Collects the whole page first, so that a failure gets its HTTP status, and a slow caller does not hold a query
+   * slot.
+   */
   query({ context }: Exchange, request: RequestInit<'Query'>): Promise<Answer<QueryResponse>> {
     return gathered(shapes.query, this.parts.api.streamEncoded('Query', request, context));
   }
@@ -90,7 +96,7 @@ export class Searches {
     job: Parameters<Of['run']>[0],
   ): Promise<Awaited<ReturnType<Of['run']>>> {
     const given = job as Partial<Messages>;
-    // Copies: with a view, all of its buffer would go to the thread.
+    // The messages are copied, because a view would send its whole buffer to the thread.
     const messages = given.messages?.map((message) => new Uint8Array(message));
     const moved = messages?.map(({ buffer }) => buffer);
     return this.parts.queryWorkers.run({ name }, { ...given, messages }, moved, signal, new Share());
@@ -106,7 +112,7 @@ export class Searches {
     if (bytes <= smallBytes) return work();
     const { configuration, environment } = this.parts;
     const { read, query } = configuration;
-    // An answer that waits is in memory already, so few may.
+    // The queue is short, because a waiting response is in memory already.
     const waiting = { max: query.concurrent, setting: 'query.concurrent', what: 'answers' };
     this.#budget ??= new SendBudget(environment.clock, read.sendTimeoutMs, new Semaphore(read.inFlightBytes, waiting));
     await this.#budget.hold(exchange, bytes, (onSending) => {

@@ -14,11 +14,11 @@ export interface BodyReaderParts {
   readonly clock: Clock;
   readonly bodyBytesMax: number;
   readonly receiveTimeoutMs: number;
-  /** Takes bytes of the node's budget, and answers the function that gives them back. */
+  /** Reserves bytes of the node's budget, and returns the function that releases them. */
   readonly reserve: (bytes: number, signal: AbortSignal) => Promise<() => void>;
-  /** The same if the bytes are free now. */
+  /** Works like `reserve`, but returns undefined if the bytes are not free now. */
   readonly tryReserve: (bytes: number) => (() => void) | undefined;
-  /** Whether somebody waits for that budget. */
+  /** Whether any request is waiting for the budget. */
   readonly isMemoryAwaited: () => boolean;
 }
 
@@ -30,21 +30,21 @@ export interface BodyRequest {
   /** A limit below that of the listener. */
   readonly bytesMax: number | undefined;
   readonly signal: AbortSignal;
-  /** Gets the functions that give back the body's memory. */
+  /** The reader adds the functions that release the body's memory to this list. */
   readonly releases: (() => void)[];
-  /** Called when the body is wanted. */
+  /** The reader calls this when it is ready to receive the body. */
   readonly onReady: () => void;
 }
 
-/** It says when a body stops being collected, so that it can be stored as it comes. */
+/** The point at which a body stops being buffered, so that it can be stored as it arrives. */
 export interface Patience {
   /** The time that the body waits for memory does not count. */
   readonly waitMs: number;
-  /** A body over the limit is handed over too, and not refused. */
+  /** A body that exceeds the size limit is streamed too, instead of being refused. */
   readonly mayExceedLimit: boolean;
 }
 
-/** Either a whole body, or the chunks that have come of one that goes on. */
+/** Either a whole body, or the chunks received so far of an unfinished one. */
 export type BodyStart = Buffer | Buffer[];
 
 interface BodySize {
@@ -54,7 +54,7 @@ interface BodySize {
   readonly isChunked: boolean;
 }
 
-/** Read before anything is reserved. A connection buffers about as much by itself. */
+/** This much of a body is read before any memory is reserved. A connection buffers about as much anyway. */
 export const unreservedBytes: number = 64 * 1024;
 
 /**
@@ -71,7 +71,7 @@ export class BodyReader {
     this.#parts = parts;
   }
 
-  /** @throws LogboomError REQUEST_TOO_LARGE, DEADLINE_EXCEEDED, what `reserve` throws, the reason of the signal */
+  /** @throws LogboomError REQUEST_TOO_LARGE, DEADLINE_EXCEEDED, the errors of `reserve`, the reason of the signal */
   read(asked: BodyRequest): Promise<Buffer>;
   read(asked: BodyRequest, patience: Patience): Promise<BodyStart>;
   async read(asked: BodyRequest, patience?: Patience): Promise<BodyStart> {
@@ -132,7 +132,7 @@ export class BodyReader {
     return body.subarray(0, length);
   }
 
-  /** False when it got the overdraft in place of the bytes. */
+  /** Returns false if the request got the overdraft instead of a reservation. */
   async #reserveMore(bytes: number, mayOverdraw: boolean, { signal, releases }: BodyRequest): Promise<boolean> {
     const free = this.#parts.tryReserve(bytes);
     if (free !== undefined) {
@@ -148,7 +148,7 @@ export class BodyReader {
         return isReserved;
       };
       const ways = [this.#parts.reserve(bytes, either).then(keep(true))];
-      // After a turn of the event loop, so that memory that is free now wins.
+      // The overdraft is requested after a turn of the event loop, so that memory that is free now is preferred.
       if (mayOverdraw)
         ways.push(
           nextTurn()
@@ -165,9 +165,10 @@ export class BodyReader {
 }
 
 /**
- * The rest of a body, with no limit on its time or size. The socket is read only as fast as the chunks are taken.
+ * Yields the rest of a body, with no limit on its time or size. The socket is read only as fast as the chunks are
+ * taken.
  *
- * @throws the reason of the signal, after what had been received by then
+ * @throws the reason of the signal, after yielding the bytes received until then
  */
 export async function* restOfBody(request: IncomingMessage, signal: AbortSignal): AsyncGenerator<Buffer> {
   let waiting: (() => void) | undefined;
@@ -193,7 +194,10 @@ export async function* restOfBody(request: IncomingMessage, signal: AbortSignal)
   }
 }
 
-/** Unlike the stream's own iterator, it leaves the connection open when reading stops early, for the refusal to be sent. */
+/**
+ * Iterates over a body. Unlike the stream's own iterator, it leaves the connection open when reading stops early, so
+ * that a refusal can be sent.
+ */
 class Chunks {
   readonly #request: BodyStream;
   readonly #signal: AbortSignal;
@@ -216,7 +220,7 @@ class Chunks {
     signal.addEventListener('abort', this.#wake);
   }
 
-  /** Undefined at the end of the body. */
+  /** Returns undefined at the end of the body. */
   async next(): Promise<Buffer | undefined> {
     for (;;) {
       this.#signal.throwIfAborted();
@@ -232,7 +236,7 @@ class Chunks {
     }
   }
 
-  /** The time until the next read is the node's, not the sender's. */
+  /** Pauses the receive timeout until the next read, because the node causes this delay and not the sender. */
   pauseClock(): void {
     this.#stallWatch.stop();
     if (this.#timer === undefined) return;

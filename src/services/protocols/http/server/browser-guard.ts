@@ -1,6 +1,7 @@
 /**
- * Keeps out the web pages that a user of the node has open. A page may post to any address, with whatever password or certificate
- * the browser remembers for it. It may also point its own name at the node's address, and then read answers (DNS rebinding).
+ * Keeps out the web pages that a user of the node has open. A page may post to any address, with whatever password or
+ * certificate the browser remembers for it. It may also point its own name at the node's address, and then read
+ * responses (DNS rebinding).
  */
 import type { IncomingHttpHeaders } from 'node:http';
 import { isIP } from 'node:net';
@@ -14,7 +15,7 @@ export interface BrowserPolicy {
   readonly allowedHosts: readonly string[];
 }
 
-/** Most requests to an open node have this, and need no closer look. */
+/** Most requests to an open node have such a `Host`, and need no further check. */
 const loopbackHost = /^(?:127\.0\.0\.1|localhost):\d+$/;
 
 /** @throws LogboomError PERMISSION_DENIED */
@@ -22,7 +23,7 @@ export function refuseForeignPages(headers: IncomingHttpHeaders, policy: Browser
   const { origin, host } = headers;
   // Behind a proxy `Host` may not be what the browser asked for, but a page cannot forge `Sec-Fetch-Site`.
   if (origin !== undefined && headers['sec-fetch-site'] !== 'same-origin' && !isSameOrigin(origin, host)) {
-    // A Host without its port cannot be let in: a page on any other port of that name would send the same.
+    // A Host without its port cannot be accepted: a page on any other port of that name would send the same.
     const advice = `if the page is this node's own, a proxy must pass on the header Host with its port (nginx: $http_host)`;
     throw new LogboomError('PERMISSION_DENIED', `web pages of other origins may not call this node; ${advice}`, {
       facts: { origin: origin.slice(0, 300) },
@@ -45,8 +46,9 @@ export function refuseForeignPages(headers: IncomingHttpHeaders, policy: Browser
 }
 
 /**
- * An image, a frame or a form with GET has no `Origin`. Its page cannot read the answer, but the time that a query takes would tell
- * it whether a text is in the logs. Not for public routes: a link from anywhere leads to the console.
+ * An image, a frame or a form with GET has no `Origin`. Its page cannot read the response, but the time that a query
+ * takes would tell it whether a text is in the logs. Public routes skip this check, so that any page may link to the
+ * console.
  *
  * @throws LogboomError PERMISSION_DENIED
  */

@@ -1,4 +1,4 @@
-/** The status and the body with which HTTP tells of an error. */
+/** Maps errors to HTTP statuses and bodies. */
 import { GrpcStatus, LogboomError, type ErrorFacts, type Reason } from '../../../../lib/base/errors.js';
 import { isTransient } from '../../../ingest/errors.js';
 
@@ -13,7 +13,7 @@ export class HttpError extends LogboomError {
 }
 
 export interface Body {
-  /** For `Content-Type`. */
+  /** The value of `Content-Type`. */
   readonly type: string;
   readonly content: string | Uint8Array;
 }
@@ -42,8 +42,8 @@ const byGrpcStatus: Partial<Record<GrpcStatus, number>> = {
 };
 
 /**
- * Senders of logs retry on 429 and 503, and discard their batch on most other statuses, 500 included. So whatever may pass by
- * itself is one of these two.
+ * Senders of logs retry on 429 and 503, and discard their batch on most other statuses, including 500. So every
+ * transient error maps to one of these two.
  */
 export function statusOf(error: LogboomError): number {
   if (error instanceof HttpError) return error.httpStatus;

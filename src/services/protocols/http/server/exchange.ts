@@ -1,4 +1,4 @@
-/** One request and its answer, as a route sees them. */
+/** One request and its response, as a route sees them. */
 import type { IncomingMessage, OutgoingHttpHeaders, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 import type { RequestContext } from '../../../../server/api/api.js';
@@ -11,20 +11,24 @@ import { jsonBody, type Body } from './errors.js';
 
 export interface Route {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
-  /** With parameters as in `/v1/topics/:topic`, or ending in `*`. */
+  /** The path may have parameters, as in `/v1/topics/:topic`, or end in `*`. */
   readonly path: string;
   /**
-   * Of a route that takes records: the protocol under which refusals before the end of `readBody` are counted. The sink counts its own.
-   * Such a route answers only with `send` or `json`, and leaves no listener on the signal, which serves its whole connection.
+   * A route that ingests records sets the protocol under which refusals are counted until `readBody` ends. The sink
+   * counts its own refusals. Such a route must respond only with `send` or `json`, and must leave no listener on the
+   * signal, which its whole connection shares.
    */
   readonly protocol?: string;
-  /** It needs no token, and so must tell nothing of records or of the cluster. */
+  /** The route needs no token, so it must reveal nothing about records or the cluster. */
   readonly isPublic?: boolean;
-  /** It takes requests for a WebSocket (web-socket.ts). Other routes ignore the header `Upgrade`. */
+  /** The route accepts requests for a WebSocket (web-socket.ts). Other routes ignore the header `Upgrade`. */
   readonly isWebSocket?: boolean;
-  /** Answers with `send` or `json`, or writes to `response` and resolves when it has ended that. What it throws is sent. */
+  /**
+   * Responds with `send` or `json`, or writes to `response` and resolves after ending it. A thrown error is sent to the
+   * caller.
+   */
   handle(exchange: Exchange): Promise<void> | void;
-  /** In place of the JSON of the API. */
+  /** Formats an error in place of the API's JSON format. */
   errorBody?(error: LogboomError, exchange: Exchange): Body;
 }
 
@@ -33,7 +37,7 @@ export interface ExchangeParts {
   readonly defaultTopic: string;
   readonly receiveTimeoutMs: number;
   readonly bodies: BodyReader;
-  /** Aborts, with SHUTTING_DOWN, when the listener drains. */
+  /** This signal aborts, with SHUTTING_DOWN, when the listener drains. */
   readonly draining: AbortSignal;
 }
 
@@ -41,14 +45,14 @@ export interface ExchangeParts {
 const lingerIdleMs = 2000;
 /** Probes find a silent sender whose machine is gone, and keep firewalls from forgetting the connection. */
 const probeAfterMs = 60_000;
-/** Records are data: no browser may take an answer for a page or a script. */
+/** These headers keep browsers from treating the records in a response as a page or a script. */
 const safetyHeaders = (): OutgoingHttpHeaders => ({
   'x-content-type-options': 'nosniff',
   'cross-origin-resource-policy': 'same-origin',
   'cache-control': 'no-store',
 });
 const beyondAscii = /[\x80-\xff]/;
-/** A new signal costs a tenth of a small push. */
+/** Ingest routes share one controller per connection, because a new signal costs a tenth of a small push. */
 const connectionControllers = new WeakMap<Socket, AbortController>();
 
 function controllerOf(socket: Socket): AbortController {
@@ -66,11 +70,11 @@ export class Exchange {
   readonly request: IncomingMessage;
   readonly response: ServerResponse;
   readonly path: string;
-  /** Of the route's path, decoded. */
+  /** The decoded parameters of the route's path. */
   params: Readonly<Record<string, string | undefined>> = {};
-  /** Aborts when the connection closes before the answer has left. */
+  /** This signal aborts if the connection closes before the response has been sent. */
   readonly signal: AbortSignal;
-  /** For calls of the API and of the sink. */
+  /** The context for calls of the API and of the sink. */
   readonly context: RequestContext;
   isBodyRead = false;
   readonly #parts: ExchangeParts;
@@ -101,34 +105,34 @@ export class Exchange {
     return (this.#query ??= new URLSearchParams(this.request.url?.slice(this.path.length)));
   }
 
-  /** An answer without an end of its own must end when this aborts. */
+  /** An endless response must end when this signal aborts. */
   get draining(): AbortSignal {
     return this.#parts.draining;
   }
 
-  /** Whether the connection is the route's, to make a WebSocket of. */
+  /** Whether the route has been handed the connection to upgrade it to a WebSocket. */
   get isWebSocket(): boolean {
     return (this.request as { upgrade?: boolean }).upgrade === true;
   }
 
-  /** From the path, else `X-Logboom-Topic`, else `X-Scope-OrgID`, else the listener's setting. */
+  /** The topic comes from the path, else `X-Logboom-Topic`, else `X-Scope-OrgID`, else the listener's setting. */
   get topic(): string {
     const named = this.params['topic'] ?? this.header('x-logboom-topic') ?? this.header('x-scope-orgid');
     return named ?? this.#parts.defaultTopic;
   }
 
-  /** `Content-Type` in lower case and without parameters; empty when there is none. */
+  /** Returns `Content-Type` in lower case and without parameters, or '' if the header is missing. */
   get mediaType(): string {
     return (this.header('content-type') ?? '').replace(/;.*/, '').trim().toLowerCase();
   }
 
-  /** Those of `Content-Encoding`, in the order in which they were applied. */
+  /** Returns the names in `Content-Encoding`, in the order in which they were applied. */
   get encodings(): string[] {
     const names = this.header('content-encoding')?.toLowerCase().split(',') ?? [];
     return names.map((name) => name.trim()).filter((name) => name !== '' && name !== 'identity');
   }
 
-  /** By its name in lower case; undefined also when it is empty. */
+  /** Returns undefined if the header is missing or empty. The name must be in lower case. */
   header(name: string): string | undefined {
     const value = String(this.request.headers[name] ?? '');
     if (value === '') return undefined;
@@ -137,8 +141,8 @@ export class Exchange {
   }
 
   /**
-   * The body as it came, not decompressed. It counts against the node's budget until the route has ended. Check rights first: a
-   * sender that asked with `Expect: 100-continue` sends nothing before this call.
+   * Returns the body without decompressing it. The body counts against the node's budget until the route has ended.
+   * Check permissions first: a sender that asked with `Expect: 100-continue` sends nothing before this call.
    *
    * @param bytesMax a limit below the listener's
    * @throws LogboomError REQUEST_TOO_LARGE, QUEUE_FULL, DEADLINE_EXCEEDED, CANCELLED
@@ -149,14 +153,17 @@ export class Exchange {
     return body;
   }
 
-  /** As `readBody`, for a body that may never end. `streamBody` gives the rest of such a one. */
+  /**
+   * Works like `readBody`, for a body that may never end. If the result is a list of chunks, `streamBody` yields the
+   * rest.
+   */
   async readBodyStart(patience: Patience): Promise<BodyStart> {
     const start = await this.#parts.bodies.read(this.#bodyRequest(undefined), patience);
     this.isBodyRead = !Array.isArray(start);
     return start;
   }
 
-  /** The chunks of the body as they come. The route accounts for their memory, and counts its own refusals. */
+  /** Yields the chunks of the body as they come. The route accounts for their memory, and counts its own refusals. */
   streamBody(signal: AbortSignal): AsyncGenerator<Buffer> {
     this.isBodyRead = this.#isStreamed = true;
     this.request.socket.setKeepAlive(true, probeAfterMs);
@@ -180,7 +187,7 @@ export class Exchange {
     if (!isEarly) {
       request.resume();
       response.end(body?.content);
-      // A caller that does not take its answer must not hold it in memory for ever.
+      // A caller that does not read its response must not keep it in memory indefinitely.
       if (response.writableLength > 0) response.setTimeout(this.#parts.receiveTimeoutMs);
       return;
     }
@@ -189,7 +196,7 @@ export class Exchange {
     this.#linger();
   }
 
-  /** Gives back the memory of the body. The server calls it when the route has ended. */
+  /** Releases the memory of the body. The server calls this when the route has ended. */
   release(): void {
     for (const release of this.#releases.splice(0)) release();
   }
@@ -206,8 +213,8 @@ export class Exchange {
   }
 
   /**
-   * Closing a socket with unread bytes resets it, and a sender that writes all before it reads would see that in place of the
-   * answer. So the rest of the body is read and dropped, for a limited time.
+   * Closing a socket with unread bytes resets it, and a sender that writes all before it reads would see that in place
+   * of the response. So the rest of the body is read and dropped, for a limited time.
    */
   #linger(): void {
     const { request, response } = this;

@@ -1,6 +1,6 @@
 /**
- * Answers without an end: server-sent events, or plain lines. An event is one message of a tail, and its id the token behind it, so
- * a reader that comes back with `Last-Event-ID` gets every record once.
+ * Sends endless responses, as server-sent events or plain lines. An event is one message of a tail, and its id is the
+ * token that resumes after it. So a reader that reconnects with `Last-Event-ID` gets every record once.
  */
 import { withAnySignal } from '../../../../lib/async/abort.js';
 import { backoffMs } from '../../../../lib/async/backoff.js';
@@ -11,20 +11,20 @@ import type { Exchange } from './exchange.js';
 import { write } from './sending.js';
 
 export interface Tail<Message> {
-  /** @param token of the last message; undefined at first */
+  /** @param token the token of the last message, or undefined on the first call */
   open(token: string | undefined, context: Exchange['context']): AsyncIterable<Message>;
   tokenOf(message: Message): string;
 }
 
 export interface FollowFormat<Message> {
-  /** Otherwise plain lines. */
+  /** Whether the response has server-sent events instead of plain lines. */
   readonly isEvents: boolean;
   isEmpty(message: Message): boolean;
-  /** The data of its event, without a line break; or its lines. */
+  /** Writes the message as lines, or as the data of an event, which must have no line break. */
   write(message: Message): Promise<void>;
 }
 
-/** Enough for an election. After that the reader is told, and may try another node. */
+/** This is long enough for an election. After it the reader gets the error, and may try another node. */
 const resumeForMs = 15_000;
 const resumeBackoff = { minMs: 50, maxMs: 1000 };
 
@@ -38,10 +38,10 @@ export async function follow<Message>(
   const { isEvents } = format;
   let isInEvent = false;
   const send = async (message: Message): Promise<void> => {
-    // Not before the first message: until then a refusal can have its status.
+    // The headers wait for the first message, so that an earlier refusal gets its HTTP status.
     if (!response.headersSent) {
       const type = isEvents ? 'text/event-stream' : 'text/plain; charset=utf-8';
-      // The second keeps nginx from holding records back.
+      // `x-accel-buffering` keeps nginx from holding records back.
       response.writeHead(200, { 'content-type': type, 'x-accel-buffering': 'no' }).flushHeaders();
     }
     if (!isEvents) return format.write(message);
@@ -61,7 +61,10 @@ export async function follow<Message>(
   }
 }
 
-/** Takes the next message when `send` has resolved. It ends with an error only: SHUTTING_DOWN when the listener drains. */
+/**
+ * Passes each message to `send`, one at a time. The loop ends only with an error, which is SHUTTING_DOWN when the
+ * listener drains.
+ */
 export async function forEachMessage<Message>(
   clock: Clock,
   exchange: Exchange,
@@ -83,7 +86,7 @@ export async function forEachMessage<Message>(
   }
 }
 
-/** The messages of a tail, which goes on behind the last one when a shard's leader changes. */
+/** Yields the messages of a tail, and resumes after the last one when a shard's leader changes. */
 async function* resumed<Message>(
   clock: Clock,
   tail: Tail<Message>,

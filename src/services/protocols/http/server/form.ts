@@ -3,18 +3,19 @@ import { LogboomError } from '../../../../lib/base/errors.js';
 import type { Exchange } from './exchange.js';
 import { badParameter } from './query.js';
 
-/** It is parsed on the thread that runs consensus. */
+/** The limit is low because the body is parsed on the thread that runs consensus. */
 const bodyBytesMax = 256 * 1024;
 
 /**
- * Those of the URL and of the body, which is a form or a JSON object. `Content-Type` is not asked: `curl -d` says "form" of both.
+ * Returns the parameters of the URL and of the body, which is a form or a JSON object. `Content-Type` is ignored,
+ * because `curl -d` declares both as a form.
  *
  * @throws LogboomError INVALID_ARGUMENT, REQUEST_TOO_LARGE
  */
 export async function parametersOf(exchange: Exchange): Promise<URLSearchParams> {
   if (exchange.request.method !== 'POST') return exchange.query;
   const text = new TextDecoder().decode(await exchange.readBody(bodyBytesMax));
-  // A tail lasts, and the budget is for senders.
+  // The body's memory is released early, because a tail stays open and senders need the budget.
   exchange.release();
   const ofBody = /^\s*\{/.test(text) ? pairsOfJson(text) : new URLSearchParams(text);
   return new URLSearchParams([...exchange.query, ...ofBody]);

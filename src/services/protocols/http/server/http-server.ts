@@ -26,7 +26,7 @@ export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
   readonly allowedHosts: readonly string[];
   readonly connectionsMax: number;
   readonly keepAliveMs: number;
-  /** Undefined: plain HTTP. */
+  /** The server uses plain HTTP if this is undefined. */
   readonly tls: TlsOptions | undefined;
   readonly authenticator: Pick<Authenticator, 'isOpen' | 'refusalOf'>;
   readonly routes: readonly Route[];
@@ -36,7 +36,10 @@ export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
 
 /** Page tokens of topics with many shards travel in the URL. */
 const headerBytesMax = 64 * 1024;
-/** Connections beyond the limit that are kept for long enough to be told so; further ones are closed at once. */
+/**
+ * This many connections beyond the limit are accepted so that they can receive an error. Further ones are closed at
+ * once.
+ */
 const surplusConnectionsMax = 256;
 const pipelinedRequestsMax = 128;
 const methods: readonly Route['method'][] = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
@@ -49,7 +52,7 @@ export class HttpServer {
   readonly #browserPolicy: BrowserPolicy;
   readonly #exchangeParts: ExchangeParts;
   readonly #draining = new AbortController();
-  /** Also those whose TLS handshake has not ended, of which the HTTP server knows nothing. */
+  /** All open sockets, including those in a TLS handshake, which Node's HTTP server does not track. */
   readonly #sockets = new Set<Socket>();
   /** The connections within the limit. */
   readonly #admitted = new Set<Socket>();
@@ -84,7 +87,7 @@ export class HttpServer {
       );
     }
     const options: http.ServerOptions = {
-      // BodyReader keeps the time of a body, without the time that it waits for memory.
+      // BodyReader enforces the timeout of a body, because the wait for memory must not count.
       requestTimeout: 0,
       headersTimeout: receiveTimeoutMs,
       connectionsCheckingInterval: Math.ceil(receiveTimeoutMs / 4),
@@ -107,7 +110,7 @@ export class HttpServer {
   }
 
   /**
-   * Listens; answers the port.
+   * Starts listening, and returns the port.
    *
    * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
    */
@@ -174,7 +177,7 @@ export class HttpServer {
 
   async #serve(request: http.IncomingMessage, response: http.ServerResponse): Promise<void> {
     if (request.socket.destroyed) return;
-    // The time limit for sending the answer before this one.
+    // This clears the timeout that was set for sending the previous response.
     if (request.socket.timeout) request.socket.setTimeout(0);
     const found = this.#router.find(request.method as Route['method'], pathOf(request));
     const route = found?.store as Route | undefined;
@@ -242,7 +245,7 @@ export class HttpServer {
   #fail(exchange: Exchange, route: Route | undefined, error: LogboomError): void {
     if (route?.protocol !== undefined && !exchange.isBodyRead) this.#parts.onRefused(route.protocol, error);
     const { response } = exchange;
-    // An answer that has begun is cut off, so that nobody takes it for a whole one.
+    // A response that has begun is aborted, so that the caller cannot mistake it for a complete one.
     if (response.headersSent || exchange.signal.aborted) {
       if (!response.writableEnded) response.destroy();
       return;

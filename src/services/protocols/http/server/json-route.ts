@@ -1,4 +1,4 @@
-/** Routes that take a small JSON object and answer with a message of the API. */
+/** Routes that take a small JSON object and respond with a message of the API. */
 import type { z } from 'zod';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import type { Exchange, Route } from './exchange.js';
@@ -25,7 +25,11 @@ export function route<Name extends string>(
   };
 }
 
-/** Whatever `Content-Type` says, because `curl -d` says that it sends a form. @throws LogboomError INVALID_ARGUMENT */
+/**
+ * Parses the body as JSON regardless of `Content-Type`, because `curl -d` declares a form.
+ *
+ * @throws LogboomError INVALID_ARGUMENT
+ */
 export async function bodyOf<Body>(exchange: Exchange, schema: z.ZodType<Body>): Promise<Body> {
   return parsedBody(new TextDecoder().decode(await exchange.readBody(bodyBytesMax)), schema);
 }

@@ -7,10 +7,10 @@ export class Verbatim {
   }
 }
 
-/** The only maps of these messages; their keys are data. */
+/** The names of the map fields in the API's messages. Their keys are data, and are not converted. */
 const maps: ReadonlySet<string> = new Set(['details', 'labels', 'annotations']);
 
-/** A message of the API with the field names of proto/. */
+/** Converts the field names of an API message to their spelling in proto/. */
 export function withProtoNames(value: unknown): unknown {
   if (value instanceof Verbatim) return value.value;
   if (Array.isArray(value)) return value.map(withProtoNames);

@@ -16,7 +16,10 @@ export function badParameter(name: string, problem: string): LogboomError {
 export class Query<Name extends string> {
   readonly #parameters: URLSearchParams;
 
-  /** With `known`, a misspelt parameter is refused: ignoring it would do something else than what was asked. */
+  /**
+   * If `known` is given, other parameters are refused, because ignoring a misspelt one would silently change the
+   * request.
+   */
   constructor(parameters: URLSearchParams, known?: readonly Name[]) {
     this.#parameters = parameters;
     if (known === undefined) return;
@@ -29,7 +32,7 @@ export class Query<Name extends string> {
     return this.#parameters.getAll(name);
   }
 
-  /** Given several times, or with commas between. */
+  /** Returns the distinct items of a parameter that may be repeated or comma-separated. */
   list(name: Name): string[] {
     const items = this.all(name).flatMap((value) => value.split(','));
     return [...new Set(items.map((item) => item.trim()).filter((item) => item !== ''))];

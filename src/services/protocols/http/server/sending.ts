@@ -1,4 +1,4 @@
-/** Sends long answers to callers that may be slow. */
+/** Sends long responses to callers that may be slow. */
 import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
 import { Lanes } from '../../../../lib/async/lanes.js';
 import type { Semaphore } from '../../../../lib/async/semaphore.js';
@@ -18,7 +18,7 @@ export function write({ response, signal }: Exchange, bytes: Uint8Array | string
   });
 }
 
-/** The memory of answers on their way to callers, which the API's own budget does not count any more. */
+/** Limits the memory of responses that are being sent, which the API's own budget no longer counts. */
 export class SendBudget {
   readonly #clock: Clock;
   readonly #timeoutMs: number;
@@ -38,7 +38,7 @@ export class SendBudget {
     return this.#send(exchange, await this.#budget.quick.acquire(bytes, exchange.signal), work);
   }
 
-  /** As `hold`, for a page whose read may wait for the repository. `read` may be aborted and run again. */
+  /** Works like `hold`, for a page whose read may wait for the repository. `read` may be aborted and run again. */
   async holdPage<Page>(
     exchange: Exchange,
     bytes: number,
@@ -69,7 +69,7 @@ export class SendBudget {
   }
 }
 
-/** What an answer in plain lines says beside them. */
+/** Returns the headers of a response in plain lines, which carry its metadata. */
 export function headersOfLines(facts: Readonly<Record<string, unknown>>): Record<string, string> {
   const headers = Object.entries(facts).map(
     ([name, value]) => [`x-logboom-${name.replaceAll('_', '-')}`, String(value)] as const,

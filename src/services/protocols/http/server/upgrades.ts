@@ -1,4 +1,4 @@
-/** Lets a request for a WebSocket take the way of all requests. */
+/** Lets a WebSocket request pass through the same routing and checks as other requests. */
 import { IncomingMessage, ServerResponse } from 'node:http';
 import type { Socket } from 'node:net';
 
@@ -8,7 +8,7 @@ import type { Socket } from 'node:net';
  */
 export function requestClass(isWanted: (request: IncomingMessage) => boolean): typeof IncomingMessage {
   return class extends IncomingMessage {
-    /** Not a private field: the base class sets it in its constructor. */
+    /** This cannot be a private field, because the base class sets it in its constructor. */
     declare offersUpgrade: boolean;
 
     get upgrade(): boolean {
@@ -21,7 +21,10 @@ export function requestClass(isWanted: (request: IncomingMessage) => boolean): t
   };
 }
 
-/** For a refusal, and for its event `close`. Undefined when the connection is still busy with an earlier request. */
+/**
+ * Makes a response object, which is needed to send a refusal and for its `close` event. Returns undefined if the
+ * connection is still busy with an earlier request.
+ */
 export function responseToUpgrade(request: IncomingMessage, head: Buffer): ServerResponse | undefined {
   const { socket } = request;
   const close = (): Socket => socket.destroy();

@@ -5,7 +5,10 @@ import type { LogboomError } from '../../../../lib/base/errors.js';
 import { HttpError } from './errors.js';
 import type { Exchange } from './exchange.js';
 
-/** Messages of callers are dropped. Their frames are read one in a turn, because this thread runs consensus. */
+/**
+ * Messages of callers are dropped. Their frames are read one per turn of the event loop, because this thread runs
+ * consensus.
+ */
 const server = new WebSocketServer({
   noServer: true,
   clientTracking: false,
@@ -50,7 +53,7 @@ export class SendingSocket {
     // Pongs must not pile up for a caller that reads nothing.
     socket.on('ping', (data) => void (socket.bufferedAmount === 0 && socket.pong(data)));
     const cut = (): void => socket.terminate();
-    // Bytes and not events: the empty fragments of a message that never ends give no event.
+    // The limit counts bytes, because the empty fragments of a message that never ends raise no event.
     let received = { sinceMs: 0, bytes: 0 };
     request.socket.prependListener('data', ({ length }: Buffer) => {
       const nowMs = performance.now();
@@ -72,7 +75,7 @@ export class SendingSocket {
     return this.#sent((done) => this.#socket.ping(undefined, false, done));
   }
 
-  /** Without a closing handshake, which the caller sees as code 1006. */
+  /** Closes the connection without a closing handshake, which the caller sees as code 1006. */
   cut(): void {
     this.#socket.terminate();
   }
