@@ -1,4 +1,4 @@
-/** DescribeGroups, ListGroups, DeleteGroups and OffsetDelete. They serve native groups too. */
+/** Handles DescribeGroups, ListGroups, DeleteGroups and OffsetDelete, for native groups too. */
 import type { RequestContext } from '../../../../server/api/api.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { GroupProtocol } from '../../../../lib/proto/generated/logboom/v1/groups.js';
@@ -18,7 +18,7 @@ import { groupErrorCode } from './refusal.js';
 
 type Description = NonNullable<ResponseInit<typeof describeGroups>['groups']>[number];
 
-/** Kafka's tools show it as the assignor of a native group. */
+/** Kafka's tools show this name as the assignor of a native group. */
 const nativeProtocolName = 'logboom';
 
 export function adminHandlers(parts: KafkaParts, coordinator: Coordinator): Handler[] {
@@ -113,7 +113,7 @@ function describeClassic({ state, protocolName, members }: ClassicGroup): Descri
   };
 }
 
-/** Clients ask every broker and join the answers, so only the coordinator names groups. */
+/** Clients ask every broker and merge the responses, so only the coordinator names groups. */
 async function list(
   parts: KafkaParts,
   coordinator: Coordinator,

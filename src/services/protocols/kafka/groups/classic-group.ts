@@ -5,8 +5,8 @@
  *                            ^                                                              |  the leader syncs
  *                            +------- a member joins, changes, leaves or times out <---- Stable
  *
- * A member can also start a rebalance in CompletingRebalance, and the last one to go leaves the group Empty. Every refusal is a
- * Refusal.
+ * A member can also start a rebalance in CompletingRebalance, and the last one to go leaves the group Empty. Refused
+ * requests throw a KafkaRefusal.
  */
 import { assert } from '../../../../lib/base/assert.js';
 import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
@@ -30,13 +30,16 @@ export interface GroupParts {
   readonly limits: GroupLimits;
   readonly usage: Usage;
   readonly newMemberId: (prefix: string) => string;
-  /** The group holds nothing and waits for nothing, so it can be dropped. */
+  /** Reports that the group has no members and no pending work, so that it can be dropped. */
   readonly onUnused: () => void;
 }
 
 export interface Join extends Identity {
   readonly profile: Profile;
-  /** Stores a generation above all earlier ones, with the rights of this member. Its failure is the answer to all joins. */
+  /**
+   * Stores a generation above all earlier ones, with this member's permissions. If it fails, all waiting joins get its
+   * error.
+   */
   readonly beginGeneration: () => Promise<number>;
 }
 
@@ -45,7 +48,7 @@ export interface Sender extends Identity {
 }
 
 export interface Sync extends Sender {
-  /** By member id. Only the leader's count. */
+  /** The assignment of each member id. Only the assignments that the leader sends are used. */
   readonly assignments: ReadonlyMap<string, Buffer>;
 }
 
@@ -56,16 +59,19 @@ export class ClassicGroup {
   #protocolName = '';
   #leader: Member | undefined;
   readonly #members = new Map<string, Member>();
-  /** How many members subscribe to each. */
+  /** The number of members that subscribe to each topic. */
   readonly #topics = new Map<string, number>();
   /** Member ids that were handed out and are not used yet. */
   readonly #promisedIds = new Map<string, Timer>();
-  /** Ends the wait for the members that are awaited. */
+  /** The rebalance timeout, which ends the wait for members that have not joined or synced. */
   #deadline: Timer | undefined;
   #firstJoinDelay: Timer | undefined;
-  /** That of the latest join. */
+  /** The callback of the latest join. */
   #beginGeneration: Join['beginGeneration'] | undefined;
-  /** One generation is stored at a time. It is stale if the group has been empty meanwhile, for others may have used the group. */
+  /**
+   * One generation is stored at a time. It is stale if the group has been empty meanwhile, because other clients may
+   * have used the group.
+   */
   #storing: { isStale: boolean } | undefined;
 
   constructor(parts: GroupParts) {
@@ -76,7 +82,7 @@ export class ClassicGroup {
     return this.#state;
   }
 
-  /** Of the latest generation. */
+  /** The protocol of the latest generation. */
   get protocolName(): string {
     return this.#protocolName;
   }
@@ -85,7 +91,7 @@ export class ClassicGroup {
     return [...this.#members.values()];
   }
 
-  /** Of all members. */
+  /** The topics to which any member subscribes. */
   get topics(): Iterable<string> {
     return this.#topics.keys();
   }
@@ -94,7 +100,10 @@ export class ClassicGroup {
     return this.#members.size === 0 && this.#promisedIds.size === 0 && this.#storing === undefined;
   }
 
-  /** An id to join with. A client that repeats its join then replaces its member, and does not add another. */
+  /**
+   * Returns a member id for the client to join with. A client that repeats its join then replaces its member, and does
+   * not add another.
+   */
   promiseMemberId(profile: Profile): string {
     this.#requireFit(profile, undefined);
     this.#reserveMember(0);
@@ -124,7 +133,8 @@ export class ClassicGroup {
       // In CompletingRebalance the leader assigns to the old member id, so that needs a rebalance.
       if (this.#state === 'Stable' && isUnchanged) return this.#answerAtOnce(member);
     } else if (known !== undefined && haveSameProtocols(profile, previous)) {
-      // The member has lost an answer. But the leader of a stable group joins to assign again, as when a topic has grown.
+      // An unchanged join means that the member missed the response. The exception is the leader of a stable group,
+      // which joins to assign again, as when a topic has grown.
       const isRepeat = this.#state === 'CompletingRebalance' || (this.#state === 'Stable' && member !== this.#leader);
       if (isRepeat) return this.#answerAtOnce(member);
     }
@@ -169,7 +179,7 @@ export class ClassicGroup {
     this.#expel([member]);
   }
 
-  /** Forgets all members, and answers their waiting requests with `error`. */
+  /** Forgets all members, and fails their waiting requests with `error`. */
   dissolve(error: Refusal): void {
     for (const member of this.#members.values()) this.#remove(member, error);
     for (const memberId of this.#promisedIds.keys()) this.#withdrawId(memberId);
@@ -377,14 +387,17 @@ export class ClassicGroup {
     );
   }
 
-  /** Only a member that will hear of it can lead. */
+  /** Only a member with a waiting JoinGroup can lead, because the response is how it learns of its role. */
   #chooseLeader(): Member | undefined {
     return this.#leader?.joining === undefined
       ? this.members.find(({ joining }) => joining !== undefined)
       : this.#leader;
   }
 
-  /** The generation is of the members as they are now, so joins and leaves while it was stored need no further rebalance. */
+  /**
+   * The generation covers the current members, so joins and leaves that happened while it was being stored need no
+   * further rebalance.
+   */
   #completeJoin(generation: number): void {
     const protocolName = this.#selectProtocol();
     assert(protocolName !== undefined, () => 'the members of a group have no protocol in common');

@@ -28,12 +28,15 @@ function decode<Value, Init>(field: Field<Value, Init>, encoded: Buffer): Value 
 function encode<Value, Init>(field: Field<Value, Init>, value: Init): Buffer {
   const writer = new Writer();
   field.write(writer, value, encoding);
-  // The user data, with which version 0 ends.
+  // Version 0 ends with the user data, which is left empty.
   bytes.write(writer, undefined, encoding);
   return Buffer.concat(writer.finish());
 }
 
-/** Undefined if the bytes are no subscription. Names of shards and system streams are left out, for they are no topics. */
+/**
+ * Returns the subscribed topics, or undefined if the bytes are not a subscription. Names of shards and system streams
+ * are omitted, because they are not topics.
+ */
 export function decodeSubscription(metadata: Buffer): readonly string[] | undefined {
   return decode(subscription, metadata)?.topics.filter((name) => topicOfStream(name) === name && !isSystemStream(name));
 }

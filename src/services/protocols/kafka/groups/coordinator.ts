@@ -1,4 +1,4 @@
-/** The classic groups that have members, on the node that coordinates groups, and who may reach them. */
+/** Holds the classic groups that have members, on the node that coordinates groups, and authorizes access to them. */
 import type { RequestContext } from '../../../../server/api/api.js';
 import { GrpcStatus, isLogboomError } from '../../../../lib/base/errors.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
@@ -13,11 +13,11 @@ export interface CoordinatorParts {
   readonly clock: Clock;
   readonly groups: ExternalGroups;
   readonly limits: GroupLimits;
-  /** Nobody may be able to guess it. */
+  /** The returned id must be impossible to guess. */
   readonly newMemberId: (prefix: string) => string;
 }
 
-/** Below the request timeout of clients, which is 30 s or more. */
+/** This is below the request timeout of clients, which is 30 s or more. */
 const callTimeoutMs = 15_000;
 
 export class Coordinator implements ExternalMembership {
@@ -35,22 +35,22 @@ export class Coordinator implements ExternalMembership {
     return !this.#isClosed && this.#parts.groups.isCoordinator;
   }
 
-  /** Without a check of rights. Undefined unless the group has Kafka members. */
+  /** Returns undefined unless the group has Kafka members. Permissions are not checked. */
   find(name: string): ClassicGroup | undefined {
     const group = this.#groups.get(name);
     return group?.state === 'Empty' ? undefined : group;
   }
 
-  /** The context for one call of the internal API. */
+  /** Returns a context with the deadline for one call of the internal API. */
   bounded(context: RequestContext): RequestContext {
     return { ...context, deadlineUnixMs: this.#parts.clock.wallMs() + callTimeoutMs };
   }
 
   /**
-   * Calls `act` if the caller may read `topics` and the topics of all members. The group may be empty. It must not be changed
-   * after `act` has returned, for it may have been dropped by then.
+   * Calls `act` if the caller may read `topics` and the topics of all members. The group may be empty. It must not be
+   * changed after `act` has returned, because it may have been dropped by then.
    *
-   * @throws Refusal notCoordinator; LogboomError as `ExternalGroups.authorize`
+   * @throws KafkaRefusal notCoordinator; LogboomError as `ExternalGroups.authorize`
    */
   async withGroup<Result>(
     name: string,
@@ -76,13 +76,14 @@ export class Coordinator implements ExternalMembership {
     }
   }
 
-  /** All members wait for this, so it does not end with the connection of the one whose token it uses. */
+  /** All members wait for this call, so it is not cancelled when the member whose token it uses disconnects. */
   async beginGeneration(name: string, { authorization }: RequestContext): Promise<number> {
     try {
       return await this.#parts.groups.beginGeneration(name, this.bounded({ authorization }));
     } catch (error) {
       if (isLogboomError(error, 'GROUP_IN_USE')) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
-      // The others are not to blame for that token. All join again, and its owner is refused then.
+      // The other members must not fail because of that token. All members join again, and the token's owner is refused
+      // then.
       const status = isLogboomError(error) ? error.status : undefined;
       const isDenied = status === GrpcStatus.unauthenticated || status === GrpcStatus.permissionDenied;
       throw isDenied ? new Refusal(ErrorCode.coordinatorNotAvailable) : error;
@@ -94,7 +95,7 @@ export class Coordinator implements ExternalMembership {
       memberId,
       clientId: profile.clientId,
       topics: profile.topics,
-      // Most callers only count the members.
+      // The assignment is decoded on demand, because most callers only count the members.
       get shards() {
         return decodeAssignment(assignment, profile.topics);
       },
@@ -106,7 +107,7 @@ export class Coordinator implements ExternalMembership {
     for (const group of this.#groups.values()) group.dissolve(new Refusal(ErrorCode.notCoordinator));
   }
 
-  /** Sends all members to the next coordinator, now and from now on. */
+  /** Fails all waiting and future requests with NOT_COORDINATOR, so that members look for the next coordinator. */
   close(): void {
     this.#isClosed = true;
     this.forgetAll();

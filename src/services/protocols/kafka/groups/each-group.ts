@@ -4,7 +4,7 @@ import type { RequestContext } from '../../../../server/api/api.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { groupErrorCode } from './refusal.js';
 
-/** One after the other, and each name once, so that a small request cannot ask for much memory. */
+/** Serves the groups one at a time, and each name once, so that a small request cannot ask for much memory. */
 export async function forEachGroup<Answer extends object>(
   names: Iterable<string>,
   context: RequestContext,
@@ -12,7 +12,7 @@ export async function forEachGroup<Answer extends object>(
 ): Promise<{ groupId: string; errorCode?: ErrorCode }[]> {
   const answers = [];
   for (const groupId of new Set(names)) {
-    // A refusal waits for nothing, and thousands of them would keep consensus from running.
+    // The loop yields, because a refusal involves no I/O, and thousands in a row would block consensus.
     if (answers.length > 0) await nextTurn();
     if (context.signal?.aborted) break;
     try {

@@ -1,4 +1,7 @@
-/** FindCoordinator. One node coordinates all groups, so the answer does not depend on the group and tells nothing of it. */
+/**
+ * Handles FindCoordinator. One node coordinates all groups, so the response does not depend on the group and reveals
+ * nothing about it.
+ */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { requireFeatureLevel, secondFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { ErrorCode, errorMessageOf } from '../wire/error-codes.js';

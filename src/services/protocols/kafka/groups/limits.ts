@@ -4,21 +4,21 @@ import { ErrorCode, Refusal } from '../wire/error-codes.js';
 export interface GroupLimits {
   readonly sessionTimeoutMsMin: number;
   readonly sessionTimeoutMsMax: number;
-  /** A longer timeout is cut to this, for some clients send the greatest integer. */
+  /** A longer timeout is clamped to this, because some clients send the greatest integer. */
   readonly rebalanceTimeoutMsMax: number;
-  /** An empty group waits so long for further members, so that a fleet that starts together needs one generation. */
+  /** An empty group waits this long for further members, so that a fleet that starts together needs one generation. */
   readonly firstJoinDelayMs: number;
   /** Member ids that were handed out and are not used yet count as members. */
   readonly membersPerGroup: number;
-  /** Of all groups. It also limits the groups in memory, for each has a member. */
+  /** The limit on the members of all groups. It also limits the groups in memory, because each has a member. */
   readonly members: number;
   readonly protocolsPerMember: number;
   readonly topicsPerGroup: number;
-  /** Of an instance id and a protocol's name, in characters. A client id is cut to it. */
+  /** The maximum length of an instance id or a protocol name, in characters. A client id is truncated to it. */
   readonly nameLength: number;
-  /** Of the metadata of a member's protocols together, and of its assignment. */
+  /** The limit on the metadata of all protocols of a member, and separately on its assignment. */
   readonly memberBytes: number;
-  /** Of the metadata and the assignments of all groups. */
+  /** The limit on the metadata and assignments of all groups together. */
   readonly bytes: number;
 }
 
@@ -36,7 +36,7 @@ export const groupLimits: GroupLimits = {
   bytes: 64 * 1024 * 1024,
 };
 
-/** What all groups of a coordinator hold. */
+/** Counts the members and bytes of all groups of a coordinator. */
 export class Usage {
   members = 0;
   bytes = 0;
@@ -46,7 +46,11 @@ export class Usage {
     this.#limits = limits;
   }
 
-  /** Negative numbers give back. @throws Refusal GROUP_MAX_SIZE_REACHED, and then changes nothing */
+  /**
+   * Negative numbers release capacity.
+   *
+   * @throws KafkaRefusal GROUP_MAX_SIZE_REACHED, in which case nothing has changed
+   */
   add(members: number, bytes: number): void {
     if (this.members + members > this.#limits.members || this.bytes + bytes > this.#limits.bytes) {
       throw new Refusal(ErrorCode.groupMaxSizeReached);

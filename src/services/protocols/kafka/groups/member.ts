@@ -13,13 +13,13 @@ export interface Identity {
   readonly instanceId: string | null;
 }
 
-/** What a member says of itself when it joins. */
+/** The properties that a member declares when it joins. */
 export interface Profile {
   readonly clientId: string;
   readonly clientHost: string;
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
-  /** In the order of preference. */
+  /** The supported protocols, in order of preference. */
   readonly protocols: readonly Protocol[];
   readonly topics: readonly string[];
 }
@@ -29,7 +29,7 @@ export interface Joined {
   readonly protocolName: string;
   readonly leaderId: string;
   readonly memberId: string;
-  /** Empty, except for the leader. */
+  /** Only the leader gets the members. The list is empty for the others. */
   readonly members: readonly (Identity & { readonly metadata: Buffer })[];
   /** The leader has restarted, and the assignment that it made before stands. */
   readonly skipAssignment: boolean;
@@ -42,18 +42,21 @@ export interface Waiter<Answer> {
 }
 
 export interface Member {
-  /** A static member gets a new one when it restarts. */
+  /** A static member gets a new id when it restarts. */
   memberId: string;
   readonly instanceId: string | null;
   profile: Profile;
   assignment: Buffer;
-  /** It has been in no generation yet. */
+  /** The member has not been part of a generation yet. */
   isNew: boolean;
-  /** It has yet to send the JoinGroup or the SyncGroup that the group's state calls for. */
+  /** The member has yet to send the JoinGroup or the SyncGroup that the group's state calls for. */
   isAwaited: boolean;
   joining: Waiter<Joined> | undefined;
   syncing: Waiter<Buffer> | undefined;
-  /** Runs unless a request of the member waits, for its heartbeats are queued behind that request. */
+  /**
+   * The session timeout. It is suspended while a request of the member waits, because the member's heartbeats are
+   * queued behind that request.
+   */
   session: Timer | undefined;
   lastHeartbeatUnixMs: number;
 }
@@ -83,7 +86,10 @@ export function haveSameTopics({ topics }: Profile, other: Profile): boolean {
   return topics.length === theirs.size && topics.every((topic) => theirs.has(topic));
 }
 
-/** Each member votes for its favourite among the protocols that all support. Undefined if there is none. */
+/**
+ * Each member votes for its favourite among the protocols that all support. Returns undefined if they have none in
+ * common.
+ */
 export function selectProtocol(profiles: readonly Profile[]): string | undefined {
   const common = (profiles[0]?.protocols ?? []).filter(({ name }) =>
     profiles.every(({ protocols }) => protocols.some((protocol) => protocol.name === name)),

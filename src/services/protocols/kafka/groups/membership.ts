@@ -1,4 +1,4 @@
-/** JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
+/** Handles JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
@@ -38,7 +38,7 @@ export function senderOf({ memberId, groupInstanceId, generationId }: RequestOf<
   return { memberId, instanceId: groupInstanceId, generation: generationId };
 }
 
-/** @throws Refusal if the request is beyond a limit, or not a consumer's */
+/** @throws KafkaRefusal if the request exceeds a limit, or is not from a consumer */
 function profileOf(request: RequestOf<typeof joinGroup>, call: KafkaCall): Profile {
   const { sessionTimeoutMs, rebalanceTimeoutMs, protocols } = request;
   const limits = groupLimits;
@@ -51,7 +51,7 @@ function profileOf(request: RequestOf<typeof joinGroup>, call: KafkaCall): Profi
     metadataBytes(request) > limits.memberBytes ||
     names.some((name) => name.length > limits.nameLength);
   if (isTooLarge) throw new Refusal(ErrorCode.invalidRequest);
-  // The rights on a group are those on its topics, so a member must say which these are.
+  // Permissions on a group derive from its topics, so a member must name them in the consumer protocol.
   if (request.protocolType !== consumerProtocolType) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
   const topics = new Set<string>();
   for (const { metadata } of protocols) {

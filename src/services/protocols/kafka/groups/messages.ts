@@ -45,7 +45,7 @@ const fetchedTopics = array({
   }),
 });
 
-/** From version 8 on it is about several groups. */
+/** From version 8 on, a request can name several groups. */
 export const offsetFetch = defineApi({
   key: 9,
   name: 'OffsetFetch',
@@ -70,7 +70,7 @@ export const offsetFetch = defineApi({
   },
 });
 
-/** From version 4 on it is about several keys. */
+/** From version 4 on, a request can name several keys. */
 export const findCoordinator = defineApi({
   key: 10,
   name: 'FindCoordinator',

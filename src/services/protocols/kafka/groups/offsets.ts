@@ -1,4 +1,4 @@
-/** OffsetCommit and OffsetFetch. An offset is the checkpoint of a shard, the same that native consumers have. */
+/** Handles OffsetCommit and OffsetFetch. An offset is stored as the shard checkpoint that native consumers use too. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RequestContext } from '../../../../server/api/api.js';
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
@@ -27,17 +27,23 @@ type PartitionCommit = CommitRequest['topics'][number]['partitions'][number];
 interface ShardCommit {
   checkpoint: GroupCheckpoint;
   readonly remove: boolean;
-  /** In which the consumer has read up to the offset, if it says so. */
+  /** The leader epoch in which the consumer read up to the offset, or -1 if it sent none. */
   readonly leaderEpoch: number;
-  /** Set if the commit is refused before it reaches the group. */
+  /** The error code, if the commit is refused before it reaches the group. */
   code: ErrorCode | undefined;
 }
 
-/** Kafka stores it, and its consumers then begin by `auto.offset.reset`. */
+/**
+ * Committing this offset removes the checkpoint. Kafka stores it instead, and in both cases consumers then follow
+ * `auto.offset.reset`.
+ */
 const noOffset = -1;
 const earliest = -2;
 const looksAtOnce = 128;
-/** These are judged in one turn of the thread that runs consensus. Kafka's commits are not atomic either. */
+/**
+ * This many commits are checked per turn of the event loop, on the consensus thread. A request is not atomic in Kafka
+ * either.
+ */
 const commitsAtOnce = 500;
 
 export function offsetHandlers(parts: KafkaParts, coordinator: Coordinator): Handler[] {
@@ -55,7 +61,7 @@ export function offsetHandlers(parts: KafkaParts, coordinator: Coordinator): Han
 }
 
 const commitCodes = {
-  // Kafka's answer to a commit from outside a group that has members.
+  // Kafka responds with this code to a commit from outside a group that has members.
   GROUP_IN_USE: ErrorCode.unknownMemberId,
   GROUP_LIMIT_REACHED: ErrorCode.invalidCommitOffsetSize,
 };
@@ -66,7 +72,7 @@ function codeOfResult(result: CommitResult | undefined): ErrorCode {
   return reason === '' ? ErrorCode.none : groupErrorCode(new LogboomError(reason as Reason, message), commitCodes);
 }
 
-/** For numbers that no checkpoint can hold. */
+/** Returns an error code for a partition or offset that no checkpoint can hold. */
 function refusalOf({ partitionIndex, committedOffset }: PartitionCommit): ErrorCode | undefined {
   if (partitionIndex < 0 || partitionIndex >= topicShardsMax) return ErrorCode.unknownTopicOrPartition;
   return committedOffset < earliest ? ErrorCode.offsetOutOfRange : undefined;
@@ -123,7 +129,7 @@ async function commit(
   };
 }
 
-/** Before any work for each offset, which would keep consensus from running. */
+/** Refuses an oversized commit before any work is done per offset, which would block consensus. */
 function tooLarge({ topics }: CommitRequest): ResponseInit<typeof offsetCommit> {
   const errorCode = ErrorCode.invalidCommitOffsetSize;
   return {
@@ -135,8 +141,9 @@ function tooLarge({ topics }: CommitRequest): ResponseInit<typeof offsetCommit> 
 }
 
 /**
- * KafkaJS commits -2 for the start of the shard: to reset a group, and to recover when retention has overtaken it. An offset from
- * before a restore goes back to where that cut the shard off, so that the group skips none of the records that came after it.
+ * KafkaJS commits -2 for the start of the shard: to reset a group, and to recover when retention has overtaken it. An
+ * offset from before a restore goes back to where the restore truncated the shard, so that the group skips none of the
+ * records that came after it.
  */
 async function resolveOffsets(
   { api, stopped }: KafkaParts,
@@ -181,7 +188,10 @@ async function store(
   });
 }
 
-/** Offset -1 without an error makes a consumer start anew, so it is given only for a shard that is known to have no checkpoint. */
+/**
+ * Offset -1 without an error makes a consumer reset its position, so it is given only for a shard that is known to have
+ * no checkpoint.
+ */
 async function fetchOffsets(
   parts: KafkaParts,
   request: Pick<RequestOf<typeof offsetFetch>, 'groupId' | 'topics'>,
@@ -241,7 +251,7 @@ function withLeaderEpochs(
   });
 }
 
-/** A shard that is asked for many times must not cost its metadata each time. */
+/** Removes duplicates, so that a shard that is requested many times does not repeat its metadata in the response. */
 function distinctShards(topics: NonNullable<RequestOf<typeof offsetFetch>['topics']>): Map<string, Set<number>> {
   const shards = new Map<string, Set<number>>();
   for (const { name, partitionIndexes } of topics) {

@@ -1,4 +1,4 @@
-/** Why a request about a group fails, in Kafka's codes. */
+/** Maps the failures of group requests to Kafka's error codes. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
 
@@ -12,7 +12,7 @@ const byReason: Readonly<Record<string, ErrorCode>> = {
   MEMBER_FENCED: ErrorCode.rebalanceInProgress,
 };
 
-/** @param ownCodes by reason, where a request has a code of its own */
+/** @param ownCodes the codes that this type of request overrides, by error reason */
 export function groupErrorCode(error: unknown, ownCodes: Readonly<Record<string, ErrorCode>> = {}): ErrorCode {
   const known = isLogboomError(error) ? (ownCodes[error.reason] ?? byReason[error.reason]) : undefined;
   return known ?? errorCodeOf(error, 'group');

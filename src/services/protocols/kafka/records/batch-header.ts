@@ -5,12 +5,12 @@ import { invalidBatch, noTransactions } from './refusal.js';
 
 const at = {
   baseOffset: 0,
-  /** Of all that follows this field. */
+  /** The length covers all bytes after this field. */
   length: 8,
   leaderEpoch: 12,
-  /** Older formats have theirs in the same place. */
+  /** Older formats have their magic byte at the same offset. */
   magic: 16,
-  /** CRC-32C of all that follows this field. */
+  /** The CRC-32C covers all bytes after this field. */
   crc: 17,
   attributes: 21,
   lastOffsetDelta: 23,
@@ -26,9 +26,9 @@ export const headerBytes = 61;
 const magic = 2;
 const bits = { codec: 0x07, logAppendTime: 0x08, transactional: 0x10, control: 0x20 } as const;
 
-/** Where a batch stands in the numbering of an idempotent producer. */
+/** The position of a batch in the sequence of an idempotent producer. */
 export interface Sequence {
-  /** In decimal. */
+  /** The 64-bit id as a decimal string. */
   readonly producerId: string;
   readonly epoch: number;
   readonly first: number;
@@ -42,8 +42,8 @@ export interface BatchHeader {
 }
 
 /**
- * @param batch all that a Produce request has for one partition, which must be exactly one batch
- * @throws Refusal
+ * @param batch the bytes that a Produce request has for one partition, which must be exactly one batch
+ * @throws KafkaRefusal
  */
 export function readHeader(batch: Buffer): BatchHeader {
   if (batch.length > at.magic && batch.readUInt8(at.magic) < magic) {
@@ -92,7 +92,7 @@ export interface WrittenBatch {
   readonly maxTimestamp: bigint;
 }
 
-/** Completes an uncompressed batch whose records are in place. It has no producer. */
+/** Completes an uncompressed batch whose records are in place. The batch gets no producer id. */
 export function writeHeader(batch: Buffer, written: WrittenBatch): void {
   batch.fill(0xff, 0, headerBytes);
   batch.writeBigInt64BE(BigInt(written.baseOffset), at.baseOffset);

@@ -6,10 +6,10 @@ import { loadCodec, unlz4, unsnappy } from '../../../ingest/block-codecs.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { batchTooLarge, invalidBatch } from './refusal.js';
 
-/** Answers undefined when the content exceeds `bytesMax`. */
+/** Returns undefined when the content exceeds `bytesMax`. */
 type Decompress = (bytes: Buffer, bytesMax: number) => Uint8Array | undefined;
 
-/** By their number in a batch's attributes. */
+/** The index is the codec's number in a batch's attributes. */
 const codecs: readonly (readonly [name: string, decompress: Decompress])[] = [
   ['none', (bytes, bytesMax) => (bytes.length > bytesMax ? undefined : bytes)],
   ['gzip', gunzip],
@@ -26,7 +26,7 @@ export function decompress(codec: number, bytes: Buffer, bytesMax: number): Buff
     const message = `Compression type ${codec} is unknown; use gzip, snappy, lz4, zstd or none.`;
     throw new Refusal(ErrorCode.unsupportedCompressionType, message, 'CODEC_NOT_SUPPORTED');
   }
-  // Outside the `try`: a library that cannot be loaded is not the batch's fault.
+  // This is outside the `try`, because a library that cannot be loaded is not the batch's fault.
   loadCodec(name);
   let content: Uint8Array | undefined;
   try {

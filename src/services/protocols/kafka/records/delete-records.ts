@@ -1,4 +1,4 @@
-/** DeleteRecords. Only whole batches go, and the answer says where the partition begins now. */
+/** Handles DeleteRecords. Only whole batches are deleted, and the response has the partition's new start. */
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { eachPartition } from './each-partition.js';

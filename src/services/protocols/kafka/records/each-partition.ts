@@ -6,7 +6,7 @@ import { streamOf } from './shards.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 
-/** Below the 30 s after which Java's clients give up on a request. */
+/** This is below the 30 s after which Java's clients give up on a request. */
 const timeoutMs = 25_000;
 const looksAtOnce = 128;
 

@@ -1,4 +1,4 @@
-/** OffsetForLeaderEpoch, by which a consumer checks its position when a partition has another leader or epoch. */
+/** Handles OffsetForLeaderEpoch, by which a consumer checks its position when a partition has another leader or epoch. */
 import { endOfEpoch, requireCurrentEpoch } from '../cluster/leader-epochs.js';
 import { handler } from '../wire/handler.js';
 import { eachPartition } from './each-partition.js';
@@ -12,7 +12,8 @@ export function epochEndsHandler(parts: KafkaParts): Handler {
       // The end that a follower knows could be below the position, and an election would then look like a truncation.
       const { leaderEpochs, nextSeq } = await currentState(parts.api, stream, context);
       requireCurrentEpoch(leaderEpochs, asked.currentLeaderEpoch);
-      // A leader of an earlier release tells no epochs. An answer without an end would make the consumer start anew.
+      // A leader of an earlier release reports no epochs. A response without an end offset would make the consumer
+      // reset its position.
       if (leaderEpochs.length === 0) return { leaderEpoch: asked.leaderEpoch, endOffset: nextSeq };
       return endOfEpoch(leaderEpochs, asked.leaderEpoch);
     }),

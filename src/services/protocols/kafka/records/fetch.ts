@@ -1,4 +1,4 @@
-/** Fetch: finds where each shard ends, waits for enough records, and answers them. There are no fetch sessions. */
+/** Handles Fetch: finds where each shard ends, waits for enough records, and returns them. There are no fetch sessions. */
 import { setImmediate } from 'node:timers/promises';
 import { withAnySignal } from '../../../../lib/async/abort.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
@@ -30,9 +30,12 @@ interface WantedPartition extends Wanted {
 type TopicAnswer = NonNullable<ResponseInit<typeof fetchApi>['responses']>[number];
 type PartitionAnswer = NonNullable<TopicAnswer['partitions']>[number];
 
-/** Calls at the same time share a round of confirmation that their leader still leads. */
+/** Concurrent lookups share the round in which the leader confirms its leadership. */
 const looksAtOnce = 128;
-/** A client that has vanished holds its watches until its fetch ends. Clients take an early answer as any empty one. */
+/**
+ * A client that has vanished holds its watches until its fetch ends. Clients treat an early response like any other
+ * empty one.
+ */
 const waitMsMax = 60_000;
 
 export function fetchHandler(parts: KafkaParts): Handler {
@@ -41,7 +44,7 @@ export function fetchHandler(parts: KafkaParts): Handler {
   const ahead = new ReadAhead(parts);
   const loader = new RecordLoader(parts, ahead);
   return handler(fetchApi, async (request, call) => {
-    // An answer with session id 0 tells the client that it has no session, and must name its partitions every time.
+    // A response with session id 0 tells the client that it has no session, and must name its partitions every time.
     if (request.sessionEpoch > 0) return { errorCode: ErrorCode.fetchSessionIdNotFound };
     const untilMs = clock.monotonicMs() + Math.min(request.maxWaitMs, waitMsMax);
     const topics = request.topics.map(({ topic, partitions }) => ({

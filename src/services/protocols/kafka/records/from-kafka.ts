@@ -1,10 +1,12 @@
 /**
- * Turns a Kafka batch into a RecordSet, in a worker thread. A Kafka record is, with zigzag varints and -1 as the length of null:
+ * Turns a Kafka batch into a RecordSet, in a worker thread. A Kafka record is, with zigzag varints and -1 as the length
+ * of null:
  *
- *     length, attributes (one byte), timestamp delta, offset delta, key length, key, value length, value,
- *     header count, *( name length, name, value length, value )
+ *     length, attributes (one byte), timestamp delta, offset delta, key length, key, value length, value, header count,
+ *     *( name length, name, value length, value )
  *
- * The same batch must always give the same bytes, also in later versions: that is how a retry is told from a conflict.
+ * The same batch must always give the same bytes, also in later versions: that is how a retry is distinguished from a
+ * conflict.
  */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { Codec } from '../../../../lib/base/ports/compressor.js';
@@ -52,7 +54,7 @@ export function fromKafka(batch: Buffer, limits: Limits, { allowsZstd }: { allow
   return { codec, recordCount, uncompressedBytes: recordSet.length, compressed: compressZstd(recordSet), sequence };
 }
 
-// A thread transcodes one batch at a time.
+// One writer is enough, because a thread transcodes one batch at a time.
 const out = new RecordSetWriter(64 * 1024);
 /** The timestamp and the attributes of one record. */
 const fields = new ByteBuffer(1024);
@@ -71,7 +73,7 @@ class Transcoder {
   readonly #baseMs: number;
   readonly #limits: Limits;
   #at = 0;
-  /** Of the record. */
+  /** The end of the current record. */
   #end = 0;
   #index = 0;
   #attributes = 0;
@@ -103,7 +105,7 @@ class Transcoder {
     fields.length = this.#attributes = this.#attributeBytes = 0;
     this.#at += 1;
     this.#timestamp();
-    // The offset delta. Offsets are given out here, without gaps.
+    // The offset delta is skipped, because the server assigns offsets, without gaps.
     this.#varint();
     this.#key();
     const valueBytes = this.#length(-1);
@@ -136,7 +138,7 @@ class Transcoder {
         return this.#ascii(reserved.timestamp, 0, 0, String(exact));
       }
     }
-    // Multiplied word by word, because the nanoseconds are too many for a number.
+    // The time is multiplied word by word, because nanoseconds exceed the safe integers.
     const high = Math.floor(ms / wordValues);
     const low = (ms - high * wordValues) * 1e6;
     const carry = Math.floor(low / wordValues);
@@ -199,14 +201,14 @@ class Transcoder {
     beginAttributeValue(fields, valueBytes);
   }
 
-  /** A count of what follows in the record. */
+  /** Reads a length or count, which must fit into the rest of the record. */
   #length(min: number): number {
     const length = this.#varint();
     if (length < min || length > this.#end - this.#at) throw this.#malformed(`has an impossible length, ${length}`);
     return length;
   }
 
-  /** Exact below 2^52. */
+  /** The result is exact below 2^52. */
   #varint(): number {
     const bytes = this.#bytes;
     let at = this.#at;
@@ -224,7 +226,7 @@ class Transcoder {
     return first & 1 ? -half - 1 : half;
   }
 
-  /** The varint that was read last, which began at `start`. */
+  /** Reads the last varint again, exactly. `start` is the offset at which it began. */
   #bigVarint(start: number): bigint {
     let zigzag = 0n;
     for (let at = this.#at - 1; at >= start; at -= 1) zigzag = (zigzag << 7n) | BigInt((this.#bytes[at] ?? 0) & 0x7f);

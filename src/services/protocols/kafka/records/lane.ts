@@ -23,7 +23,7 @@ interface Numbering extends ProducerState {
   readonly streamEpoch: number;
 }
 
-/** These may only mean that the producer's state was not what this node took it for. */
+/** These errors may only mean that this node's copy of the producer's state was stale. */
 const staleStateReasons: readonly Reason[] = [
   'PRODUCER_GAP',
   'PRODUCER_OVERLAP',
@@ -36,16 +36,16 @@ const mayBeStaleState = (error: unknown): boolean => isLogboomError(error) && st
 const attemptsMax = 3;
 
 export class Lane {
-  /** Batches in flight. */
+  /** The number of batches in flight. */
   users = 0;
-  /** It has told the client to send a batch again, and must still know that when the batch comes. */
+  /** The lane has told the client to retry a batch, and must be kept until that batch arrives. */
   awaitsRetry = false;
   readonly #parts: Pick<KafkaParts, 'api' | 'featureLevel'>;
   readonly #pipeline: AppendPipeline;
   readonly #stream: string;
   readonly #mutex = new Semaphore(1);
   #numbering: Numbering | undefined;
-  /** The sequence of the batch that failed first since one was confirmed; NaN if it could not be read. */
+  /** The sequence of the first batch that failed since the last confirmed one, or NaN if that batch could not be read. */
   #failedSequence: number | undefined;
 
   constructor(parts: Pick<KafkaParts, 'api' | 'featureLevel'>, pipeline: AppendPipeline, stream: string) {
@@ -55,7 +55,7 @@ export class Lane {
   }
 
   /**
-   * The batch takes its place in the order now, and `transcoded` is called when its turn has come.
+   * The batch gets its queue position now, and `transcoded` is called when it reaches the front.
    *
    * @throws LogboomError
    */
@@ -106,7 +106,10 @@ export class Lane {
     };
   }
 
-  /** Asks where the producer stands. Later batches wait: sent with a numbering that is not confirmed, they could take its place. */
+  /**
+   * Looks up the producer's state, and appends one batch. Later batches wait, because with an unconfirmed numbering
+   * they could take this batch's numbers.
+   */
   async #appendAlone(batch: ProducedBatch, sequence: Sequence, context: Context): Promise<Appended> {
     const isNext = isNextOf(this.#numbering, sequence);
     this.#numbering = undefined;

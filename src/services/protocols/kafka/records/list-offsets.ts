@@ -1,4 +1,7 @@
-/** ListOffsets: the ends of a shard, its record with the latest event time, or its first record whose event time is at or after a time. */
+/**
+ * Handles ListOffsets, which asks for the ends of a shard, its record with the latest event time, or its first record
+ * whose event time is at or after a time.
+ */
 import { Direction } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import { currentEpoch, requireCurrentEpoch } from '../cluster/leader-epochs.js';
 import { handler } from '../wire/handler.js';
@@ -9,7 +12,10 @@ import type { Api, RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
 import type { ShardState } from './shards.js';
 
-/** What a request has in place of a time. The last two are about tiered storage, and Kafka's clients see no tiers here. */
+/**
+ * The special values of a request's timestamp. The last two are about tiered storage, and Kafka's clients see no tiers
+ * here.
+ */
 const marks = { latest: -1, earliest: -2, maxTimestamp: -3, earliestLocal: -4, latestTiered: -5 };
 
 const searchesAtOnce = 4;
@@ -50,7 +56,7 @@ async function find(api: Api, shard: ShardState, timeMs: number, context: Reques
   if (timeMs === marks.maxTimestamp) {
     const all = { fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
     const newest = all.fromSeq < all.toSeq ? await search(api, shard, all, context) : undefined;
-    // Of the records that have this time, Kafka names the first.
+    // If several records have this time, Kafka returns the first.
     return newest && find(api, shard, Math.max(0, newest.timestamp ?? 0), context);
   }
   const nanos = BigInt(Math.max(0, timeMs)) * nanosPerMs;
@@ -78,8 +84,8 @@ async function firstAtOrAfter(
 }
 
 /**
- * The earliest record at or after `nanos`, or without that the latest of all. The search index skips blocks by their least and
- * greatest event time. It needs a replica on this node.
+ * Finds the earliest record at or after `nanos`, or the latest record if `nanos` is undefined. The search index skips
+ * blocks by their least and greatest event time. The search needs a replica on this node.
  */
 async function search(
   api: Api,

@@ -4,11 +4,11 @@ import type { Clock } from '../../../../lib/base/ports/clock.js';
 import type { ShardState } from './shards.js';
 import type { Page, Watches } from './watches.js';
 
-/** One partition of a fetch, as it is learnt about. */
+/** One partition of a fetch. The optional fields are filled in as the fetch proceeds. */
 export interface Wanted {
   readonly offset: number;
   readonly bytesMax: number;
-  /** Undefined until it is known, and after a failure. */
+  /** The state is undefined until it has been looked up, and after a failure. */
   shard?: ShardState | undefined;
   failure?: unknown;
   /** Records from `offset` on, if a watch or an earlier fetch has brought them. */
@@ -18,13 +18,13 @@ export interface Wanted {
 
 export interface Poll {
   readonly minBytes: number;
-  /** Monotonic. */
+  /** The deadline, on the monotonic clock. */
   readonly untilMs: number;
   readonly authorization: string | undefined;
   readonly signal: AbortSignal;
 }
 
-/** A fetch that cannot watch one of its shards ends after this long, and the client's next one looks again. */
+/** A fetch that cannot watch one of its shards ends after this long, and the client's next fetch checks again. */
 const unwatchedMs = 250;
 
 export function fail(wanted: Wanted, failure: unknown): void {
@@ -32,7 +32,7 @@ export function fail(wanted: Wanted, failure: unknown): void {
   wanted.failure = failure;
 }
 
-/** Takes the ends of the shard from a page, unless it is older than the state. */
+/** Updates the shard's start and end from a page, unless the page is older than the known state. */
 export function learn(wanted: Wanted, shard: ShardState, { firstSeq, nextSeq, appliedLsn }: Page): ShardState {
   wanted.shard = {
     ...shard,
@@ -61,7 +61,8 @@ export function longPoll(all: readonly Wanted[], poll: Poll, watches: Watches, c
       signal.removeEventListener('abort', finish);
       resolve();
     }
-    // From the fetch offset, so that what is there already counts with its uncompressed size.
+    // The first watch starts at the fetch offset, so that records which are stored already count with their
+    // uncompressed size.
     function watch(wanted: Wanted, shard: ShardState, seq: number): void {
       const cancel = watches.listen(shard, seq, authorization, (news) => {
         if ('error' in news) return onError(wanted, news.error);
@@ -92,7 +93,7 @@ export function longPoll(all: readonly Wanted[], poll: Poll, watches: Watches, c
   });
 }
 
-/** Estimated by the average size of the shard's records, and at least a byte for each. */
+/** Estimates the bytes from the average size of the shard's records, with at least one byte per record. */
 export function storedBytesFrom({ firstSeq, nextSeq, storedBytes }: ShardState, offset: number): number {
   return offset >= nextSeq ? 0 : (nextSeq - offset) * Math.max(1, storedBytes / Math.max(1, nextSeq - firstSeq));
 }

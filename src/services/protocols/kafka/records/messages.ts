@@ -1,7 +1,7 @@
 /** The messages that carry records and offsets. */
 import { array, defineApi, int16, int32, int64, int8, records, string, struct } from '../wire/schema.js';
 
-/** Errors leave these out, and a client may take 0 for a success. */
+/** These fields default to -1, because error responses omit them, and a client may take 0 for a success. */
 const offset = int64.default(-1);
 const timestamp = int64.default(-1);
 const leaderEpoch = int32.default(-1);
@@ -43,7 +43,7 @@ export const initProducerIdApi = defineApi({
   request: {
     transactionalId: string.nullable(),
     transactionTimeoutMs: int32,
-    /** As in Kafka, a producer without transactions gets a new id, whichever it has. */
+    /** As in Kafka, a producer without transactions gets a new id, even if it sends its old one. */
     producerId: int64.from(3).default(-1),
     producerEpoch: int16.from(3).default(-1),
   },

@@ -11,7 +11,7 @@ import type { Sequence } from './batch-header.js';
 
 const sequences = 2 ** 31;
 
-/** What a shard knows of a producer. */
+/** The state of a producer as a shard stores it. */
 export interface ProducerState {
   readonly known: boolean;
   readonly epoch: number;
@@ -32,13 +32,14 @@ const wrapped = (value: number): number => ((value % sequences) + sequences) % s
 
 export const nextSequenceOf = ({ epoch, nextRecordNumber }: ProducerState): number => wrapped(epoch + nextRecordNumber);
 
-/** Sequences wrap, so this goes by the shorter way from one to the other. */
+/** Sequences wrap, so the shorter distance between the two decides their order. */
 export const isBefore = (one: number, other: number): boolean => wrapped(one - other) > sequences / 2;
 
 /**
- * Where the batch belongs. If the position's epoch is not the state's, the batch begins a new numbering.
+ * Returns the producer position at which the batch belongs. If the position's epoch is not the state's, the batch
+ * begins a new numbering.
  *
- * @throws Refusal
+ * @throws KafkaRefusal
  */
 export function positionOf(sequence: Sequence, { known, epoch, nextRecordNumber: next }: ProducerState): Position {
   const id = producerIdOf(sequence);
@@ -51,7 +52,7 @@ export function positionOf(sequence: Sequence, { known, epoch, nextRecordNumber:
     if (known && sequence.first !== 0) throw outOfOrder(sequence, 'a new epoch begins with sequence 0');
     return { id, epoch: sequence.epoch * sequences + wrapped(sequence.first - next), firstRecordNumber: next };
   }
-  // Of the numbers that have this sequence, the one that is nearest to the next.
+  // Many record numbers map to this sequence. The one nearest to the next number is chosen.
   const ahead = wrapped(sequence.first - epoch - next);
   const firstRecordNumber = next + (ahead < sequences / 2 ? ahead : ahead - sequences);
   if (firstRecordNumber < 0) throw outOfOrder(sequence, `sequence ${wrapped(epoch + next)} is next`);

@@ -10,7 +10,7 @@ export interface Sent<Result> {
 interface Open {
   readonly session: AppendSession;
   users: number;
-  /** Resolves when the last append was handed to the session, or given up. */
+  /** This promise resolves when the last append has been handed to the session, or abandoned. */
   turn: Promise<unknown>;
 }
 
@@ -24,7 +24,7 @@ export class AppendPipeline {
     this.#context = context;
   }
 
-  /** Resolves when the append has its place in the order. After the signal has aborted, it may be stored all the same. */
+  /** Resolves when the append's order is fixed. An append may still be stored after the signal has aborted. */
   send(request: RequestInit<'Append'>, signal: AbortSignal): Promise<Sent<ResponseOf<'Append'>>> {
     const open = (this.#open ??= {
       session: this.#api.openAppendSession(this.#context),

@@ -1,4 +1,4 @@
-/** Produce and InitProducerId. Whatever `acks` says, a batch counts as stored when it is durable on a quorum. */
+/** Handles Produce and InitProducerId. Whatever `acks` says, a batch counts as stored when it is durable on a quorum. */
 import { setMaxListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { linkAbort, orAborted } from '../../../../lib/async/abort.js';
@@ -31,9 +31,15 @@ const protocol = 'kafka';
 const versions = { recordBatches: 3, zstd: 7 } as const;
 /** A request with a shorter timeout, or none, gets this long. */
 const timeoutMsMin = 1000;
-/** Of one connection, without those that are in use. Forgetting one costs its next batch a round trip. */
+/**
+ * A connection drops its idle lanes when it has more lanes than this. The next batch of a dropped lane costs an extra
+ * round trip.
+ */
 const lanesMax = 4096;
-/** Of one request. The batches that begin together are served in one turn of the thread that runs consensus. */
+/**
+ * A request starts this many batches at a time, because they are all served in one turn of the consensus thread's event
+ * loop.
+ */
 const batchesAtOnce = 256;
 
 export function produceHandler(parts: KafkaParts): Handler {
@@ -71,7 +77,7 @@ class Connection {
     this.#throttling = new Throttling(parts);
   }
 
-  /** Lets the next request begin when all batches have their places in the lanes, unless a rate limit may apply. */
+  /** Lets the next request begin when all batches are queued in their lanes, unless a rate limit may apply. */
   async produce(request: Request, call: KafkaCall): Promise<Response> {
     const { environment, configuration, sink } = this.#parts;
     const { clock } = environment;
@@ -131,7 +137,10 @@ class Connection {
   }
 }
 
-/** One task for batches of a request, which are views of one buffer. It starts when all have been added. */
+/**
+ * Transcodes batches of a request, which are views of one buffer, in one worker task. The task starts when all of them
+ * have been added.
+ */
 class Transcoding {
   readonly #batches: Buffer[] = [];
   readonly #results: Promise<Transcoded[]>;
@@ -146,7 +155,7 @@ class Transcoding {
       const moved = filled === undefined ? [] : [filled.buffer as ArrayBuffer];
       return batches.length === 0 ? [] : workers.run<ProduceJob, Transcoded[]>({ name: 'kafka-produce' }, job, moved);
     });
-    // A batch hears of a failure when its turn comes.
+    // Each batch reports the failure when it reaches the front of its lane.
     this.#results.catch(() => {});
   }
 
@@ -169,7 +178,7 @@ function byTopic({ topicData }: Request, answers: readonly PartitionAnswer[]): T
   }));
 }
 
-/** Views of one new buffer. */
+/** Copies the batches into one new buffer, and returns views of it. */
 function copied(batches: readonly Buffer[]): Buffer[] {
   const all = Buffer.allocUnsafeSlow(batches.reduce((sum, { length }) => sum + length, 0));
   let at = 0;

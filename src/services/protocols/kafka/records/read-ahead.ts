@@ -1,6 +1,6 @@
 /**
- * Stored batches that a connection's next fetches will ask for. Clients limit a partition's uncompressed bytes, so one page of the
- * store fills several answers, and reading it costs more than a small answer does.
+ * Caches stored batches that a connection's next fetches will ask for. Clients limit a partition's uncompressed bytes,
+ * so one page of the store fills several responses, and reading it costs more than a small response does.
  */
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
@@ -9,12 +9,15 @@ import type { Page } from './watches.js';
 
 export interface KeptPage {
   readonly page: Page;
-  /** As the last answer told it. */
+  /** The shard's state as the last response reported it. */
   shard: ShardState;
   readonly drop: () => void;
 }
 
-/** Also how long a consumer that is behind may be told the end that a follower knows. */
+/**
+ * The lifetime of a cached page. It also limits how long a lagging consumer may get a follower's view of the shard's
+ * end.
+ */
 const keptMs = 5000;
 /** A page holds objects for each batch, beside its payload. */
 const batchOverheadBytes = 512;
@@ -22,7 +25,7 @@ const batchOverheadBytes = 512;
 export class ReadAhead {
   readonly #parts: KafkaParts;
   readonly #memory: Semaphore;
-  /** By the signal of the connection, and then by stream. */
+  /** The pages are indexed by the connection's signal, and then by stream. */
   readonly #pages = new WeakMap<AbortSignal, Map<string, KeptPage>>();
   readonly #drops = new Set<() => void>();
 
@@ -32,12 +35,12 @@ export class ReadAhead {
     parts.stopped.addEventListener('abort', () => this.#drops.forEach((drop) => drop()));
   }
 
-  /** For a page until it is kept. Answers the function that gives the memory back, or undefined if there is none. */
+  /** Reserves memory for a prefetched page. Returns the function that releases it, or undefined if no memory is free. */
   tryReserve(bytes: number): (() => void) | undefined {
     return this.#parts.stopped.aborted ? undefined : this.#memory.tryAcquire(bytes);
   }
 
-  /** The page that has this offset, if the token may still read it. */
+  /** Returns the cached page that has this offset, if the token may still read it. */
   find({ context }: KafkaCall, stream: string, offset: number): KeptPage | undefined {
     const kept = this.#pages.get(context.signal)?.get(stream);
     if (kept === undefined || !has(kept.page, offset)) return undefined;
@@ -49,7 +52,7 @@ export class ReadAhead {
     }
   }
 
-  /** After an answer from `page` that ends before `nextOffset`. */
+  /** Caches `page` if it contains `nextOffset`, at which the client's next fetch will start. */
   keep({ context }: KafkaCall, shard: ShardState, page: Page, nextOffset: number): void {
     const pages = this.#pages.get(context.signal) ?? new Map<string, KeptPage>();
     this.#pages.set(context.signal, pages);

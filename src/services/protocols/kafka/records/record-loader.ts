@@ -20,19 +20,22 @@ import type { FetchedBatch, FetchedPartition, FetchJob, KafkaBatches } from './t
 import type { Page } from './watches.js';
 
 const mib = 2 ** 20;
-/** Clients allow 50 MiB. A smaller answer costs them another round trip, and keeps a worker from other requests for less long. */
+/** Clients allow 50 MiB. A smaller response costs them another round trip, but occupies a worker for less time. */
 const answerBytesMax = 8 * mib;
-/** What a socket's buffers take at once. */
+/** A socket's buffers accept this much at once. */
 const answerBytesMin = mib / 4;
 /** A stored batch that is larger than its page is read twice. */
 const pageBytesMin = mib;
 const pageRecordsMax = 10_000;
 const readsAtOnce = 8;
-/** A read is for so many answers, if they fit a page and there is room to keep it. */
+/** One read prefetches records for this many responses, if they fit into a page and there is memory to cache it. */
 const answersPerRead = 8;
-/** An election takes less. Afterwards the other partitions are answered, and the client retries this one. */
+/**
+ * This is longer than an election. After it the response is sent with the other partitions, and the client retries this
+ * one.
+ */
 export const shardTimeoutMs = 5000;
-/** Until a shard's records have been seen. */
+/** The compression ratio that is assumed until a shard's records have been seen. */
 const usualCompression = 4;
 const sizesMax = 20_000;
 const damageLogMs = 60_000;
@@ -42,7 +45,10 @@ export class RecordLoader {
   readonly #ahead: ReadAhead;
   readonly #loading: Lanes;
   readonly #sending: Semaphore;
-  /** By stream, the average size of its records in the last answer. Clients limit uncompressed bytes, and Read stored ones. */
+  /**
+   * The average size of each stream's records in its last response. Clients limit uncompressed bytes, but Read limits
+   * stored bytes.
+   */
   readonly #recordBytes = new Map<string, number>();
   readonly #slowShards: SlowShards = new WeakMap();
   #nextLogMs = -Infinity;
@@ -51,16 +57,16 @@ export class RecordLoader {
     const { inFlightBytes } = parts.configuration.read;
     this.#parts = parts;
     this.#ahead = ahead;
-    // Those who wait are bounded by the limit on connections, each of which has one fetch at a time.
+    // The limit on connections bounds the waiters, because each connection has one fetch at a time.
     this.#loading = new Lanes(parts.environment.clock, new Semaphore(inFlightBytes / 2));
     this.#sending = new Semaphore(inFlightBytes / 2);
   }
 
-  /** Gives `records` or a failure to those of the partitions that have records, as far as the limits go. */
+  /** Sets `records` or `failure` on the partitions that have new records, as far as the size limits allow. */
   async load(all: readonly Wanted[], requestBytesMax: number, call: KafkaCall): Promise<void> {
     const ready = all.filter(({ shard, offset }) => shard !== undefined && shard.nextSeq > offset);
     if (ready.length === 0) return;
-    // Not every client rotates its partitions, and the first ones would take the whole answer every time.
+    // Not every client rotates its partitions, and the first ones would take the whole response every time.
     ready.push(...ready.splice(0, nextInteger(this.#parts.environment.random, ready.length)));
     const bytesMax = Math.max(1, Math.min(requestBytesMax, this.#answerBytesMax()));
     const firstBatchBytesMax = Math.min(requestBytesMax, answerBytesMax);
@@ -79,7 +85,8 @@ export class RecordLoader {
       );
       try {
         if (bytes !== undefined) {
-          // Before the first share is given back, so that nothing more is loaded while clients are slow to take their answers.
+          // The memory for sending is acquired before that for loading is released, so that nothing more is loaded
+          // while clients are slow to read their responses.
           call.afterSent(await this.#sending.acquire(bytes.buffer.byteLength, signal));
           call.afterSent(() => freeBytes(bytes));
         }
@@ -92,13 +99,16 @@ export class RecordLoader {
     }
   }
 
-  /** A consumer reads its socket only when it polls. Answers shrink as memory fills, so that a few busy ones do not hold all of it. */
+  /**
+   * A consumer reads its socket only when it polls. Responses shrink as memory fills, so that a few busy consumers do
+   * not hold all of it.
+   */
   #answerBytesMax(): number {
     const free = this.#parts.configuration.read.inFlightBytes / 2 - this.#loading.quick.used - this.#sending.used;
     return Math.min(answerBytesMax, Math.max(answerBytesMin, Math.floor(free / 4)));
   }
 
-  /** Answers the bytes that the records of all partitions are views of. */
+  /** Returns the buffer of which the records of all partitions are views. */
   async #records(ready: readonly Wanted[], attempt: Attempt, call: KafkaCall): Promise<Uint8Array | undefined> {
     const reserved: (() => void)[] = [];
     let loaded: Loaded[];
@@ -119,7 +129,7 @@ export class RecordLoader {
     return batches.bytes;
   }
 
-  /** @param reserved gets the shares of the pages that are read ahead */
+  /** @param reserved receives the functions that release the memory of prefetched pages */
   async #readAll(
     ready: readonly Wanted[],
     { bytesMax, slow, signal }: Attempt,
@@ -171,7 +181,7 @@ export class RecordLoader {
       limit: Math.min(pageRecordsMax, Math.ceil((answers * allowed) / this.#recordBytesOf(wanted, shard))),
       maxBytes: Math.max(pageBytesMin, allowed),
       ...asStored,
-      // A replica here may answer, once it is as new as the shard was found to be.
+      // A local replica may serve the read once it has reached the LSN at which the shard's state was looked up.
       bound: { atLeastLsn: shard.lsn },
     };
   }
@@ -188,7 +198,7 @@ export class RecordLoader {
     });
   }
 
-  /** The answer has no place for a message, and the client asks again without end. */
+  /** Logs the error, because the response has no field for a message, and the client retries indefinitely. */
   #failDamaged(wanted: Wanted, stream: string, error: LogboomError): void {
     const { clock, logger } = this.#parts.environment;
     fail(wanted, error);
@@ -211,7 +221,7 @@ export class RecordLoader {
 
 interface Attempt extends Omit<FetchJob, 'partitions'> {
   readonly slow: SlowReads;
-  /** It aborts also when the fetch has to make room for others. It is then loaded again. */
+  /** This signal also aborts when the fetch must release its memory to others. The fetch is then loaded again. */
   readonly signal: AbortSignal;
 }
 
@@ -223,8 +233,8 @@ interface Loaded {
 }
 
 /**
- * Copies the batch at the offset, and those after it of which half seems to fit: the next fetch decompresses a cut one again. A
- * batch has all its records, also those outside the page's window.
+ * Copies the batch at the offset, and each following batch of which at least half seems to fit, because the next fetch
+ * must decompress a partly sent batch again. A batch has all its records, including those outside the page's window.
  */
 function pack({ offset, bytesMax }: Wanted, shard: ShardState, page: Page, allowed: number): FetchedPartition {
   const batches: FetchedBatch[] = [];

@@ -1,9 +1,12 @@
-/** Why a request about records fails, in Kafka's codes. */
+/** Maps the failures of record requests to Kafka's error codes. */
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { ErrorCode, errorCodeOf, Refusal } from '../wire/error-codes.js';
 import type { Reason } from '../../../../lib/base/errors.js';
 
-/** The shard or the producer changed during the request, or the shard has no replica here. A retry finds them as they are. */
+/**
+ * The shard or the producer changed during the request, or the shard has no replica here. A retry sees the current
+ * state.
+ */
 const outdated: readonly Reason[] = ['STREAM_EPOCH_MISMATCH', 'CHECKPOINT_MISMATCH', 'PARTITION_NOT_FOUND'];
 
 export function codeOf(error: unknown): ErrorCode {

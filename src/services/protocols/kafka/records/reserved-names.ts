@@ -1,4 +1,7 @@
-/** The attributes that hold what a Kafka record has and ours lacks. docs/formats/kafka-records.md has the rules. */
+/**
+ * The attributes that hold the parts of a Kafka record for which our records have no field.
+ * docs/formats/kafka-records.md has the rules.
+ */
 
 const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
 
@@ -7,7 +10,7 @@ export const reserved = {
   binaryKey: latin1('kafka.key.base64'),
   nullValue: latin1('kafka.value.null'),
   timestamp: latin1('kafka.timestamp'),
-  // The header's name follows each of these.
+  // The header's name follows each of these prefixes.
   textHeader: latin1('kafka.header.text.'),
   binaryHeader: latin1('kafka.header.base64.'),
   nullHeader: latin1('kafka.header.null.'),
@@ -20,7 +23,10 @@ const common = latin1('kafka.');
 const names = [reserved.key, reserved.binaryKey, reserved.nullValue, reserved.timestamp];
 const prefixes = [reserved.textHeader, reserved.binaryHeader, reserved.nullHeader];
 
-/** The member of `reserved` that the name in `bytes[start, end)` is, or begins with; undefined for an ordinary name. */
+/**
+ * Returns the member of `reserved` that the name in `bytes[start, end)` equals or begins with, or undefined for an
+ * ordinary name.
+ */
 export function reservedOf(bytes: Buffer, start: number, end: number): Buffer | undefined {
   if (!startsWith(bytes, start, end, common)) return undefined;
   for (const name of names) if (isSame(bytes, start, end, name)) return name;

@@ -1,4 +1,4 @@
-/** Finds the shard that a Kafka partition is. */
+/** Maps a Kafka partition to its shard, and looks up the shard's state. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { shardName, topicShardsMax } from '../../../../lib/base/shards.js';
 import { leaderEpochsOf } from '../cluster/leader-epochs.js';
@@ -21,16 +21,17 @@ export interface ShardState {
   readonly firstSeq: number;
   readonly nextSeq: number;
   readonly storedBytes: number;
-  /** That of its last erasure. */
+  /** The LSN of the shard's last erasure. */
   readonly erasedLsn: number | undefined;
-  /** A replica that has applied this LSN is at least as new. */
+  /** A replica that has applied this LSN is at least as new as this state. */
   readonly lsn: number;
 }
 
 /**
- * With all that was acknowledged before the call: a stale end stalls consumers, and one that goes back fails Spark's jobs.
+ * Returns a state that includes every append acknowledged before the call. A stale end stalls consumers, and an end
+ * that moves back fails Spark's jobs.
  *
- * @param atLeastLsn for a consumer that is known to be behind: a replica that has got so far may answer
+ * @param atLeastLsn lets any replica that has applied this LSN serve a consumer that is known to lag
  */
 export async function currentState(
   api: Api,

@@ -1,29 +1,30 @@
 /**
- * Keeps a shard that is slow to read, as when its records are in a repository that is away, from holding up the others of a fetch.
- * Its read goes on behind the answer, and a later fetch of the connection gets the page or the error.
+ * Keeps a shard that is slow to read, as when its records are in an unavailable repository, from delaying the other
+ * shards of a fetch. Its read continues in the background, and a later fetch of the connection gets the page or the
+ * error.
  */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { sleep, type Clock } from '../../../../lib/base/ports/clock.js';
 import type { KafkaCall } from '../wire/handler.js';
 import type { Page } from './watches.js';
 
-/** Records that are ready wait for another shard until its read has taken so long. */
+/** Records that are ready wait for another shard until its read has taken this long. */
 const graceMs = 1000;
-/** A fetch that has nothing else waits so long for a slow shard, so that the client does not spin. */
+/** A fetch that has nothing else waits this long for a slow shard, so that the client does not spin. */
 const idleWaitMs = 250;
 const underWayMax = 64;
 
 interface SlowShard {
-  /** It never rejects. */
+  /** The background read, whose promise never rejects. */
   underWay?: Promise<void> | undefined;
   failure?: { readonly error: unknown } | undefined;
 }
 
-/** Such failures take long, and so will the next. */
+/** These failures take long, and the shard's next read probably will too. */
 const isSlowFailure = (error: unknown): boolean =>
   isLogboomError(error, 'REPOSITORY_UNAVAILABLE') || isLogboomError(error, 'DEADLINE_EXCEEDED');
 
-/** By the signal of the connection, and then by stream. */
+/** The slow shards, indexed by the connection's signal and then by stream. */
 export type SlowShards = WeakMap<AbortSignal, Map<string, SlowShard>>;
 
 /** The reads of one fetch. */
@@ -46,7 +47,11 @@ export class SlowReads {
     return this.#shards.has(stream);
   }
 
-  /** Undefined if it takes long and others have records. @param keep gets the page then */
+  /**
+   * Returns undefined if the read is slow and other shards have records.
+   *
+   * @param keep receives the page of such a read when it arrives
+   */
   async read(stream: string, reading: Promise<Page>, keep: (page: Page) => void): Promise<Page | undefined> {
     let overtake = (_: Promise<undefined>): void => {};
     const overtaken = new Promise<undefined>((resolve) => (overtake = resolve));
@@ -63,7 +68,11 @@ export class SlowReads {
     }
   }
 
-  /** Has a slow shard read, unless that is under way. @throws what its last read has failed with, once */
+  /**
+   * Starts a background read of a slow shard, unless one is in progress.
+   *
+   * @throws the error of the shard's last background read, once
+   */
   readBehind(stream: string, read: () => Promise<Page>, keep: (page: Page) => void): void {
     const { underWay, failure } = this.#shards.get(stream) ?? {};
     if (failure !== undefined) {
@@ -74,7 +83,7 @@ export class SlowReads {
     else if (this.#awaited.length < underWayMax) this.#goOn(stream, read(), keep);
   }
 
-  /** Some shard has records for the answer. */
+  /** Notes that some shard has records for the response. */
   noteRecords(): void {
     this.#hasRecords = true;
     this.#onRecords();
@@ -89,7 +98,8 @@ export class SlowReads {
     const underWay = reading.then(keep).then(
       () => void this.#shards.delete(stream),
       (error: unknown) => {
-        // Any other error may be about an offset that the client has left. The next fetch meets it itself.
+        // Any other error may concern an offset that the client has moved from. If it still applies, the next fetch
+        // meets it again.
         if (isSlowFailure(error)) this.#shards.set(stream, { failure: { error } });
         else this.#shards.delete(stream);
       },

@@ -1,4 +1,4 @@
-/** What the workers do for Produce and Fetch. */
+/** The worker tasks of Produce and Fetch. */
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { freeBytes } from '../../../../lib/platform/free-bytes.js';
 import { asBuffer } from '../../../../lib/base/byte-buffer.js';
@@ -13,7 +13,7 @@ import type { ProducedBatch } from './from-kafka.js';
 import type { FetchJob, KafkaBatches } from './to-kafka.js';
 
 export interface ProduceJob {
-  /** One for each partition. */
+  /** The request has one batch per partition. */
   readonly batches: readonly Uint8Array[];
   readonly allowsZstd: boolean;
   readonly limits: IngestLimits;
@@ -34,7 +34,7 @@ export const produceTask: Task<ProduceJob, Transcoded[]> = {
         return batch;
       } catch (error) {
         if (!isLogboomError(error)) throw error;
-        // It may have been decompressed up to the limit before it was refused.
+        // The batch may have been decompressed up to the limit before it was refused.
         bytesLeft -= limits.records.batchBytesMax;
         return { refusal: { code: codeOf(error), reason: error.reason, message: error.message } };
       }
@@ -55,7 +55,7 @@ export const fetchTask: Task<FetchJob, KafkaBatches> = {
   moved: ({ bytes }) => [bytes.buffer as ArrayBuffer],
 };
 
-/** Clients retry this, and the batches before it are then out of the way. */
+/** Clients retry this error, and the retry no longer includes the earlier batches. */
 function tooMuchAtOnce(bytesMax: number): LogboomError {
   const message = `Uncompressed, the request exceeds the ${bytesMax} bytes of ingest.bodyBytes; send this batch again.`;
   return new LogboomError('QUEUE_FULL', message);

@@ -1,15 +1,21 @@
-/** Slows one connection down as Kafka's quotas do: its batches are stored, the answer has a throttle time, and nothing is read for so long. */
+/**
+ * Slows one connection down as Kafka's quotas do: its batches are stored, the response has a throttle time, and nothing
+ * is read for that time.
+ */
 import { withAnySignal } from '../../../../lib/async/abort.js';
 import { sleep } from '../../../../lib/base/ports/clock.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 
 /** From this version of Produce on, clients wait for the throttle time themselves (KIP-219). */
 const waitingVersion = 6;
-/** Clients give a request up after 30 s, and would send its records again. */
+/** The delay is limited, because clients abandon a request after 30 s, and would send its records again. */
 const answerDelayMsMax = 10_000;
 
 export class Throttling {
-  /** False while a limit may apply, because all requests that are read ahead would be stored on credit. */
+  /**
+   * This is false while a rate limit may apply, because all pipelined requests would be stored before a throttle took
+   * effect.
+   */
   mayPipeline = false;
   readonly #parts: KafkaParts;
   #isFirst = true;
@@ -19,13 +25,13 @@ export class Throttling {
   }
 
   /**
-   * Answers the throttle time of a request.
+   * Throttles the connection if necessary, and returns the response's throttle time.
    *
-   * @param throttles by topic, of those of the request that have a limit
+   * @param throttles the throttle time of each topic in the request that has a limit
    */
   apply(call: KafkaCall, throttles: ReadonlyMap<string, number>): number {
     const { sink, environment, draining } = this.#parts;
-    // A producer that connects for each request would never wait otherwise.
+    // The first response is delayed too, because a producer that connects for each request would otherwise never wait.
     const delaysAnswer = this.#isFirst || call.version < waitingVersion;
     this.#isFirst = false;
     this.mayPipeline = throttles.size === 0;

@@ -14,16 +14,16 @@ export interface FetchedBatch {
   readonly recordCount: number;
   readonly uncompressedBytes: number;
   readonly appendTimeMs: number;
-  /** Its records before the fetch offset. */
+  /** The number of the batch's records that precede the fetch offset. */
   readonly skip: number;
-  /** Where it ends in `payloads`; it begins at the end of the one before. */
+  /** The end of the batch in `payloads`. The batch begins where the previous one ends. */
   readonly end: number;
 }
 
 /** Consecutive batches of one shard. */
 export interface FetchedPartition {
   readonly offset: number;
-  /** The shard's present one, also for records from before a restore: they are valid in it too. */
+  /** The shard's current leader epoch. Records from before a restore get it too, because they are valid in it. */
   readonly leaderEpoch: number;
   readonly bytesMax: number;
   readonly batches: readonly FetchedBatch[];
@@ -34,8 +34,8 @@ export interface FetchJob {
   readonly partitions: readonly FetchedPartition[];
   readonly bytesMax: number;
   /**
-   * The answer's first batch has this limit in place of the others: each fetch of a part of it would decompress all of it. Only
-   * its first record may exceed this too.
+   * This limit replaces the others for the response's first batch, because each fetch of a part of that batch would
+   * decompress all of it. Only the first record may exceed this limit too.
    */
   readonly firstBatchBytesMax: number;
 }
@@ -45,7 +45,7 @@ interface Written {
   readonly start: number;
   readonly end: number;
   readonly recordCount: number;
-  /** What is wrong with the batch at the fetch offset. */
+  /** The error message, if the batch at the fetch offset is damaged. */
   readonly damage: string | undefined;
 }
 
@@ -83,18 +83,18 @@ function writePartition(
     }
   } catch (error) {
     if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
-    // The records before a damaged batch are answered, and the next fetch begins with it.
+    // The records before a damaged batch are returned, and the next fetch begins with that batch.
     if (writer.recordCount === 0) damage = error.message;
   }
   const recordCount = writer.finish(offset, leaderEpoch);
   return { start: writer.start, end: out.length, recordCount, damage };
 }
 
-// A thread has one batch open at a time.
+// These buffers can be shared, because a thread has one batch open at a time.
 const room = reusedRoom();
 const records = new RecordReader();
 
-// Of one record, as Kafka encodes them.
+// The key and the headers of the current record, in Kafka's encoding.
 const key = new ByteBuffer(256);
 const headers = new ByteBuffer(1024);
 
@@ -111,9 +111,9 @@ class BatchWriter implements AttributeVisitor {
   readonly #out: ByteBuffer;
   #baseMs = 0;
   #maxMs = -Infinity;
-  /** Of the timestamps that attributes hold. */
+  /** The greatest of the timestamps that are stored in attributes. */
   #maxExactMs: bigint | undefined;
-  // Of one record.
+  // These fields describe the current record.
   #headerCount = 0;
   #isValueEmpty = false;
   #isValueNull = false;
@@ -126,7 +126,7 @@ class BatchWriter implements AttributeVisitor {
     out.length += headerBytes;
   }
 
-  /** False if a record did not fit. */
+  /** Returns false if a record did not fit. */
   addAll(batch: FetchedBatch, recordSet: Buffer, endMax: number): boolean {
     records.open(recordSet, batch.codec === Codec.zstdLabels, batch.recordCount);
     while (records.next(batch.skip)) if (!this.#add(batch, recordSet, endMax)) return false;
@@ -195,7 +195,7 @@ class BatchWriter implements AttributeVisitor {
     return true;
   }
 
-  /** Answers the timestamp, if an attribute holds it. */
+  /** Returns the timestamp, if an attribute holds it. */
   #readAttributes(recordSet: Buffer): bigint | undefined {
     key.length = headers.length = this.#headerCount = 0;
     this.#isValueEmpty = records.valueEnd === records.valueStart;
@@ -210,7 +210,10 @@ class BatchWriter implements AttributeVisitor {
     return this.#exactMs;
   }
 
-  /** False for an attribute of another sender that does not follow the rules: it stays a header, so that nothing is lost. */
+  /**
+   * Returns false for an attribute with a reserved name that breaks the rules, as one from another protocol may. It
+   * then stays a header, so that nothing is lost.
+   */
   #takeReserved(name: Buffer, bytes: Buffer, restStart: number, restEnd: number, start: number, end: number): boolean {
     switch (name) {
       case reserved.key:
@@ -252,7 +255,7 @@ class BatchWriter implements AttributeVisitor {
   }
 }
 
-/** Also makes room for the bytes that follow. */
+/** Writes a length, and reserves space for the bytes that follow. */
 function writeLength(out: ByteBuffer, encoded: number, following: number): void {
   out.reserve(lengthBytesMax + following);
   out.length = writeVarint(out.bytes, out.length, encoded);

@@ -1,6 +1,6 @@
 /**
- * Tells long polls of new records. A watch is a tail that ends with its first records. It outlasts the fetch that began it, so
- * the next fetch of an idle partition finds it in place.
+ * Notifies long polls of new records. A watch is a tail that ends with its first records. It outlasts the fetch that
+ * began it, so the next fetch of an idle partition finds it in place.
  */
 import { linkAbort } from '../../../../lib/async/abort.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
@@ -12,7 +12,7 @@ import type { ShardState } from './shards.js';
 
 export type Page = Pick<ResponseOf<'Tail'>, 'batches' | 'firstSeq' | 'nextSeq' | 'appliedLsn'>;
 
-/** With this, batches come as they are stored, and the main thread does not open them. */
+/** With these request fields, batches come as they are stored, and the main thread does not open them. */
 export const asStored = { acceptCodecs: [Codec.zstd, Codec.zstdLabels], wholeBatches: true };
 
 type Listener = (news: { readonly page: Page } | { readonly error: unknown }) => void;
@@ -34,8 +34,8 @@ export class Watches {
   }
 
   /**
-   * Calls back once, and not before it has returned, with records from `seq` on. Answers the function that cancels this, or
-   * undefined if there is no room for another watch.
+   * Calls `listener` once, asynchronously, with records from `seq` on. Returns the function that cancels this, or
+   * undefined if the limit on watches is reached.
    */
   listen(
     shard: ShardState,
@@ -45,7 +45,7 @@ export class Watches {
   ): (() => void) | undefined {
     // Only holders of the same token share a watch, because its page is served to them.
     const key = JSON.stringify([shard.stream, shard.epoch, seq, authorization]);
-    // The other half is left to other readers.
+    // Watches may use half of `read.tails`, which leaves the rest to other readers.
     if (!this.#watches.has(key) && this.#watches.size >= this.#parts.configuration.read.tails / 2) return undefined;
     const watch = this.#watches.get(key) ?? this.#begin(key, shard, seq, authorization);
     watch.unusedTimer?.cancel();

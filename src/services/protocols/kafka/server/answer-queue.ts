@@ -1,35 +1,38 @@
-/** Sends the answers of a connection in the order of its requests. */
+/** Sends the responses of a connection in the order of its requests. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import type { Socket } from 'node:net';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
 
-/** Undefined if the request gets none. */
+/** The bytes of a response, or undefined if the request gets none. */
 export type Answer = readonly Uint8Array[] | undefined;
 
 export interface AnswerQueueParts {
   readonly socket: Socket;
   readonly clock: Clock;
-  /** For one answer to leave. */
+  /** The time limit for sending one response. */
   readonly timeoutMs: number;
-  /** Is to destroy the socket. */
+  /** This callback must destroy the socket. */
   readonly onFailure: (error: unknown) => void;
 }
 
-/** The next request of a connection is not read while so many are unanswered. */
+/** The next request of a connection is not read while this many are unanswered. */
 const unansweredMax = 64;
 
 export class AnswerQueue {
   readonly #parts: AnswerQueueParts;
-  /** Each resolves when its answer has left, or never will. Oldest first. */
+  /** A promise for each pending response, oldest first. Each resolves when its response is sent or abandoned. */
   readonly #unanswered: Promise<void>[] = [];
 
   constructor(parts: AnswerQueueParts) {
     this.#parts = parts;
   }
 
-  /** Resolves when the answer has left, or never will. One that rejects costs the connection, after those before it have left. */
+  /**
+   * Resolves when the response is sent or abandoned. If `response` rejects, the connection is closed after the earlier
+   * responses are sent.
+   */
   add(answer: Promise<Answer>): Promise<void> {
-    // The rejection is handled in its turn.
+    // A rejection is handled when the response reaches the front of the queue.
     answer.catch(() => {});
     const sent = this.allSent()
       .then(() => answer)
@@ -40,7 +43,7 @@ export class AnswerQueue {
     return sent;
   }
 
-  /** Resolves when another answer may be added. */
+  /** Resolves when another response may be added. */
   room(): Promise<void> {
     return this.#unanswered.at(-unansweredMax) ?? Promise.resolve();
   }

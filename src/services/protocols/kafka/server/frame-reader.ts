@@ -8,25 +8,28 @@ import type { KafkaParts } from '../wire/handler.js';
 import type { MemoryPool, RequestMemory } from './request-memory.js';
 
 export interface FrameHead {
-  /** Of the frame, without the four bytes that state it. */
+  /** The size of the frame, without its four-byte length prefix. */
   readonly size: number;
   /** Only a Produce may be large, and must be finished after its client has left. */
   readonly isProduce: boolean;
 }
 
 export interface Frame {
-  /** They have an ArrayBuffer to themselves. */
+  /** The bytes have an ArrayBuffer of their own. */
   readonly bytes: Buffer;
   readonly release: () => void;
 }
 
 const produceKey = 0;
-/** The size and the API key. No request, and no message of SASL/PLAIN, is shorter. */
+/** The head is the size and the API key. No request, and no message of SASL/PLAIN, is shorter. */
 const headBytes = 6;
 const unauthenticatedBytesMax = 16 * 1024;
-/** Of a request without records. The largest are the assignments of a group. */
+/** The size limit of a request without records. The largest such requests carry the assignments of a group. */
 const controlBytesMax = 8 * 2 ** 20;
-/** Heartbeats and fetches do not wait for memory. A connection buffers about as much by itself. */
+/**
+ * Requests up to this size, other than Produce, need no reservation, so heartbeats and fetches do not wait for memory.
+ * A connection buffers about as much anyway.
+ */
 const unreservedBytes = 64 * 1024;
 /** Memory is reserved at most this far ahead of the bytes, so that a client that stalls keeps little from the others. */
 const reserveStepBytes = 2 ** 20;
@@ -44,7 +47,8 @@ export class FrameReader {
   }
 
   /**
-   * Undefined at the end. A client has `ingest.receiveTimeoutMs` for each request, and as long for all until it is admitted.
+   * Returns undefined at the end of the stream. A client has `ingest.receiveTimeoutMs` for each request. Until it is
+   * admitted, that limit applies to all its requests together.
    *
    * @throws LogboomError DEADLINE_EXCEEDED, INVALID_ARGUMENT
    */
@@ -59,7 +63,7 @@ export class FrameReader {
   }
 
   /**
-   * The frame that `head` has found; undefined if the bytes end before it does.
+   * Reads the frame that `head` has found. Returns undefined if the stream ends within it.
    *
    * @throws LogboomError REQUEST_TOO_LARGE, INVALID_ARGUMENT, DEADLINE_EXCEEDED, QUEUE_FULL, SHUTTING_DOWN
    */

@@ -20,13 +20,13 @@ import type { KafkaCluster } from '../cluster/brokers.js';
 import type { ClusterParts } from '../cluster/topics.js';
 import type { Handler } from '../wire/handler.js';
 
-/** What this listener needs of its node, beyond what all listeners get. */
+/** The dependencies that this listener has in addition to `ListenerParts`. */
 export interface KafkaNode {
   readonly featureLevel: () => number;
   readonly cluster: KafkaCluster;
 }
 
-/** These are advertised, with ApiVersions and SASL. */
+/** The listener advertises the APIs of these handlers, along with ApiVersions and SASL. */
 function allHandlers(parts: ClusterParts): Handler[] {
   return [
     ...metadataHandlers(parts),

@@ -1,4 +1,4 @@
-/** What is counted of Kafka clients. Connections that are closed for a fault are counted with those of other senders. */
+/** The metrics of Kafka clients. Connections that are closed for a fault are counted with those of other senders. */
 import { latencyBoundsSeconds } from '../../../../lib/base/ports/metrics.js';
 import type { Counter, Gauge, Histogram, Metrics } from '../../../../lib/base/ports/metrics.js';
 

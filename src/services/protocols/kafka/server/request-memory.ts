@@ -10,9 +10,12 @@ export interface MemoryPool extends GrowingMemoryParts {
 }
 
 export interface RequestMemory {
-  /** `ingest.inFlightBytes`, which all senders share. */
+  /** Produce requests use `ingest.inFlightBytes`, which all senders share. */
   readonly produce: MemoryPool;
-  /** Fetches and joins wait for as long as their clients like, and need no right to write, so they must not hold up senders. */
+  /**
+   * Other requests have their own pool. Fetches and joins wait for as long as their clients like, and need no
+   * permission to write, so they must not block senders.
+   */
   readonly other: MemoryPool;
 }
 

@@ -10,7 +10,7 @@ const mechanisms = ['PLAIN'];
 
 export class Sasl {
   authorization: string | undefined;
-  /** The connection is to be closed when the answer has left. */
+  /** If this is set, the session closes the connection after it has sent the response. */
   failure: unknown;
   readonly handlers: readonly Handler[];
   readonly #authenticator: Authenticator;

@@ -1,4 +1,7 @@
-/** One connection: reads its requests in order, lets in those that it may make, and gives each to its handler. */
+/**
+ * Serves one connection: reads its requests in order, checks that the client may make them, and passes each to its
+ * handler.
+ */
 import { setMaxListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
@@ -20,13 +23,13 @@ import type { RequestMemory } from './request-memory.js';
 
 export interface SessionParts {
   readonly parts: KafkaParts;
-  /** Those for clients that are admitted. */
+  /** The handlers that only admitted clients may use. */
   readonly handlers: readonly Handler[];
   readonly metrics: KafkaMetrics;
   readonly memory: RequestMemory;
 }
 
-/** A client that sends requests without a pause lets other work run this often. */
+/** A session yields to the event loop this often, even if its client sends requests without a pause. */
 const turnMs = 2;
 
 export class Session {
@@ -36,13 +39,13 @@ export class Session {
   readonly #frames: FrameReader;
   readonly #answers: AnswerQueue;
   readonly #sasl: Sasl;
-  /** Those that need no token. */
+  /** The handlers that need no token. */
   readonly #greetings: readonly Handler[];
   readonly #handlers: readonly Handler[];
   readonly #closed = new AbortController();
-  /** Resolves when the next request may begin. */
+  /** This promise resolves when the next request may begin. */
   #mayStart: Promise<void> = Promise.resolve();
-  /** The same for a client that is beyond a rate limit. */
+  /** If the client has exceeded a rate limit, the next request also waits for this promise. */
   #turn: Promise<unknown> | undefined;
   #wake: (() => void) | undefined;
   #lastProduce: Promise<void> | undefined;
@@ -68,7 +71,7 @@ export class Session {
     socket.once('close', () => this.#close());
   }
 
-  /** Resolves when the connection is to be closed; rejects if that is for a fault. */
+  /** Resolves when the connection should be closed, or rejects if a fault is the cause. */
   async run(): Promise<void> {
     const { draining } = this.#parts;
     try {
@@ -86,7 +89,8 @@ export class Session {
     const { clock } = this.#parts.environment;
     const sasl = this.#sasl;
     for (let turnEndMs = clock.monotonicMs() + turnMs; ;) {
-      // Read before the last request is answered, which is how a client that leaves a long poll is noticed.
+      // The next head is read before the previous request is answered, so that a client that disconnects during a long
+      // poll is noticed.
       const head = await this.#frames.head(sasl.isAdmitted);
       if (head === undefined) return;
       await this.#untilClosed(this.#mayStart);
@@ -108,7 +112,7 @@ export class Session {
     }
   }
 
-  /** Resolves when the answer has left, or never will. */
+  /** Resolves when the response is sent or abandoned. */
   #start({ bytes, release }: Frame): Promise<void> {
     const callbacks: (() => void)[] = [];
     let isSent = false;
@@ -120,7 +124,7 @@ export class Session {
       throttle: (turn, answerDelay) => void ([this.#turn, delay] = [turn, answerDelay]),
       afterSent: (callback) => (isSent ? callback() : void callbacks.push(callback)),
     });
-    // A delayed answer holds no memory, which other clients need.
+    // The request's memory is released before the delay, because other clients need it.
     const sent = this.#answers.add(answer.finally(release).finally(() => delay)).then(() => {
       isSent = true;
       startNext();
@@ -139,7 +143,7 @@ export class Session {
     const [startedMs, requestBytes] = [clock.monotonicMs(), bytes.length];
     const frame = explained('a request header', () => readRequest(bytes));
     const { key, version } = frame;
-    // Version 0 is what any client can read. It then asks again in a version that the answer lists.
+    // Every client can read version 0. The client then asks again in a version that the response lists.
     if (key === apiVersions.key && version > apiVersions.versions[1]) {
       return responseFrame(apiVersions, { ...frame, version: 0 }, this.#versions(ErrorCode.unsupportedVersion));
     }
@@ -155,7 +159,7 @@ export class Session {
     return pieces;
   }
 
-  /** A response has no common place for an error, so these refusals cost the connection, as they do in Kafka. */
+  /** Responses have no common error field, so these refusals close the connection, as they do in Kafka. */
   #handlerOf({ key, version }: RequestFrame): Handler {
     const found = this.#handlers.find(({ api }) => api.key === key);
     if (found === undefined) throw new LogboomError('UNIMPLEMENTED', `the Kafka API with key ${key} is not supported`);

@@ -2,11 +2,11 @@
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { writeVarint } from '../../../../lib/base/varint.js';
 
-/** What one message may make the reader do, whatever its size. */
+/** The limits on the work of decoding one message, whatever its size. */
 export interface ReadLimits {
-  /** Of all arrays and tagged fields together. */
+  /** The limit on the elements of all arrays and tagged fields together. */
   readonly elementsMax: number;
-  /** Of all strings together. */
+  /** The limit on the size of all strings together. */
   readonly textBytesMax: number;
 }
 
@@ -29,7 +29,7 @@ export class Reader {
     this.#limits = limits;
   }
 
-  /** Skips so many bytes, and returns where they begin. */
+  /** Skips `length` bytes, and returns their offset. */
   take(length: number): number {
     const start = this.position;
     if (length > this.bytes.length - start) throw malformed(`the field at byte ${start} is cut short`);
@@ -74,7 +74,7 @@ export class Reader {
     return this.bytes.toString('utf8', start, this.position);
   }
 
-  /** To be called before so many elements are read. */
+  /** Checks `count` against the limits. The caller must do this before it reads the elements. */
   countElements(count: number): void {
     if (count > this.bytes.length - this.position) throw malformed(`the array at byte ${this.position} is cut short`);
     this.#elements += count;
@@ -92,14 +92,14 @@ const chunkBytesMax = 64 * 1024;
 
 /** Writes a message as a list of pieces, so that large byte strings are not copied. */
 export class Writer {
-  /** Of all that was written. */
+  /** The number of bytes written so far. */
   byteLength = 0;
   readonly #pieces: Uint8Array[] = [];
   #chunk = Buffer.allocUnsafe(256);
   #start = 0;
   #position = 0;
 
-  /** @param write is given a buffer with room for `bytesMax` at `at`, and returns the position behind what it wrote */
+  /** @param write gets a buffer with `bytesMax` free bytes at `at`, and returns the offset after the bytes that it wrote */
   put(bytesMax: number, write: (target: Buffer, at: number) => number): void {
     if (this.#position + bytesMax > this.#chunk.length) {
       this.#endPiece();

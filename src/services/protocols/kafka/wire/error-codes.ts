@@ -74,8 +74,8 @@ export class Refusal extends LogboomError {
   readonly kafkaCode: ErrorCode;
 
   /**
-   * @param message may be left out where the answer has no place for one
-   * @param reason for the metrics of refused records
+   * @param message may be omitted if the response has no field for one
+   * @param reason the label in the metrics of refused records
    */
   constructor(kafkaCode: ErrorCode, message = codeNames.get(kafkaCode) ?? '', reason: Reason = 'INVALID_ARGUMENT') {
     super(reason, message);
@@ -83,7 +83,7 @@ export class Refusal extends LogboomError {
   }
 }
 
-/** What a request is about. Clients retry different codes for each. */
+/** The subject of a request. Clients retry different codes for each. */
 export type ErrorScope = 'partition' | 'group' | 'topic';
 
 const byReason: Readonly<Record<string, ErrorCode>> = {
@@ -111,8 +111,9 @@ const byReason: Readonly<Record<string, ErrorCode>> = {
 };
 
 /**
- * A failure that may pass gets a code that every client retries. For a partition that is NOT_LEADER_OR_FOLLOWER, which also makes
- * the client ask for metadata; for a group, COORDINATOR_NOT_AVAILABLE or NOT_COORDINATOR, which make it find the coordinator.
+ * A transient failure gets a code that every client retries. For a partition that is NOT_LEADER_OR_FOLLOWER, which also
+ * makes the client ask for metadata; for a group, COORDINATOR_NOT_AVAILABLE or NOT_COORDINATOR, which make it find the
+ * coordinator.
  */
 export function errorCodeOf(error: unknown, scope: ErrorScope): ErrorCode {
   if (error instanceof Refusal) return error.kafkaCode;
@@ -131,7 +132,7 @@ export function errorCodeOf(error: unknown, scope: ErrorScope): ErrorCode {
   );
 }
 
-/** For the `errorMessage` of an answer. Only the message of a LogboomError is safe to show. */
+/** Returns the `errorMessage` for a response. Only the message of a LogboomError is safe to show. */
 export function errorMessageOf(error: unknown): string {
   return isLogboomError(error) ? error.message : "an unexpected failure; the node's log has the details";
 }

@@ -9,7 +9,7 @@ import { encodingOf, int16, int32, string, struct } from './schema.js';
 import type { ReadLimits } from './bytes.js';
 import type { AnyApi, RequestOf, ResponseInit } from './schema.js';
 
-/** They keep the decoding of a request, which runs on the main thread, to some tens of milliseconds at worst. */
+/** These limits keep the decoding of a request, which runs on the main thread, to some tens of milliseconds at worst. */
 export const requestLimits: ReadLimits = { elementsMax: 32_768, textBytesMax: 2 ** 20 };
 
 /** The client id is never compact. */
@@ -20,7 +20,7 @@ export const headerTags = struct({});
 
 const apiVersionsKey = 18;
 
-/** A client must be able to read the answer to ApiVersions before it knows the versions. */
+/** A client must be able to read the response to ApiVersions before it knows the versions. */
 export const hasResponseTags = (api: AnyApi, version: number): boolean =>
   api.key !== apiVersionsKey && encodingOf(api, version).isFlexible;
 
@@ -34,7 +34,7 @@ export interface RequestFrame {
 }
 
 /**
- * @param frame without its size
+ * @param frame the request without its size prefix
  * @throws LogboomError INVALID_ARGUMENT, REQUEST_TOO_LARGE; so does `body`
  */
 export function readRequest(frame: Buffer): RequestFrame {
@@ -63,7 +63,7 @@ export function responseFrame<Api extends AnyApi>(
   });
 }
 
-/** What `write` writes, behind its size. */
+/** Returns the output of `write`, prefixed with its size. */
 export function sized(write: (writer: Writer) => void): Uint8Array[] {
   const writer = new Writer();
   writer.int32(0);

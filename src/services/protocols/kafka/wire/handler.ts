@@ -1,4 +1,4 @@
-/** What the listener gives the handler of an API, and asks of it. */
+/** The contract between the listener and the handler of a Kafka API. */
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { AnyApi, RequestOf, ResponseInit } from './schema.js';
@@ -11,37 +11,46 @@ export interface Broker {
 }
 
 export interface Brokers {
-  /** This node. */
+  /** Returns the broker of this node. */
   self(): Promise<Broker>;
-  /** Undefined if the node is unknown, seems dead, or has no Kafka listener. */
+  /** Returns undefined if the node is unknown, seems dead, or has no Kafka listener. */
   ofNode(nodeId: string | number): Promise<Broker | undefined>;
 }
 
 export interface KafkaParts extends ListenerParts {
   readonly featureLevel: () => number;
   readonly brokers: Brokers;
-  /** Aborted when the node begins to shut down. Requests that wait, such as long polls and joins, are to be answered now. */
+  /**
+   * This signal aborts when the node begins to shut down. Requests that wait, such as long polls and joins, must then
+   * be answered at once.
+   */
   readonly draining: AbortSignal;
-  /** Aborted when the listener stops: cancel timers and close sessions. */
+  /** This signal aborts when the listener stops. Handlers must then cancel their timers and close their sessions. */
   readonly stopped: AbortSignal;
 }
 
 export interface KafkaCall {
   readonly version: number;
-  /** Chosen by the client; empty if it sent none. */
+  /** The id that the client chose, or '' if it sent none. */
   readonly clientId: string;
   /** The client's IP address. */
   readonly host: string;
-  /** The connection's token. The signal is the same for all requests of a connection, and is aborted when that closes. */
+  /**
+   * The context carries the connection's token. Its signal is the same for all requests of a connection, and aborts
+   * when the connection closes.
+   */
   readonly context: RequestContext & { readonly signal: AbortSignal };
   /**
-   * Lets the connection's next request begin, which otherwise waits until this one is answered. Answers leave in the order of
-   * the requests all the same.
+   * Lets the connection's next request begin, which otherwise waits until this one is answered. Responses are still
+   * sent in the order of the requests.
    */
   startNext(): void;
-  /** Slows the client down: no further request is read before `turn`, and this one's answer waits for `answerDelay`. Neither rejects. */
+  /**
+   * Slows the client down: no further request is read before `throttleEnd`, and this request's response waits for
+   * `responseDelay`. Neither promise may reject.
+   */
   throttle(turn: Promise<unknown>, answerDelay: Promise<unknown> | undefined): void;
-  /** Calls back once, when the answer has left or never will: the time to give back its memory. */
+  /** Calls back once, when the response is sent or abandoned, so that its memory can be released. */
   afterSent(callback: () => void): void;
 }
 
@@ -51,11 +60,11 @@ export interface Handler {
 }
 
 /**
- * `serve` returns undefined for no answer (acks=0). It reports failures in the answer; if it throws, the error is logged and
- * the connection closed.
+ * `serve` returns undefined to send no response (acks=0). It reports failures in the response; if it throws, the error
+ * is logged and the connection closed.
  *
- * The request's memory is reserved until `serve` settles, so do not reserve it again. Its byte fields are views
- * of one ArrayBuffer that nothing else uses, which may be transferred to a worker thread.
+ * The request's memory is reserved until `serve` settles, so do not reserve it again. Its byte fields are views of one
+ * ArrayBuffer that nothing else uses, which may be transferred to a worker thread.
  */
 export function handler<Api extends AnyApi>(
   api: Api,

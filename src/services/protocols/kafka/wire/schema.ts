@@ -25,9 +25,9 @@ type Kind = 'bool' | 'integer' | 'string' | 'bytes' | 'uuid' | 'array' | 'struct
 
 interface Type {
   readonly kind: Kind;
-  /** Of an array. */
+  /** Only an array has an element type. */
   readonly element?: Field;
-  /** Of a struct. */
+  /** Only a struct has a table of fields. */
   readonly table?: Table;
   read(reader: Reader, encoding: Encoding): unknown;
   write(writer: Writer, value: never, encoding: Encoding): void;
@@ -41,7 +41,7 @@ interface Options {
   readonly default: unknown;
 }
 
-/** `Value` is what decoding gives, `Init` what encoding takes. */
+/** `Value` is the type that decoding returns, and `Init` the type that encoding accepts. */
 export class Field<Value = unknown, Init = Value> {
   declare readonly types?: { readonly value: Value; readonly init: Init };
   readonly type: Type;
@@ -52,27 +52,30 @@ export class Field<Value = unknown, Init = Value> {
     this.options = { from: 0, to: Infinity, nullableFrom: Infinity, tag: undefined, ...options };
   }
 
-  /** The first version that has the field. */
+  /** Sets the first version that has the field. */
   from(version: number): Field<Value, Init> {
     return new Field(this.type, { ...this.options, from: version });
   }
 
-  /** The last version that has the field. */
+  /** Sets the last version that has the field. */
   to(version: number): Field<Value, Init> {
     return new Field(this.type, { ...this.options, to: version });
   }
 
-  /** For strings, bytes and arrays. The default becomes null. In earlier versions null is written as empty. */
+  /**
+   * Allows null in a field of string, bytes or array type. The default becomes null. In earlier versions null is
+   * written as empty.
+   */
   nullable(fromVersion = 0): Field<Value | null, Init | null> {
     return new Field(this.type, { ...this.options, nullableFrom: fromVersion, default: null });
   }
 
-  /** In place of 0, false or empty. */
+  /** Replaces the usual default, which is 0, false or empty. */
   default(value: Value): Field<Value, Init> {
     return new Field(this.type, { ...this.options, default: value });
   }
 
-  /** A tagged field. It is written in flexible versions only, and only if it differs from its default. */
+  /** Makes the field a tagged one, which is written only in flexible versions, and only if it differs from its default. */
   tag(tag: number): Field<Value, Init> {
     return new Field(this.type, { ...this.options, tag });
   }
@@ -115,7 +118,10 @@ export const int8 = integer(1);
 export const int16 = integer(2);
 export const int32 = integer(4);
 
-/** A number. A value beyond the safe integers, such as Java's `Long.MAX_VALUE`, is read as the nearest safe one. */
+/**
+ * An int64 is a JavaScript number. A value beyond the safe integers, such as Java's `Long.MAX_VALUE`, is read as the
+ * nearest safe one.
+ */
 export const int64 = new Field<number>(
   {
     kind: 'integer',
@@ -141,7 +147,7 @@ export const bool = new Field<boolean>(
   { default: false },
 );
 
-/** UTF-8. A string of more than 32,767 bytes is cut when it is written. */
+/** Strings are UTF-8. A string of more than 32,767 bytes is cut when it is written. */
 export const string = new Field<string>(
   {
     kind: 'string',
@@ -161,8 +167,8 @@ export const string = new Field<string>(
 );
 
 /**
- * Read as a view of the request, so copy what is kept after the answer. Written from one piece or several, which are not copied:
- * they must not change until the answer is sent.
+ * Decoded bytes are a view of the request, so a handler must copy those that outlive the response. Encoding takes one
+ * or several buffers without copying them, so they must not change until the response is sent.
  */
 export const bytes = new Field<Buffer, Uint8Array | readonly Uint8Array[]>(
   {
@@ -184,7 +190,7 @@ export const bytes = new Field<Buffer, Uint8Array | readonly Uint8Array[]>(
 
 const uuidBytes = 16;
 
-/** In hexadecimal. The default, all zeros, stands for none. */
+/** A UUID is a hexadecimal string. The default, all zeros, stands for none. */
 export const uuid = new Field<string>(
   {
     kind: 'uuid',
@@ -194,7 +200,7 @@ export const uuid = new Field<string>(
   { default: '00'.repeat(uuidBytes) },
 );
 
-/** Record batches. The default is empty, because some clients fail on null. */
+/** A field of record batches. The default is empty, because some clients fail on null. */
 export const records = bytes.nullable().default(Buffer.alloc(0));
 
 export function array<Value, Init>(element: Field<Value, Init>): Field<readonly Value[], readonly Init[]>;
@@ -282,9 +288,9 @@ interface ApiHead {
   readonly key: number;
   /** Kafka's own name, such as `ListOffsets`. */
   readonly name: string;
-  /** The lowest and the highest that are served and advertised. */
+  /** The lowest and the highest version that are served and advertised. */
   readonly versions: readonly [number, number];
-  /** The first flexible version; leave it out if none of `versions` is. */
+  /** The first flexible version, which is omitted if none of `versions` is flexible. */
   readonly flexibleFrom?: number;
 }
 
