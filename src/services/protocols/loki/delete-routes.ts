@@ -20,7 +20,7 @@ export function deleteRoutes({ api, environment }: ListenerParts): Route[] {
     // Unlike that of a search, the end is included.
     const end = boundOf(request, 'end');
     if (end !== undefined && end < startNanos) throw badParameter('end', 'must not be before start');
-    // Without an end there is none, because a sender whose clock is ahead has stored times that are yet to come.
+    // The end does not default to now, because a sender whose clock is ahead has stored times in the future.
     const range = {
       startUnixNanos: asField(startNanos),
       endUnixNanos: end === undefined ? undefined : asField(end + 1n),
@@ -48,7 +48,10 @@ export function deleteRoutes({ api, environment }: ListenerParts): Route[] {
   ];
 }
 
-/** A search takes milliseconds and microseconds for nanoseconds of 1970. Here that would erase all history, or nothing. */
+/**
+ * Refuses times in milliseconds or microseconds. A search reads them as nanoseconds in 1970, which here would erase all
+ * history or nothing.
+ */
 function boundOf(request: LokiRequest, name: 'start' | 'end'): bigint | undefined {
   if (/^\d{11,17}(\.\d*)?$/.test(request.parameters.text(name) ?? ''))
     throw badParameter(
@@ -58,7 +61,10 @@ function boundOf(request: LokiRequest, name: 'start' | 'end'): bigint | undefine
   return request.time(name);
 }
 
-/** Its times are in seconds. The query is not kept. */
+/**
+ * Describes an erasure as Loki's delete request, with times in seconds. The query is empty, because an erasure does not
+ * keep it.
+ */
 function deleteRequestOf({ id, state, askedUnixMs, startUnixNanos = '0', endUnixNanos }: Erasure): object {
   const seconds = (nanos: string): number => Number(BigInt(nanos) / 1_000_000n) / 1000;
   return {

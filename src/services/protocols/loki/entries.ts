@@ -1,4 +1,4 @@
-/** What the two encodings of a push have in common. */
+/** The code that the JSON and protobuf formats of a push share. */
 import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../common/fitting.js';
@@ -7,7 +7,7 @@ import { parseSelector } from './selector.js';
 
 export interface Source {
   readonly labels: LabelSet;
-  /** Each entry of the stream is marked with it. */
+  /** A problem with the labels, with which each entry of the stream is marked. */
   readonly problem?: string;
 }
 
@@ -25,10 +25,10 @@ export function writeTime(count: bigint, out: RecordWriter): void {
   if (!out.statedTime(count)) out.attribute('timestamp_unix_nanos', String(count));
 }
 
-/** It takes the line and the metadata of an entry. */
+/** The destination of an entry's line and metadata. */
 export type EntryContent = Pick<RecordWriter, 'value' | 'rawAttribute'>;
 
-/** Answers false for an entry over a limit, which is left to `keepOversize`. */
+/** Returns false for an entry over a limit, which is left to `keepOversize`. */
 export function endEntry({ labels, problem }: Source, out: RecordWriter): boolean {
   if (problem !== undefined) out.mark('syntax', problem);
   return out.tryEnd(labels) === undefined;

@@ -29,7 +29,7 @@ export const lokiJson: Format<undefined> = {
   },
 };
 
-/** As PHP and Lua write it. */
+/** PHP and Lua write an empty map like this. */
 const emptyMap = '[]';
 
 const describe = ({ message, position }: JsonError): string => `${message} at byte ${position}`;
@@ -56,7 +56,10 @@ class PushDecoder {
   readonly #body: Buffer;
   readonly #out: RecordWriter;
   readonly #scanner: JsonScanner;
-  /** Reads entries and labels with a scanner of its own, so that the other still stands before one that turns out to be bad. */
+  /**
+   * This reader of entries and labels has its own scanner, so that `#scanner` is still at the start of a value that
+   * turns out to be malformed.
+   */
   readonly #fields: JsonFields;
 
   constructor(body: Buffer, out: RecordWriter) {
@@ -89,7 +92,7 @@ class PushDecoder {
     let source: Source | undefined;
     let oldSource: Source | undefined;
     let hasValues = false;
-    /** Where entries are that came before their labels. */
+    /** These are the positions of entry lists that came before their labels. */
     const postponed: number[] = [];
     if (!isObject) scanner.readValue();
     else {
@@ -148,7 +151,7 @@ class PushDecoder {
     }
   }
 
-  /** Reads the next value with `read`, or else skips it and answers why. Throws if the JSON itself is broken. */
+  /** Reads the next value with `read`, or else skips it and returns the error. Throws if the JSON itself is broken. */
   #isolated(read: () => void): JsonError | undefined {
     const inner = this.#fields.scanner;
     inner.reset(this.#body, this.#scanner.position);

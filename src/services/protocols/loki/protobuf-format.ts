@@ -97,7 +97,7 @@ function decodeTime(time: ProtobufReader, out: RecordWriter): void {
   }
   const count = BigInt(seconds) * 1_000_000_000n + BigInt(nanos);
   if (out.times.isUsual((seconds * 1e9) / 2 ** 32)) out.timestamp(count);
-  // So many seconds can only be a count in a smaller unit.
+  // A number of seconds this large must really be in a smaller unit.
   else writeTime(seconds >= 1e12 ? BigInt(seconds) : count, out);
 }
 

@@ -42,7 +42,10 @@ export function lokiRoutes(parts: ListenerParts): Route[] {
   ];
 }
 
-/** The protocol has no partial success, and senders count all entries as lost on 400. So that is for when they all are. */
+/**
+ * The protocol has no partial success, and senders count all entries as lost on 400. So 400 is sent only if all entries
+ * were rejected.
+ */
 function answer(
   exchange: Exchange,
   { accepted, rejected, problems: [first], marked, marks: [mark] }: IngestResult,

@@ -2,7 +2,7 @@
 
 export type Label = readonly [name: string, value: string];
 
-/** More than the labels of a record can be; it bounds the stack that the expressions take. */
+/** This limit is above the size that a record's labels may have, and bounds the stack use of the regular expressions. */
 const charactersMax = 1024 * 1024;
 const quoted = String.raw`"[^"\\]*(?:\\[^][^"\\]*)*"`;
 /** Names are taken more freely than Loki takes them: senders put dots and dashes into them. */
@@ -10,7 +10,7 @@ const pair = new RegExp(String.raw`\s*(${quoted}|[^\s"=,{}]+)\s*=\s*(${quoted}|\
 const escape = /\\(?:x([0-9a-fA-F]{2})|([0-3][0-7]{2})|u([0-9a-fA-F]{4})|U([0-9a-fA-F]{8})|([abfnrtv\\"']))/g;
 const controls: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
 
-/** Undefined when the text is no such list. */
+/** Returns undefined if the text is not a list of labels. */
 export function parseSelector(text: string): Label[] | undefined {
   const trimmed = text.trim();
   if (trimmed === '') return [];
@@ -26,7 +26,7 @@ export function parseSelector(text: string): Label[] | undefined {
   return trimmed.slice(position).trim() === '}' ? labels : undefined;
 }
 
-/** Of a string literal of Go. A backslash that begins no escape stays, since some senders escape nothing but quotes. */
+/** Unquotes a Go string literal. A backslash that begins no escape stays, since some senders escape nothing but quotes. */
 function unquote(literal: string): string {
   const text = literal.slice(1, -1);
   if (literal.startsWith('`') || !text.includes('\\')) return text;

@@ -11,7 +11,7 @@ import { Tenant } from './tenant.js';
 const readRulesTask: TaskName<typeof tasks.readRulesTask> = { name: 'read-rules' };
 const writeRulesTask: TaskName<typeof tasks.writeRulesTask> = { name: 'write-rules' };
 
-/** Grafana uses the second. */
+/** Grafana uses the second prefix. */
 const prefixes = ['/loki/api/v1/rules', '/api/prom/rules'];
 const bodyBytesMax = 1024 * 1024;
 const accepted = { status: 'success', data: null, errorType: '', error: '' };

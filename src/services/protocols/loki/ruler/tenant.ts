@@ -1,4 +1,7 @@
-/** The namespaces as the tenant of a request sees them. Without a tenant, it sees all, by their stored names. */
+/**
+ * The namespaces as the tenant of a request sees them. A request without a tenant sees all namespaces, by their stored
+ * names.
+ */
 import { tenantSuffix } from '../../../alerts/rules/tenants.js';
 import type { Exchange } from '../../http/server/exchange.js';
 import { tenantTopics } from '../search/request.js';
@@ -15,7 +18,7 @@ export class Tenant {
     return namespace && namespace + this.#suffix;
   }
 
-  /** Its own, with the names that it gave their namespaces. */
+  /** Returns the tenant's own items, with their namespaces as the tenant named them. */
   own<Item extends { readonly namespace: string }>(items: readonly Item[]): Item[] {
     return items
       .filter(({ namespace }) => namespace.endsWith(this.#suffix))

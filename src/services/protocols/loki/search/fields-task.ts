@@ -1,4 +1,7 @@
-/** Runs in the query pool: the fields of a sample of lines, under the names that `| json` and `| logfmt` give them. */
+/**
+ * Runs in the query pool, and lists the fields of a sample of lines, under the names that `| json` and `| logfmt` give
+ * them.
+ */
 import { QueryResponse, type Hit } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { Attribute } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import { JsonError, JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
@@ -15,7 +18,7 @@ import type { Messages } from '../../http/search/searches.js';
 import { warningsOf } from './warnings.js';
 
 export interface FieldsJob extends Messages {
-  /** Set: the values of this field. Otherwise the fields. */
+  /** If a name is given, the task lists the values of that field instead of the fields. */
   readonly name: string | undefined;
   readonly limit: number;
   readonly warnings: readonly string[];
@@ -24,7 +27,10 @@ export interface FieldsJob extends Messages {
 interface Field {
   readonly values: Set<string>;
   readonly parsers: Set<string>;
-  /** The keys that lead to it in the first line of JSON that has it. Logs Drilldown extracts it by them. */
+  /**
+   * The keys that lead to the field in the first line of JSON that has it. Logs Drilldown extracts the field by this
+   * path.
+   */
   jsonPath?: readonly string[] | undefined;
 }
 
@@ -129,7 +135,7 @@ function addPaths(record: RecordView, parsed: Labels, fields: ReadonlyMap<string
     scanner.reset(record.bytes, textStart(record), record.end);
     visit([]);
   } catch (error) {
-    // The fields before a mistake have their paths.
+    // The fields before a syntax error keep their paths.
     if (!(error instanceof JsonError)) throw error;
   }
 }

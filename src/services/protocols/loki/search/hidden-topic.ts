@@ -9,7 +9,7 @@ const warning =
   'In Logboom, the label topic names the topic that a record is stored in. ' +
   'These records have a label or field of that name too: write topic_extracted for it.';
 
-/** @param range the times that the query has looked at, without its windows */
+/** @param range the query's time range, not extended by its windows */
 export async function topicWarning(
   searches: Searches,
   request: LokiRequest,

@@ -1,4 +1,4 @@
-/** What there is to query: labels, series, sizes, fields and patterns. */
+/** Loki's metadata routes: labels, series, sizes, fields and patterns. */
 import { ResultType, type ListSourcesResponse } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
 import { inLokiMode } from '../../../query/common/loki-mode.js';
@@ -79,7 +79,7 @@ export async function volumeRange(searches: Searches, request: LokiRequest): Pro
   await sendVolume(searches, request, { ...aggregation, messages, timeMs: undefined, warnings });
 }
 
-/** Of the newest lines. With a name in the path, the values of that field. */
+/** Lists the fields of the newest lines, or the values of the field that the path names. */
 export async function detectedFields(searches: Searches, request: LokiRequest): Promise<void> {
   const { exchange, parameters } = request;
   const limit = request.limit('limit', request.limit('field_limit', 1000));
@@ -116,8 +116,8 @@ export async function patterns(searches: Searches, request: LokiRequest): Promis
 }
 
 /**
- * A second more on each side. For "Show context", Grafana asks for the labels from a line's millisecond up to the same millisecond,
- * and would select by no label if that found none.
+ * Widens the range by a second on each side. For "Show context", Grafana asks for the labels from a line's millisecond
+ * up to the same millisecond, and would select by no label if that found none.
  */
 function browsedRange(request: LokiRequest): Range {
   const { startNanos, endNanos } = request.range(6 * hourMs);

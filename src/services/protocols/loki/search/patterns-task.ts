@@ -1,4 +1,4 @@
-/** Runs in the query pool: from messages of FindPatterns to Loki's answer. */
+/** Runs in the query pool, and renders messages of FindPatterns as Loki's response. */
 import { FindPatternsResponse } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import { renderingTask } from '../../http/search/rendering.js';
 import type { Messages } from '../../http/search/searches.js';

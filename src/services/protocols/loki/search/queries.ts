@@ -1,4 +1,4 @@
-/** `query` and `query_range` */
+/** Implements Loki's `query` and `query_range`. */
 import { ResultType, type QueryStats } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
 import { inLokiMode } from '../../../query/common/loki-mode.js';
@@ -65,13 +65,13 @@ async function answer(
       `The answer ends after ${count} lines, at query.resultBytes. Choose a shorter time to see the others.`,
     await topicWarning(searches, request, range, rest.stats?.shards === 0),
   );
-  // Grafana reads in one pass: the flags must come before the result, and the statistics behind it.
+  // Grafana reads in one pass: the flags must come before the result, and the statistics after it.
   const flags = isCategorized ? '"encodingFlags":["categorize-labels"],' : '';
   const head = JSON.stringify({ status: 'success', warnings }).slice(0, -1);
   await searches.send(exchange, messages, async () => {
     const rendered = (message: Uint8Array): Promise<Uint8Array> =>
       searches.run<typeof lokiResultTask>(exchange, 'loki-result', { messages: [message], type, isCategorized });
-    // The usual answer has one message. It is rendered first, so that all of the answer leaves together.
+    // A response usually has one message. It is rendered first, so that the whole response is sent together.
     const [first, ...others] = messages;
     const items = first === undefined ? new Uint8Array(0) : await rendered(first);
     exchange.response.writeHead(200, { 'content-type': 'application/json' });

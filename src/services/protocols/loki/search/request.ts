@@ -16,7 +16,7 @@ export function rangeFields({ startNanos, endNanos }: Range): { startUnixNanos: 
   return { startUnixNanos: asField(startNanos), endUnixNanos: asField(endNanos) };
 }
 
-/** Empty without a tenant. */
+/** Returns an empty list if the request names no tenant. */
 export function tenantTopics(exchange: Exchange): string[] {
   const named = exchange.header('x-logboom-topic') ?? exchange.header('x-scope-orgid');
   return [...new Set(named?.split('|').map((name) => name.trim()))];
@@ -36,7 +36,10 @@ export class LokiRequest {
     this.nowNanos = nanosOfMs(Math.floor(nowMs) + 1);
   }
 
-  /** The topics of the tenants, as fields of a request. Without a tenant, all that the caller may read. */
+  /**
+   * The topics of the tenants, as fields of a request. Without a tenant, the request covers all topics that the caller
+   * may read.
+   */
   get tenants(): { readonly topics: string[]; readonly allowMissingTopics: true } {
     return { topics: tenantTopics(this.exchange), allowMissingTopics: true };
   }
@@ -79,7 +82,7 @@ export class LokiRequest {
     return BigInt(sign + whole + (isSeconds ? (fraction ?? '').padEnd(9, '0').slice(0, 9) : ''));
   }
 
-  /** @param lengthMs without `start` and `since` */
+  /** @param lengthMs the length of the range if the request has neither `start` nor `since` */
   range(lengthMs = hourMs): Range {
     const endNanos = this.time('end') ?? this.nowNanos;
     const sinceNanos = nanosOfMs(this.durationMs('since') ?? lengthMs);

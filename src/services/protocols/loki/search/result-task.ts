@@ -1,4 +1,4 @@
-/** Runs in the query pool: from messages of Query and TailQuery to the items of Loki's `result`. */
+/** Runs in the query pool, and renders messages of Query and TailQuery as the items of Loki's `result`. */
 import { QueryResponse, type Hit, type Series } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import { itemsJson, objectIfAny, objectOf, renderingTask } from '../../http/search/rendering.js';
 import type { Messages } from '../../http/search/searches.js';
@@ -6,7 +6,10 @@ import type { Messages } from '../../http/search/searches.js';
 export interface ResultJob extends Messages {
   readonly type: 'streams' | 'matrix' | 'vector' | 'scalar';
   readonly isCategorized: boolean;
-  /** For a tail, whose reader shows entries as they are listed: in the order of the hits, or in the opposite one. */
+  /**
+   * A tail sets this, because its reader shows entries in the order in which they are listed. `backward` reverses the
+   * order of the hits.
+   */
   readonly listing?: 'forward' | 'backward';
 }
 
@@ -30,8 +33,8 @@ export const lokiResultTask = renderingTask('loki-result', (job: ResultJob) => {
 });
 
 /**
- * Readers put the entries of all streams into one list, and sort it by time. So that hits of equal time keep their order, a label
- * set is listed anew where its hit would otherwise come before an earlier one.
+ * Readers put the entries of all streams into one list, and sort it by time. So that hits of equal time keep their
+ * order, a label set is listed again where its hit would otherwise come before an earlier one.
  */
 function streamsOf(hits: readonly Hit[], { isCategorized, listing }: ResultJob): Stream[] {
   const streams: Stream[] = [];

@@ -1,4 +1,7 @@
-/** Runs in the query pool: from the sources of ListSources, or the series of a query, to Loki's lists and volumes. */
+/**
+ * Runs in the query pool, and renders the sources of ListSources, or the series of a query, as Loki's lists and
+ * volumes.
+ */
 import { ListSourcesResponse, QueryResponse, type Series } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import { invalidQuery } from '../../../query/common/errors.js';
 import { parseQuery } from '../../../query/logql/parse.js';
@@ -9,7 +12,7 @@ import { warningsOf } from './warnings.js';
 
 export interface SourcesJob extends Messages {
   readonly list: 'names' | 'values' | 'series' | 'detected-labels' | 'totals';
-  /** Further fields of the answer, which win over those of the list. */
+  /** Further fields of the response, which override those of the list. */
   readonly fields: object;
 }
 
@@ -42,7 +45,7 @@ const lists: Record<SourcesJob['list'], (response: ListSourcesResponse) => objec
   }),
 };
 
-/** The names of the labels in a selector. */
+/** Returns the names of the labels in a selector. */
 export const lokiSelectorTask = {
   name: 'loki-selector',
   run({ selector }: { readonly selector: string }): string[] {
@@ -54,11 +57,14 @@ export const lokiSelectorTask = {
 } as const;
 
 export interface VolumeJob extends Messages {
-  /** Set: the messages are those of ListSources, and give one sample of this time. Otherwise they are those of Query. */
+  /**
+   * If this is set, the messages come from ListSources, and give one sample at this time. Otherwise they come from
+   * Query.
+   */
   readonly timeMs: number | undefined;
   /** Sources without one of these labels do not count. */
   readonly targets: readonly string[];
-  /** One series for each name of a label, whatever its values. */
+  /** The result has one series per label name, summed over its values. */
   readonly isByName: boolean;
   readonly limit: number;
   readonly warnings: readonly string[];

@@ -1,4 +1,4 @@
-/** `tail`: the newest lines so far, and then exactly those that came after them, over a WebSocket. */
+/** Implements `tail`, which sends the newest lines and then exactly those that follow them, over a WebSocket. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import type { Gap } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import { inLokiMode } from '../../../query/common/loki-mode.js';
@@ -37,7 +37,7 @@ export async function tail(searches: Searches, request: LokiRequest): Promise<vo
   };
   let socket: SendingSocket | undefined;
   const begin = async (): Promise<SendingSocket> => {
-    // Taken out, so that it is not kept for as long as the tail lasts.
+    // The messages are removed from `history`, so that they do not stay in memory while the tail lasts.
     const messages = history.messages.splice(0).reverse();
     const accepted = (socket = await SendingSocket.accept(exchange));
     if (history.rest.gaps.length > 0) await send(accepted, { messages: [] }, history.rest.gaps);
@@ -49,7 +49,7 @@ export async function tail(searches: Searches, request: LokiRequest): Promise<vo
   try {
     const followed = searches.tail({ ...asked, tailToken: history.rest.tailToken });
     await forEachMessage(clock, exchange, followed, async ({ messages, rest: { gaps } }) => {
-      // Not before the first message: until then a refusal can have its status.
+      // The handshake waits for the first message, so that an earlier refusal gets its HTTP status.
       const to = socket ?? (await begin());
       await (messages.length + gaps.length === 0 ? to.ping() : send(to, { messages, listing: 'forward' }, gaps));
     });
@@ -62,7 +62,10 @@ export async function tail(searches: Searches, request: LokiRequest): Promise<vo
   }
 }
 
-/** One entry stands for all records of the gap. Their labels and times are gone with them, so it has the time of now. */
+/**
+ * One entry stands for all records of the gap. Their labels and times are gone with them, so the entry has the current
+ * time.
+ */
 function droppedEntryOf({ topic, shard, reason, fromSeq, toSeq }: Gap, nowMs: number): object {
   const positions = toSeq > fromSeq ? { from_seq: String(fromSeq), to_seq: String(toSeq) } : {};
   return { labels: { topic, shard: String(shard), reason, ...positions }, timestamp: `${Math.floor(nowMs)}000000` };

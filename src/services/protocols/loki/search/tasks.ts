@@ -1,4 +1,4 @@
-/** What these routes need of the query pool. */
+/** The tasks that Loki's search routes run in the query pool. */
 import { lokiFieldsTask } from './fields-task.js';
 import { lokiPatternsTask } from './patterns-task.js';
 import { lokiResultTask } from './result-task.js';

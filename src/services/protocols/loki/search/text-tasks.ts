@@ -1,4 +1,4 @@
-/** Runs in the query pool: what the routes need to know of the text of a query. */
+/** The query pool's tasks that parse the text of a query for Loki's routes. */
 import { topicLabel } from '../../../query/common/records.js';
 import type { LogQuery, Stage } from '../../../query/common/syntax.js';
 import { formatQuery } from '../../../query/logql/format.js';
@@ -30,8 +30,8 @@ const ownTopic = topicLabel + extractedSuffix;
 const probesMax = 4;
 
 /**
- * Whether a query means a `topic` of the records, which the built-in label hides: true if its text shows that, and otherwise the
- * log queries that would find such a record.
+ * Finds out whether a query means a `topic` of the records, which the built-in label hides. Returns true if its text
+ * shows that, and otherwise the log queries that would find such a record.
  */
 export const lokiTopicTask = {
   name: 'loki-topic',

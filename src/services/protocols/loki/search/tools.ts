@@ -16,7 +16,7 @@ export async function formatQuery(searches: Searches, request: LokiRequest): Pro
   }
 }
 
-/** Logs Drilldown reads from this what the server can do, and shows no volumes without it. */
+/** Logs Drilldown reads the server's capabilities from this route, and shows no volumes without it. */
 export function drilldownLimits({ parts }: Searches, request: LokiRequest): Promise<void> {
   const { hits, series, sources, timeoutMs } = parts.configuration.query;
   const limits = {

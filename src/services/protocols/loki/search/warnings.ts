@@ -1,4 +1,4 @@
-/** How an answer says that it is not complete. Grafana shows the warnings of a query beside its result. */
+/** The warnings by which a response says that it is incomplete. Grafana shows the warnings of a query beside its result. */
 import type { Gap } from '../../../../lib/proto/generated/logboom/v1/query.js';
 
 const gapsShownMax = 10;
