@@ -24,7 +24,7 @@ const labelNames: ReadonlyMap<string, string> = new Map([
 ]);
 /** A longer value does not name a source, and is an attribute. */
 const labelBytesMax = 4096;
-/** Fields that have the same name on all protocols. */
+/** Maps fields of Beats to the attribute names that all protocols use. */
 const attributeNames: ReadonlyMap<string, string> = new Map([
   ['log.level', 'level'],
   ['trace.id', 'trace_id'],
@@ -92,7 +92,7 @@ class EventWriter {
     out.end(labels);
   }
 
-  /** As a label into `pairs`, or as an attribute. Answers the bytes that it takes. */
+  /** Adds a field to `pairs` as a label, or writes it as an attribute. Returns its size in the record. */
   #writeField(key: string, index: number, pairs: Map<string, string>): number {
     const value = this.#fields.valueText(index);
     const valueBytes = Buffer.byteLength(value);

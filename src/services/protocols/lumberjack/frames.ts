@@ -1,7 +1,7 @@
 /**
  * The frames of Lumberjack v2. Each begins with the character `2` and a letter; numbers are big-endian, of 32 bits.
  *
- *     2 W count                  a window: so many events follow, and are acknowledged together
+ *     2 W count                  a window: `count` events follow, and are acknowledged together
  *     2 J sequence length JSON   an event
  *     2 C length zlib            compressed event frames
  *     2 A sequence               from the server: events up to this one are stored
@@ -11,7 +11,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 
 export const frameTypes = { window: 0x3257, event: 0x324a, compressed: 0x3243, ack: 0x3241 } as const;
-/** The type and the first number, which every frame has. */
+/** The size of the type and the first number, which every frame has. */
 export const headerBytes = 6;
 export const eventHeaderBytes = 10;
 

@@ -1,6 +1,6 @@
 /**
- * Lumberjack v2, the protocol of Beats. A window is acknowledged when it is durable. The protocol has no refusal: on any
- * failure the connection is closed, and the sender sends again what was not acknowledged.
+ * Lumberjack v2, the protocol of Beats. A window is acknowledged when it is durable. The protocol has no refusal: on
+ * any failure the connection is closed, and the sender resends the unacknowledged windows.
  */
 import { setMaxListeners } from 'node:events';
 import { Rounds } from '../../../lib/async/rounds.js';
@@ -20,7 +20,7 @@ import type { CountJob, EventCount } from './frames.js';
 
 /** Beats give up on a server that is silent for 30 s. */
 const keepAliveMs = 2000;
-/** A sender that leaves so many bytes of acknowledgements unread does not read them at all. */
+/** A sender that leaves this many bytes of acknowledgements unread does not read them at all. */
 const unreadAckBytesMax = 4096;
 
 export class LumberjackListener implements Listener {
@@ -51,7 +51,7 @@ export class LumberjackListener implements Listener {
     this.#tcp.stop();
   }
 
-  /** One window after another: those that a sender pipelines wait in the socket, and so keep their order. */
+  /** Stores one window at a time. Windows that a sender pipelines wait in the socket, and so keep their order. */
   async #serve(connection: Connection): Promise<void> {
     const { clock, sink, workers } = this.#parts;
     const { socket } = connection;
@@ -106,7 +106,10 @@ export class LumberjackListener implements Listener {
     }
   }
 
-  /** Answers the acknowledgement when the window is durable; undefined at the end, or after a failure that the sink has logged. */
+  /**
+   * Returns the sequence to acknowledge once the window is durable. Returns undefined at the end of the stream, or
+   * after a failure that the sink has logged.
+   */
   async #storeNext(reader: WindowReader): Promise<number | undefined> {
     const window = await reader.next();
     if (window === undefined || window.frames.length === 0) return window?.lastSequence;

@@ -6,17 +6,20 @@ import type { EventCount } from './frames.js';
 export interface Window {
   /** Event frames and compressed frames, as they arrived. */
   readonly frames: Buffer;
-  /** What acknowledges the window. Beats count from 1 in each window; other clients count on. 0 for an empty window. */
+  /**
+   * The sequence that acknowledges the window, or 0 if the window is empty. Beats count from 1 in each window, and
+   * other clients count across windows.
+   */
   readonly lastSequence: number;
 }
 
 export interface WindowReaderParts {
-  /** The next bytes; undefined at the end. */
+  /** Returns the next bytes, or undefined at the end of the stream. */
   readonly read: (isInWindow: boolean) => Promise<Buffer | undefined>;
-  /** Called before the window takes so much more memory. */
+  /** The reader calls this before it grows the window by `bytes`. */
   readonly reserve: (bytes: number) => Promise<void>;
   readonly count: (compressedFrame: Buffer) => Promise<EventCount>;
-  /** Of a window, before and after inflating. */
+  /** The maximum size of a window, both before and after inflating. */
   readonly bytesMax: number;
 }
 
@@ -34,7 +37,11 @@ export class WindowReader {
     this.#parts = parts;
   }
 
-  /** Undefined when the bytes end between windows. @throws LogboomError naming what is wrong with them */
+  /**
+   * Returns undefined if the stream ends between windows.
+   *
+   * @throws LogboomError if the window is malformed or too large
+   */
   async next(): Promise<Window | undefined> {
     const { read, count, bytesMax } = this.#parts;
     if (this.#unread.length === 0) this.#unread = (await read(false)) ?? nothing;
