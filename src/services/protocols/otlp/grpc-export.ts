@@ -16,7 +16,7 @@ import { protobufResponse, protocol, statusCodeOf } from './responses.js';
 type Call = ServerReadableStream<Buffer, Buffer>;
 type Parts = Pick<ListenerParts, 'environment' | 'configuration' | 'sink'>;
 
-/** Before a message: whether it is compressed (one byte), and its length (four). */
+/** A message's prefix has its compression flag (one byte) and its length (four bytes). */
 const prefixBytes = 5;
 /** Until its message is whole, a call may hold its HTTP/2 window outside of the budget. */
 const arrivingCallsMax = 512;
@@ -61,7 +61,7 @@ class Exports {
 
   async serve(call: Call): Promise<Buffer> {
     const { sink, configuration } = this.#parts;
-    // grpc-js has no public way to these.
+    // grpc-js has no public API for the stream and its encoding.
     const { stream, incomingEncoding } = (
       call as unknown as { call: { stream: ServerHttp2Stream; incomingEncoding: string } }
     ).call;
@@ -96,7 +96,7 @@ class Exports {
     }
   }
 
-  /** The message with its prefix. Adds the functions that give back its memory to `releases`. */
+  /** Returns the message with its prefix. Adds the functions that release its memory to `releases`. */
   async #read(stream: ServerHttp2Stream, ended: AbortController, releases: (() => void)[]): Promise<Buffer> {
     if (this.#arriving >= arrivingCallsMax) {
       throw new LogboomError(
@@ -105,7 +105,8 @@ class Exports {
       );
     }
     const { bodyBytes } = this.#parts.sink.limits;
-    // A quick refusal where the size is told in one piece; the reader holds all others to the limit.
+    // An oversized message is refused early if the first chunk has the whole prefix. Otherwise the body reader enforces
+    // the limit.
     stream.once('data', (first: Buffer) => {
       if (first.length >= prefixBytes && first.readUInt32BE(1) > bodyBytes) ended.abort(bodyTooLarge(bodyBytes));
     });
@@ -120,7 +121,8 @@ class Exports {
 
 function statusOf(error: LogboomError): { code: number; details: string; metadata: Metadata } {
   const code = statusCodeOf(error);
-  // At least a second: exporters take the hint in place of their backoff, and give up after a few attempts.
+  // The hint is at least a second, because exporters take the hint in place of their backoff, and give up after a few
+  // attempts.
   const hint = { facts: error.facts, retryAfterMs: Math.max(retryAfterMs, error.retryAfterMs ?? 0) };
   const metadata = new Metadata();
   metadata.set(

@@ -27,25 +27,31 @@ export const otlpJson: Format<undefined> = {
   },
 };
 
-/** Guards the stack. A level of a value takes four of JSON, and the limit on those is applied to the protobuf. */
+/**
+ * This limit prevents a stack overflow. One level of a value takes four levels of JSON, and the limit on a value's
+ * levels is applied to the protobuf.
+ */
 const jsonNestingMax = 1200;
 /** Lengths are written when their message has ended, into a varint that is padded to this size. It holds up to 32 GiB. */
 const lengthBytes = 5;
 const descriptionCharactersMax = 4096;
 
 class Transcoder {
-  /** By where its LogRecord, ScopeLogs or ResourceLogs starts in the protobuf. */
+  /** The key is the offset in the protobuf at which the LogRecord, ScopeLogs or ResourceLogs starts. */
   readonly unread = new Map<number, Unread>();
   readonly #out: RecordWriter;
   readonly #requestScanner = new JsonScanner(jsonNestingMax);
-  /** Apart from the other, which then still stands before a record, resource or scope that turns out to be bad. */
+  /**
+   * With a second scanner, `#requestScanner` is still at the start of a record, resource or scope that turns out to be
+   * malformed.
+   */
   readonly #recordScanner = new JsonScanner(jsonNestingMax);
   #target: Buffer;
   #length = 0;
   #hasForeignKey = false;
-  /** It counts the lists of records, and the parts that were kept in their place. */
+  /** The number of record lists so far, including unreadable parts that were stored in place of one. */
   #recordLists = 0;
-  /** Where the record or group starts to which the current value belongs. */
+  /** The start of the record or group to which the current value belongs. */
   #ownerStart = 0;
 
   constructor(body: Buffer, out: RecordWriter) {
@@ -91,7 +97,7 @@ class Transcoder {
     }
     if (foreignKey === undefined) return;
     this.#hasForeignKey = true;
-    // OTLP has unknown keys ignored. But where the content is missing, it is probably under such a key.
+    // OTLP requires that unknown keys are ignored. But where the content is missing, it is probably under such a key.
     const cause = `the key "${foreignKey}" is unknown`;
     if (message === logRecord && !hasBody) throw new JsonError('syntax', cause, scanner.position);
     if (message === anyValue && this.#length === start) {
@@ -142,7 +148,7 @@ class Transcoder {
     this.unread.set(groupStart, { cause, attributes });
   }
 
-  /** Skips a value that does not fit its field, and answers why. */
+  /** Transcodes a value. If the value does not fit its field, skips it and returns the reason. */
   #tryValue(field: JsonField, isList = false): string | undefined {
     const outer = this.#requestScanner;
     const length = this.#length;
@@ -155,7 +161,7 @@ class Transcoder {
       return undefined;
     } catch (error) {
       if (!(error instanceof JsonError)) throw error;
-      // Throws in its turn if it is the JSON itself that is broken, after which no next record can be found.
+      // This throws too if the JSON itself is broken, because the next record cannot be found then.
       outer.readValue();
       countMalformed(this.#out);
       this.#length = length;
@@ -193,7 +199,7 @@ class Transcoder {
     this.#close(opened);
   }
 
-  /** Answers where the content starts. */
+  /** Returns the offset at which the content starts. */
   #open(number: number, contentBytes = 0): number {
     this.#tag(number, WireType.lengthDelimited, lengthBytes + contentBytes);
     return (this.#length += lengthBytes);
@@ -205,7 +211,7 @@ class Transcoder {
     this.#target[start - 1] = rest;
   }
 
-  /** Answers the target, with room for the value. No tag has more than two bytes. */
+  /** Writes a tag, and returns the target buffer with space for the value. No tag has more than two bytes. */
   #tag(number: number, wireType: WireType, valueBytes: number): Buffer {
     const needed = this.#length + 2 + valueBytes;
     if (needed > this.#target.length) {

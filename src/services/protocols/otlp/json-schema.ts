@@ -78,7 +78,10 @@ export const resourceLogs: JsonMessage = new JsonMessage()
 
 export const exportRequest: JsonMessage = new JsonMessage().with(1, 'resourceLogs', [resourceLogs]);
 
-/** Of the text of a JSON string, number or boolean: bytes, a double, or an integer. Undefined when it is no such value. */
+/**
+ * Converts the text of a JSON string, number or boolean to bytes, a double or an integer. Returns undefined if the text
+ * is not valid for the type.
+ */
 export function scalarOf(type: Scalar, text: string): Buffer | number | bigint | undefined {
   switch (type) {
     case 'string':
@@ -86,7 +89,7 @@ export function scalarOf(type: Scalar, text: string): Buffer | number | bigint |
     case 'base64':
       return base64Of(text);
     case 'hex':
-      // Those libraries also write ids in base64. For 8 and 16 bytes that ends in `=`, which no hex does.
+      // Protobuf libraries by default write ids in base64. For 8 and 16 bytes that ends in `=`, which no hex does.
       if (text.endsWith('=')) return base64Of(text);
       return text.length % 2 === 0 && /^[\da-f]*$/i.test(text) ? Buffer.from(text, 'hex') : undefined;
     case 'bool':
@@ -114,7 +117,7 @@ const severities = new Map(
     .map((level, index) => [`SEVERITY_NUMBER_${level}`, BigInt(index + 1)]),
 ).set('SEVERITY_NUMBER_UNSPECIFIED', 0n);
 
-/** Exactly, also when it is written with a fraction or an exponent, as in `1.7e18`. */
+/** Parses an integer exactly, even if it is written with a fraction or an exponent, as in `1.7e18`. */
 function integerOf(text: string, least: bigint, greatest: bigint): bigint | undefined {
   const match = /^(-?\d{1,30})(?:\.(\d{1,30}))?(?:[eE]\+?(\d\d?))?$/.exec(text);
   if (match === null) return undefined;

@@ -1,6 +1,6 @@
 /**
- * An ExportLogsServiceRequest as records; docs/send/ingest.md has the mapping. The bytes are walked and ranges of them copied, because
- * generated code makes an object of every value first.
+ * Decodes an ExportLogsServiceRequest into records; docs/send/ingest.md has the mapping. The bytes are walked and
+ * ranges of them copied, because generated code makes an object of every value first.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
@@ -19,11 +19,11 @@ export const otlpProtobuf: Format<undefined> = {
 /** OTLP moved instrumentation_library_logs to this number when scope_logs took its place. */
 export const oldScopeLogsField = 1000;
 
-/** What JSON had in a record, scope or resource that protobuf cannot hold. */
+/** The parts of a JSON record, scope or resource that could not be converted to protobuf. */
 export interface Unread {
   readonly cause: string;
   readonly attributes: Pair[];
-  /** It stands in for the body of a record. */
+  /** This value replaces the record's body. */
   readonly value?: Buffer | undefined;
 }
 
@@ -32,14 +32,14 @@ interface Description {
   readonly unread: Unread[];
 }
 
-/** What the records of a ScopeLogs share. */
+/** The fields that all records of a ScopeLogs share. */
 interface Group {
   readonly labels: LabelSet;
   readonly attributes: readonly (readonly [Buffer, Buffer])[];
   readonly unread: readonly Unread[];
 }
 
-/** @param unread by where its LogRecord, ScopeLogs or ResourceLogs starts */
+/** @param unread is indexed by the offset at which the LogRecord, ScopeLogs or ResourceLogs starts */
 export function decodeExport(body: Buffer, out: RecordWriter, unread: ReadonlyMap<number, Unread>): void {
   try {
     new ExportDecoder(body, out, unread).request();
@@ -101,14 +101,17 @@ class ExportDecoder {
     if (!hasScopes) this.#each(start, end, oldScopeLogsField, scopeLogs);
   }
 
-  /** What a ResourceLogs or ScopeLogs says about all its records. Fields come in any order, so this is a pass of its own. */
+  /**
+   * Reads the resource of a ResourceLogs, or the scope of a ScopeLogs. Fields come in any order, so this is a pass of
+   * its own.
+   */
   #describe(start: number, end: number, names: Names): Description {
     const known = this.#unread.get(start);
     const unread = known === undefined ? [] : [known];
     const pairs: Pair[] = [];
     const texts = new Map<string, string>();
     const keep = (name: string, text: string): void => void (text === '' ? texts.delete(name) : texts.set(name, text));
-    // No more than labels may be, also for a scope: it is repeated in each of its records.
+    // The size limit of labels applies to a scope too, because each of its records repeats it.
     this.#values.allow(this.#out.limits.records.labelBytesPerSetMax);
     try {
       this.#each(start, end, 1, (from, to) => {
@@ -199,7 +202,10 @@ class ExportDecoder {
   }
 }
 
-/** Of the fields of a Resource or an InstrumentationScope. In both, the count of dropped attributes follows the attributes. */
+/**
+ * The names and numbers of the fields of a Resource or an InstrumentationScope. In both, the count of dropped
+ * attributes follows the attributes.
+ */
 interface Names {
   readonly of: string;
   readonly attributes: number;

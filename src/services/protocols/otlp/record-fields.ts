@@ -6,7 +6,7 @@ import type { RecordWriter } from '../../ingest/record-writer.js';
 interface Name {
   readonly bit: number;
   readonly plain: Buffer;
-  /** For a record that has an attribute of that name itself. */
+  /** The name to use if the record has its own attribute with the plain name. */
   readonly prefixed: Buffer;
 }
 
@@ -32,7 +32,7 @@ const names = {
   dropped: name('dropped_attributes_count'),
 };
 
-/** Each stands for four severity numbers, from 1 on. */
+/** Each level stands for four severity numbers, from 1 on. */
 const levels = ['trace', 'debug', 'info', 'warn', 'error', 'fatal'].map((level) => Buffer.from(level));
 const hexDigits = Buffer.from('0123456789abcdef');
 const zero = 0x30;
@@ -47,7 +47,10 @@ class Range {
   }
 }
 
-/** For each record: `reset`, then `read` and `noteKey` in any order, then `write`. Makes no strings: this is most of the work. */
+/**
+ * For each record, call `reset`, then `read` and `noteKey` in any order, then `write`. The class avoids making strings,
+ * because it does most of the decoding work.
+ */
 export class RecordFields {
   readonly #bytes: Buffer;
   readonly #view: DataView;
@@ -113,7 +116,7 @@ export class RecordFields {
     }
   }
 
-  /** The record has an attribute with the key in this range. */
+  /** Notes that the record has an attribute with the key in this range. */
   noteKey(start: number, end: number): void {
     const candidates = end - start < namesByLength.length ? namesByLength[end - start] : undefined;
     if (candidates === undefined) return;
@@ -176,7 +179,10 @@ export class RecordFields {
     this.#put(of, this.#scratch, 0, length);
   }
 
-  /** An unsigned number of two words in decimal; nothing for 0, which in OTLP means that it is not set. */
+  /**
+   * Writes an unsigned number of two words in decimal. Writes nothing for 0, which in OTLP means that the field is not
+   * set.
+   */
   #number(of: Name, low: number, high: number): void {
     if (low === 0 && high === 0) return;
     const scratch = this.#scratch;
@@ -202,7 +208,7 @@ export class RecordFields {
   }
 }
 
-/** Writes at least `width` digits of a number below 2^31 so that they end at `end`; answers where they start. */
+/** Writes at least `width` digits of a number below 2^31 so that they end at `end`, and returns where they start. */
 function digits(target: Buffer, end: number, value: number, width: number): number {
   let at = end;
   for (let rest = value | 0; rest > 0 || end - at < width; rest = (rest / 10) | 0) target[--at] = zero + (rest % 10);

@@ -1,10 +1,10 @@
-/** What OTLP answers, in protobuf and in JSON. */
+/** OTLP's responses, in protobuf and in JSON. */
 import { GrpcStatus, type LogboomError } from '../../../lib/base/errors.js';
 import { isTransient } from '../../ingest/errors.js';
 import type { IngestResult } from '../../ingest/sink.js';
 import { field, message } from '../../../lib/proto/schema.js';
 
-/** In metrics. */
+/** The value of the `protocol` label in metrics. */
 export const protocol = 'otlp';
 
 const partialSuccess = message({ rejectedLogRecords: field.int64(1), errorMessage: field.string(2) });
@@ -29,7 +29,7 @@ export function jsonResponse(result: IngestResult): object {
   return { partialSuccess: { rejectedLogRecords: String(result.rejected), errorMessage: messageOf(result) } };
 }
 
-/** Exporters retry UNAVAILABLE, but INTERNAL never, and not all of them RESOURCE_EXHAUSTED. */
+/** Exporters retry UNAVAILABLE. None retries INTERNAL, and only some retry RESOURCE_EXHAUSTED. */
 export function statusCodeOf(error: LogboomError): GrpcStatus {
   return isTransient(error) ? GrpcStatus.unavailable : error.status;
 }

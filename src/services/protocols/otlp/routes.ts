@@ -25,15 +25,15 @@ export function otlpRoutes(sink: Sink): Route[] {
       { protocol, topic, format, options: undefined, body, givesBody: true, encodings },
       context,
     );
-    // Not 204, also for an empty answer: some senders count anything but 200 as a failure.
+    // Even an empty response has status 200, because some senders count any other status, including 204, as a failure.
     if (isProtobuf(exchange)) exchange.send(200, { type: protobufType, content: protobufResponse(result) });
     else exchange.json(200, jsonResponse(result));
   };
-  // The second is where senders that were set up for Loki send it.
+  // Senders that were set up for Loki use the second path.
   return ['/v1/logs', '/otlp/v1/logs'].map((path) => ({ method: 'POST', path, protocol, handle, errorBody }));
 }
 
-/** A google.rpc.Status. */
+/** Encodes the error as a google.rpc.Status. */
 function errorBody(error: LogboomError, exchange: Exchange): Body {
   const code = statusCodeOf(error);
   if (isProtobuf(exchange)) return { type: protobufType, content: encodeStatus(error, code) };

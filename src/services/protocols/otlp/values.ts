@@ -8,7 +8,7 @@ export type Pair = readonly [key: string, value: string];
 
 /** Reads values of one request. Methods throw ProtobufError, and LogboomError beyond a limit. */
 export class Values {
-  /** Of the value that `locate` found: which member of AnyValue it is, and for strings and bytes where they are. */
+  /** The member of AnyValue that `locate` found. For strings and bytes, `start` and `end` give its range. */
   kind: number = AnyValue.none;
   start = 0;
   end = 0;
@@ -23,7 +23,7 @@ export class Values {
     this.#nestingMax = nestingMax;
   }
 
-  /** Begins another record, scope or resource, for which so much text may be made. */
+  /** Begins another record, scope or resource, whose text may have `charactersMax` characters. */
   allow(charactersMax: number): void {
     this.#characters = 0;
     this.#charactersMax = charactersMax;
@@ -34,7 +34,7 @@ export class Values {
     return this.#bytes.toString('utf8', start, end);
   }
 
-  /** Looks at the AnyValue in this range. Of several members the last counts, as protobuf has it. */
+  /** Locates the AnyValue in this range. If it has several members the last one counts, as protobuf specifies. */
   locate(start: number, end: number): void {
     this.kind = AnyValue.none;
     for (const reader = new ProtobufReader(this.#bytes, start, end); reader.next();) {
@@ -63,7 +63,7 @@ export class Values {
     }
   }
 
-  /** Of the located value: a string as it is, bytes in base64, arrays and maps as JSON. */
+  /** Returns the located value as text: a string as it is, bytes in base64, arrays and maps as JSON. */
   text(depth = 0): string {
     switch (this.kind) {
       case AnyValue.none:
@@ -80,7 +80,7 @@ export class Values {
     }
   }
 
-  /** Adds the KeyValue in this range to `pairs`; the members of a map one by one, with dots in their keys. */
+  /** Adds the KeyValue in this range to `pairs`. The members of a map are added one by one, with dots in their keys. */
   flatten(start: number, end: number, prefix: string, pairs: Pair[], depth = 0): void {
     const key = prefix + this.#locatePair(start, end);
     if (this.kind !== AnyValue.map || this.start === this.end) {
@@ -125,7 +125,7 @@ export class Values {
     }
   }
 
-  /** Answers the key of a KeyValue, and locates its value. */
+  /** Returns the key of a KeyValue, and locates its value. */
   #locatePair(start: number, end: number): string {
     let key = '';
     this.kind = AnyValue.none;
@@ -137,7 +137,7 @@ export class Values {
     return key;
   }
 
-  /** Flattening repeats keys, so that a small request could otherwise make text without end. */
+  /** Limits the generated text. Flattening repeats keys, so a small request could otherwise produce a huge amount of it. */
   #count(characters: number): void {
     this.#characters += characters;
     if (this.#characters <= this.#charactersMax) return;
