@@ -1,4 +1,4 @@
-/** Tells the statements that concern the session from queries, which go to the SQL engine. */
+/** Separates the statements that concern the session from queries, which go to the SQL engine. */
 import { textOf } from '../../sql/catalog/tokens.js';
 import { parseCopy, type Copy } from './copy.js';
 import { Parser } from './parser.js';
@@ -26,7 +26,10 @@ function settingName(parser: Parser): string {
   return parser.take('.') ? `${name}.${parser.name()}` : name;
 }
 
-/** Returns the level of isolation. READ WRITE passes, as it does in drivers' defaults: a write is refused by itself. */
+/**
+ * Returns the isolation level. READ WRITE is accepted, because it is the default of drivers, and each write is refused
+ * anyway.
+ */
 function transactionModes(parser: Parser): string {
   let isolation = 'read committed';
   while (parser.next !== undefined) {

@@ -16,7 +16,7 @@ export interface Copy {
   readonly options: CopyOptions;
 }
 
-/** The text up to the parenthesis that closes the one just taken. */
+/** Reads the text up to the parenthesis that closes the one just taken. */
 function enclosed(parser: Parser): string {
   const tokens: Token[] = [];
   for (let depth = 1; ;) {
@@ -41,7 +41,7 @@ function stringOf(parser: Parser): string {
   return /^e'/i.test(token.text) ? unescaped(token) : token.value;
 }
 
-/** In parentheses, or in the older notation without them. */
+/** Reads options in parentheses, or in the older notation without them. */
 function writtenOptions(parser: Parser): Map<string, string> {
   const options = new Map<string, string>();
   parser.take('with');
@@ -74,7 +74,7 @@ function optionsOf(written: ReadonlyMap<string, string>): CopyOptions {
   return { format, hasHeader: /^(true|on|1)$/i.test(header), delimiter, nullText };
 }
 
-/** After the word COPY. */
+/** Parses the rest of the statement after the word COPY. */
 export function parseCopy(parser: Parser): Copy {
   const sql = queryOf(parser);
   if (!parser.take('to stdout')) {
@@ -92,7 +92,7 @@ export async function sendCopy(
 ): Promise<void> {
   channel.send(copyOutResponse(format === 'binary', (await rows.fields(signal)).length));
   const messages = await rows.send(channel, Infinity, false, signal);
-  // The first row has brought the header, if there was one.
+  // The header is sent with the first row, so it is still missing if there were no rows.
   if (format === 'binary')
     channel.send(copyData(messages === 0 ? Buffer.concat([copyHeader, copyTrailer]) : copyTrailer));
   channel.send(copyDone, commandComplete(`COPY ${Math.max(0, messages - Number(hasHeader))}`));

@@ -20,7 +20,7 @@ export interface ExecutorParts {
   readonly channel: Channel;
   readonly queries: Queries;
   readonly transaction: Transaction;
-  /** `sql.concurrent`. */
+  /** The value of `sql.concurrent`. */
   readonly runningMax: number;
 }
 
@@ -47,7 +47,7 @@ export class Executor {
     throw new PostgresError(SqlState.failedTransaction, 'a statement of this transaction has failed: send ROLLBACK');
   }
 
-  /** The cursors of a transaction that can only be rolled back must not keep their turns until then. */
+  /** Closes the cursors of a transaction that can only be rolled back, so that they do not hold their slots until then. */
   fail(cause: PostgresError): void {
     const { transaction } = this.#parts;
     transaction.fail();
@@ -64,7 +64,10 @@ export class Executor {
     return portal;
   }
 
-  /** @throws PostgresError if the session's own cursors have every turn, so that one more query would wait for them in vain */
+  /**
+   * @throws PostgresError if the session's own cursors hold every slot, so that another query would wait for them in
+   *   vain
+   */
   requireTurn(): void {
     const { runningMax } = this.#parts;
     if (this.portals.running < runningMax) return;
@@ -72,7 +75,10 @@ export class Executor {
     throw new PostgresError(SqlState.limitExceeded, message);
   }
 
-  /** Undefined without a result. It starts a query, so that its columns cost no second run. */
+  /**
+   * Returns the result's columns, or undefined if the command has no result. A query is started here, so that its
+   * columns cost no second run.
+   */
   async describe(
     { command, rows }: Pick<Portal, 'command' | 'rows'>,
     signal: AbortSignal,
@@ -128,7 +134,7 @@ export class Executor {
     return rows;
   }
 
-  /** Returns its tag. */
+  /** Returns the tag for CommandComplete. */
   async #run(command: SessionCommand, { parameters, bytes }: Portal, signal: AbortSignal): Promise<string> {
     const { transaction, channel } = this.#parts;
     switch (command.type) {
@@ -147,7 +153,7 @@ export class Executor {
       }
       case 'begin':
       case 'set transaction':
-        // Only to refuse the other levels.
+        // This call only validates the level, and its result is not needed.
         withSetting(transaction.settings, 'transaction_isolation', command.isolation);
         if (command.type === 'set transaction') return 'SET';
         transaction.begin();

@@ -9,11 +9,11 @@ import type { Formats } from './wire/frontend.js';
 
 export interface Prepared {
   readonly command: Command;
-  /** Of the message that made it. */
+  /** The size that counts against the session's limit, based on the Parse message. */
   readonly bytes: number;
-  /** For each parameter; 0 while its type is open. */
+  /** The type OID of each parameter, or 0 while the type is unknown. */
   oids: readonly number[];
-  /** What Describe has answered. */
+  /** The columns that Describe has returned. */
   fields?: readonly Field[] | undefined;
 }
 
@@ -22,9 +22,9 @@ export interface Portal {
   readonly bytes: number;
   readonly parameters: readonly Parameter[];
   readonly formats: Formats;
-  /** Of a query. */
+  /** Only a query or a COPY has rows. */
   readonly rows: Rows | undefined;
-  /** The columns that the client was last told of. */
+  /** The columns that were last described to the client. */
   fields?: readonly Field[] | undefined;
 }
 
@@ -36,7 +36,7 @@ interface Kind {
   readonly duplicate: SqlState;
 }
 
-/** The one with the empty name is replaced without notice. */
+/** The entry with the empty name is replaced without notice. */
 export class NameRegistry<Entry extends { readonly bytes: number; readonly rows?: Rows | undefined }> {
   readonly #kind: Kind;
   readonly #entries = new Map<string, Entry>();
@@ -62,7 +62,7 @@ export class NameRegistry<Entry extends { readonly bytes: number; readonly rows?
     if (name === '') this.delete(name);
     if (this.#entries.has(checkedName(name)))
       throw new PostgresError(duplicate, `the ${what} ${shown(name)} exists already`);
-    // The client needs the unnamed one to make room.
+    // The unnamed entry is exempt from the limits, because the client needs it to close other entries.
     if (name !== '' && (this.#entries.size >= countMax || this.#bytes + entry.bytes > bytesMax)) {
       throw new PostgresError(
         SqlState.limitExceeded,
@@ -80,7 +80,7 @@ export class NameRegistry<Entry extends { readonly bytes: number; readonly rows?
     this.#entries.delete(name);
   }
 
-  /** The entries stay. */
+  /** Stops the entries' queries, but keeps the entries. */
   closeRows(cause: PostgresError): void {
     for (const { rows } of this.#entries.values()) rows?.close(cause);
   }
@@ -90,7 +90,7 @@ export class NameRegistry<Entry extends { readonly bytes: number; readonly rows?
   }
 }
 
-/** More than the caches of drivers hold: JDBC's has 256 statements, of 5 MiB. */
+/** The limits exceed the caches of drivers: JDBC's has 256 statements, of 5 MiB. */
 export const preparedStatements = (): NameRegistry<Prepared> =>
   new NameRegistry({
     what: 'prepared statement',

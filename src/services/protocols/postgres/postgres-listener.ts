@@ -28,7 +28,7 @@ export class PostgresListener implements Listener {
   readonly #tcp: TcpServer;
   readonly #tls: TlsUpgrade | undefined;
   readonly #metrics: PostgresMetrics;
-  /** By the id that a client cancels with. */
+  /** The sessions are indexed by the id that a client sends in a cancel request. */
   readonly #sessions = new Map<number, { readonly secret: number; readonly session: Session }>();
   readonly #draining = new AbortController();
 
@@ -54,7 +54,10 @@ export class PostgresListener implements Listener {
     return `postgresql://${formatAddress(address, port)}/${databaseName}`;
   }
 
-  /** A statement that has begun is finished. Each connection hears of it by the signal, for it may be within TLS. */
+  /**
+   * Running statements are finished. Connections are notified by the signal, because `TcpServer` does not know those
+   * that were upgraded to TLS.
+   */
   drain(): Promise<void> {
     this.#draining.abort(shuttingDown());
     return this.#tcp.drain(() => {});
@@ -64,7 +67,7 @@ export class PostgresListener implements Listener {
     this.#tcp.stop();
   }
 
-  /** Rejects if the connection ends for a fault, of which the client is told. */
+  /** Rejects if the connection ends with a fault, which is also reported to the client. */
   async #serve(connection: Connection, isSecure: boolean): Promise<void> {
     const { environment, configuration } = this.#parts;
     const channel = new Channel(connection, environment.clock, configuration.ingest.receiveTimeoutMs);
@@ -90,7 +93,7 @@ export class PostgresListener implements Listener {
     }
   }
 
-  /** Undefined if nothing is left to do on this channel. */
+  /** Returns undefined if nothing is left to do on this channel. */
   async #greet(channel: Channel, isSecure: boolean): Promise<Startup | undefined> {
     for (const offers = new Set(isSecure ? [] : ['ssl', 'gss']); ;) {
       const body = await channel.greeting();
@@ -121,7 +124,7 @@ export class PostgresListener implements Listener {
     }
   }
 
-  /** It never rejects: from here on, nothing may be written to the plain socket. */
+  /** This method never rejects, because an error must not be written to the plain socket once TLS has begun. */
   async #serveSecurely(plain: Connection, tls: TlsUpgrade): Promise<void> {
     const { environment, configuration, sink } = this.#parts;
     plain.socket.write('S');
@@ -169,7 +172,7 @@ export class PostgresListener implements Listener {
     }
   }
 
-  /** Random, so that it is as hard to guess as the secret. */
+  /** The id is random, so that it is as hard to guess as the secret. */
   #freeId(): number {
     const { connections } = this.#parts.configuration.postgres;
     if (this.#sessions.size >= connections) {

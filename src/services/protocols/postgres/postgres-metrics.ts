@@ -1,4 +1,4 @@
-/** What is counted of PostgreSQL clients. Connections that are closed for a fault are counted with those of senders. */
+/** The metrics of PostgreSQL clients. Connections that are closed for a fault are counted with those of senders. */
 import type { Counter, Gauge, Metrics } from '../../../lib/base/ports/metrics.js';
 import type { SqlState } from './wire/sql-state.js';
 

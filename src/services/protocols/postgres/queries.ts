@@ -1,4 +1,4 @@
-/** A session's way to the SQL engine: with its token, and with PostgreSQL's dialect and catalog. */
+/** Calls the SQL engine for a session, with its token and with PostgreSQL's dialect and catalog. */
 import { isKey, tokenize } from '../../sql/catalog/tokens.js';
 import { needsTranslation } from '../../sql/dialect/translate.js';
 import { postgresType } from '../../sql/postgres/types.js';
@@ -16,13 +16,14 @@ import type {
 } from '../../sql/common/sql.js';
 import type { Formats } from './wire/frontend.js';
 
-/** The highest n of a `$n`. */
+/** Returns the highest n of any `$n`. */
 export const parameterCountOf = (tokens: readonly Token[]): number =>
   tokens.reduce((count, { kind, text }) => (kind === 'parameter' ? Math.max(count, Number(text.slice(1))) : count), 0);
 
 /**
- * The OIDs of the parameters for which the engine finds no type, or another one, by their numbers. DuckDB has no `oid`, and asyncpg
- * can send no array of other integers until it has asked the catalog with one of these. In DuckDB's dialect, `ANY($n)` has no type.
+ * Returns the type OIDs, by parameter number, for which the engine would find no type or a wrong one. DuckDB has no
+ * `oid`, and asyncpg can send other integer arrays only after it has queried the catalog with an `oid[]`. In DuckDB's
+ * dialect, `ANY($n)` has no type.
  */
 export function writtenTypesOf(sql: string, dialect: string | undefined): Map<number, number> {
   const tokens = tokenize(sql);
@@ -78,7 +79,7 @@ export class Queries {
   }
 
   #statement(text: string, given: readonly Parameter[]): Statement {
-    // A client may declare more than the statement uses.
+    // A client may declare more parameters than the statement uses.
     return { text, parameters: given.slice(0, parameterCountOf(tokenize(text))), session: this.#facts() };
   }
 }

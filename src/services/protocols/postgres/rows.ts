@@ -20,7 +20,7 @@ export class Rows {
   readonly #ended = new AbortController();
   readonly #events: AsyncGenerator<SqlEvent, void, void>;
   #fields: readonly Field[] | undefined;
-  /** Whole DataRow or CopyData messages. */
+  /** The buffer holds whole DataRow or CopyData messages. */
   #unsent: Buffer = Buffer.alloc(0);
   #state: State = 'new';
 
@@ -34,7 +34,7 @@ export class Rows {
     this.#events = start(this.#ended.signal);
   }
 
-  /** While it is running it has one of the turns of `sql.concurrent`, or waits for one. */
+  /** A running query holds a slot of `sql.concurrent`, or waits for one. */
   get state(): State {
     return this.#state;
   }
@@ -50,7 +50,10 @@ export class Rows {
     return this.#fields ?? [];
   }
 
-  /** Sends at most `rowsMax` rows, or skips them. Returns their number; if it is less, there are no more. */
+  /**
+   * Sends at most `rowsMax` rows, or skips them. Returns their number; fewer than `rowsMax` means that the result has
+   * ended.
+   */
   async send(channel: Channel, rowsMax: number, isSkipped: boolean, signal: AbortSignal): Promise<number> {
     await this.fields(signal);
     return this.#until(signal, async () => {
@@ -70,7 +73,7 @@ export class Rows {
   close(cause: unknown = new PostgresError(SqlState.unknownCursor, 'the portal is closed')): void {
     this.#state = 'over';
     this.#ended.abort(cause);
-    // Nobody is left to hear how it ends.
+    // An error is ignored, because no caller is left to receive it.
     this.#events.return().catch(() => {});
   }
 
@@ -81,7 +84,7 @@ export class Rows {
     for (const gap of event.gaps) {
       const { reason } = gap;
       const problem = `the result is incomplete: ${gapText(gap)}`;
-      // Most drivers show no warnings.
+      // A gap is an error by default, because most drivers show no warnings.
       if (!this.#allowsPartial)
         throw new PostgresError(SqlState.wrongState, `${problem} SET allow_partial = on accepts that.`, reason);
       channel.send(report('WARNING', new PostgresError(SqlState.warning, problem, reason)));

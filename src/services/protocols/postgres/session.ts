@@ -27,13 +27,13 @@ export interface SessionParts extends Pick<ListenerParts, 'environment' | 'confi
   readonly user: string;
   readonly authorization: string | undefined;
   readonly settings: Settings;
-  /** Aborts when the connection is to end, with the cause. */
+  /** This signal aborts, with the cause, when the connection must close. */
   readonly ended: AbortSignal;
 }
 
-/** A client that sends requests without a pause lets other work run this often. */
+/** A session yields to the event loop this often, even if its client sends requests without a pause. */
 const turnMs = 2;
-/** The protocol counts them in 16 bits. */
+/** The protocol counts parameters in 16 bits. */
 const parametersMax = 65_535;
 
 export class Session {
@@ -63,7 +63,7 @@ export class Session {
     this.#executor = new Executor({ channel, queries, transaction, runningMax: configuration.sql.concurrent });
   }
 
-  /** Resolves when the client leaves. Rejects with what ends the session otherwise. */
+  /** Resolves when the client leaves, or rejects with the error that ends the session. */
   async run(): Promise<void> {
     const { channel, configuration, ended } = this.#parts;
     try {
@@ -92,7 +92,7 @@ export class Session {
     this.#running?.abort(new PostgresError(SqlState.queryCancelled, 'the statement was cancelled by the client'));
   }
 
-  /** Returns whether it succeeded. */
+  /** Returns whether the request succeeded. */
   async #serve({ type, body, bytes }: Frame): Promise<boolean> {
     const { channel, configuration, ended, metrics, environment } = this.#parts;
     try {
@@ -151,7 +151,8 @@ export class Session {
       case 'flush':
         return channel.flush();
       default:
-        // pg8000 expects a statement's error at the Sync after Parse. A later one leaves its Bind behind, which fails the next statement.
+        // pg8000 expects a statement's error at the Sync after Parse. A later error leaves its Bind behind, which fails
+        // the next statement.
         if (justParsed !== undefined) await this.#cancellable((signal) => this.#settleTypes({ ...justParsed }, signal));
     }
   }

@@ -3,13 +3,13 @@ import { notSupported, PostgresError, shown, SqlState } from './wire/sql-state.j
 
 interface Definition {
   readonly initial: string;
-  /** Clients are told its value at the start, and whenever it changes. */
+  /** The value is reported to the client at the start, and whenever it changes. */
   readonly isReported?: boolean;
-  /** Returns the value that it gets for the one that is asked for. Without this it cannot be set. */
+  /** Returns the effective value for a requested one. A setting without this function cannot be changed. */
   readonly accept?: (value: string, name: string) => string;
 }
 
-/** Clients choose their queries on the catalog by it. */
+/** Clients choose their catalog queries by this version. */
 const serverVersion = 14;
 const valueLengthMax = 1000;
 const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, min: 60_000, h: 3_600_000, d: 86_400_000 };
@@ -17,7 +17,7 @@ const unitMs: Readonly<Record<string, number>> = { ms: 1, s: 1000, min: 60_000, 
 const invalid = (name: string, value: string, advice: string): PostgresError =>
   new PostgresError(SqlState.invalidParameterValue, `${name} cannot be ${shown(value)}: ${advice}`);
 
-/** It has one value, which these spellings stand for. */
+/** Defines a setting with a single value, for which these spellings are accepted. */
 const only = (initial: string, spellings: RegExp): Definition => ({
   initial,
   accept(value, name) {
@@ -26,10 +26,10 @@ const only = (initial: string, spellings: RegExp): Definition => ({
   },
 });
 
-/** It is kept and shown, and changes nothing. */
+/** Defines a setting that is stored and shown, but has no effect. */
 const kept = (initial: string): Definition => ({ initial, accept: (value) => value });
 const reported = (definition: Definition): Definition => ({ ...definition, isReported: true });
-/** Each statement sees what was stored when it began, and no more can be promised. */
+/** Each statement sees the records that were stored when it began, so no stronger level can be promised. */
 const isolation = only('read committed', /^read (un)?committed$/i);
 
 export function durationMsOf(value: string): number {
@@ -91,7 +91,7 @@ const byKey = new Map(
   Object.entries(definitions).map(([name, definition]) => [name.toLowerCase(), { name, ...definition }]),
 );
 
-/** Values, by the names of the settings in lower case. */
+/** Maps the names of settings, in lower case, to their values. */
 export type Settings = ReadonlyMap<string, string>;
 
 export const initialSettings: Settings = new Map([...byKey].map(([key, { initial }]) => [key, initial]));
@@ -105,7 +105,7 @@ function definitionOf(name: string): Definition & { readonly name: string } {
   throw new PostgresError(SqlState.undefinedObject, `there is no setting ${shown(name)}: SHOW ALL lists them`);
 }
 
-/** The name as PostgreSQL spells it, and the value. */
+/** Returns the name as PostgreSQL spells it, and the value. */
 export function settingOf(settings: Settings, name: string): [string, string] {
   return [definitionOf(name).name, settings.get(name.toLowerCase()) ?? ''];
 }
@@ -117,7 +117,7 @@ export function withSetting(settings: Settings, name: string, value: string): Se
   return new Map(settings).set(name.toLowerCase(), accept(value, name));
 }
 
-/** What a client that knows `known` is to be told. */
+/** Returns the reported settings whose values differ from `known`. */
 export function reportedChanges(known: Settings, settings: Settings): [string, string][] {
   return [...settings]
     .filter(([key, value]) => byKey.get(key)?.isReported === true && known.get(key) !== value)

@@ -1,4 +1,4 @@
-/** What a client sends and is asked before its session begins. */
+/** The messages that are exchanged before a session begins. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { initialSettings, withSetting } from './settings.js';
 import { negotiateVersion, passwordRequest } from './wire/backend.js';
@@ -18,8 +18,8 @@ export function negotiate(channel: Channel, { minorVersion, parameters }: Startu
 }
 
 /**
- * Returns the header that carries the token; undefined if the client leaves, as psql does to ask its user. The password comes as
- * it is: SCRAM would need a verifier, and the node knows only the token's digest.
+ * Returns the header that carries the token, or undefined if the client leaves, as psql does to ask its user. The
+ * password is sent in clear text, because SCRAM would need a verifier, and the node knows only the token's digest.
  */
 export async function askForToken(channel: Channel): Promise<string | undefined> {
   channel.send(passwordRequest);

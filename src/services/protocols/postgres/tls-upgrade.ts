@@ -8,7 +8,7 @@ import type { Socket } from 'node:net';
 import type { Server, TLSSocket } from 'node:tls';
 import type { ListenerTls } from '../common/listener.js';
 
-/** A TLS socket does not tell which socket it wraps, but has the same addresses. */
+/** A TLS socket does not expose which socket it wraps, but has the same addresses. */
 const keyOf = (socket: Socket): string => [socket.localAddress, socket.remoteAddress, socket.remotePort].join(' ');
 
 export class TlsUpgrade {
@@ -28,7 +28,7 @@ export class TlsUpgrade {
     this.#server = server;
   }
 
-  /** Undefined if the handshake fails, which is reported. */
+  /** Returns undefined if the handshake fails. The failure is reported to `refused`. */
   secure(socket: Socket): Promise<TLSSocket | undefined> {
     const key = keyOf(socket);
     return new Promise<TLSSocket | undefined>((resolve) => {

@@ -6,7 +6,7 @@ import type { TransactionStatus } from './wire/backend.js';
 
 interface Values {
   readonly current: Settings;
-  /** Without those of SET LOCAL. */
+  /** The settings without the changes of SET LOCAL. */
   readonly lasting: Settings;
 }
 
@@ -14,7 +14,7 @@ const savepointsMax = 100;
 
 export class Transaction {
   status: TransactionStatus = 'I';
-  /** Those that the session began with. */
+  /** The settings with which the session began. */
   readonly defaults: Settings;
   #values: Values;
   #atBegin: Settings;
@@ -54,7 +54,7 @@ export class Transaction {
     if (this.status === 'T') this.status = 'E';
   }
 
-  /** Returns whether it is committed: one that has failed is not. */
+  /** Returns whether the transaction was committed. A failed transaction is always rolled back. */
   end(isCommit: boolean): boolean {
     const isCommitted = isCommit && this.status !== 'E';
     const settings = isCommitted || this.status === 'I' ? this.#values.lasting : this.#atBegin;

@@ -1,4 +1,4 @@
-/** Encodes what the server sends. The rows of queries come encoded from the query's process. */
+/** Encodes the server's messages. The rows of queries come encoded from the query's process. */
 import { isBinaryAt } from './frontend.js';
 import type { PostgresType } from '../../../sql/postgres/types.js';
 import type { Formats } from './frontend.js';
@@ -9,7 +9,7 @@ export interface Field {
   readonly type: PostgresType;
 }
 
-/** Idle, in a transaction, or in a failed one. */
+/** The session is idle (I), in a transaction (T), or in a failed transaction (E). */
 export type TransactionStatus = 'I' | 'T' | 'E';
 
 function integer(value: number, bytes: 2 | 4): Buffer {
@@ -20,7 +20,7 @@ function integer(value: number, bytes: 2 | 4): Buffer {
 
 const int16 = (value: number): Buffer => integer(value, 2);
 const int32 = (value: number): Buffer => integer(value, 4);
-/** A zero byte would end the field early, and what follows would pass for other fields. */
+/** A zero byte would end the field early, and the rest would pass for other fields. */
 const string = (text: string): Buffer => Buffer.from(`${text.replaceAll('\0', '\uFFFD')}\0`);
 
 function message(type: string, fields: readonly Buffer[] = []): Buffer {
@@ -57,7 +57,7 @@ export const negotiateVersion = (options: readonly string[]): Buffer =>
 export const parameterDescription = (oids: readonly number[]): Buffer =>
   message('t', [int16(oids.length), ...oids.map(int32)]);
 
-/** NoData for a statement without a result. */
+/** Returns NoData for a statement without a result. */
 export function rowDescription(fields: readonly Field[] | undefined, formats: Formats): Buffer {
   if (fields === undefined) return message('n');
   const described = fields.flatMap(({ name, type }, index) => [

@@ -6,16 +6,16 @@ import type { Connection } from '../../common/tcp-server.js';
 
 export interface Frame {
   readonly type: string;
-  /** Undefined if it was larger than the limit, and has been skipped. */
+  /** The body is undefined if it exceeded the limit and was skipped. */
   readonly body: Buffer | undefined;
   readonly bytes: number;
 }
 
-/** Of a message before the client is authenticated. */
+/** The maximum size of a message before the client is authenticated. */
 const greetingBytesMax = 16 * 1024;
-/** Answers are collected up to this size, so that those of one round trip share a packet. */
+/** Responses are collected up to this size, so that those of one round trip share a packet. */
 const collectedBytesMax = 16 * 1024;
-/** A client that has sent more than this ahead of its answers is held back by TCP. */
+/** A client that has sent more than this ahead of its responses is held back by TCP. */
 const aheadBytesMax = 64 * 1024;
 
 export class Channel {
@@ -27,7 +27,7 @@ export class Channel {
   #unsent: Uint8Array[] = [];
   #unsentBytes = 0;
 
-  /** @param timeoutMs for the client to read what one `flush` sends */
+  /** @param timeoutMs the time that the client has to read the bytes of one `flush` */
   constructor(connection: Connection, clock: Clock, timeoutMs: number) {
     this.connection = connection;
     this.#clock = clock;
@@ -38,20 +38,26 @@ export class Channel {
     return this.#unread.length > 0;
   }
 
-  /** The body of a message without a type; undefined at the end. The connection's timeout is for all greetings together. */
+  /**
+   * Returns the body of a message without a type, or undefined at the end of the stream. The connection's timeout
+   * applies to all greetings together.
+   */
   async greeting(): Promise<Buffer | undefined> {
     const head = await this.#take(4);
     return head && this.#smallBody(head.readUInt32BE() - 4);
   }
 
-  /** The next message of a client that is not authenticated yet; undefined at the end. */
+  /** Returns the next message of an unauthenticated client, or undefined at the end of the stream. */
   async credentials(): Promise<{ type: string; body: Buffer } | undefined> {
     const head = await this.#take(5);
     const body = head && (await this.#smallBody(head.readUInt32BE(1) - 4));
     return head && body && { type: head.toString('latin1', 0, 1), body };
   }
 
-  /** Undefined at the end. A client may be idle for ever, but must finish a message that it has begun. */
+  /**
+   * Returns undefined at the end of the stream. A client may be idle for ever, but must finish a message that it has
+   * begun.
+   */
   async frame(bytesMax: number): Promise<Frame | undefined> {
     this.connection.restartTimeout();
     if (!this.hasUnread && !(await this.#fill(false))) return undefined;
@@ -63,7 +69,10 @@ export class Channel {
     return (await this.#consume(bytes, body)) ? { type, body, bytes } : undefined;
   }
 
-  /** Takes what has arrived. A socket tells of its end only when all before it is read, and a client that leaves sends Terminate. */
+  /**
+   * Buffers the bytes that have arrived, so that a disconnect is noticed. A socket reports its end only after all data
+   * is read, and a leaving client sends Terminate first.
+   */
   readAhead(): void {
     if (this.#isFilling || this.#unread.length >= aheadBytesMax) return;
     const chunk = this.connection.socket.read() as Buffer | null;

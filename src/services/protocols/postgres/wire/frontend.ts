@@ -1,4 +1,4 @@
-/** Decodes what clients send, in version 3.0 of PostgreSQL's protocol. Every failure is a PostgresError. */
+/** Decodes the messages of clients, in version 3.0 of PostgreSQL's protocol. Every failure is a PostgresError. */
 import { isUtf8 } from 'node:buffer';
 import { notSupported, PostgresError, protocolViolation, shown, SqlState } from './sql-state.js';
 
@@ -9,7 +9,7 @@ export type Greeting =
   | { readonly type: 'cancel'; readonly id: number; readonly secret: number }
   | { readonly type: 'startup'; readonly minorVersion: number; readonly parameters: ReadonlyMap<string, string> };
 
-/** For each value whether it is binary. None: all are text. One: it holds for all. */
+/** Whether each value is binary. An empty list means that all are text, and a single entry applies to all. */
 export type Formats = readonly boolean[];
 
 export interface Bind {
@@ -26,7 +26,7 @@ export type Request =
   | { readonly type: 'parse'; readonly name: string; readonly sql: string; readonly oids: readonly number[] }
   | Bind
   | { readonly type: 'describe' | 'close'; readonly isPortal: boolean; readonly name: string }
-  /** A limit of 0 is none. */
+  /** A `rowsMax` of 0 means no limit. */
   | { readonly type: 'execute'; readonly portal: string; readonly rowsMax: number }
   | { readonly type: 'password'; readonly password: string }
   | { readonly type: 'sync' | 'flush' | 'terminate' };
@@ -36,7 +36,7 @@ const greetingCodes = { cancel: 80_877_102, ssl: 80_877_103, gss: 80_877_104 };
 export const isBinaryAt = (formats: Formats, index: number): boolean =>
   formats[formats.length === 1 ? 0 : index] ?? false;
 
-/** @param body without the length */
+/** @param body the message without its length */
 export function decodeGreeting(body: Buffer): Greeting {
   return Fields.whole(body, (fields): Greeting => {
     const code = fields.int32();
@@ -50,7 +50,7 @@ export function decodeGreeting(body: Buffer): Greeting {
   });
 }
 
-/** @param body without the type and the length */
+/** @param body the message without its type and length */
 export function decodeRequest(type: string, body: Buffer): Request {
   return Fields.whole(body, (fields): Request => {
     switch (type) {

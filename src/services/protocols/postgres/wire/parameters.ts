@@ -14,7 +14,7 @@ import { notSupported, PostgresError, protocolViolation, SqlState } from './sql-
 import type { Parameter } from '../../../sql/common/sql.js';
 import type { ScalarName } from '../../../sql/postgres/types.js';
 
-/** A few bytes could otherwise stand for 130,000 digits. */
+/** Without this limit, a few bytes could expand to 130,000 digits. */
 const numericDigitsMax = 80;
 const int32Max = 2 ** 31 - 1;
 const int64Max = 2n ** 63n - 1n;
@@ -45,7 +45,7 @@ function numeric(fields: Fields): string {
   return `${sign === 0 ? '' : '-'}${whole}${scale === 0 ? '' : '.'}${fraction}`;
 }
 
-/** Each gives the text form. That of other types is the same as the binary one. */
+/** Each reader converts a binary value to its text form. For the other types the two forms are the same. */
 const binaryReaders: Partial<Record<ScalarName, (fields: Fields) => string>> = {
   bool: (fields) => String(fields.bytes(1)[0] !== 0),
   bytea: (fields) => `\\x${fields.rest().toString('hex')}`,
@@ -57,7 +57,7 @@ const binaryReaders: Partial<Record<ScalarName, (fields: Fields) => string>> = {
   float8: (fields) => String(fields.bytes(8).readDoubleBE()),
   numeric,
   uuid: (fields) => fields.bytes(16).toString('hex'),
-  // After the number of its version.
+  // The text follows a version byte.
   jsonb: (fields) => decodeText(fields.rest().subarray(1)),
   date(fields) {
     const days = fields.int32();
@@ -80,7 +80,7 @@ const tooManyDimensions = (): PostgresError => notSupported('an array may have o
 function binaryArray(scalar: ScalarName, bytes: Buffer): (string | null)[] {
   return Fields.whole(bytes, (fields) => {
     const dimensions = fields.int32();
-    // Whether it has nulls, and the type of its elements.
+    // The null flag and the element type are skipped.
     fields.bytes(8);
     if (dimensions === 0) return [];
     if (dimensions !== 1) throw tooManyDimensions();
@@ -101,7 +101,7 @@ function textArray(text: string): (string | null)[] {
   return items;
 }
 
-/** The same value in the text that DuckDB reads. */
+/** Converts PostgreSQL's text of a value to the text that DuckDB reads. */
 function duckdbText(scalar: ScalarName, text: string): string {
   switch (scalar) {
     case 'int2':
@@ -135,8 +135,8 @@ function duckdbText(scalar: ScalarName, text: string): string {
 }
 
 /**
- * Whether DuckDB can read the value only once its type is known: a binary one, a date with a zone, as JDBC sends it, or what may be
- * an array, as psycopg sends a list of strings.
+ * Whether DuckDB can read the value only once its type is known: a binary one, a date with a zone, as JDBC sends it, or
+ * a text that may be an array, as psycopg sends a list of strings.
  */
 export const needsType = (bytes: Buffer | null, isBinary: boolean): boolean =>
   bytes !== null && (isBinary || /^\{|^\d{4}-\d\d-\d\d [+-][\d:]{2,8}$/.test(bytes.toString('latin1', 0, 32)));
@@ -160,8 +160,8 @@ function decode(oid: number, bytes: Buffer | null, isBinary: boolean): Parameter
 }
 
 /**
- * @param oid of its type; 0 if the client leaves it to the statement
- * @param position from 1
+ * @param oid the OID of the parameter's type, or 0 if the client leaves the type to the statement
+ * @param position the parameter's number, from 1
  * @throws PostgresError
  */
 export function decodeParameter(oid: number, bytes: Buffer | null, isBinary: boolean, position: number): Parameter {

@@ -61,7 +61,7 @@ export const protocolViolation = (message: string): PostgresError =>
 export const notSupported = (message: string): PostgresError =>
   new PostgresError(SqlState.featureNotSupported, message);
 
-/** A client's name or value, for a message. */
+/** Quotes and truncates a client's name or value for an error message. */
 export const shown = (text: string): string => JSON.stringify(text.slice(0, 100));
 
 const byReason: Partial<Record<LogboomError['reason'], SqlState>> = {
@@ -73,7 +73,7 @@ const byReason: Partial<Record<LogboomError['reason'], SqlState>> = {
   SHUTTING_DOWN: SqlState.shuttingDown,
 };
 
-/** DuckDB's class of the error, or the limit that was reached. */
+/** The key is DuckDB's class of the error, or the limit that was reached. */
 const byFact = new Map<unknown, SqlState>([
   ['Parser', SqlState.syntaxError],
   ['Catalog', SqlState.undefinedObject],
@@ -84,7 +84,7 @@ const byFact = new Map<unknown, SqlState>([
   ['sql.memoryBytes', SqlState.outOfMemory],
 ]);
 
-/** DuckDB has one class for all that it cannot bind. */
+/** The message has to be matched, because DuckDB has one class for all binding errors. */
 const unknownColumn = /Referenced column .* not found|does not have a column named/;
 
 const byStatus: Record<GrpcStatus, SqlState> = {
@@ -105,7 +105,7 @@ const byStatus: Record<GrpcStatus, SqlState> = {
   [GrpcStatus.unauthenticated]: SqlState.invalidPassword,
 };
 
-/** Undefined for a bug, whose message is not for clients. */
+/** Returns undefined for a bug, whose message is not for clients. */
 export function asPostgresError(error: unknown): PostgresError | undefined {
   if (error instanceof PostgresError) return error;
   if (!isLogboomError(error)) return undefined;
