@@ -1,5 +1,6 @@
 /**
- * Turns syslog messages into records. A body is what the listener has gathered from all senders, one entry a message:
+ * Turns syslog messages into records. A body holds the messages that the listener has gathered from all senders, with
+ * one entry per message:
  *
  *     length of the message (4 bytes) | missing bytes (4) | unfinished (1) | length of the peer (1) | peer | message
  */
@@ -29,7 +30,7 @@ export const entryOverheadBytesMax = headerBytes + 255;
 
 export const entryBytes = ({ message, peer }: Entry): number => headerBytes + peer.length + message.length;
 
-/** Answers the end of the entry. */
+/** Returns the offset after the entry. */
 export function writeEntry({ message, missingBytes, isUnfinished, peer }: Entry, body: Buffer, at: number): number {
   body.writeUInt32LE(message.length, at);
   body.writeUInt32LE(Math.min(missingBytes, 0xffff_ffff), at + 4);
@@ -40,7 +41,7 @@ export function writeEntry({ message, missingBytes, isUnfinished, peer }: Entry,
   return start + message.length;
 }
 
-/** A zone remembers its offsets, so it is kept between bodies. */
+/** A zone caches its offsets, so it is kept between bodies. */
 const zones = new Map<string, TimeZone>();
 
 export const syslogFormat: Format<{ readonly timeZone: string; readonly nowMs: number }, MessageOutput> = {
@@ -63,13 +64,13 @@ export const syslogFormat: Format<{ readonly timeZone: string; readonly nowMs: n
 type Pair = readonly [string, string];
 
 const unfinishedMark: Pair = ['unfinished', 'true'];
-/** Room for `parse_error` on a message that is stored whole. */
+/** The space for `parse_error` on a message that is stored whole. */
 const wholeMarkBytes = 48;
 
 class MessageWriter {
   readonly #out: MessageOutput;
   readonly #context: SyslogContext;
-  /** By host and app. The app has no space. */
+  /** The key is the host and the app, joined by a space. An app's name contains no space. */
   readonly #sources = new Map<string, LabelSet>();
 
   constructor(out: MessageOutput, context: SyslogContext) {

@@ -7,19 +7,19 @@ import type { Outlook } from './octet-count.js';
 import type { Header } from './undelimited.js';
 
 /**
- * @param message valid during the call only
- * @param missingBytes what the message lacks at its end: it was too long, or the connection ended in it
- * @param isUnfinished it is a line whose end never came, so that nobody knows how much it lacks
+ * @param message is valid only during the call
+ * @param missingBytes the number of bytes cut off its end, because it was too long or the connection ended within it
+ * @param isUnfinished the message is a line whose end never came, so the number of missing bytes is unknown
  */
 export type OnMessage = (message: Buffer, missingBytes: number, isUnfinished: boolean) => void;
 
 const [nul, lineFeed, carriageReturn] = [0, 10, 13];
 const nothing = Buffer.alloc(0);
-/** After so much silence, what looks like a whole message is one. */
+/** After this much silence, text that looks like a whole message is accepted as one. */
 const quietMs = 250;
-/** After so long, a delimiter that has not come is no longer expected. */
+/** After this long, a delimiter that has not come is no longer expected. */
 const overdueMs = 2000;
-/** The same for a sender's first message, when nothing shows yet whether it sends delimiters. */
+/** This replaces `overdueMs` for a sender's first message, when nothing shows yet whether it sends delimiters. */
 const firstOverdueMs = 4000;
 /** A longer frame is examined again only when it has grown by an eighth, so that small chunks cost linear time. */
 const shortFrameBytes = 1024;
@@ -45,19 +45,20 @@ interface LongMessage {
   readonly kept: Buffer;
   readonly header?: Header | undefined;
   missingBytes: number;
-  /** Of a counted frame. */
+  /** The number of bytes that have yet to arrive, if the frame is counted. */
   bytesToCome?: number;
 }
 
 /**
  * Each frame is of one of three kinds. Empty ones are skipped.
  * - A counted frame: see `OctetCounts`.
- * - A block, from a priority to a NUL or to the next line that has a priority. It is one message if NUL ends it or if it
- *   holds a stack trace, and otherwise a message for each line. A block that does not end is cut at the headers in it.
+ * - A block, from a priority to a NUL or to the next line that has a priority. It is one message if NUL ends it or if
+ *   it holds a stack trace, and otherwise a message for each line. A block that does not end is cut at the headers in
+ *   it.
  * - A line of other text.
  *
  * A decision rests on a window of fixed size from the frame's start, and on the sender's pauses. It does not depend on
- * where the chunks end. The methods that take a frame answer how many bytes they took, and 0 while they must wait.
+ * where the chunks end. The methods that take a frame return how many bytes they took, and 0 while they must wait.
  */
 export class SyslogFramer {
   readonly #bytesMax: number;
@@ -71,11 +72,11 @@ export class SyslogFramer {
   #isChunkAscii = false;
   #examinedBytes = 0;
   #long: LongMessage | undefined;
-  /** What the sender has shown that it puts behind a message. */
+  /** The delimiter that this sender has been seen to put after a message. */
   #delimiter: 'unknown' | 'line feed' | 'nul' | 'none' = 'unknown';
   #wasEndedBySilence = false;
   #silentMs = 0;
-  /** For the current frame. */
+  /** The time spent waiting for the current frame. */
   #waitedMs = 0;
   #ending: 'closed' | 'cut' | undefined;
 
@@ -89,7 +90,10 @@ export class SyslogFramer {
     return this.#text !== '' || this.#long !== undefined;
   }
 
-  /** Whether the sender owes the rest of a frame. At first a frame may be whole, and only wait for what follows it. */
+  /**
+   * Whether the sender owes the rest of a frame. At first a frame may be whole, and only wait for the bytes that follow
+   * it.
+   */
   get isAwaiting(): boolean {
     return this.isInFrame && this.#waitedMs >= quietMs;
   }
@@ -100,9 +104,9 @@ export class SyslogFramer {
   }
 
   /**
-   * Answers whether a frame has ended.
+   * Returns whether a frame has ended.
    *
-   * @param waitedMs for this chunk
+   * @param waitedMs the time spent waiting for this chunk
    */
   push(chunk: Buffer, waitedMs = 0): boolean {
     if (this.isInFrame) this.#waitedMs += waitedMs;
@@ -116,7 +120,7 @@ export class SyslogFramer {
     return hasEnded;
   }
 
-  /** The sender has been silent for `pauseMs`. Answers whether a frame has ended. */
+  /** Notes that the sender has been silent for `pauseMs`. Returns whether a frame has ended. */
   pause(): boolean {
     if (!this.isInFrame) return false;
     this.#waitedMs += this.pauseMs;
@@ -127,7 +131,7 @@ export class SyslogFramer {
   /**
    * The connection has ended: an unfinished frame is a message too.
    *
-   * @param wasCut not by the sender, whose last line needs no line ending
+   * @param wasCut the sender did not close the connection itself; if it did, its last line needs no line ending
    */
   end(wasCut = false): void {
     this.#ending = wasCut ? 'cut' : 'closed';
@@ -213,7 +217,7 @@ export class SyslogFramer {
     return end;
   }
 
-  /** @param endsAtCount the sender counts, so that no line ending may ever come */
+  /** @param endsAtCount the sender uses octet counts, so a line ending may never come */
   #takeLine(text: string, endsAtCount: boolean): number {
     const end = text.search(endsAtCount ? lineEndOrCountPattern : lineEndPattern);
     if (end < 0) {
@@ -307,7 +311,7 @@ export class SyslogFramer {
     return this.#bytesMax;
   }
 
-  /** Passes over what a long message has beyond the limit. */
+  /** Skips the part of a long message that exceeds the limit. */
   #takeRest(text: string, long: LongMessage): number {
     if (long.bytesToCome !== undefined) {
       const taken = Math.min(long.bytesToCome, text.length);
@@ -339,7 +343,7 @@ export class SyslogFramer {
     this.#onMessage(kept, missingBytes, isUnfinished);
   }
 
-  /** Hands out a message without the line endings behind it. Answers `end`. */
+  /** Emits a message without its trailing line endings. Returns `end`. */
   #emit(start: number, end: number, isUnfinished = false): number {
     const text = this.#text;
     let last = text.charCodeAt(end - 1) === carriageReturn ? end - 1 : end;
@@ -351,7 +355,7 @@ export class SyslogFramer {
     return end;
   }
 
-  /** As much of `[start, end)` of the text as a message may have. */
+  /** Returns `[start, end)` of the text, truncated to the maximum size of a message. */
   #bytes(start: number, end: number): Buffer {
     const keptEnd = Math.min(end, start + this.#bytesMax);
     const shift = this.#chunk.length - this.#text.length;

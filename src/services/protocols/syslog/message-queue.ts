@@ -9,10 +9,10 @@ import type { Entry } from './format.js';
 
 export interface MessageQueueParts {
   readonly clock: Clock;
-  /** Of one write; the largest entry fits into it. */
+  /** The maximum size of one write, which must be enough for the largest entry. */
   readonly bodyBytes: number;
   readonly write: (body: Buffer) => Promise<unknown>;
-  /** As in ReceiverSink. */
+  /** See `ReceiverSink.waitForRateLimit`. */
   readonly turn?: () => Promise<void> | undefined;
   readonly onDropped: (messages: number, bytes: number, error: LogboomError) => void;
 }
@@ -21,20 +21,20 @@ interface Batch {
   readonly bytes: Buffer;
   length: number;
   messages: number;
-  /** Of the messages alone. */
+  /** The size of the messages without their entry headers. */
   messageBytes: number;
 }
 
 const retryBackoff = { minMs: 50, maxMs: 5000 };
 /**
- * The batch itself may be the cause of these, and would then block every sender for ever. All other failures (no leader, a
- * full disk, an expired token) pass or can be repaired, so the batch waits.
+ * The batch itself may be the cause of these errors, and would then block every sender for ever. All other failures (no
+ * leader, a full disk, an expired token) are transient or can be repaired, so the batch waits.
  */
 const batchFaults: readonly Reason[] = ['WORKER_FAILED', 'REQUEST_TOO_LARGE', 'BATCH_TOO_LARGE', 'RECORD_TOO_LARGE'];
 const batchFaultsMax = 3;
 
 export class MessageQueue {
-  /** Of the messages that are not stored yet. */
+  /** The size of the entries that are not stored yet. */
   bytes = 0;
   readonly #parts: MessageQueueParts;
   readonly #batches: Batch[] = [];
@@ -66,16 +66,16 @@ export class MessageQueue {
     this.bytes += size;
     if (this.#isWriting) return;
     this.#isWriting = true;
-    // After all that has arrived in this turn of the event loop.
+    // The write waits for the other messages that arrive in this turn of the event loop.
     setImmediate(() => void this.#writeAll());
   }
 
-  /** Resolves when `bytes` has fallen, for those who have waited longest first. */
+  /** Resolves when `bytes` has decreased. Waiters are woken in the order in which they came. */
   shrunk(): Promise<void> {
     return new Promise((resolve) => this.#waiters.push(resolve));
   }
 
-  /** Drops what is not stored yet, and all that is added later. */
+  /** Drops the messages that are not stored yet, and all that are added later. */
   stop(reason: LogboomError): void {
     this.#stopReason = reason;
     this.#stopping.abort();

@@ -1,18 +1,19 @@
 /**
- * Decides where a frame of the form `COUNT SP MESSAGE` ends. A number is believed only if another frame begins where it
- * points: some senders count characters, and a line of text can begin with a number. Text is Latin-1, a character a byte.
+ * Decides where a frame of the form `COUNT SP MESSAGE` ends. A number is trusted only if another frame begins where it
+ * points: some senders count characters, and a line of text can begin with a number. Text is Latin-1, one character per
+ * byte.
  */
 
 const units = ['bytes', 'code points', 'UTF-16'] as const;
 type Unit = (typeof units)[number];
 
-/** What is known of the bytes behind the text. */
+/** The framer's knowledge about bytes that may follow the text. */
 export interface Outlook {
-  /** None are on their way, so the end of the text may be the end of a message. */
+  /** No more bytes are in flight, so the end of the text may be the end of a message. */
   readonly isQuiet: boolean;
-  /** The text has waited long enough to doubt its count. */
+  /** The frame has been incomplete for long enough to doubt its count. */
   readonly isOverdue: boolean;
-  /** The decision must be made without them. */
+  /** The decision must be made without further bytes. */
   readonly isFinal: boolean;
 }
 
@@ -22,30 +23,36 @@ const frameBeginningPattern = /[\r\n\0]{0,3}(?:\d{1,9} ?)?(?:<\d{0,3})?$/y;
 const trailerPattern = /[\r\n\0]{0,3}$/y;
 const priorityPattern = /<\d{1,3}>/y;
 
-/** One for each connection, because it learns how the sender counts. */
+/** Each connection has its own instance, which learns the unit in which the sender counts. */
 export class OctetCounts {
-  /** Whether the frame before was counted. */
+  /** Whether the previous frame had a count. */
   wasCounted = false;
   #units: readonly Unit[] = units;
   #hasMiscounted = false;
 
-  /** Whether a count that points at the next frame is right, whatever the message holds. @param isAscii of the message */
+  /**
+   * Whether a count that points at the next frame can be accepted without examining the message.
+   *
+   * @param isAscii whether the message is all ASCII
+   */
   isTrusted(isAscii: boolean): boolean {
     if (!this.wasCounted || this.#hasMiscounted) return false;
     return isAscii || (this.#units.length === 1 && this.#units[0] === 'bytes');
   }
 
   /**
-   * The end of the frame, which lies beyond the text if the frame is too long or broke off. Undefined while it is open.
+   * Returns the end of the frame, which lies beyond the text if the frame is too long or was cut off. Returns undefined
+   * if more bytes are needed.
    *
-   * @param start of the message, behind the count
+   * @param start the start of the message, after the count
    */
   findEnd(text: string, start: number, count: number, outlook: Outlook): number | 'no count' | undefined {
     const hasPriority = matchesAt(priorityPattern, text, start);
     if (!hasPriority && !outlook.isFinal && /^(?:<\d{0,3})?$/.test(text.slice(start))) return undefined;
     if (!hasPriority && !this.wasCounted && text[start] !== '<') return 'no count';
     const end = this.#findEnd(text, start, count, hasPriority, outlook);
-    // From then on a count never spans a frame, so that each wrong one costs only the time to reach the next.
+    // After a wrong count, no count may span another frame. Each further wrong count then delays only until the next
+    // frame.
     if (end === 'no count' && (hasPriority || this.wasCounted)) this.#hasMiscounted = true;
     return end;
   }
@@ -73,11 +80,11 @@ export class OctetCounts {
     if (!hasPriority && !this.wasCounted)
       return end === text.length || matchesAt(/(?:\d{1,9} )?</y, text, end) ? end : 'no count';
     if (proven >= 0) return proven;
-    // What follows has no priority, or broke off.
+    // The text after the frame has no priority, or was cut off.
     return matchesAt(/[\n\0]|.(?:[\r\n\0<]|\d{1,9}(?: |$)|$)/sy, text, end - 1) ? end : 'no count';
   }
 
-  /** -1 when the count points at no frame in any unit. */
+  /** Returns -1 if the count points at no frame in any unit, and undefined if more bytes are needed. */
   #provenEnd(text: string, start: number, count: number, outlook: Outlook): number | undefined {
     if (this.#units.length === 1 || !/[\x80-\xff]/.test(text.slice(start, start + count))) {
       const end = endOf(text, start, count, this.#units.length === 1 ? (this.#units[0] as Unit) : 'bytes');
@@ -86,10 +93,10 @@ export class OctetCounts {
     }
     const ends = this.#units.map((unit) => endOf(text, start, count, unit));
     let verdicts = ends.map((end) => endsFrame(text, end, outlook));
-    // Silence at one of the ends speaks for it, but is no proof of the unit.
+    // Silence after one of the candidate ends supports that end, but does not prove the unit.
     if (verdicts.includes(undefined)) return outlook.isQuiet ? ends[verdicts.indexOf(true)] : undefined;
     if (new Set(ends.filter((_, index) => verdicts[index])).size > 1) {
-      // The last digits of a message can pass for the first of the next count. The next frame shows whose they are.
+      // The last digits of a message can pass for the first of the next count. The next frame shows where they belong.
       const next = this.#units.map(
         (unit, index) => verdicts[index] && isCountRight(text, ends[index] as number, unit, outlook),
       );
@@ -102,7 +109,7 @@ export class OctetCounts {
   }
 }
 
-/** Undefined when further bytes will tell. */
+/** Returns undefined if more bytes are needed to decide. */
 function endsFrame(text: string, at: number, { isQuiet, isFinal }: Outlook): boolean | undefined {
   if (matchesAt(nextFramePattern, text, at) || (isQuiet && matchesAt(trailerPattern, text, at))) return true;
   return !isFinal && (at > text.length || matchesAt(frameBeginningPattern, text, at)) ? undefined : false;

@@ -15,7 +15,7 @@ import type { ReceiverParts } from '../common/receiver.js';
 import type { Connection } from '../common/tcp-server.js';
 
 export interface SyslogOptions {
-  /** `auto`: unless TCP uses TLS. */
+  /** `auto` enables UDP unless TCP uses TLS. */
   readonly udp: boolean | 'auto';
   readonly timeZone: string;
   readonly messageBytes: number;
@@ -23,7 +23,7 @@ export interface SyslogOptions {
 }
 
 const mib = 2 ** 20;
-/** At a stop, a sender that has been silent for so long has nothing more on its way. */
+/** During a drain, a sender that has been silent for this long is assumed to have nothing more in flight. */
 const quietMs = 100;
 
 export class SyslogListener implements Listener {
@@ -32,11 +32,14 @@ export class SyslogListener implements Listener {
   readonly #tcp: TcpServer;
   readonly #queue: MessageQueue;
   readonly #messageBytes: number;
-  /** TCP senders wait from here on. The rest of the queue is for UDP, which cannot wait. */
+  /** TCP senders wait once the queue has this many bytes. The rest of the queue is for UDP, which cannot wait. */
   readonly #holdBytes: number;
   readonly #queueFull: LogboomError;
   readonly #framers = new Set<SyslogFramer>();
-  /** What was read is then stored without waiting for a rate limit, because nobody would send it again. */
+  /**
+   * Once this aborts, messages that were read are stored without waiting for a rate limit, because no sender would send
+   * them again.
+   */
   readonly #draining = new AbortController();
   #udp: Socket | undefined;
   #datagrams = 0;
@@ -71,7 +74,8 @@ export class SyslogListener implements Listener {
 
   async drain(): Promise<void> {
     this.#draining.abort();
-    // The rest is for taking queued connections, whose senders will not send again, and for storing what was read.
+    // Reading gets half of the time. The rest is for accepting queued connections, whose senders will not send again,
+    // and for storing the messages.
     const readMs = this.#parts.drainMs / 2;
     const tcp = this.#tcp.drain((connection) => {
       // Senders notice this end of the connection, and keep further messages for the next one.
@@ -87,7 +91,7 @@ export class SyslogListener implements Listener {
   stop(): void {
     this.#draining.abort();
     this.#queue.stop(new LogboomError('SHUTTING_DOWN', 'the listener stopped before they could be stored'));
-    // What the framers hold is counted now, while the sink still takes reports.
+    // The framers' unfinished messages are counted now, while the sink still accepts reports.
     for (const framer of this.#framers) framer.end(true);
     this.#tcp.stop();
     this.#closeUdp();
@@ -106,14 +110,15 @@ export class SyslogListener implements Listener {
         const startedMs = clock.monotonicMs();
         const chunk = await connection.read(framer.isAwaiting, framer.pauseMs);
         if (chunk === undefined) break;
-        // What goes beyond the pause was a stall of this process, and says nothing about the sender.
+        // Any time beyond the pause was a stall of this process, and says nothing about the sender.
         const waitedMs = Math.min(clock.monotonicMs() - startedMs, framer.pauseMs);
         while (queue.bytes >= this.#holdBytes) await queue.shrunk();
         if (chunk.length === 0 ? framer.pause() : framer.push(chunk, waitedMs)) connection.restartTimeout();
       }
     } finally {
       const wasCut = !connection.hasEndedFreely;
-      // The connection keeps its place among ingest.connections while it waits, or last frames could fill the memory.
+      // The connection keeps counting against ingest.connections while it waits. Otherwise the final frames of closed
+      // connections could fill the memory.
       while (framer.isInFrame && queue.bytes >= this.#holdBytes) await queue.shrunk();
       framer.end(wasCut);
       this.#framers.delete(framer);

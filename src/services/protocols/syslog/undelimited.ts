@@ -2,12 +2,12 @@
 
 const headerPattern =
   /^<(\d{1,3})>(?:(?:1 -|(?:1 )?\d{4}-\d\d-\d\dT[^ ]{8,30}|[A-Z][a-z]{2} [ \d]?\d (?:\d{4} )?\d\d:\d\d:[^ ]{2,13}) ([^ <]{1,64}))?/;
-/** No match of the pattern above is longer. */
+/** The maximum length of a match of `headerPattern`. */
 export const headerBytesMax = 128;
 
 export interface Header {
   readonly facility: number;
-  /** The word after the time. Undefined when there is only a priority. */
+  /** The word after the time, or undefined if the header has only a priority. */
   readonly host: string | undefined;
 }
 
@@ -17,8 +17,8 @@ export function headerAt(text: string, at: number): Header | undefined {
 }
 
 /**
- * The start of the message after the one with the header `own`, within `[from, to)`; -1 when there is none. A message may
- * quote another, so a header behind a space or an opening mark counts only if it names the same host.
+ * Returns the start of the message after the one with the header `own`, within `[from, to)`, or -1 if there is none. A
+ * message may quote another, so a header after a space or an opening mark counts only if it names the same host.
  */
 export function findNextMessage(text: string, from: number, to: number, own: Header): number {
   for (let at = text.indexOf('<', from); at >= 0 && at < to; at = text.indexOf('<', at + 1)) {
@@ -34,7 +34,7 @@ export function findNextMessage(text: string, from: number, to: number, own: Hea
   return -1;
 }
 
-/** The starts, before `to`, of the messages that follow the one with which the text begins. */
+/** Returns the start of each message before `to`, except for the message that begins the text. */
 export function findMessageStarts(text: string, to: number): number[] {
   const starts: number[] = [];
   for (let at = 0, own; (own = headerAt(text, at)) !== undefined; starts.push(at)) {
