@@ -10,9 +10,10 @@ RUN npm ci --ignore-scripts --loglevel=error
 COPY tsconfig.json tsconfig.build.json ./
 COPY src src
 COPY console console
-COPY scripts/build-console.mjs scripts/
+COPY scripts/build.mjs scripts/
+COPY scripts/build scripts/build
 # Types are for those who install the package.
-RUN npm run build && rm dist/.tsbuildinfo && find dist -name '*.d.ts' -delete
+RUN npm run build bundles modules console
 # What runs needs neither the tools, nor binaries for other platforms, nor the sources and types of packages.
 RUN npm prune --omit=dev --ignore-scripts --loglevel=error \
   && find node_modules -type d -path '*/prebuilds/*' ! -name "linux-$(node -p process.arch)*" -prune -exec rm -r {} + \

@@ -25,13 +25,10 @@ const common = {
  * changes in the process.
  */
 const shared = { isolate: false, restoreMocks: true, unstubEnvs: true, unstubGlobals: true };
-const bundled = { globalSetup: ['test/support/bundle-server.ts'] };
 
-/** The projects that are not named here start servers from the bundle. */
 const options: Readonly<Record<string, object>> = {
   unit: shared,
   component: shared,
-  mocked: {},
   sealed: {
     ...shared,
     env: { LOGBOOM_TEST_SEALED: '1' },
@@ -51,7 +48,7 @@ export default defineConfig(({ mode }) => {
       projects: [...new Set(testFiles.map(({ project }) => project))].map((name) => ({
         test: {
           ...common,
-          ...(options[name] ?? bundled),
+          ...options[name],
           name,
           include: chosen.filter(({ project }) => project === name).map(({ file }) => file),
         },

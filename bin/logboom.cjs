@@ -36,11 +36,16 @@ if (/^(server|dev)$/.test(process.argv[2]) && require('node:fs').existsSync('/et
 require('node:v8').setFlagsFromString('--max-old-space-size=0 --max-semi-space-size=0 --max-heap-size=0');
 
 var path = require('node:path');
-var main = path.join(__dirname, '..', 'dist', 'cli', 'main.js');
+var main = path.join(__dirname, '..', 'dist', 'bundles', 'cli', 'main.js');
 if (!require('node:fs').existsSync(main)) {
   console.error('logboom is not built: ' + main + ' does not exist. Run `npm run build` first.');
   process.exit(1);
 }
+
+// Node 22 and later can keep compiled code for the next start, and do without it where they cannot write. The cache is in the
+// package, and not in the shared temporary folder, so that only those who may change the program can change its compiled code.
+var modules = require('node:module');
+if (modules.enableCompileCache) modules.enableCompileCache(path.join(__dirname, '..', 'dist', '.compile-cache'));
 
 // A deprecation warning of a package is meant for developers.
 process.noDeprecation = true;

@@ -2,7 +2,7 @@
 // console/. Does nothing that is already done. Needs only Node and npm, and prints to stderr only.
 import { spawnSync } from 'node:child_process';
 import { createHash } from 'node:crypto';
-import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 
 const root = path.dirname(import.meta.dirname);
@@ -35,16 +35,5 @@ function install() {
   writeFileSync(stampPath, wanted);
 }
 
-function build() {
-  const tsc = [inRoot('node_modules', 'typescript', 'bin', 'tsc'), '-p', 'tsconfig.build.json'];
-  // The record of what was emitted is worthless once output is missing: tsc would not write it again.
-  if (!existsSync(inRoot('dist', 'cli', 'main.js'))) {
-    say('building dist/');
-    rmSync(inRoot('dist', '.tsbuildinfo'), { force: true });
-  }
-  run(process.execPath, tsc);
-  run(process.execPath, [inRoot('scripts', 'build-console.mjs')]);
-}
-
 install();
-build();
+await import('./build.mjs');

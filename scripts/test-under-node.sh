@@ -13,8 +13,6 @@ tests=(
 node scripts/ci-services.mjs --required "$1"
 PATH=$(dirname "$(node scripts/ci-services.mjs --where "$1")"):$PATH
 echo "Node $(node --version)"
-# Servers start from dist/, as in the image, and not from the bundle.
-export LOGBOOM_TEST_LAUNCHER=$PWD/bin/logboom.cjs
 
 # The native packages are built on Node-API, so the same node_modules serves. `npm test` would install anew for another ABI.
 exec node node_modules/vitest/vitest.mjs run --maxWorkers 2 \

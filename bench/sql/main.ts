@@ -125,7 +125,7 @@ async function fullScan(stored: number, { lines, textBytes }: Size): Promise<voi
 /** Of the child process that runs statements. */
 function childPeakBytes(): number {
   const children = readFileSync(`/proc/${node.pid}/task/${node.pid}/children`, 'utf8').trim().split(' ');
-  const engines = children.filter((pid) => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('sql/child'));
+  const engines = children.filter((pid) => readFileSync(`/proc/${pid}/cmdline`, 'utf8').includes('sql-engine'));
   return Math.max(...engines.map((pid) => peakResidentBytesOf(Number(pid))));
 }
 

@@ -1,62 +1,46 @@
 import type { Command } from 'commander';
-import { addAlertCommands } from './alerts/commands.js';
-import { addAgentCommands } from './commands/agent.js';
-import { addAppendCommand } from './commands/append.js';
-import { addClusterCommands } from './commands/cluster.js';
-import { addCompletionCommands } from './commands/completion.js';
-import { addContextCommand } from './commands/context.js';
-import { addDemoCommand } from './commands/demo/demo.js';
-import { addExportCommands } from './commands/exports/export.js';
-import { addConsumeCommand } from './commands/groups/consume.js';
-import { addGroupCommands } from './commands/groups/group.js';
-import { addKubernetesCommands } from './commands/kubernetes/kubernetes.js';
-import { addNodeCommands } from './commands/node.js';
-import { addOperatorCommand } from './commands/operator/operator.js';
-import { addPartitionCommands } from './commands/partition.js';
-import { addPipelineCommands } from './commands/pipeline.js';
-import { addPlanCommand } from './commands/plan/plan.js';
-import { addReadCommand } from './commands/read.js';
-import { addSearchCommands } from './commands/search.js';
-import { addSnapshotCommands } from './commands/snapshot.js';
-import { addSqlCommand } from './commands/sql/sql.js';
-import { addStatusCommand } from './commands/status.js';
-import { addStreamCommands } from './commands/stream.js';
-import { addTailCommand } from './commands/tail.js';
-import { addTokenCommands } from './commands/token.js';
-import { addTopicCommands } from './commands/topic.js';
-import { addTrimCommands } from './commands/trim.js';
 import type { CommandIo } from './common/io.js';
-import { addEraseCommands } from './erase/commands.js';
 
-/** In the order of the help text. @param chosen the first word of the command line */
-export async function addAllCommands(program: Command, io: CommandIo, chosen: string | undefined): Promise<void> {
-  // Loaded for the list in its help alone: client commands are to start without the server.
-  const settings = chosen === 'server' ? (await import('../server/config/index.js')).settingEntries : undefined;
-  addNodeCommands(program, io, settings);
-  addDemoCommand(program, io);
-  addStreamCommands(program, io);
-  addTopicCommands(program, io);
-  addAppendCommand(program, io);
-  addAgentCommands(program, io);
-  addReadCommand(program, io);
-  addTailCommand(program, io);
-  addContextCommand(program, io);
-  addConsumeCommand(program, io);
-  addGroupCommands(program, io);
-  addSearchCommands(program, io);
-  addSqlCommand(program, io);
-  addExportCommands(program, io);
-  addAlertCommands(program, io);
-  addEraseCommands(program, io);
-  addPipelineCommands(program, io);
-  addOperatorCommand(program, io);
-  addStatusCommand(program, io);
-  addPartitionCommands(program, io);
-  addSnapshotCommands(program, io);
-  addTrimCommands(program, io);
-  addClusterCommands(program, io);
-  addKubernetesCommands(program, io);
-  addPlanCommand(program, io);
-  addTokenCommands(program, io);
-  addCompletionCommands(program, io);
+/** @param chosen the first word of the command line */
+type AddCommands = (program: Command, io: CommandIo, chosen: string) => void | Promise<void>;
+
+/** The modules of the commands, in the order of the help text. */
+export const commandModules: readonly (readonly [names: readonly string[], load: () => Promise<AddCommands>])[] = [
+  [['dev', 'server'], async () => (await import('./commands/node.js')).addNodeCommands],
+  [['demo'], async () => (await import('./commands/demo/demo.js')).addDemoCommand],
+  [['stream'], async () => (await import('./commands/stream.js')).addStreamCommands],
+  [['topic'], async () => (await import('./commands/topic.js')).addTopicCommands],
+  [['append'], async () => (await import('./commands/append.js')).addAppendCommand],
+  [['agent'], async () => (await import('./commands/agent.js')).addAgentCommands],
+  [['read'], async () => (await import('./commands/read.js')).addReadCommand],
+  [['tail'], async () => (await import('./commands/tail.js')).addTailCommand],
+  [['context'], async () => (await import('./commands/context.js')).addContextCommand],
+  [['consume'], async () => (await import('./commands/groups/consume.js')).addConsumeCommand],
+  [['group'], async () => (await import('./commands/groups/group.js')).addGroupCommands],
+  [['search', 'query', 'patterns'], async () => (await import('./commands/search.js')).addSearchCommands],
+  [['sql'], async () => (await import('./commands/sql/sql.js')).addSqlCommand],
+  [['export'], async () => (await import('./commands/exports/export.js')).addExportCommands],
+  [['alert'], async () => (await import('./alerts/commands.js')).addAlertCommands],
+  [['erase'], async () => (await import('./erase/commands.js')).addEraseCommands],
+  [['pipeline'], async () => (await import('./commands/pipeline.js')).addPipelineCommands],
+  [['operator'], async () => (await import('./commands/operator/operator.js')).addOperatorCommand],
+  [['status'], async () => (await import('./commands/status.js')).addStatusCommand],
+  [['partition'], async () => (await import('./commands/partition.js')).addPartitionCommands],
+  [['snapshot'], async () => (await import('./commands/snapshot.js')).addSnapshotCommands],
+  [['trim'], async () => (await import('./commands/trim.js')).addTrimCommands],
+  [['cluster'], async () => (await import('./commands/cluster.js')).addClusterCommands],
+  [['kubernetes'], async () => (await import('./commands/kubernetes/kubernetes.js')).addKubernetesCommands],
+  [['plan'], async () => (await import('./commands/plan/plan.js')).addPlanCommand],
+  [['token'], async () => (await import('./commands/token.js')).addTokenCommands],
+  [['completion'], async () => (await import('./commands/completion.js')).addCompletionCommands],
+];
+
+/**
+ * Loads only the chosen command, so that it starts quickly and an agent does not hold the others in memory. Any other first
+ * word loads all commands, because the help, shell completion and the suggestions for a typo need them.
+ */
+export async function addCommands(program: Command, io: CommandIo, chosen: string): Promise<void> {
+  const named = commandModules.filter(([names]) => names.includes(chosen));
+  const needed = named.length > 0 ? named : commandModules;
+  for (const add of await Promise.all(needed.map(([, load]) => load()))) await add(program, io, chosen);
 }

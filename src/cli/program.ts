@@ -1,6 +1,6 @@
-import { readFileSync } from 'node:fs';
 import { Command, CommanderError } from 'commander';
-import { addAgentCommands } from './commands/agent.js';
+import { packageVersion } from '../lib/platform/package-files.js';
+import { addCommands } from './all-commands.js';
 import {
   exitCode,
   failureJson,
@@ -42,9 +42,8 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
     // What stands behind a command is that command's: "trim" has options and commands of its own.
     .enablePositionalOptions()
     .showSuggestionAfterError();
-  // An agent runs on every machine for months, and would hold the code of all other commands in memory.
-  if (args[0] === 'agent') addAgentCommands(program, io);
-  else await (await import('./all-commands.js')).addAllCommands(program, io, args[0]);
+  const words = args[0] === 'ls' || args[0] === 'rm' ? ['stream', ...args] : args;
+  if (words[0] !== '--version' && words[0] !== '-v') await addCommands(program, io, words[0] ?? '');
   for (const command of commandsOf(program)) configure(command, io);
   let chosen = program;
   program.hook('preAction', (_, command) => {
@@ -54,7 +53,7 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   });
   const outputWritten = watchOutput(io.stdout);
   try {
-    await program.parseAsync(args[0] === 'ls' || args[0] === 'rm' ? ['stream', ...args] : args, { from: 'user' });
+    await program.parseAsync(words, { from: 'user' });
     // A full disk may be told only now, and the output be used as if it were whole.
     await outputWritten();
     return exitCode.done;
@@ -114,10 +113,4 @@ function wantsJson(args: readonly string[], io: CommandIo): boolean {
         : (/^(?:--output=|-o)(.*)/.exec(arg)?.slice(1) ?? []),
   );
   return (given.at(-1) ?? io.env['LOGBOOM_OUTPUT']) === 'json';
-}
-
-function packageVersion(): string {
-  // The same from src/cli and dist/cli.
-  const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
-  return (JSON.parse(text) as { version: string }).version;
 }

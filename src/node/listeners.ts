@@ -1,4 +1,5 @@
 /** The listeners for senders, with the sink and the worker threads that they share. */
+import { programFile } from '../lib/platform/package-files.js';
 import { streamsLimitsOf } from '../server/cluster/common/partition-options.js';
 import { sleep } from '../lib/base/ports/clock.js';
 import { LogboomError } from '../lib/base/errors.js';
@@ -37,8 +38,7 @@ const makers: Record<ListenerName, (parts: ListenerParts & KafkaNode) => Promise
   },
 };
 
-/** The same from src/ and dist/: a worker thread cannot load TypeScript. */
-const workerModule = new URL('../../dist/node/worker.js', import.meta.url);
+const workerModule = programFile('ingest-worker');
 
 const wording = { section: 'workers', advice: 'send less at a time' };
 

@@ -1,5 +1,4 @@
 /** A node in a real process: puts a `NodeServer` on the real clock, disk, network and LevelDB, and adds logs, metrics and HTTP. */
-import { readFileSync } from 'node:fs';
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { makeGrpcClient } from '../client/common/channels.js';
@@ -11,6 +10,7 @@ import { PromMetrics } from '../lib/platform/prom-metrics.js';
 import { ServerZstd } from '../lib/zstd/server-zstd.js';
 import { formatAddress } from '../lib/platform/listen.js';
 import { loadS3 } from '../core/object-store/index.js';
+import { packageVersion, programFile } from '../lib/platform/package-files.js';
 import { monitoringServer } from './monitoring-server.js';
 import { ReplayReporter } from './replay-reporter.js';
 import { GrpcServer } from '../services/protocols/grpc/grpc-server.js';
@@ -85,13 +85,7 @@ export interface RunningNode {
   stop(): Promise<void>;
 }
 
-const version = readVersion();
-
-function readVersion(): string {
-  // The same from src/ and dist/.
-  const text = readFileSync(new URL('../../package.json', import.meta.url), 'utf8');
-  return (JSON.parse(text) as { version: string }).version;
-}
+const version = packageVersion();
 
 export function nodeNameOf({ nodeName, nodeId }: Configuration): string {
   return nodeName === '' ? `node-${nodeId}` : nodeName;
@@ -158,8 +152,7 @@ class NodeProcess implements RunningNode {
     this.#replay = new ReplayReporter(this.#environment);
     const { threads, heapBytes, timeoutMs } = configuration.query;
     this.#queryWorkers = new WorkerPool({
-      // The same from src/ and dist/: a worker cannot load TypeScript.
-      module: new URL('../../dist/node/query-worker.js', import.meta.url),
+      module: programFile('query-worker'),
       inProcesses: true,
       wording: { section: 'query', advice: 'narrow the query' },
       logger: this.#environment.logger,
@@ -170,7 +163,7 @@ class NodeProcess implements RunningNode {
       idleMs: 12 * 60 * 60_000,
     });
     this.#indexWorkers = new WorkerPool({
-      module: new URL('../../dist/node/index-worker.js', import.meta.url),
+      module: programFile('index-worker'),
       wording: { section: 'query', advice: 'lower query.blockBytes' },
       logger: this.#environment.logger,
       threads,
@@ -181,7 +174,7 @@ class NodeProcess implements RunningNode {
       idleMs: Infinity,
     });
     this.#sealedWorkers = new WorkerPool({
-      module: new URL('../../dist/node/sealed-worker.js', import.meta.url),
+      module: programFile('sealed-worker'),
       wording: { section: 'query', advice: 'read less at a time' },
       logger: this.#environment.logger,
       // It keeps what it has decoded for the next read.

@@ -1,7 +1,7 @@
-import { appendFile, mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises';
+import { appendFile, mkdir, realpath, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
-import { pathToFileURL } from 'node:url';
 import { describe, expect, onTestFinished, test } from 'vitest';
+import { recordLoadedSources } from '../support/loaded-sources.js';
 import { eventually } from '../support/patience.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { exitOf, runHere, startProcess } from './command-runner.js';
@@ -43,31 +43,24 @@ describe('with a server', () => {
   }
 
   test('a process stores each line once through SIGHUP, kill -9 and SIGTERM, without the code of the server', async () => {
-    const at = await directoryWith({
-      'a.log': 'one\n',
-      'hooks.mjs': `import { appendFileSync } from 'node:fs';
-        export function load(url, context, next) {
-          appendFileSync(new URL('loaded', import.meta.url), url + '\\n');
-          return next(url, context);
-        }`,
-      'register.mjs': `import { register } from 'node:module'; register('./hooks.mjs', import.meta.url);`,
-    });
+    const at = await directoryWith({ 'a.log': 'one\n' });
+    const sources = await recordLoadedSources();
     const args = ['--topic', 'once', '--state-dir', at('state'), at('*.log')];
     const start = (env = {}): ReturnType<typeof startProcess> => {
       const child = startProcess(['agent', ...args], { ...served.env, ...env });
       onTestFinished(() => void child.kill('SIGKILL'));
       return child;
     };
-    const first = start({ NODE_OPTIONS: `--import ${pathToFileURL(at('register.mjs')).href}` });
+    const first = start(sources.env);
     const killed = exitOf(first);
     await expect.poll(() => stored('once')).toEqual(['one']);
     first.kill('SIGHUP');
     await appendFile(at('a.log'), 'two\n');
     await expect.poll(() => stored('once')).toEqual(['one', 'two']);
 
-    const loaded = (await readFile(at('loaded'), 'utf8')).split('\n');
-    expect(loaded.filter((url) => url.endsWith('/dist/collect/agent/agent.js'))).toHaveLength(1);
-    const server = /\/dist\/(core|node|server\/cluster)\//;
+    const loaded = await sources.loaded();
+    expect(loaded.filter((url) => url.endsWith('/src/collect/agent/agent.ts'))).toHaveLength(1);
+    const server = /\/src\/(core|node|server\/cluster)\//;
     const packages = /\/node_modules\/(classic-level|@aws-sdk|zod|yaml|prom-client)\//;
     expect(loaded.filter((url) => server.test(url) || packages.test(url))).toEqual([]);
 

@@ -6,7 +6,7 @@ function packagesOf(module: string): string[] {
   const files = new Set([new URL(`../../dist/${module}`, import.meta.url).href]);
   const packages: string[] = [];
   for (const file of files) {
-    for (const [, name = ''] of readFileSync(new URL(file), 'utf8').matchAll(/^(?:im|ex)port .* from '(.+)';$/gm)) {
+    for (const [, name = ''] of readFileSync(new URL(file), 'utf8').matchAll(/^(?:im|ex)port [^;]* from "(.+)";$/gm)) {
       if (name.startsWith('.')) files.add(new URL(name, file).href);
       else packages.push(name);
     }

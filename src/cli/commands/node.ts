@@ -38,7 +38,9 @@ and the variable LOGBOOM_WAL_SEGMENT_BYTES. Settings:
 `;
 
 /** `dev` and `server`: the node itself. Their flags are the settings of the server, which knows and checks them. */
-export function addNodeCommands(program: Command, io: CommandIo, settings: readonly SettingEntry[] | undefined): void {
+export async function addNodeCommands(program: Command, io: CommandIo, chosenCommand: string): Promise<void> {
+  // Only the help of `server` lists the settings, and the general help should not wait for them to load.
+  const settings = chosenCommand === 'server' ? (await import('../../server/config/index.js')).settingEntries : [];
   program
     .command('dev')
     .description('run a single node that needs no configuration')
@@ -63,7 +65,7 @@ export function addNodeCommands(program: Command, io: CommandIo, settings: reado
     .option('--config <file>', 'configuration file (default: LOGBOOM_CONFIG)')
     .allowUnknownOption()
     .allowExcessArguments()
-    .addHelpText('after', (context) => `${serverExamples}${settingsHelp(settings ?? [], context.command)}`)
+    .addHelpText('after', (context) => `${serverExamples}${settingsHelp(settings, context.command)}`)
     .action(async (options: { config?: string }, command: Command) => {
       await run(io, options.config ?? io.env['LOGBOOM_CONFIG'], command.args, false);
     });

@@ -147,7 +147,7 @@ const show: Action<string> = async (client, context, name, { history, version })
     throw new LogboomError('PIPELINE_NOT_FOUND', `pipeline ${name} ${problem}`, { facts: { pipeline: name } });
   }
   // JSON too is the definition alone, so that apply takes it.
-  const { stringify } = await import('yaml');
+  const { stringify } = await import('../output/yaml.js');
   const text =
     context.format === 'json'
       ? JSON.stringify(info.definition)

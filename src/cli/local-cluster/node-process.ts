@@ -9,6 +9,7 @@ import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { fileURLToPath } from 'node:url';
 import { CommandError } from '../common/failure.js';
+import { packageFile } from '../../lib/platform/package-files.js';
 import type { NodeEntry, ProcessEntry } from './node-list.js';
 import { findProcess } from './process-identity.js';
 import type { ProcessState } from './process-identity.js';
@@ -108,10 +109,10 @@ export async function spawnNode(
 /** This very command: from its build by way of the launcher, or from its sources. */
 function launcher(): { readonly program: readonly string[]; readonly environment: Record<string, string> } {
   const fromSources = import.meta.url.endsWith('.ts');
-  const file = (relative: string): string => fileURLToPath(new URL(relative, import.meta.url));
-  if (!fromSources) return { program: [file('../../../bin/logboom.cjs')], environment: {} };
+  const file = (relative: string): string => fileURLToPath(packageFile(relative));
+  if (!fromSources) return { program: [file('bin/logboom.cjs')], environment: {} };
   const loader = import.meta.resolve('tsx');
-  return { program: ['--import', loader, file('../main.ts')], environment: { UV_THREADPOOL_SIZE: '16' } };
+  return { program: ['--import', loader, file('src/cli/main.ts')], environment: { UV_THREADPOOL_SIZE: '16' } };
 }
 
 /** Whether the node says of itself that it serves. */

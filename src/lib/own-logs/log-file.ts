@@ -6,6 +6,7 @@ import { spawn } from 'node:child_process';
 import { readSync, writeSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { backoffMs } from '../async/backoff.js';
+import { programFile } from '../platform/package-files.js';
 import { arrangeFatalReport } from './fatal-report.js';
 import { answerFd, farewell } from './writer-protocol.js';
 import type { ChildProcess } from 'node:child_process';
@@ -14,8 +15,7 @@ import type { Logger } from '../base/ports/logger.js';
 import type { LineQueue } from './line-queue.js';
 import type { LogFileOptions, WriterAnswer } from './writer-protocol.js';
 
-/** The same from src/ and dist/. */
-const writerModule = fileURLToPath(new URL('../../../dist/lib/own-logs/writer.js', import.meta.url));
+const writerModule = fileURLToPath(programFile('log-writer'));
 const restartLimits = { minMs: 1000, maxMs: 60_000 };
 /** How long a process that ends waits for its last lines. */
 const closeMs = 2000;

@@ -2,6 +2,7 @@
 import { closeSync, existsSync, fstatSync, readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { Worker } from 'node:worker_threads';
+import { programFile } from './package-files.js';
 
 /** What a child writes to standard error before it ends itself at a limit. */
 export const memoryMarker = 'logboom: past the memory limit of the process';
@@ -44,7 +45,7 @@ export function watchThisProcess(options: WatchOptions): Watch {
   for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => {});
   const isIdle = new Int32Array(new SharedArrayBuffer(4));
   const workerData: WatchdogData = { ...options, isIdle };
-  const watchdog = new Worker(new URL('./watchdog.js', import.meta.url), { workerData, execArgv: [] });
+  const watchdog = new Worker(programFile('watchdog'), { workerData, execArgv: [] });
   return {
     isWatched: new Promise((resolve) => watchdog.once('online', resolve)),
     setIdle(value) {

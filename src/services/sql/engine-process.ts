@@ -8,12 +8,12 @@ import { LogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
 import { groupKilledTogether } from '../../lib/platform/container-memory.js';
 import { containerMemoryMarker, memoryMarker, offerToKernel } from '../../lib/platform/watched-child.js';
+import { programFile } from '../../lib/platform/package-files.js';
 import { outOfMemory } from './common/errors.js';
 import { channelDescriptor, frameOf, lengthBytes } from './common/messages.js';
 import type { Answer, ChildOptions, Job, Outcome, Question } from './common/messages.js';
 
-/** The same from src/ and dist/: the child cannot load TypeScript. */
-const childModule = fileURLToPath(new URL('../../../dist/services/sql/child/main.js', import.meta.url));
+const childModule = fileURLToPath(programFile('sql-engine'));
 
 const messageBytesMax = 64 * 2 ** 20;
 const keptErrorLength = 4096;

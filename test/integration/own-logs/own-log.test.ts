@@ -21,7 +21,7 @@ const settings = { ...smallSettings, partitions: 1 };
 
 /** Whether a thread of the process's child sleeps in the kernel, where no signal reaches it. */
 function hasHangingChild(pid: number): boolean {
-  const tasks = `/proc/${childOf(pid, 'own-logs/writer')}/task`;
+  const tasks = `/proc/${childOf(pid, 'log-writer')}/task`;
   return readdirSync(tasks).some((task) => readFileSync(`${tasks}/${task}/stat`, 'utf8').includes(') D '));
 }
 
@@ -75,7 +75,7 @@ test('while the shared log volume hangs, nodes append, count drops and stop; the
   }
 
   await appender.close();
-  const writer = childOf(cluster.node(1).process.pid, 'own-logs/writer');
+  const writer = childOf(cluster.node(1).process.pid, 'log-writer');
   volume.freeze();
   expect(await cluster.node(1).process.stop()).toEqual({ code: 0, signal: null });
   const bytesAtExit = bytesOf(files[0] ?? '');

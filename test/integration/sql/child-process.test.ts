@@ -21,7 +21,7 @@ test('the node outlives its child process, and the child does not outlive the no
     const ended = (async (): Promise<void> => {
       while ((await pieces.next()).done !== true);
     })().catch((error: unknown) => error);
-    return { child: childOf(host.process.pid, 'sql/child'), ended };
+    return { child: childOf(host.process.pid, 'sql-engine'), ended };
   };
 
   const first = await running();

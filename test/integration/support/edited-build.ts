@@ -1,15 +1,27 @@
 /** This build with a few lines of its compiled code changed: the release after it, or one with a defect. */
+import { execFileSync } from 'node:child_process';
 import { cpSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
+import ts from 'typescript';
 import { temporaryDirectory } from './temporary-directory.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
-const commentLines = /^ *(\/\/.*|\/\*((?!\*\/)[^])*\*\/)\n/gm;
+const copied = [
+  'bin',
+  'src',
+  'scripts',
+  'proto',
+  'package.json',
+  'package-lock.json',
+  'tsconfig.json',
+  'tsconfig.build.json',
+];
+const compilerOptions = { target: ts.ScriptTarget.ES2023, verbatimModuleSyntax: true, removeComments: true };
 
 export interface Edit {
-  /** Below `dist`. */
+  /** The module's path below `src`, ending in `.js`. */
   readonly file: string;
-  /** Occurs once in the code without its comment lines, so that rewording a comment breaks no test. */
+  /** This text must occur once in the module as tsc compiles it, so that a change of types or comments breaks no test. */
   readonly from: string;
   readonly to: string;
 }
@@ -18,16 +30,20 @@ export interface Edit {
 export function editedBuild(edits: readonly Edit[]): readonly string[] {
   const directory = path.join(temporaryDirectory(), 'build');
   mkdirSync(directory);
-  for (const name of ['bin', 'dist', 'proto', 'package.json']) {
+  for (const name of copied) {
     cpSync(path.join(root, name), path.join(directory, name), { recursive: true });
   }
   symlinkSync(path.join(root, 'node_modules'), path.join(directory, 'node_modules'));
+  const edited = new Map<string, string>();
   for (const { file, from, to } of edits) {
-    const place = path.join(directory, 'dist', file);
-    const parts = readFileSync(place, 'utf8').replaceAll(commentLines, '').split(from);
+    const place = path.join(directory, 'src', file.replace(/\.js$/, '.ts'));
+    const code = edited.get(place) ?? ts.transpileModule(readFileSync(place, 'utf8'), { compilerOptions }).outputText;
+    const parts = code.split(from);
     if (parts.length !== 2) throw new Error(`${file} has ${parts.length - 1} times: ${from}`);
-    writeFileSync(place, parts.join(to));
+    edited.set(place, parts.join(to));
   }
+  for (const [place, code] of edited) writeFileSync(place, code);
+  execFileSync(process.execPath, ['scripts/build.mjs', 'bundles'], { cwd: directory, stdio: 'pipe' });
   return [path.join(directory, 'bin/logboom.cjs'), 'server'];
 }
 

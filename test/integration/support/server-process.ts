@@ -12,8 +12,7 @@ import { temporaryDirectory } from './temporary-directory.js';
 import { patienceMs } from '../../support/patience.js';
 
 const root = path.resolve(import.meta.dirname, '../../..');
-/** The `logboom` command: the bundle of test/support/bundle-server.ts where there is one. */
-export const launcher: string = process.env['LOGBOOM_TEST_LAUNCHER'] ?? 'bin/logboom.cjs';
+export const launcher = 'bin/logboom.cjs';
 /** Kept of what a process writes to standard error. */
 const logCharactersMax = 1_000_000;
 

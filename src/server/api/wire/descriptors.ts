@@ -1,22 +1,22 @@
-/** The descriptors of proto/logboom/v1. */
+/** The messages of proto/logboom/v1, as protobufjs describes them. */
+import { readdirSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
-import { loadSync, type PackageDefinition } from '@grpc/proto-loader';
+import protobuf from 'protobufjs';
+import { assert } from '../../../lib/base/assert.js';
+import { packageFile } from '../../../lib/platform/package-files.js';
+import type { Method } from '../../../lib/proto/methods.js';
 
-/** The same from src/ and dist/. */
-const protoDirectory = fileURLToPath(new URL('../../../../proto', import.meta.url));
+const folder = 'logboom/v1';
+const files = readdirSync(packageFile(`proto/${folder}`)).filter((name) => /^\w+\.proto$/.test(name));
 
-const files = ['streams', 'topics', 'groups', 'exports', 'query', 'sql', 'alerts', 'erasures', 'agents', 'cluster'].map(
-  (name) => `logboom/v1/${name}.proto`,
-);
+const root = new protobuf.Root();
+root.resolvePath = (_importer, file) => fileURLToPath(packageFile(`proto/${file}`));
+root.loadSync(files.map((name) => `${folder}/${name}`));
 
-export const packageName = 'logboom.v1';
-
-export function loadDescriptors(options: { readonly keepCase: boolean }): PackageDefinition {
-  return loadSync(files, {
-    ...options,
-    includeDirs: [protoDirectory],
-  });
+/** The fields of both types have their names in camel case. */
+export function messageTypesOf(method: Method<unknown, unknown>): Record<'request' | 'response', protobuf.Type> {
+  const { resolvedRequestType: request, resolvedResponseType: response } =
+    root.lookupService(method.service).methods[method.name] ?? {};
+  assert(!!request && !!response, () => `the proto files have no method ${method.path}`);
+  return { request, response };
 }
-
-/** With the names of fields as the files have them. */
-export const descriptors: PackageDefinition = loadDescriptors({ keepCase: true });

@@ -1,10 +1,10 @@
-/** Serves the console: the files that scripts/build-console.mjs makes of console/. They are the same for everybody. */
+/** Serves the console: the files that scripts/build/console.mjs makes of console/. They are the same for everybody. */
 import { readFile } from 'node:fs/promises';
+import { packageFile } from '../../../lib/platform/package-files.js';
 import { HttpError } from './server/errors.js';
 import type { Exchange, Route } from './server/exchange.js';
 
-/** The same from src/ and dist/. */
-const directory = new URL('../../../../dist/console/', import.meta.url);
+const directory = packageFile('dist/console/');
 
 const types: Readonly<Record<string, string>> = {
   js: 'text/javascript; charset=utf-8',

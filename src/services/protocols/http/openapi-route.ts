@@ -1,11 +1,11 @@
 /** Serves proto/openapi.yaml. */
 import { readFile } from 'node:fs/promises';
 import { parse } from 'yaml';
+import { packageFile } from '../../../lib/platform/package-files.js';
 import { jsonBody, type Body } from './server/errors.js';
 import type { Route } from './server/exchange.js';
 
-/** The same from src/ and dist/. */
-const file = new URL('../../../../proto/openapi.yaml', import.meta.url);
+const file = packageFile('proto/openapi.yaml');
 
 export function openApiRoute(): Route {
   let body: Body | undefined;
