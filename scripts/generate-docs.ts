@@ -9,6 +9,7 @@ import type { Results } from '../bench/peers/report/results.js';
 import { configurationPage } from '../src/server/config/documentation.js';
 import { errorsPage } from './errors-page.js';
 import { metricsPage } from './metrics-page.js';
+import { topicSettingsPage } from './topic-settings-page.js';
 import { versionedFiles } from './versioned-files.js';
 
 const root = path.resolve(import.meta.dirname, '..');
@@ -19,6 +20,7 @@ export async function generatedPages(): Promise<ReadonlyMap<string, string>> {
     ['docs/reference/configuration.md', configurationPage()],
     ['docs/reference/errors.md', errorsPage()],
     ['docs/reference/metrics.md', await metricsPage(path.join(root, 'src'))],
+    ['docs/reference/topic-settings.md', topicSettingsPage()],
   ]);
   const read = (file: string): Promise<string> => readFile(path.join(root, file), 'utf8');
   const results = JSON.parse(await read('bench/peers/results.json')) as Results;

@@ -239,7 +239,13 @@ export const sourceMutants = {
   },
   'retention-switches-the-index-on': {
     description: 'an update that says nothing of the search index switches it on',
-    patches: [after('src/core/streams/commands/stream-config.ts', 'change.indexDisabled ?? ', 'false ?? ')],
+    patches: [
+      after(
+        'src/core/streams/commands/stream-config.ts',
+        'change[name] ?? ',
+        "(name === 'indexDisabled' ? false : undefined) ?? ",
+      ),
+    ],
   },
   'repeat-changes-the-checkpoint': {
     description: 'a change without records that is sent again puts its entries over newer ones',

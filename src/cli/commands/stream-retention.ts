@@ -1,44 +1,10 @@
-/** Retention in `logboom stream` and `logboom topic`: its options, and what a change will delete, worked out before it is made. */
-import { Option, type Command } from 'commander';
+/** Forecasts how many records a change of retention will delete, for `logboom stream` and `logboom topic`. */
+import { hasAnySetting, type TopicSettings } from '../../lib/base/topic-settings.js';
 import type { LogboomClient, StreamInfo, TopicInfo } from '../../client/index.js';
-import { durationArgument, sizeArgument } from '../common/context.js';
-import { formatBytes, formatCount, formatDuration, formatTime, plural } from '../common/format.js';
+import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
 
-export interface RetentionOptions {
-  readonly retentionAge?: number;
-  readonly retentionBytes?: number;
-}
-
-export function withRetention(command: Command): Command {
-  return command
-    .addOption(
-      new Option('--retention-age <duration>', 'delete records older than this; 0 means no limit').argParser(
-        durationArgument,
-      ),
-    )
-    .addOption(
-      new Option(
-        '--retention-bytes <size>',
-        'delete the oldest batches when the stored (compressed) size exceeds this; 0 means no limit',
-      ).argParser(sizeArgument),
-    );
-}
-
-/** @param scope of a limit of bytes */
-export function retentionRows(
-  { retentionAgeMs, retentionBytes }: StreamInfo | TopicInfo,
-  scope = '',
-): [string, string][] {
-  return [
-    ['retention age', retentionAgeMs === 0 ? 'for ever' : formatDuration(retentionAgeMs)],
-    ['retention bytes', retentionBytes === 0 ? 'no limit' : formatBytes(retentionBytes) + scope],
-  ];
-}
-
-export interface RetentionChange {
-  readonly retentionAgeMs: number | undefined;
-  readonly retentionBytes: number | undefined;
-}
+export const changesRetention = (change: TopicSettings): boolean =>
+  hasAnySetting(change, ['retentionAgeMs', 'retentionBytes']);
 
 export interface RetentionForecast {
   readonly deletes: {
@@ -61,7 +27,7 @@ export function orUnknown(forecast: Promise<RetentionForecast>): Promise<Partial
 export async function forecastRetention(
   client: LogboomClient,
   name: string,
-  change: RetentionChange,
+  change: TopicSettings,
   signal: AbortSignal,
 ): Promise<RetentionForecast & { readonly stream: StreamInfo }> {
   const stream = await client.streams.get(name, { signal });
@@ -72,7 +38,7 @@ export async function forecastRetention(
 export async function forecastTopicRetention(
   client: LogboomClient,
   name: string,
-  change: RetentionChange,
+  change: TopicSettings,
   signal: AbortSignal,
 ): Promise<RetentionForecast & { readonly topic: TopicInfo }> {
   const topic = await client.topics.get(name, { signal });
@@ -108,7 +74,7 @@ function forecastText(
 async function forecastOf(
   client: LogboomClient,
   stream: StreamInfo,
-  change: RetentionChange,
+  change: TopicSettings,
   signal: AbortSignal,
 ): Promise<RetentionForecast> {
   const { name } = stream;

@@ -1,68 +1,34 @@
-/** Local limits in `logboom stream` and `logboom topic`: their options, and what a change of them means for the history. */
-import { Option, type Command } from 'commander';
+/** The notes in which `logboom stream` and `logboom topic` explain how local limits affect the history. */
 import { formatDurationMs } from '../../lib/base/units.js';
+import { hasAnySetting, isTiered, localLimitNames, type TopicSettings } from '../../lib/base/topic-settings.js';
 import type { LocalLimits, StreamInfo } from '../../client/index.js';
-import { durationArgument, sizeArgument } from '../common/context.js';
-import { formatBytes, formatDuration } from '../common/format.js';
-import type { RetentionChange } from './stream-retention.js';
-
-export interface LocalOptions {
-  readonly localAge?: number;
-  readonly localBytes?: number;
-}
+import { formatBytes } from '../common/format.js';
 
 type Config = LocalLimits & Pick<StreamInfo, 'name' | 'retentionAgeMs' | 'retentionBytes'>;
-type Change = LocalLimits & RetentionChange;
 
-export function withLocalLimits(command: Command): Command {
-  const age = 'keep older history only in the snapshot repository; 0 means no limit';
-  const bytes = 'keep the oldest history only there when a disk would hold more than this; 0 means no limit';
-  return command
-    .addOption(new Option('--local-age <duration>', age).argParser(durationArgument))
-    .addOption(new Option('--local-bytes <size>', bytes).argParser(sizeArgument));
-}
-
-export const localLimitsOf = ({ localAge, localBytes }: LocalOptions): LocalLimits => ({
-  localAgeMs: localAge,
-  localBytes,
-});
-
-export const changesLocalLimits = ({ localAge, localBytes }: LocalOptions): boolean =>
-  (localAge ?? localBytes) !== undefined;
-
-const hasLimits = ({ localAgeMs = 0, localBytes = 0 }: LocalLimits): boolean => localAgeMs > 0 || localBytes > 0;
-
-/** None without limits. @param scope of a limit of bytes */
-export function localRows(limits: LocalLimits, scope = ''): [string, string][] {
-  if (!hasLimits(limits)) return [];
-  const { localAgeMs, localBytes } = limits;
-  return [
-    ['local age', localAgeMs ? formatDuration(localAgeMs) : 'no limit'],
-    ['local bytes', localBytes ? formatBytes(localBytes) + scope : 'no limit'],
-  ];
-}
+export const changesLocalLimits = (change: TopicSettings): boolean => hasAnySetting(change, localLimitNames);
 
 /** What a user must know of a new topic's limits. They may be the server's default, which the user has not seen. */
 export function creationNotes(info: Config & { readonly created: boolean }): string[] {
-  return info.created && hasLimits(info) ? [onlyCopyNote(info), ...idleLimitNotes(info)] : [];
+  return info.created && isTiered(info) ? [onlyCopyNote(info), ...idleLimitNotes(info)] : [];
 }
 
 /** @param shards as they were before the change, because the history begins to return at once */
-export function changeNotes(before: Config, shards: readonly StreamInfo[], change: Change): string[] {
+export function changeNotes(before: Config, shards: readonly StreamInfo[], change: TopicSettings): string[] {
   const { localAgeMs = before.localAgeMs, localBytes = before.localBytes } = change;
   const { retentionAgeMs = before.retentionAgeMs, retentionBytes = before.retentionBytes } = change;
   const after = { name: before.name, localAgeMs, localBytes, retentionAgeMs, retentionBytes };
   const remoteBytes = shards.reduce((sum, shard) => sum + (shard.remoteBytes ?? 0), 0);
   const size = `${formatBytes(remoteBytes)} for each copy of it; see that the disks have the room`;
-  if (!hasLimits(after)) {
-    if (!hasLimits(before)) return [];
+  if (!isTiered(after)) {
+    if (!isTiered(before)) return [];
     if (remoteBytes === 0) return [`all history of ${after.name} stays on the disks; none has left them`];
     return [`the history of ${after.name} returns to the disks in the background: ${size}`];
   }
   const isRaised = (limit: keyof LocalLimits): boolean => (after[limit] || Infinity) > (before[limit] || Infinity);
-  const mayReturn = remoteBytes > 0 && (isRaised('localAgeMs') || isRaised('localBytes'));
+  const mayReturn = remoteBytes > 0 && localLimitNames.some(isRaised);
   return [
-    ...(hasLimits(before) ? [] : [onlyCopyNote(after)]),
+    ...(isTiered(before) ? [] : [onlyCopyNote(after)]),
     ...(mayReturn ? [`history within the new limits returns to the disks in the background: up to ${size}`] : []),
     ...idleLimitNotes(after),
   ];

@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
+import { hasAnySetting, streamSettingNames } from '../../lib/base/topic-settings.js';
 import type { LogboomClient, StreamInfo } from '../../client/index.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
-import { UsageError } from '../common/failure.js';
 import {
   formatBytes,
   formatCount,
@@ -15,19 +15,17 @@ import {
 import type { CommandIo } from '../common/io.js';
 import { NameArgument } from '../common/name-arguments.js';
 import { addResetTime } from './stream-reset-time.js';
-import { forecastRetention, orUnknown, retentionRows, withRetention } from './stream-retention.js';
-import type { RetentionOptions } from './stream-retention.js';
+import { changesRetention, forecastRetention, orUnknown } from './stream-retention.js';
+import { changeNotes, changesLocalLimits, creationNotes } from './stream-tiers.js';
 import {
-  changeNotes,
-  changesLocalLimits,
-  creationNotes,
-  localLimitsOf,
-  localRows,
-  withLocalLimits,
-} from './stream-tiers.js';
-import type { LocalOptions } from './stream-tiers.js';
+  nothingToChange,
+  settingFlagOf,
+  settingRows,
+  settingsFromFlags,
+  withSettingFlags,
+} from './topic-setting-flags.js';
 
-interface StreamOptions extends CommonOptions, RetentionOptions, LocalOptions {
+interface StreamOptions extends CommonOptions {
   readonly fencingToken?: string;
 }
 
@@ -37,7 +35,7 @@ interface UpdateOptions extends StreamOptions {
 }
 
 function withConfiguration(command: Command): Command {
-  return withLocalLimits(withRetention(command)).option(
+  return withSettingFlags(command, streamSettingNames).option(
     '--fencing-token <token>',
     'accept only appends with this token; empty accepts all',
   );
@@ -85,9 +83,9 @@ Examples:
     .action((name: string, options: StreamOptions & { ifNotExists?: boolean }) =>
       withClient(options, async (client) => {
         const context = makeContext(io, options.output);
-        const { retentionAge: retentionAgeMs, retentionBytes, fencingToken, ifNotExists } = options;
+        const { fencingToken, ifNotExists } = options;
         const { signal } = context;
-        const made = { retentionAgeMs, retentionBytes, ...localLimitsOf(options), fencingToken, ifNotExists, signal };
+        const made = { ...settingsFromFlags(options, streamSettingNames), fencingToken, ifNotExists, signal };
         const info = await client.streams.create(name, made);
         await print(
           context,
@@ -211,8 +209,7 @@ function description(info: StreamInfo): string {
     ['created', formatTime(info.createdMs)],
     ['last append', info.lastAppendMs === undefined ? '-' : formatTime(info.lastAppendMs)],
     ['producers', formatCount(info.producerCount)],
-    ...retentionRows(info),
-    ...localRows(info),
+    ...settingRows(info, streamSettingNames),
     ['fencing token', info.fencingToken === '' ? 'none' : info.fencingToken],
   ]).join('\n');
 }
@@ -248,22 +245,13 @@ async function update(
   name: string,
   options: UpdateOptions,
 ): Promise<void> {
-  const { retentionAge: retentionAgeMs, retentionBytes, fencingToken, expectedFencingToken } = options;
-  const changesRetention = retentionAgeMs !== undefined || retentionBytes !== undefined;
-  if (!changesRetention && !changesLocalLimits(options) && fencingToken === undefined)
-    throw new UsageError(
-      'nothing to change: give --retention-age, --retention-bytes, --local-age, --local-bytes or --fencing-token',
-    );
+  const { fencingToken, expectedFencingToken } = options;
+  const settings = settingsFromFlags(options, streamSettingNames);
+  if (!hasAnySetting(settings) && fencingToken === undefined)
+    throw nothingToChange([...streamSettingNames.map(settingFlagOf), '--fencing-token']);
   const { signal } = context;
-  const change = {
-    retentionAgeMs,
-    retentionBytes,
-    ...localLimitsOf(options),
-    fencingToken,
-    expectedFencingToken,
-    signal,
-  };
-  const before = changesLocalLimits(options) ? await client.streams.get(name, { signal }) : undefined;
+  const change = { ...settings, fencingToken, expectedFencingToken, signal };
+  const before = changesLocalLimits(change) ? await client.streams.get(name, { signal }) : undefined;
   const notes = before === undefined ? [] : changeNotes(before, [before], change);
   if (options.dryRun) {
     const { stream, deletes, text } = await forecastRetention(client, name, change, signal);
@@ -272,7 +260,9 @@ async function update(
     for (const note of notes) context.note(`with this change, ${note}`);
     return;
   }
-  const forecast = changesRetention ? await orUnknown(forecastRetention(client, name, change, signal)) : undefined;
+  const forecast = changesRetention(change)
+    ? await orUnknown(forecastRetention(client, name, change, signal))
+    : undefined;
   const info = await client.streams.update(name, change);
   await print(context, { ...info, retentionDeletes: forecast?.deletes }, description(info));
   if (forecast) context.note(`retention will delete ${forecast.text}`);

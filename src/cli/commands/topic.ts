@@ -1,42 +1,30 @@
-import { Option, type Command } from 'commander';
+import type { Command } from 'commander';
 import { isLogboomError, type Reason } from '../../lib/base/errors.js';
 import { topicShardsMax } from '../../lib/base/shards.js';
-import { formatRate } from '../../lib/base/units.js';
-import { timeChoices } from '../../lib/parsers/event-time/finder.js';
-import type { LogboomClient, StreamInfo, TopicInfo, UpdateTopicOptions } from '../../client/index.js';
-import {
-  makeContext,
-  positiveArgument,
-  rateArgument,
-  toJsonLine,
-  withClient,
-  withCommonOptions,
-} from '../common/context.js';
+import { hasAnySetting } from '../../lib/base/topic-settings.js';
+import type { LogboomClient, StreamInfo, TopicInfo } from '../../client/index.js';
+import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
-import { setHint, UsageError } from '../common/failure.js';
+import { setHint } from '../common/failure.js';
 import { formatBytes, formatCount, formatFields, formatTable, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { suggestName } from '../common/stream-names.js';
 import { NameArgument } from '../common/name-arguments.js';
-import { forecastTopicRetention, orUnknown, retentionRows, withRetention } from './stream-retention.js';
-import type { RetentionOptions } from './stream-retention.js';
-import {
-  changeNotes,
-  changesLocalLimits,
-  creationNotes,
-  localLimitsOf,
-  localRows,
-  withLocalLimits,
-} from './stream-tiers.js';
-import type { LocalOptions } from './stream-tiers.js';
+import { changesRetention, forecastTopicRetention, orUnknown } from './stream-retention.js';
+import { changeNotes, changesLocalLimits, creationNotes } from './stream-tiers.js';
 import { lastAppendText, noneText, print, sealedRows, streamTable } from './stream.js';
+import {
+  nothingToChange,
+  settingFlagOf,
+  settingOption,
+  settingRows,
+  settingsFromFlags,
+  shownSettingNames,
+  withSettingFlags,
+} from './topic-setting-flags.js';
 
-interface TopicOptions extends CommonOptions, RetentionOptions, LocalOptions {
+interface TopicOptions extends CommonOptions {
   readonly shards?: number;
-  readonly index?: 'on' | 'off';
-  readonly rateLimit?: number;
-  readonly time?: string;
-  readonly timeZone?: string;
   readonly ifNotExists?: boolean;
   readonly dryRun?: boolean;
 }
@@ -89,44 +77,20 @@ Examples:
     .description('create a topic')
     .argument('<name>', '1 to 255 letters, digits and . _ - / :')
     .option('--shards <count>', `1 to ${topicShardsMax} (default: 1)`, positiveArgument)
-    .addOption(indexOption('whether search keeps an index of it (default: on)'))
-    .addOption(rateOption())
+    .addOption(settingOption('indexDisabled'))
+    .addOption(settingOption('rateLimit'))
     .option('--if-not-exists', 'succeed if the topic exists, whatever its shards and retention');
-  finish(withTime(withLocalLimits(withRetention(creating))), create, createHelp);
+  finish(withSettingFlags(creating, shownSettingNames), create, createHelp);
   const listing = topic.command('list').alias('ls').description('list topics');
   finish(listing.argument('[prefix]', 'only names that begin with this'), list, listHelp);
   finish(named('describe', 'show a topic: its retention and its shards'), describe, describeHelp);
   const updating = named('update', 'add shards to a topic, or change its settings')
     .option('--shards <count>', 'increase to this many, at most 256', positiveArgument)
-    .addOption(indexOption('off deletes the search index, on builds it again'))
-    .addOption(rateOption())
+    .addOption(settingOption('indexDisabled', 'off deletes the search index, on builds it again'))
+    .addOption(settingOption('rateLimit'))
     .option('--dry-run', 'only report what retention would delete, and what would return to the disks');
-  finish(withTime(withLocalLimits(withRetention(updating))), update, updateHelp);
+  finish(withSettingFlags(updating, shownSettingNames), update, updateHelp);
   finish(named('delete', 'delete a topic with all its shards and records'), remove, deleteHelp);
-}
-
-const indexOption = (description: string): Option => new Option('--index <state>', description).choices(['on', 'off']);
-
-const rateOption = (): Option =>
-  new Option(
-    '--rate-limit <rate>',
-    'slow senders down to this for the whole topic, such as 5MB/s; none removes it',
-  ).argParser(rateArgument);
-
-const indexDisabledOf = ({ index }: TopicOptions): boolean | undefined =>
-  index === undefined ? undefined : index === 'off';
-
-function withTime(command: Command): Command {
-  return command
-    .addOption(
-      new Option('--time <mode>', 'find the event time in lines that are sent without one').choices(timeChoices),
-    )
-    .option('--time-zone <zone>', 'time zone for times without one, such as Europe/Berlin; none removes it');
-}
-
-function timeSettingOf({ time, timeZone }: TopicOptions): UpdateTopicOptions {
-  const zone = timeZone === 'local' ? new Intl.DateTimeFormat().resolvedOptions().timeZone : timeZone;
-  return { time: time === 'none' ? '' : time, timeZone: zone === 'none' ? '' : zone };
 }
 
 function run<Name>(io: CommandIo, action: Action<Name>, name: Name, options: TopicOptions): Promise<void> {
@@ -157,16 +121,9 @@ Examples:
 `;
 
 const create: Action<string> = async (client, context, name, options) => {
-  const { shards, retentionAge: retentionAgeMs, retentionBytes, ifNotExists } = options;
-  const config = { retentionAgeMs, retentionBytes, indexDisabled: indexDisabledOf(options), ...timeSettingOf(options) };
-  const info = await client.topics.create(name, {
-    shards,
-    ...config,
-    ...localLimitsOf(options),
-    rateLimit: options.rateLimit,
-    ifNotExists,
-    signal: context.signal,
-  });
+  const { shards, ifNotExists } = options;
+  const settings = settingsFromFlags(options, shownSettingNames);
+  const info = await client.topics.create(name, { shards, ...settings, ifNotExists, signal: context.signal });
   const shardsText = plural(info.shardCount, 'shard');
   await print(
     context,
@@ -227,19 +184,9 @@ function description(info: TopicInfo, columns: number | undefined): string {
     ['records', formatCount(recordsOf(info))],
     ['stored', formatBytes(storedOf(info))],
     ...sealedRows(info.shards),
-    ...retentionRows(info, ' per shard'),
-    ...localRows(info, ' per shard'),
-    ...rateRows(info),
-    ['search index', info.indexDisabled ? 'off' : 'on'],
-    ['event time', [info.time ?? 'as sent', info.timeZone].filter(Boolean).join(', ')],
+    ...settingRows(info, shownSettingNames, ' per shard'),
   ]).join('\n');
   return `${fields}\n\n${streamTable(info.shards, columns).trimEnd()}`;
-}
-
-function rateRows({ rateLimit, shardCount }: TopicInfo): [string, string][] {
-  if (rateLimit === undefined) return [];
-  const share = shardCount > 1 ? ` (${formatBytes(Math.ceil(rateLimit / shardCount))}/s per shard)` : '';
-  return [['rate limit', formatRate(rateLimit) + share]];
 }
 
 const updateHelp = `
@@ -262,31 +209,16 @@ Examples:
 `;
 
 const update: Action<string> = async (client, context, name, options) => {
-  const { shards, retentionAge: retentionAgeMs, retentionBytes } = options;
-  const changesRetention = retentionAgeMs !== undefined || retentionBytes !== undefined;
-  const indexDisabled = indexDisabledOf(options);
-  const changesLimits = changesLocalLimits(options);
-  if (
-    !changesRetention &&
-    !changesLimits &&
-    (shards ?? indexDisabled ?? options.rateLimit ?? options.time ?? options.timeZone) === undefined
-  )
-    throw new UsageError(
-      'nothing to change: give --shards, --retention-age, --retention-bytes, --local-age, --local-bytes, --rate-limit, --index, --time or --time-zone',
-    );
+  const { shards } = options;
+  const settings = settingsFromFlags(options, shownSettingNames);
+  if (shards === undefined && !hasAnySetting(settings))
+    throw nothingToChange(['--shards', ...shownSettingNames.map(settingFlagOf)]);
   const { signal } = context;
-  const change = {
-    shards,
-    retentionAgeMs,
-    retentionBytes,
-    indexDisabled,
-    ...timeSettingOf(options),
-    ...localLimitsOf(options),
-    rateLimit: options.rateLimit,
-    signal,
-  };
+  const change = { shards, ...settings, signal };
   // A topic that lacks a shard cannot be described, and the update mends that.
-  const before = changesLimits ? await client.topics.get(name, { signal }).catch(unlessShardMissing) : undefined;
+  const before = changesLocalLimits(change)
+    ? await client.topics.get(name, { signal }).catch(unlessShardMissing)
+    : undefined;
   const notes = before === undefined ? [] : changeNotes(before, before.shards, change);
   if (options.dryRun) {
     const { topic, deletes, text } = await forecastTopicRetention(client, name, change, signal);
@@ -295,7 +227,9 @@ const update: Action<string> = async (client, context, name, options) => {
     for (const note of notes) context.note(`with this change, ${note}`);
     return;
   }
-  const forecast = changesRetention ? await orUnknown(forecastTopicRetention(client, name, change, signal)) : undefined;
+  const forecast = changesRetention(change)
+    ? await orUnknown(forecastTopicRetention(client, name, change, signal))
+    : undefined;
   const info = await client.topics.update(name, change);
   await print(context, { ...info, retentionDeletes: forecast?.deletes }, description(info, context.columns));
   if (forecast) context.note(`retention will delete ${forecast.text}`);

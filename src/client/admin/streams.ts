@@ -1,5 +1,13 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import { shardIndexOf } from '../../lib/base/shards.js';
+import {
+  localLimitNames,
+  pickSettings,
+  reportedSettings,
+  streamSettingNames,
+  topicSettings,
+  type TopicSettingName,
+} from '../../lib/base/topic-settings.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
 import { ClientError } from '../common/errors.js';
 import { boundMessage, leaderNeeded } from '../wire/read-bound.js';
@@ -85,14 +93,8 @@ export class Streams {
   }
 
   async create(name: string, options: CreateStreamOptions = {}): Promise<StreamInfo & { readonly created: boolean }> {
-    const { retentionAgeMs = 0, retentionBytes = 0, fencingToken, ifNotExists = false } = options;
-    const { localAgeMs, localBytes } = options;
-    const value = {
-      name,
-      config: { retentionAgeMs, retentionBytes, localAgeMs, localBytes },
-      fencingToken,
-      ifNotExists,
-    };
+    const { fencingToken, ifNotExists = false } = options;
+    const value = { name, config: pickSettings(options, streamSettingNames), fencingToken, ifNotExists };
     const response = await this.#connection.unary(methods.CreateStream, value, {
       ...bounds(options),
       stream: name,
@@ -129,8 +131,8 @@ export class Streams {
 
   /** What is not given stays as it is. */
   async update(name: string, options: UpdateStreamOptions): Promise<StreamInfo> {
-    const { retentionAgeMs, retentionBytes, localAgeMs, localBytes, fencingToken, expectedFencingToken } = options;
-    const value = { name, retentionAgeMs, retentionBytes, localAgeMs, localBytes, fencingToken, expectedFencingToken };
+    const { fencingToken, expectedFencingToken } = options;
+    const value = { name, ...pickSettings(options, streamSettingNames), fencingToken, expectedFencingToken };
     const response = await this.#connection.unary(methods.UpdateStream, value, {
       ...bounds(options),
       stream: name,
@@ -171,25 +173,14 @@ export class Streams {
 
 export const bounds = ({ signal, deadlineMs }: CallOptions): CallOptions => ({ signal, deadlineMs });
 
-export function optionalConfigOf(
-  config: Stream['config'],
-): Pick<StreamInfo, 'time' | 'timeZone' | 'rateLimit' | keyof LocalLimits> {
-  const { time, timeZone, localAgeMs, localBytes, rateLimit } = config ?? {};
-  return {
-    ...(time && { time }),
-    ...(timeZone && { timeZone }),
-    ...(localAgeMs && { localAgeMs }),
-    ...(localBytes && { localBytes }),
-    ...(rateLimit && { rateLimit }),
-  };
-}
-
 /** A node of release 0.2.0 ignores the fields that it does not know. */
 export function requireLocalLimitsStored(info: LocalLimits & { readonly name: string }, asked: LocalLimits): void {
-  if ((!asked.localAgeMs || info.localAgeMs) && (!asked.localBytes || info.localBytes)) return;
+  const missing = localLimitNames.find((name) => asked[name] && !info[name]);
+  if (missing === undefined) return;
+  const { noun, level } = topicSettings[missing].feature;
   throw new LogboomError(
     'FEATURE_LEVEL_UNSUPPORTED',
-    `${info.name} did not take the limit of local history, which needs feature level 3: upgrade every node, then set it again`,
+    `${info.name} did not take the ${noun}, which needs feature level ${level}: upgrade every node, then set it again`,
   );
 }
 
@@ -200,10 +191,7 @@ export function infoOf(stream: Stream | undefined): StreamInfo {
     ...same,
     // Servers that do not seal send none.
     ...(remoteBytes > 0 ? { remoteBytes } : { diskBytes: same.diskBytes || same.storedBytes }),
-    retentionAgeMs: config?.retentionAgeMs ?? 0,
-    retentionBytes: config?.retentionBytes ?? 0,
-    indexDisabled: config?.indexDisabled ?? false,
-    ...optionalConfigOf(config),
+    ...(reportedSettings(config) satisfies Pick<StreamInfo, TopicSettingName>),
     createdMs: createdUnixMs,
     lastAppendMs: lastAppendUnixMs === 0 ? undefined : lastAppendUnixMs,
     // Servers that know no topics send no count.

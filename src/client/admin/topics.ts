@@ -1,18 +1,18 @@
 import { LogboomError } from '../../lib/base/errors.js';
+import {
+  optionalSettingNames,
+  pickSettings,
+  reportedSettings,
+  topicSettingNames,
+  topicSettings,
+  type TopicSettingName,
+} from '../../lib/base/topic-settings.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type { CallOptions, Connection, UnaryOptions } from '../routing/connection.js';
 import { ClientError, isUnknownMethod } from '../common/errors.js';
 import { methods, type Method } from '../../lib/proto/methods.js';
 import type { Topic } from '../../lib/proto/generated/logboom/v1/topics.js';
-import {
-  bounds,
-  infoOf,
-  listPageMax,
-  optionalConfigOf,
-  requireLocalLimitsStored,
-  type LocalLimits,
-  type StreamInfo,
-} from './streams.js';
+import { bounds, infoOf, listPageMax, requireLocalLimitsStored, type LocalLimits, type StreamInfo } from './streams.js';
 
 /** A topic as the server describes it. */
 export interface TopicInfo {
@@ -71,14 +71,8 @@ export class Topics {
   }
 
   async create(name: string, options: CreateTopicOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
-    const { shards, retentionAgeMs = 0, retentionBytes = 0, indexDisabled = false, ifNotExists = false } = options;
-    const { time, timeZone, localAgeMs, localBytes, rateLimit } = options;
-    const value = {
-      name,
-      shards,
-      config: { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit },
-      ifNotExists,
-    };
+    const { shards, ifNotExists = false } = options;
+    const value = { name, shards, config: pickSettings(options, topicSettingNames), ifNotExists };
     const response = await this.#unary(methods.CreateTopic, value, {
       ...bounds(options),
       stream: name,
@@ -120,19 +114,7 @@ export class Topics {
   }
 
   async update(name: string, options: UpdateTopicOptions): Promise<TopicInfo> {
-    const { shards, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes } = options;
-    const value = {
-      name,
-      shards,
-      retentionAgeMs,
-      retentionBytes,
-      indexDisabled,
-      time,
-      timeZone,
-      localAgeMs,
-      localBytes,
-      rateLimit: options.rateLimit,
-    };
+    const value = { name, shards: options.shards, ...pickSettings(options, topicSettingNames) };
     const call = { ...bounds(options), stream: name, idempotent: true };
     const info = topicInfoOf((await this.#unary(methods.UpdateTopic, value, call)).topic);
     requireStored(info, options);
@@ -173,27 +155,18 @@ export class Topics {
 /** A node of release 0.2.0 ignores the fields that it does not know. */
 function requireStored(info: TopicInfo, asked: UpdateTopicOptions): void {
   requireLocalLimitsStored(info, asked);
-  const missing = (['time', 'timeZone', 'rateLimit'] as const).find((name) => asked[name] && info[name] === undefined);
+  const missing = optionalSettingNames.find((name) => asked[name] && info[name] === undefined);
   if (missing === undefined) return;
-  const what = missing === 'rateLimit' ? 'rate limit' : 'time setting';
+  const { noun, level } = topicSettings[missing].feature;
   throw new LogboomError(
     'FEATURE_LEVEL_UNSUPPORTED',
-    `topic ${info.name} did not take the ${what}, which needs feature level 3: upgrade every node, then update the topic`,
+    `topic ${info.name} did not take the ${noun}, which needs feature level ${level}: upgrade every node, then update the topic`,
   );
 }
 
 function topicInfoOf(topic: Topic | undefined): TopicInfo {
   if (!topic) throw new ClientError('PROTOCOL', 'an answer without the topic');
   const { name, shardCount, config, deleting, shards } = topic;
-  const { retentionAgeMs = 0, retentionBytes = 0, indexDisabled = false } = config ?? {};
-  return {
-    name,
-    shardCount,
-    retentionAgeMs,
-    retentionBytes,
-    indexDisabled,
-    ...optionalConfigOf(config),
-    deleting,
-    shards: shards.map(infoOf),
-  };
+  const settings: Pick<TopicInfo, TopicSettingName> = reportedSettings(config);
+  return { name, shardCount, ...settings, deleting, shards: shards.map(infoOf) };
 }

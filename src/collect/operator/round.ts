@@ -6,12 +6,13 @@ import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../lib/base/problem.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
+import { topicSettings } from '../../lib/base/topic-settings.js';
 import type { LogboomClient, PipelineInfo, TopicInfo } from '../../client/index.js';
 import { keyOf } from './resources.js';
 import type { Resource } from './resources.js';
 import type { Failure, Outcome } from './status.js';
-import { isOwn, pipelineName, restPipeline, topicPrefix, wantedBy } from './wanted.js';
-import type { TopicSettings, Wanted } from './wanted.js';
+import { isOwn, pipelineName, restPipeline, specSettingNames, topicPrefix, wantedBy } from './wanted.js';
+import type { TopicSpec, Wanted } from './wanted.js';
 
 export interface RoundOptions {
   readonly client: LogboomClient;
@@ -26,21 +27,16 @@ export interface RoundOptions {
   readonly perNamespaceMax: number;
 }
 
-const fieldOfSetting = {
-  shards: 'shards',
-  retentionAgeMs: 'retention.age',
-  retentionBytes: 'retention.bytes',
-  localAgeMs: 'retention.localAge',
-  localBytes: 'retention.localBytes',
-};
-const settingNames = Object.keys(fieldOfSetting) as (keyof TopicSettings)[];
+const settingNames = ['shards', ...specSettingNames] as const;
+const specFieldOf = (name: keyof TopicSpec): string =>
+  name === 'shards' ? name : `retention.${topicSettings[name].operatorKey}`;
 
 export class Round {
   readonly #options: RoundOptions;
   readonly #pipelines = new Map<string, PipelineInfo>();
   readonly #topics = new Map<string, TopicInfo>();
   /** By topic: the resources of this round that are in force, and what they set. */
-  readonly #claims = new Map<string, { readonly name: string; readonly settings: TopicSettings }[]>();
+  readonly #claims = new Map<string, { readonly name: string; readonly settings: TopicSpec }[]>();
   readonly #counts = new Map<string, number>();
 
   constructor(options: RoundOptions) {
@@ -99,7 +95,7 @@ export class Round {
         (key) => (other.settings[key] ?? settings[key]) !== (settings[key] ?? other.settings[key]),
       );
       if (differing === undefined) continue;
-      const message = `spec.${fieldOfSetting[differing]}: the LogPipeline ${other.name} has the same topic and another value; make them equal, or leave it out here`;
+      const message = `spec.${specFieldOf(differing)}: the LogPipeline ${other.name} has the same topic and another value; make them equal, or leave it out here`;
       return { reason: 'TopicConflict', message };
     }
     this.#claims.set(topic, [...claims, { name, settings }]);
@@ -130,8 +126,8 @@ export class Round {
       (await client.topics.create(name, { ...settings, retentionAgeMs, ifNotExists: true, signal }));
     // Shards cannot be taken away, so the number is a least one.
     const next = { ...settings, shards: Math.max(settings.shards ?? 1, topic.shardCount) };
-    const present = { localAgeMs: 0, localBytes: 0, ...topic, shards: topic.shardCount };
-    if (settingNames.some((key) => next[key] !== undefined && next[key] !== present[key])) {
+    const present = { ...topic, shards: topic.shardCount };
+    if (settingNames.some((key) => next[key] !== undefined && next[key] !== (present[key] ?? 0))) {
       topic = await client.topics.update(name, { ...next, signal });
       logger.info('topic updated', { topic: name, ...next });
     }

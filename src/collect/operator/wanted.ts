@@ -3,23 +3,33 @@
  * namespace, which has no dot, underscore or wildcard, and only the fields named here are passed on.
  */
 import { createHash } from 'node:crypto';
+import { mapSettings, topicSettingNames, topicSettings } from '../../lib/base/topic-settings.js';
+import type { TopicSettings, TopicSettingsWith } from '../../lib/base/topic-settings.js';
 import type { PipelineDefinition, PipelineInfo } from '../../client/index.js';
 import { Field } from '../../server/pipelines/field.js';
 import { keyOf, specBytesMax } from './resources.js';
 import type { Resource } from './resources.js';
 
-/** What is undefined is left as the topic has it. */
-export interface TopicSettings {
+type SpecSettingName = TopicSettingsWith<{ operatorKey: string }>;
+
+/** The settings of a topic that `spec.retention` can give. */
+export const specSettingNames = topicSettingNames.filter(
+  (name): name is SpecSettingName => topicSettings[name].operatorKey !== undefined,
+);
+
+/** An undefined field leaves the topic's value unchanged. */
+export interface TopicSpec extends TopicSettings<SpecSettingName> {
   readonly shards?: number | undefined;
-  readonly retentionAgeMs?: number | undefined;
-  readonly retentionBytes?: number | undefined;
-  readonly localAgeMs?: number | undefined;
-  readonly localBytes?: number | undefined;
 }
+
+const readerOfKind = {
+  duration: (field: Field): number => field.durationMs(0, Number.MAX_SAFE_INTEGER),
+  size: (field: Field): number => field.bytes(0, Number.MAX_SAFE_INTEGER),
+};
 
 export interface Wanted {
   readonly topic: string;
-  readonly settings: TopicSettings;
+  readonly settings: TopicSpec;
   readonly consumerGroup?: string | undefined;
   readonly definition: PipelineDefinition;
 }
@@ -87,7 +97,7 @@ export function wantedBy(resource: Resource, group: string): Wanted {
     return `${topicPrefix}${namespace}.${field.text()}`;
   };
   const topic = inNamespace(spec.topic ?? new Field(name, ['metadata', 'name']));
-  const { age, bytes, localAge, localBytes } = spec.retention?.fields(['age', 'bytes', 'localAge', 'localBytes']) ?? {};
+  const retention = spec.retention?.fields(specSettingNames.map((setting) => topicSettings[setting].operatorKey));
   const { include, exclude, ...files } =
     spec.containers?.fields(['include', 'exclude', 'paths', 'excludePaths', 'encoding']) ?? {};
   const selector = (field: Field | undefined): object =>
@@ -98,10 +108,11 @@ export function wantedBy(resource: Resource, group: string): Wanted {
     topic,
     settings: {
       shards: spec.shards?.count(1, shardsMax),
-      retentionAgeMs: age?.durationMs(0, Number.MAX_SAFE_INTEGER),
-      retentionBytes: bytes?.bytes(0, Number.MAX_SAFE_INTEGER),
-      localAgeMs: localAge?.durationMs(0, Number.MAX_SAFE_INTEGER),
-      localBytes: localBytes?.bytes(0, Number.MAX_SAFE_INTEGER),
+      ...mapSettings(specSettingNames, (setting) => {
+        const { kind, operatorKey } = topicSettings[setting];
+        const field = retention?.[operatorKey];
+        return field && readerOfKind[kind](field);
+      }),
     },
     consumerGroup: spec.consumerGroup && inNamespace(spec.consumerGroup),
     definition: {

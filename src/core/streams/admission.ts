@@ -19,6 +19,7 @@ import type { StreamsLimits } from './common/limits.js';
 import { inRange } from './read/read-options.js';
 import type { VerifiedBatch } from './format/record-batch.js';
 import { validateStreamName } from '../../lib/base/stream-name.js';
+import { numericSettingNames, pickSettings, protoFieldOf, topicSettingNames } from '../../lib/base/topic-settings.js';
 import { requireEpoch } from './state/stream-table.js';
 import type { ProducerPosition, StreamConfig, StreamView } from './common/types.js';
 
@@ -55,11 +56,7 @@ export function createStreamCommand(
   limits: StreamsLimits,
 ): CreateStreamCommand {
   validateStreamName(request.name, limits.streamNameBytesMax);
-  requireUnsigned('retention_age_ms', request.config.retentionAgeMs);
-  requireUnsigned('retention_bytes', request.config.retentionBytes);
-  requireUnsigned('local_age_ms', request.config.localAgeMs ?? 0);
-  requireUnsigned('local_bytes', request.config.localBytes ?? 0);
-  requireUnsigned('rate_limit', request.config.rateLimit ?? 0);
+  requireUnsignedSettings(request.config);
   requireTextBytes('fencing_token', request.fencingToken, 0, limits.fencingTokenBytesMax);
   return { type: 'create-stream', ...request, epoch, streamsMax: limits.streamsMax };
 }
@@ -70,20 +67,13 @@ export function updateStreamCommand(
   request: UpdateStreamRequest,
   limits: StreamsLimits,
 ): UpdateStreamCommand {
-  requireUnsigned('retention_age_ms', request.retentionAgeMs ?? 0);
-  requireUnsigned('retention_bytes', request.retentionBytes ?? 0);
-  requireUnsigned('local_age_ms', request.localAgeMs ?? 0);
-  requireUnsigned('local_bytes', request.localBytes ?? 0);
+  requireUnsignedSettings(request);
   requireTextBytes('fencing_token', request.fencingToken ?? '', 0, limits.fencingTokenBytesMax);
   requireTextBytes('expected_fencing_token', request.expectedFencingToken ?? '', 0, limits.fencingTokenBytesMax);
   return {
     type: 'update-stream',
     streamId: stream.id,
-    retentionAgeMs: request.retentionAgeMs,
-    retentionBytes: request.retentionBytes,
-    indexDisabled: request.indexDisabled,
-    localAgeMs: request.localAgeMs,
-    localBytes: request.localBytes,
+    ...pickSettings(request, topicSettingNames),
     fencingToken: request.fencingToken,
     expectedFencingToken: request.expectedFencingToken,
   };
@@ -187,4 +177,8 @@ function requireTextBytes(field: string, text: string, min: number, max: number)
   throw new LogboomError('INVALID_ARGUMENT', `${field} has ${bytes} bytes; it must have ${min} to ${max}.`, {
     facts: { field, bytes, min, max },
   });
+}
+
+function requireUnsignedSettings(settings: ConfigChange): void {
+  for (const name of numericSettingNames) requireUnsigned(protoFieldOf(name), settings[name] ?? 0);
 }

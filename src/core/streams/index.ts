@@ -21,7 +21,7 @@
  */
 export { checkpointLimitsOf, defaultStreamsLimits, readLimits } from './common/limits.js';
 export type { StreamsLimits } from './common/limits.js';
-export { isTiered } from './common/types.js';
+export { isTiered } from '../../lib/base/topic-settings.js';
 export type * from './common/types.js';
 
 export { acceptOwnBatch, parseRecordBatch, verifyBatch, type RecordBatch } from './format/record-batch.js';
@@ -29,13 +29,7 @@ export type { VerifiedBatch } from './format/record-batch.js';
 
 export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';
 export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
-export {
-  isSameConfig,
-  requireIndexSwitchLevel,
-  requireLocalLimitsLevel,
-  requireRateLimitLevel,
-  requireTimeSettingLevel,
-} from './commands/stream-config.js';
+export { isSameConfig } from './commands/stream-config.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
 
 export {

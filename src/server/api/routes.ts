@@ -3,9 +3,10 @@ import { withAnySignal } from '../../lib/async/abort.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { asPartitionId } from '../../lib/base/ids.js';
 import { systemStreams, type SystemStream } from '../../lib/base/shards.js';
+import { optionalSettingNames, requireSettingLevels } from '../../lib/base/topic-settings.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
 import { methods, type Method, type MethodName } from '../../lib/proto/methods.js';
-import { checkpointPageBytesMax, requireRateLimitLevel, type ConfigChange } from '../../core/streams/index.js';
+import { checkpointPageBytesMax, type ConfigChange } from '../../core/streams/index.js';
 import type { CallContext, UnaryMethod } from './common/context.js';
 import type { ForwardedMethod } from './forwarding/forwarding.js';
 import type { Services } from './services.js';
@@ -61,7 +62,7 @@ export const checkingConfig =
     const change = configOf(request);
     requireTimeSetting(change, services.featureLevel());
     services.localLimits.require(change);
-    if (change?.rateLimit) requireRateLimitLevel(services.featureLevel());
+    requireSettingLevels(change, optionalSettingNames, services.featureLevel());
     return route(services, name, local, request)(bytes, context);
   };
 

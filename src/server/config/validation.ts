@@ -2,6 +2,7 @@
 import path from 'node:path';
 import { formatAddress, isEverywhere, isLoopback, withoutBrackets } from '../../lib/base/address.js';
 import { formatBytes } from '../../lib/base/units.js';
+import { localLimitNames } from '../../lib/base/topic-settings.js';
 import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { filesInTotalMin } from '../../lib/own-logs/limits.js';
 import { listenerViolations } from './listener-validation.js';
@@ -212,7 +213,7 @@ export function trimModeOf({ trim, cluster, snapshots }: Configuration): 'archiv
 }
 
 function tieringViolations({ newTopics, snapshots }: Configuration): Violation[] {
-  const limit = (['localAgeMs', 'localBytes'] as const).find((name) => newTopics[name] > 0);
+  const limit = localLimitNames.find((name) => newTopics[name] > 0);
   if (limit === undefined || snapshots.repository !== '') return [];
   const message = `newTopics.${limit} is set, and snapshots.repository is not: history would have nowhere to go. Set it, or leave the limit out`;
   return [{ keys: [`newTopics.${limit}`, 'snapshots.repository'], message }];

@@ -1,5 +1,6 @@
 /** The commands that a stream partition replicates. Every number is a safe non-negative integer. */
 import type { Codec } from '../../../lib/base/ports/compressor.js';
+import type { TopicSettings } from '../../../lib/base/topic-settings.js';
 import type { ProducerPosition, SealedSegment, Sharding, StreamConfig } from '../common/types.js';
 
 export interface CreateStreamCommand {
@@ -15,19 +16,9 @@ export interface CreateStreamCommand {
   readonly streamsMax: number;
 }
 
-/** Fields that are undefined stay as they are. */
-export interface ConfigChange {
-  readonly retentionAgeMs?: number | undefined;
-  readonly retentionBytes?: number | undefined;
-  readonly indexDisabled?: boolean | undefined;
-  /** An empty text removes either of these. */
-  readonly time?: string | undefined;
-  readonly timeZone?: string | undefined;
-  /** 0 removes either of these. */
-  readonly localAgeMs?: number | undefined;
-  readonly localBytes?: number | undefined;
-  /** 0 removes the limit, and its shares with it. */
-  readonly rateLimit?: number | undefined;
+/** An undefined field keeps its value, and 0, false or an empty text removes the setting. */
+export interface ConfigChange extends TopicSettings {
+  /** Removing `rateLimit` removes this field too. */
   readonly rateShares?: number | undefined;
 }
 

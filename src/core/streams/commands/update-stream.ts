@@ -1,4 +1,5 @@
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
+import { hasAnySetting } from '../../../lib/base/topic-settings.js';
 import { fencingMismatch, isShard, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { UpdateStreamCommand } from './commands.js';
@@ -36,11 +37,7 @@ export function applyUpdateStream(command: UpdateStreamCommand, context: ApplyCo
   if (command.expectedFencingToken !== undefined && command.expectedFencingToken !== stream.fencingToken) {
     return fencingMismatch(stream);
   }
-  const { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit } = command;
-  const changesConfig =
-    (retentionAgeMs ?? retentionBytes ?? indexDisabled ?? time ?? timeZone ?? localAgeMs ?? localBytes ?? rateLimit) !==
-    undefined;
-  if (changesConfig && stream.sharding !== undefined) return isShard(stream, 'update');
+  if (hasAnySetting(command) && stream.sharding !== undefined) return isShard(stream, 'update');
   stream.config = changedConfig(stream.config, command);
   stream.fencingToken = command.fencingToken ?? stream.fencingToken;
   context.streams.store(stream, context.transaction);

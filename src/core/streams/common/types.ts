@@ -3,37 +3,23 @@ import type { Reason, ErrorFacts } from '../../../lib/base/errors.js';
 import type { Lsn, Seq } from '../../../lib/base/ids.js';
 import type { Codec } from '../../../lib/base/ports/compressor.js';
 import type { PlacedSegment, SearchFacts } from '../../../lib/base/ports/segment-codec.js';
+import type { TopicSettings } from '../../../lib/base/topic-settings.js';
 import type { Erasures } from './erasures.js';
 import type { StreamFork } from './fork.js';
 import type { StreamWithResets } from './time-reset.js';
 
-export interface StreamConfig {
-  /** Records older than this, by append time, are deleted; 0 keeps them. */
+/** The settings that a stream stores. Apart from retention, a setting that is not set is absent. */
+export interface StreamConfig extends TopicSettings {
   readonly retentionAgeMs: number;
-  /** The oldest batches are deleted while the stream holds more stored bytes; 0 keeps them. */
   readonly retentionBytes: number;
-  /** Search builds no index of the stream. */
-  readonly indexDisabled?: boolean;
-  /** These two tell senders how to find event times. The log only stores them. */
-  readonly time?: string | undefined;
-  readonly timeZone?: string | undefined;
-  /**
-   * Sealed segments leave the disks for the snapshot repository when they are older than this, or while the stream takes more bytes on a
-   * disk. Undefined sets no such limit.
-   */
-  readonly localAgeMs?: number | undefined;
-  readonly localBytes?: number | undefined;
-  /** The bytes a second that the whole topic takes. The log only stores it, and the API enforces it. */
-  readonly rateLimit?: number | undefined;
-  /** How many shards share that limit. Only further shards have it, because they do not know their topic's size. */
+  /** The number of shards that share `rateLimit`. Only further shards have it, because they do not know their topic's size. */
   readonly rateShares?: number | undefined;
 }
 
-/** Whether the user has asked that the repository may be the only copy of the stream's history. */
-export const isTiered = ({
-  localAgeMs = 0,
-  localBytes = 0,
-}: Pick<StreamConfig, 'localAgeMs' | 'localBytes'>): boolean => localAgeMs > 0 || localBytes > 0;
+/** The fields that the stored layouts gained after their first version. Each layout must name all of them to compile. */
+export type LaterConfigFields = {
+  readonly [Name in Exclude<keyof StreamConfig, 'retentionAgeMs' | 'retentionBytes'>]: StreamConfig[Name];
+};
 
 /** What a stream of a topic with several shards stores about that topic. */
 export interface Sharding {

@@ -2,8 +2,9 @@
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asSeq } from '../../../lib/base/ids.js';
+import { topicSettingNames, withoutUnset, type TopicSettingName } from '../../../lib/base/topic-settings.js';
 import type { StreamFork } from '../common/fork.js';
-import { isTiered, type Sharding, type StreamConfig } from '../common/types.js';
+import type { LaterConfigFields, Sharding, StreamConfig } from '../common/types.js';
 
 const version = 1;
 /** For a stream that was restored. */
@@ -201,13 +202,23 @@ export interface StreamValue {
   readonly sharding?: Sharding | undefined;
 }
 
-/** The oldest version that can hold the value. */
+/** The first version of the layout that stores each setting. */
+const versionOfSetting: Readonly<Record<TopicSettingName, number>> = {
+  retentionAgeMs: version,
+  retentionBytes: version,
+  indexDisabled: unindexedVersion,
+  time: timedVersion,
+  timeZone: timedVersion,
+  localAgeMs: tieredVersion,
+  localBytes: tieredVersion,
+  rateLimit: limitedVersion,
+};
+
+/** Returns the oldest version that can hold the value. */
 function layoutOf({ config, sharding, forks }: StreamValue): number {
-  if (config.rateLimit) return limitedVersion;
-  if (isTiered(config)) return tieredVersion;
-  if (config.time || config.timeZone) return timedVersion;
-  if (config.indexDisabled === true) return unindexedVersion;
-  return sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
+  let layout = sharding !== undefined ? shardedVersion : forks.length > 0 ? forkedVersion : version;
+  for (const name of topicSettingNames) if (config[name]) layout = Math.max(layout, versionOfSetting[name]);
+  return layout;
 }
 
 export function encodeStreamValue(value: StreamValue): Uint8Array {
@@ -286,19 +297,19 @@ export function decodeStreamValue(bytes: Uint8Array): StreamValue {
   return { ...value, config, forks, ...sharded };
 }
 
-function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<StreamConfig> {
+function decodeOptionalConfig(reader: LayoutReader, layout: number): Partial<LaterConfigFields> {
   const [indexDisabled, time, timeZone] = [decodeFlag(reader), reader.text(), reader.text()];
   const [localAgeMs, localBytes] = layout >= tieredVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
   const [rateLimit, rateShares] = layout >= limitedVersion ? [reader.uint64(), reader.uint64()] : [0, 0];
-  return {
-    ...(indexDisabled && { indexDisabled }),
-    ...(time && { time }),
-    ...(timeZone && { timeZone }),
-    ...(localAgeMs && { localAgeMs }),
-    ...(localBytes && { localBytes }),
-    ...(rateLimit && { rateLimit }),
-    ...(rateShares && { rateShares }),
-  };
+  return withoutUnset<LaterConfigFields>({
+    indexDisabled,
+    time,
+    timeZone,
+    localAgeMs,
+    localBytes,
+    rateLimit,
+    rateShares,
+  });
 }
 
 function decodeSharding(reader: LayoutReader): Sharding {

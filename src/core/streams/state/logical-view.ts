@@ -2,7 +2,7 @@
 import type { Lsn } from '../../../lib/base/ids.js';
 import { asLsn } from '../../../lib/base/ids.js';
 import type { LogicalView, StateScan } from '../../../lib/base/state-machine.js';
-import { isTiered } from '../common/types.js';
+import { isTiered } from '../../../lib/base/topic-settings.js';
 import { decodeBatchValue, decodeProducerBatchValue, decodeStreamValue } from '../format/index-values.js';
 import { batchKey, keyEndSeq, keyFirstSeq, keyProducerLsn, Keyspace, keyStreamId } from '../format/keys.js';
 import { decodeSegmentValue } from '../format/segment-values.js';

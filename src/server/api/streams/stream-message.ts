@@ -1,4 +1,5 @@
 /** A stream as the API describes it. */
+import { reportedSettings, type TopicSettingName, type TopicSettings } from '../../../lib/base/topic-settings.js';
 import type { Sealing } from '../../../core/sealing/sealing.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
@@ -6,12 +7,19 @@ import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
 export type TierSizes = Pick<Sealing, 'bytesOf'>;
 
+/** The signature compiles only while the proto's StreamConfig and the table of settings have the same fields. */
+export function configMessage(
+  config: TopicSettings<keyof messages.StreamConfig>,
+): Pick<messages.StreamConfig, TopicSettingName> {
+  return reportedSettings(config);
+}
+
 export function streamMessage(stream: StreamView, replica: StreamsReplica, tiers: TierSizes): messages.Stream {
   return {
     name: stream.name,
     epoch: stream.epoch,
     partition: replica.partitionId,
-    config: { indexDisabled: false, ...stream.config },
+    config: configMessage(stream.config),
     firstSeq: stream.firstSeq,
     nextSeq: stream.nextSeq,
     storedBytes: stream.storedBytes,

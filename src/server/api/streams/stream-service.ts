@@ -13,13 +13,19 @@ import {
   forkSeqOf,
   getProducer,
   historyReader,
-  isTiered,
   requireStream,
   resetTimeCommand,
   restoreTimeMs,
   updateStreamCommand,
 } from '../../../core/streams/index.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
+import {
+  mapSettings,
+  numericSettingNames,
+  pickSettings,
+  streamSettingNames,
+  topicSettings,
+} from '../../../lib/base/topic-settings.js';
 import type {
   Sharding,
   StreamConfig,
@@ -121,17 +127,9 @@ export class StreamMethods {
   ): Promise<messages.UpdateStreamResponse> {
     const { router, limits } = this.#parts;
     const replica = router.replicaOfStream(request.name);
-    const { retentionAgeMs, retentionBytes, indexDisabled, fencingToken, expectedFencingToken } = request;
-    const { localAgeMs, localBytes } = request;
-    const changes = {
-      retentionAgeMs,
-      retentionBytes,
-      indexDisabled,
-      localAgeMs,
-      localBytes,
-      fencingToken,
-      expectedFencingToken,
-    };
+    const { fencingToken, expectedFencingToken } = request;
+    const settings = pickSettings(request, [...streamSettingNames, 'indexDisabled']);
+    const changes = { ...settings, fencingToken, expectedFencingToken };
     const command = await fromNewestState(
       replica,
       () => updateStreamCommand(requireStream(replica.machine, request.name), changes, limits),
@@ -246,11 +244,13 @@ export class StreamMethods {
       : undefined;
   }
 
-  /** Below level 3 no stream has local limits or a rate limit, so there is none to remove. */
+  /** Drops the removal of limits that the cluster's feature level cannot encode. No stream can have such a limit yet. */
   #withoutNoLimits(command: StreamsCommand): StreamsCommand {
     if (command.type !== 'update-stream' && command.type !== 'update-shard') return command;
-    if (isTiered(command) || command.rateLimit || this.#parts.featureLevel() >= thirdFeatureLevel) return command;
-    return { ...command, localAgeMs: undefined, localBytes: undefined, rateLimit: undefined };
+    const level = this.#parts.featureLevel();
+    const unsupported = numericSettingNames.filter((name) => (topicSettings[name].feature?.level ?? 0) > level);
+    if (unsupported.some((name) => command[name])) return command;
+    return { ...command, ...mapSettings(unsupported, () => undefined) };
   }
 
   /** Level 1 has no switch of the index, and needs none to leave the index on. */

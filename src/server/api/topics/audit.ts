@@ -8,6 +8,7 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Counter } from '../../../lib/base/ports/metrics.js';
 import { auditTopic, isSystemStream, topicOfStream } from '../../../lib/base/shards.js';
+import { protoFieldOf } from '../../../lib/base/topic-settings.js';
 import type { UpdateStreamRequest } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type { UpdateTopicRequest } from '../../../lib/proto/generated/logboom/v1/topics.js';
 import { anyone } from '../../auth/authenticator.js';
@@ -183,9 +184,6 @@ function changesOf(request: Update, stream: StreamView | undefined): Record<stri
         ([field, to]) =>
           !notConfiguration.has(field) && to !== undefined && (to || undefined) !== (before[field] || undefined),
       )
-      .map(([field, to]) => [
-        field.replaceAll(/[A-Z]/g, (letter) => `_${letter.toLowerCase()}`),
-        { from: before[field] ?? null, to },
-      ]),
+      .map(([field, to]) => [protoFieldOf(field), { from: before[field] ?? null, to }]),
   );
 }

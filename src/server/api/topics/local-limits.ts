@@ -1,11 +1,17 @@
 /** The limits beyond which a topic's history leaves the disks: who may set them, and their default. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
-import { isTiered, requireLocalLimitsLevel, type StreamConfig } from '../../../core/streams/index.js';
+import {
+  isTiered,
+  localLimitNames,
+  mapSettings,
+  pickSettings,
+  requireSettingLevels,
+  type LocalLimitSettings,
+} from '../../../lib/base/topic-settings.js';
+import type { StreamConfig } from '../../../core/streams/index.js';
 import type { Configuration } from '../../config/index.js';
 import { systemTopics } from './system-topics.js';
-
-type Limits = Pick<StreamConfig, 'localAgeMs' | 'localBytes'>;
 
 export class LocalLimits {
   readonly #configuration: Configuration;
@@ -22,9 +28,9 @@ export class LocalLimits {
    *
    * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED, REPOSITORY_NOT_CONFIGURED
    */
-  require(change: Limits | undefined): void {
+  require(change: LocalLimitSettings | undefined): void {
     if (change === undefined || !isTiered(change)) return;
-    requireLocalLimitsLevel(this.#featureLevel());
+    requireSettingLevels(change, localLimitNames, this.#featureLevel());
     const { snapshots, nodeId } = this.#configuration;
     if (snapshots.repository !== '') return;
     throw new LogboomError(
@@ -34,15 +40,13 @@ export class LocalLimits {
   }
 
   /** There is none during an upgrade, because a default must not keep a topic from being created. */
-  defaultOf(topic: string): Limits {
+  defaultOf(topic: string): LocalLimitSettings {
     if (systemTopics.has(topic) || this.#featureLevel() < thirdFeatureLevel) return {};
-    const { localAgeMs, localBytes } = this.#configuration.newTopics;
-    return { localAgeMs, localBytes };
+    return pickSettings(this.#configuration.newTopics, localLimitNames);
   }
 }
 
 /** Takes each limit that `config` does not name from `others`. */
-export function withLimitsOf(config: StreamConfig, others: Limits): StreamConfig {
-  const { localAgeMs = others.localAgeMs, localBytes = others.localBytes } = config;
-  return { ...config, localAgeMs, localBytes };
+export function withLimitsOf(config: StreamConfig, others: LocalLimitSettings): StreamConfig {
+  return { ...config, ...mapSettings(localLimitNames, (name) => config[name] ?? others[name]) };
 }

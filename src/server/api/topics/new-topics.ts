@@ -4,6 +4,7 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Configuration } from '../../config/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
 import type { CallContext } from '../common/context.js';
+import { configMessage } from '../streams/stream-message.js';
 import { systemTopics } from './system-topics.js';
 import type { TopicCatalog } from './topic-catalog.js';
 import type { TopicChanges } from './topic-changes.js';
@@ -38,7 +39,7 @@ export class NewTopics {
     if (!systemTopics.has(name) && !context.caller.mayOn(name, this.rightsToCreate))
       throw mayNotCreate(name, 'newTopics.right');
     const { shards, retentionAgeMs, retentionBytes } = systemTopics.get(name) ?? this.#settings;
-    const config = { retentionAgeMs, retentionBytes, indexDisabled: false };
+    const config = configMessage({ retentionAgeMs, retentionBytes });
     const create = async (count: number): Promise<messages.EnsureTopicResponse> => {
       try {
         return await topics.create({ name, shards: count, config, ifNotExists: true }, context);

@@ -4,9 +4,9 @@
  */
 import { GrpcStatus } from '../../../lib/base/errors.js';
 import { firstFeatureLevel } from '../../../lib/base/feature-level.js';
+import { requireSettingLevels, topicSettingNames } from '../../../lib/base/topic-settings.js';
 import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
-import { requireIndexSwitchLevel } from '../../../core/streams/index.js';
 import type { CallContext } from '../common/context.js';
 import { ForwardedError } from '../common/forwarded-error.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
@@ -29,7 +29,7 @@ export class ReleasedLeader {
   async create(asked: messages.CreateTopicRequest, context: CallContext): Promise<messages.CreateTopicResponse> {
     const { name, shards, config, ifNotExists } = asked;
     requireOneShard(name, shards === 0 ? 1 : shards);
-    if (config?.indexDisabled === true) requireIndexSwitchLevel(firstFeatureLevel);
+    requireSettingLevels(config, topicSettingNames, firstFeatureLevel);
     const request = { name, config, fencingToken: '', ifNotExists };
     const call = { method: 'CreateStream', request, context } as const;
     const { stream, created } = await callLeaderOf(this.#forwarding, call, () => this.#streams.createStream(request));
@@ -46,7 +46,7 @@ export class ReleasedLeader {
   async update(asked: messages.UpdateTopicRequest, context: CallContext): Promise<messages.UpdateTopicResponse> {
     const { shards = 1, ...request } = asked;
     requireOneShard(request.name, shards);
-    if (request.indexDisabled === true) requireIndexSwitchLevel(firstFeatureLevel);
+    requireSettingLevels(request, topicSettingNames, firstFeatureLevel);
     const call = { method: 'UpdateStream', request, context } as const;
     const { stream } = await callLeaderOf(this.#forwarding, call, () => this.#streams.updateStream(request, context));
     return { topic: topicOf(stream) };

@@ -2,6 +2,12 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
+import {
+  mapSettings,
+  optionalSettingNames,
+  unsetValueOf,
+  type TopicSettingName,
+} from '../../../lib/base/topic-settings.js';
 import type {
   DeleteStreamRequest,
   DeleteStreamResponse,
@@ -11,10 +17,11 @@ import type { GetShardPlanResponse } from '../../../lib/proto/generated/logboom/
 import { isSameConfig, requireEpoch, type StreamView } from '../../../core/streams/index.js';
 import type { CallContext } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
+import { configMessage } from '../streams/stream-message.js';
 import type { StreamMethods } from '../streams/stream-service.js';
 import { callLeaderOf } from './shard-calls.js';
 
-export const defaultConfig: StreamConfig = { retentionAgeMs: 0, retentionBytes: 0, indexDisabled: false };
+export const defaultConfig: StreamConfig = configMessage({});
 
 /** The stream was not as the proposer had seen it, and nothing was changed: look again. */
 export const isOvertaken = (error: unknown): boolean =>
@@ -63,8 +70,7 @@ export class ShardSync {
     const first = await this.#streams.newest(topic, signal);
     if (first?.sharding === undefined) return noPlan;
     const { topicId, revision, plannedShards, isDeleting } = first.sharding;
-    if (!isDeleting)
-      return { ...noPlan, topicId, revision, plannedShards, config: { ...defaultConfig, ...first.config } };
+    if (!isDeleting) return { ...noPlan, topicId, revision, plannedShards, config: configMessage(first.config) };
     // The mark has the epoch in which the deletion began. A restore since then may have brought shards of a later topic.
     if (topicId === first.epoch) return { ...noPlan, sparesRestoredShards: false };
     return { ...noPlan, deletedTopicIds: topicIdsOf(first) };
@@ -137,12 +143,11 @@ export class ShardSync {
         streamId: shard.id,
         expectedRevision,
         ...config,
-        // An empty text or 0 removes a setting. It is sent only to a shard that has one, because it needs feature level 3.
-        time: config.time ?? (shard.config.time && ''),
-        timeZone: config.timeZone ?? (shard.config.timeZone && ''),
-        localAgeMs: config.localAgeMs ?? (shard.config.localAgeMs && 0),
-        localBytes: config.localBytes ?? (shard.config.localBytes && 0),
-        rateLimit: config.rateLimit ?? (shard.config.rateLimit && 0),
+        // A removal is sent only to a shard that has the setting, because even a removal needs the setting's feature level.
+        ...mapSettings<TopicSettingName>(
+          optionalSettingNames,
+          (setting) => config[setting] ?? (shard.config[setting] && unsetValueOf(setting)),
+        ),
         sharding,
       });
       if (shard.sharding?.topicId !== topicId) this.#reportTakenIn(shard);

@@ -1,8 +1,9 @@
 /** Checks a topic's setting for event times. */
 import { LogboomError } from '../../../lib/base/errors.js';
+import { requireSettingLevel } from '../../../lib/base/topic-settings.js';
 import { timeModes } from '../../../lib/parsers/event-time/finder.js';
 import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
-import { requireTimeSettingLevel, type ConfigChange } from '../../../core/streams/index.js';
+import type { ConfigChange } from '../../../core/streams/index.js';
 
 /**
  * The node that takes the request checks it, because a leader of an older release would ignore the setting.
@@ -16,7 +17,7 @@ export function requireTimeSetting(change: ConfigChange | undefined, featureLeve
   // Nodes and senders would each mean another zone by `local`.
   if (timeZone && (timeZone === 'local' || findTimeZone(timeZone) === undefined))
     throw invalid('time_zone', timeZone, 'give a name such as Europe/Berlin, or an offset such as +05:30');
-  if ((time ?? timeZone) !== undefined) requireTimeSettingLevel(featureLevel);
+  if ((time ?? timeZone) !== undefined) requireSettingLevel('time', featureLevel);
 }
 
 function invalid(field: string, value: string, advice: string): LogboomError {

@@ -9,6 +9,7 @@
  */
 import { isLogboomError, LogboomError, outcomeUnknown } from '../../../lib/base/errors.js';
 import { shardName, topicShardsMax } from '../../../lib/base/shards.js';
+import { pickSettings, topicSettingNames } from '../../../lib/base/topic-settings.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/topics.js';
 import { isSameConfig, requireEpoch, validateTopicName } from '../../../core/streams/index.js';
 import type { ConfigChange, Sharding, StreamView } from '../../../core/streams/index.js';
@@ -112,8 +113,7 @@ export class TopicChanges {
   }
 
   async #writePlan(first: StreamView, request: messages.UpdateTopicRequest): Promise<StreamView> {
-    const { name, retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit } =
-      request;
+    const { name } = request;
     const { shardCount, plannedShards, isDeleting } = first.sharding ?? shardingOfOne(first.epoch);
     const { shards = shardCount } = request;
     if (isDeleting) throw topicNotFound(name, first);
@@ -124,7 +124,7 @@ export class TopicChanges {
         { facts: { field: 'shards', value: shards, min: shardCount, max: topicShardsMax } },
       );
     }
-    const config = { retentionAgeMs, retentionBytes, indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit };
+    const config = pickSettings(request, topicSettingNames);
     if (first.sharding !== undefined || shards > 1) {
       return this.#write(first, { plannedShards: Math.max(plannedShards, shards) }, config);
     }

@@ -1,25 +1,30 @@
 /** Topics and the status of the cluster: the methods of the gRPC API, with the field names of proto/. */
 import { z } from 'zod';
+import {
+  mapSettings,
+  protoFieldOf,
+  topicSettingNames,
+  topicSettings,
+  type TopicSettingName,
+  type TopicSettings,
+} from '../../../lib/base/topic-settings.js';
 import type { Api } from '../../../server/api/api.js';
 import { leaderOf } from '../../../server/api/diagnosis/reports.js';
 import { withoutRepository } from '../../../server/api/diagnosis/trim-advice.js';
 import { explainTrim } from '../../../server/api/diagnosis/trim-explanation.js';
-import type { UpdateTopicRequest } from '../../../lib/proto/generated/logboom/v1/topics.js';
 import type { Route } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
 
 const uint32Max = 0xffff_ffff;
 
+const unsigned = z.int().min(0);
+const schemaOfKind = { duration: unsigned, size: unsigned, rate: unsigned, boolean: z.boolean(), text: z.string() };
+
 const topicChange = z.strictObject({
   shards: z.int().min(1).max(uint32Max).optional(),
-  retention_age_ms: z.int().min(0).optional(),
-  retention_bytes: z.int().min(0).optional(),
-  index_disabled: z.boolean().optional(),
-  time: z.string().optional(),
-  time_zone: z.string().optional(),
-  local_age_ms: z.int().min(0).optional(),
-  local_bytes: z.int().min(0).optional(),
-  rate_limit: z.int().min(0).optional(),
+  ...Object.fromEntries(
+    topicSettingNames.map((name) => [protoFieldOf(name), schemaOfKind[topicSettings[name].kind].optional()]),
+  ),
 });
 const newTopic = topicChange.extend({ name: z.string(), if_not_exists: z.boolean().optional() });
 
@@ -63,15 +68,6 @@ export function adminRoutes(api: Api): Route[] {
   ];
 }
 
-function configOf(body: z.infer<typeof topicChange>): Omit<UpdateTopicRequest, 'name' | 'shards'> {
-  return {
-    retentionAgeMs: body.retention_age_ms,
-    retentionBytes: body.retention_bytes,
-    indexDisabled: body.index_disabled,
-    time: body.time,
-    timeZone: body.time_zone,
-    localAgeMs: body.local_age_ms,
-    localBytes: body.local_bytes,
-    rateLimit: body.rate_limit,
-  };
+function configOf(body: Readonly<Record<string, TopicSettings[TopicSettingName]>>): TopicSettings {
+  return mapSettings(topicSettingNames, (name) => body[protoFieldOf(name)]);
 }

@@ -7,8 +7,7 @@ import { brokerConfigsOf, configsOf, retentionChangeOf, retentionOf } from './to
 import { eachTopic, failureOf, findTopic, requireAdmin } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
-import type { LocalLimits } from './tier-configs.js';
-import type { ConfigChange, ConfigEntry, Retention } from './topic-configs.js';
+import type { ConfigChange, ConfigEntry, KafkaSettings } from './topic-configs.js';
 import type { ClusterParts } from './topics.js';
 
 const resourceTypes = { topic: 2, broker: 4 };
@@ -73,7 +72,7 @@ async function alter(
   parts: ClusterParts,
   { resources, validateOnly }: Alteration,
   call: KafkaCall,
-  changeOf: (configs: readonly ConfigChange[], present: LocalLimits) => Partial<Retention>,
+  changeOf: (configs: readonly ConfigChange[], present: KafkaSettings) => KafkaSettings,
 ): Promise<{ responses: Resource[] }> {
   const counts = new Map<string, number>();
   for (const key of resources.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1);

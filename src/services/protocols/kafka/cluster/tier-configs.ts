@@ -1,16 +1,14 @@
 /** Kafka's configs of tiered storage, and the local limits that they stand for. */
+import {
+  isTiered,
+  localLimitNames,
+  mapSettings,
+  type LocalLimitSettings,
+} from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import type { Configuration } from '../../../../server/config/index.js';
-import type { StreamConfig } from '../../../../lib/proto/generated/logboom/v1/streams.js';
-
-export type LocalLimits = Pick<StreamConfig, 'localAgeMs' | 'localBytes'>;
 
 export const switchName = 'remote.storage.enable';
-
-export const limitNames = new Map<string, keyof LocalLimits>([
-  ['local.retention.bytes', 'localBytes'],
-  ['local.retention.ms', 'localAgeMs'],
-]);
 
 /** Kafka's value for a local limit that equals the retention. */
 export const asRetention = -2;
@@ -18,12 +16,10 @@ export const asRetention = -2;
 /** Stands for the switch without a limit, because a topic stores only limits. No history gets this old. */
 const centuryMs = 36_500 * 86_400_000;
 
-export const noLimits: LocalLimits = { localAgeMs: 0, localBytes: 0 };
-
-export const isOn = ({ localAgeMs = 0, localBytes = 0 }: LocalLimits): boolean => localAgeMs > 0 || localBytes > 0;
+export const noLimits: LocalLimitSettings = mapSettings(localLimitNames, () => 0);
 
 /** 0 for none. */
-export function shownLimit(limits: LocalLimits, field: keyof LocalLimits): number {
+export function shownLimit(limits: LocalLimitSettings, field: keyof LocalLimitSettings): number {
   return field === 'localAgeMs' && limits[field] === centuryMs ? 0 : (limits[field] ?? 0);
 }
 
@@ -34,17 +30,21 @@ export function shownLimit(limits: LocalLimits, field: keyof LocalLimits): numbe
  * @param present the limits that hold where the request names none
  * @throws Refusal
  */
-export function switched(value: string | null | undefined, named: LocalLimits, present: LocalLimits): LocalLimits {
+export function switched(
+  value: string | null | undefined,
+  named: LocalLimitSettings,
+  present: LocalLimitSettings,
+): LocalLimitSettings {
   if (value === undefined) return named;
   const word = value?.trim().toLowerCase() ?? 'false';
   if (word === 'false') return noLimits;
   if (word !== 'true') throw new Refusal(ErrorCode.invalidConfig, `${switchName} is true or false`);
-  return isOn({ ...present, ...named }) ? named : { ...named, localAgeMs: centuryMs };
+  return isTiered({ ...present, ...named }) ? named : { ...named, localAgeMs: centuryMs };
 }
 
 /** The API checks it too, but is not called if the request is only to be validated. @throws Refusal */
-export function requireRepository({ snapshots }: Configuration, change: LocalLimits): void {
-  if (!isOn(change) || snapshots.repository !== '') return;
+export function requireRepository({ snapshots }: Configuration, change: LocalLimitSettings): void {
+  if (!isTiered(change) || snapshots.repository !== '') return;
   const problem = `${switchName} and local.retention.* need a snapshot repository: set snapshots.repository on every node`;
   throw new Refusal(ErrorCode.invalidConfig, problem);
 }

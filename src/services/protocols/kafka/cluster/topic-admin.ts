@@ -1,6 +1,7 @@
 /** CreateTopics, CreatePartitions and DeleteTopics. Each is answered when it is done, whatever its timeout. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
+import { localLimitNames, pickSettings } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
@@ -66,8 +67,8 @@ async function create(
   if (replicationFactor < 1 && replicationFactor !== -1) {
     throw new Refusal(ErrorCode.invalidReplicationFactor, 'the replication factor is at least 1, or -1');
   }
-  const { localAgeMs, localBytes } = parts.configuration.newTopics;
-  const config = newRetentionOf(configs, { localAgeMs, localBytes });
+  const defaults = pickSettings(parts.configuration.newTopics, localLimitNames);
+  const config = newRetentionOf(configs, defaults);
   requireRepository(parts.configuration, config);
   const answer = validateOnly ? undefined : await parts.api.call('CreateTopic', { name, shards, config }, context);
   const isNew = answer?.created ?? (await isMissing(parts, name, context));
@@ -77,7 +78,7 @@ async function create(
     topicId: topicIdOf(name),
     numPartitions: shards,
     replicationFactor: replicas,
-    configs: configsOf(parts.configuration, answer?.topic?.config ?? { localAgeMs, localBytes, ...config }),
+    configs: configsOf(parts.configuration, answer?.topic?.config ?? { ...defaults, ...config }),
   };
 }
 

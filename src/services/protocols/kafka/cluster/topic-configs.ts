@@ -1,11 +1,27 @@
 /** Kafka's configs, and the retention and the settings that they stand for. */
+import {
+  isTiered,
+  localLimitNames,
+  mapSettings,
+  topicSettingNames,
+  topicSettings,
+} from '../../../../lib/base/topic-settings.js';
+import type { LocalLimitSettings, TopicSettings, TopicSettingsWith } from '../../../../lib/base/topic-settings.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
-import { asRetention, isOn, limitNames, noLimits, shownLimit, switched, switchName } from './tier-configs.js';
-import type { LocalLimits } from './tier-configs.js';
+import { asRetention, noLimits, shownLimit, switched, switchName } from './tier-configs.js';
 import type { Configuration } from '../../../../server/config/index.js';
-import type { StreamConfig } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 
-export type Retention = Pick<StreamConfig, 'retentionAgeMs' | 'retentionBytes'> & LocalLimits;
+type KafkaSettingName = TopicSettingsWith<{ kafkaConfig: string }>;
+
+/** The settings of a topic that have a Kafka config. */
+export type KafkaSettings = TopicSettings<KafkaSettingName>;
+
+const kafkaSettingNames = topicSettingNames.filter(
+  (name): name is KafkaSettingName => topicSettings[name].kafkaConfig !== undefined,
+);
+
+const isLocalLimit = (setting: KafkaSettingName): setting is keyof LocalLimitSettings =>
+  localLimitNames.some((name) => name === setting);
 
 /** They tune how Kafka stores and replicates, and tools set them out of habit. */
 const ignored = new Set([
@@ -31,11 +47,6 @@ const fixed = new Map([
   ['message.timestamp.type', 'CreateTime'],
 ]);
 
-const retentionNames = new Map<string, 'retentionAgeMs' | 'retentionBytes'>([
-  ['retention.bytes', 'retentionBytes'],
-  ['retention.ms', 'retentionAgeMs'],
-]);
-
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 };
 
 export interface ConfigChange {
@@ -47,31 +58,30 @@ export interface ConfigChange {
 }
 
 /** What the configs leave out has no limit. @throws Refusal */
-export function retentionOf(configs: readonly ConfigChange[]): Retention {
+export function retentionOf(configs: readonly ConfigChange[]): KafkaSettings {
   return { ...noLimits, ...newRetentionOf(configs, noLimits) };
 }
 
 /** The same for a new topic, whose local limits are left to the server's `defaults`. @throws Refusal */
-export function newRetentionOf(configs: readonly ConfigChange[], defaults: LocalLimits): Retention {
-  return { retentionAgeMs: 0, retentionBytes: 0, ...retentionChangeOf(configs, defaults) };
+export function newRetentionOf(configs: readonly ConfigChange[], defaults: LocalLimitSettings): KafkaSettings {
+  const others = kafkaSettingNames.filter((name) => !isLocalLimit(name));
+  return { ...mapSettings(others, () => 0), ...retentionChangeOf(configs, defaults) };
 }
 
 /** Only what the configs name. @throws Refusal */
-export function retentionChangeOf(configs: readonly ConfigChange[], present: LocalLimits): Partial<Retention> {
-  const change: { retentionAgeMs?: number; retentionBytes?: number } = {};
-  const local: { localAgeMs?: number; localBytes?: number } = {};
+export function retentionChangeOf(configs: readonly ConfigChange[], present: LocalLimitSettings): KafkaSettings {
+  const change: Partial<Record<KafkaSettingName, number>> = {};
   let switchValue: string | null | undefined;
   for (const config of configs) {
     const { name } = config;
     const value = valueAfter(config);
-    const field = retentionNames.get(name);
-    const localField = limitNames.get(name);
-    if (field !== undefined) change[field] = limitOf(name, value);
-    else if (localField !== undefined) local[localField] = value === `${asRetention}` ? 0 : limitOf(name, value);
+    const setting = kafkaSettingNames.find((each) => topicSettings[each].kafkaConfig === name);
+    if (setting !== undefined)
+      change[setting] = isLocalLimit(setting) && value === `${asRetention}` ? 0 : limitOf(name, value);
     else if (name === switchName) switchValue = value;
     else if (value !== null && !ignored.has(name) && fixed.get(name) !== value) throw unsupported(name);
   }
-  return { ...change, ...switched(switchValue, local, present) };
+  return { ...change, ...switched(switchValue, change, present) };
 }
 
 /** The only list is `cleanup.policy`, which stays `delete`. */
@@ -129,20 +139,19 @@ function entry(name: string, value: string | number | boolean, configSource: num
 }
 
 /** None is read-only: tools send back what they were told, and that is accepted. */
-export function configsOf({ limits }: Configuration, retention: Partial<Retention> = {}): ConfigEntry[] {
-  return [
-    ...[...fixed].map(([name, value]) => entry(name, value, sources.default)),
-    ...[...limitNames].map(([name, field]) => {
-      const limit = shownLimit(retention, field);
-      return limit === 0 ? entry(name, asRetention, sources.default) : entry(name, limit, sources.topic);
-    }),
+export function configsOf({ limits }: Configuration, settings: KafkaSettings = {}): ConfigEntry[] {
+  const variable = [
+    ...kafkaSettingNames.map((name) => settingEntry(name, settings)),
     entry('max.message.bytes', limits.batchBytes, sources.default),
-    entry(switchName, isOn(retention), isOn(retention) ? sources.topic : sources.default),
-    ...[...retentionNames].map(([name, field]) => {
-      const limit = retention[field] ?? 0;
-      return limit === 0 ? entry(name, -1, sources.default) : entry(name, limit, sources.topic);
-    }),
-  ];
+    entry(switchName, isTiered(settings), isTiered(settings) ? sources.topic : sources.default),
+  ].sort((left, right) => (left.name < right.name ? -1 : 1));
+  return [...[...fixed].map(([name, value]) => entry(name, value, sources.default)), ...variable];
+}
+
+function settingEntry(name: KafkaSettingName, settings: KafkaSettings): ConfigEntry {
+  const { kafkaConfig } = topicSettings[name];
+  const [limit, unlimited] = isLocalLimit(name) ? [shownLimit(settings, name), asRetention] : [settings[name], -1];
+  return limit ? entry(kafkaConfig, limit, sources.topic) : entry(kafkaConfig, unlimited, sources.default);
 }
 
 /** The settings that a Kafka client meets, under Kafka's names. */
