@@ -21,7 +21,7 @@ const behindPorts = [
   'src/lib/proto/**/*.ts',
   'src/server/cluster/**/*.ts',
   'src/server/api/**/*.ts',
-  'src/server/config/{validation,setting-kinds,settings}.ts',
+  'src/server/config/{validation,setting-*,settings,*-settings}.ts',
   'src/lib/platform/checksummed-json.ts',
   'src/node/{cluster-access,free-space-monitor,health,node-storage,node-server,stop-sequence}.ts',
   'src/services/protocols/grpc/handlers.ts',

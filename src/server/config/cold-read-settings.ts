@@ -1,7 +1,6 @@
 /** The settings of reading history that only the snapshot repository has. Part of the table in settings.ts. */
 import { bytes, integer } from './setting-kinds.js';
-
-const mib = 2 ** 20;
+import { mib } from './setting-units.js';
 
 export const coldReadSettings = {
   coldReads: {

@@ -1,6 +1,6 @@
 /** docs/reference/configuration.md, from the table of settings. */
-import { settingEntries } from './settings.js';
-import type { SettingEntry } from './settings.js';
+import { settingEntries } from './setting-entries.js';
+import type { SettingEntry } from './setting-entries.js';
 
 const introduction = `# Configuration
 

@@ -1,12 +1,7 @@
 /** The settings of the listeners for senders, and of what they share. Part of the table in settings.ts. */
 import { bytes, durationMs, file, flag, flagOrAuto, integer, optionalInteger, text } from './setting-kinds.js';
 import type { Setting } from './setting-kinds.js';
-
-const kib = 2 ** 10;
-const mib = 2 ** 20;
-const gib = 2 ** 30;
-const secondMs = 1000;
-const minuteMs = 60 * secondMs;
+import { gib, kib, mib, minuteMs, secondMs } from './setting-units.js';
 
 /** Where each listens unless told otherwise: so far above the port of gRPC. */
 export const listenerPortOffsets = { api: 3, kafka: 4, postgres: 5, syslog: 6, lumberjack: 7 } as const;

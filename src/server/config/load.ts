@@ -4,9 +4,10 @@ import { LogboomError } from '../../lib/base/errors.js';
 import { findViolations } from './validation.js';
 import { memoryBudgets } from './memory-budgets.js';
 import { isServiceLink } from './service-links.js';
-import { settingEntries } from './settings.js';
+import { settingEntries } from './setting-entries.js';
 import { nearestName } from '../../lib/base/suggest.js';
-import type { Configuration, SettingEntry } from './settings.js';
+import type { SettingEntry } from './setting-entries.js';
+import type { Configuration } from './settings.js';
 
 export interface ConfigurationSources {
   /** A configuration file, YAML or JSON; `path` is for messages. */

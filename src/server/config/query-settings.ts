@@ -1,10 +1,6 @@
 /** The settings of search. Part of the table in settings.ts. */
 import { bytes, durationMs, integer } from './setting-kinds.js';
-
-const kib = 2 ** 10;
-const mib = 2 ** 20;
-const gib = 2 ** 30;
-const minuteMs = 60_000;
+import { gib, kib, mib, minuteMs } from './setting-units.js';
 
 export const querySettings = {
   query: {

@@ -1,9 +1,6 @@
 /** The settings of sealing. Part of the table in settings.ts. */
 import { bytes, durationMs, flag, integer } from './setting-kinds.js';
-
-const kib = 2 ** 10;
-const mib = 2 ** 20;
-const dayMs = 24 * 60 * 60_000;
+import { dayMs, kib, mib } from './setting-units.js';
 
 export const sealingSettings = {
   sealing: {

@@ -1,9 +1,6 @@
 /** The settings of SQL. Part of the table in settings.ts. */
 import { bytes, durationMs, integer } from './setting-kinds.js';
-
-const mib = 2 ** 20;
-const gib = 2 ** 30;
-const minuteMs = 60_000;
+import { gib, mib, minuteMs } from './setting-units.js';
 
 export const sqlSettings = {
   sql: {

@@ -1,10 +1,9 @@
 /** The settings of topics that are created without their own. Part of the table in settings.ts. */
 import { topicShardsMax } from '../../lib/base/shards.js';
 import { bytes, durationMs, integer, oneOf } from './setting-kinds.js';
+import { dayMs } from './setting-units.js';
 
-const dayMs = 24 * 60 * 60_000;
-
-export const topicSettings = {
+export const newTopicSettings = {
   newTopics: {
     right: oneOf(['append', 'admin'], {
       default: 'admin',

@@ -1,0 +1,117 @@
+/** The settings of the node itself: its identity, addresses, resources, gRPC connections and shutdown. */
+import { memoryBytesMin } from './memory-budgets.js';
+import { addresses, bytes, durationMs, integer, optionalBytes, optionalInteger, text } from './setting-kinds.js';
+import { dayMs, mib, minuteMs, secondMs, tib } from './setting-units.js';
+
+export const nodeSettings = {
+  nodeId: integer({
+    default: 1,
+    min: 1,
+    max: 65_535,
+    description:
+      'Id of the node, unique in its cluster. Once the node is in a cluster, its data directory is tied to this id.',
+  }),
+  nodeName: text({
+    default: '',
+    lengthMax: 128,
+    defaultText: 'node-<nodeId>',
+    description: 'Name of the node in status, logs and metrics.',
+  }),
+  zone: text({
+    default: 'default',
+    lengthMax: 128,
+    description: 'Failure domain of the node: replicas of a partition are spread over zones.',
+  }),
+  dataDir: text({
+    default: 'data',
+    isPath: true,
+    min: 1,
+    lengthMax: 1024,
+    description: 'Directory for all data of the node. A relative path is resolved against the working directory.',
+  }),
+  host: text({
+    default: '127.0.0.1',
+    min: 1,
+    description:
+      'Listen address for gRPC; :: is all addresses, of IPv6 and IPv4. A non-loopback address requires tls.certificateFile, and security.tokensFile or tls.clientCaFile.',
+  }),
+  port: integer({ default: 7400, min: 0, max: 65_535, description: 'Port for gRPC; 0 picks a free port.' }),
+  httpHost: text({
+    default: '127.0.0.1',
+    min: 1,
+    description:
+      'Listen address for metrics and health checks. This listener is never encrypted; for a non-loopback address, see security.allowInsecureListen.',
+  }),
+  httpPort: optionalInteger({
+    default: undefined,
+    min: 0,
+    max: 65_535,
+    defaultText: 'port + 1',
+    description: 'Port for metrics and health checks; 0 picks a free port.',
+  }),
+  advertisedAddresses: addresses({
+    default: [],
+    defaultText: 'the listen address',
+    description: 'Addresses that the node advertises to clients, if they differ from the listen address.',
+  }),
+  partitions: integer({
+    default: 8,
+    min: 1,
+    max: 1024,
+    description: 'Number of partitions that hold streams. Fixed when the data directory is created.',
+  }),
+  memoryBytes: optionalBytes({
+    default: undefined,
+    min: memoryBytesMin,
+    max: 64 * tib,
+    defaultText: 'no limit',
+    description:
+      "Memory that the node may use, such as its container's limit. It lowers the defaults of the memory budgets to fit (docs/operate/operations.md). Settings that you give are not changed.",
+  }),
+} as const;
+
+export const runtimeSettings = {
+  disk: {
+    lowWaterMarkBytes: bytes({
+      default: 512 * mib,
+      min: 0,
+      max: 64 * tib,
+      description:
+        'Free disk space below which appends are rejected with DISK_FULL. They resume at 1.25 times this value. Leave enough space for flushing and trimming. A new replica installs a snapshot only if this much space remains free afterwards.',
+    }),
+    checkIntervalMs: durationMs({
+      default: secondMs,
+      min: 100,
+      max: 10 * minuteMs,
+      description: 'Interval between checks of the free disk space.',
+    }),
+  },
+  grpc: {
+    maxConcurrentStreams: integer({
+      default: 4096,
+      min: 1,
+      max: 1_000_000,
+      description: 'Maximum number of concurrent calls per connection.',
+    }),
+    keepaliveMs: durationMs({
+      default: 30 * secondMs,
+      min: secondMs,
+      max: dayMs,
+      description: 'Interval between keepalive pings on a connection.',
+    }),
+    keepaliveTimeoutMs: durationMs({
+      default: 20 * secondMs,
+      min: secondMs,
+      max: 10 * minuteMs,
+      description: 'Time to wait for the reply to a keepalive ping before closing the connection.',
+    }),
+  },
+  shutdown: {
+    drainMs: durationMs({
+      default: 10 * secondMs,
+      min: 0,
+      max: 10 * minuteMs,
+      description: 'How long a stopping node waits for the calls in flight before it cancels them.',
+    }),
+  },
+} as const;
