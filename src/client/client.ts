@@ -48,42 +48,42 @@ import { methods } from '../lib/proto/methods.js';
 
 export interface ClientOptions extends CredentialOptions {
   /**
-   * `host:port`, or several with commas between them; by default 127.0.0.1:7400. Any node of the cluster will do; several
-   * are for the first call, and for when all nodes that the first one told of have moved.
+   * The `host:port` of any node, or several separated by commas. The default is 127.0.0.1:7400. Further addresses help
+   * with the first call, and when all nodes that the client has discovered have moved.
    */
   readonly address?: string | undefined;
-  /** The same as a list; the next one is tried when one does not answer. */
+  /** The addresses as a list. The next address is tried when one does not respond. */
   readonly addresses?: readonly string[] | undefined;
   /** How batches are compressed; `zstd` by default. Reading takes both. */
   readonly codec?: 'zstd' | 'none' | undefined;
-  /** Time for a call, retries included, unless the call says otherwise; 10,000 ms by default. */
+  /** The timeout for a call, retries included, unless the call says otherwise; 10,000 ms by default. */
   readonly deadlineMs?: number | undefined;
   readonly retry?: Partial<RetryOptions> | undefined;
   readonly logger?: Logger | undefined;
-  /** In [0, 1), for the jitter of retries. */
+  /** Returns a number in [0, 1), for the jitter of retries. */
   readonly random?: (() => number) | undefined;
 }
 
-/** Where a producer stands in a stream. */
+/** A producer's position in a stream. */
 export interface ProducerState {
   readonly known: boolean;
   readonly epoch: number;
-  /** Number of the record that the producer is expected to append next; 0 when it is not known. */
+  /** The number of the record that the producer is expected to append next; 0 when it is not known. */
   readonly nextRecordNumber: number;
   readonly streamEpoch: number;
-  /** Position of its last record; undefined when it has none. */
+  /** The position of the producer's last record, or undefined if it has none. */
   readonly lastSeq: number | undefined;
 }
 
 export interface AppenderOptions extends Partial<AppenderLimits> {
   /**
-   * Who appends. With an id the records are numbered on from where the server has that producer. That takes one live
-   * process per id, and input that can be replayed from there: equal records that two processes send under the same
-   * numbers are stored once, and acknowledged to both. Who has neither leaves the id out. With `takeOver` the epoch is
-   * raised by a small random step, which fences whoever used the id before.
+   * The producer's identity. With an id, record numbers continue from the producer's position on the server. That
+   * requires one live process per id, and input that can be replayed from that position: equal records that two
+   * processes send under the same numbers are stored once, and acknowledged to both. Otherwise leave the id out. With
+   * `takeOver`, the epoch is raised by a small random step, which fences earlier users of the id.
    *
-   * Without an id the appender makes one of its own, for its retries. `false` switches numbering off: then a lost
-   * connection leaves appends whose outcome is unknown.
+   * Without an id, the appender generates one for its retries. `false` switches numbering off, and a lost connection
+   * then leaves appends whose outcome is unknown.
    */
   readonly producer?: { readonly id: string; readonly epoch?: number; readonly takeOver?: boolean } | false | undefined;
   readonly fencingToken?: string | undefined;
@@ -92,7 +92,7 @@ export interface AppenderOptions extends Partial<AppenderLimits> {
   readonly codec?: 'zstd' | 'none' | undefined;
   /** Every record gets these labels. They are stored once per batch. */
   readonly labels?: Labels | undefined;
-  /** Aborts the appender: what is pending is rejected with the signal's reason. */
+  /** Aborting stops the appender, and rejects the pending records with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /** Called when nothing could be stored for a second; the appender goes on trying until `giveUpAfterMs`. */
   readonly onInterruption?: ((error: Error) => void) | undefined;
@@ -104,7 +104,7 @@ export interface AppenderOptions extends Partial<AppenderLimits> {
 export interface TopicAppenderOptions extends Omit<AppenderOptions, 'expectedNextSeq'> {
   /** Chooses the shard of records that have no key of their own, and that of a named producer that is new. */
   readonly key?: string | Uint8Array | undefined;
-  /** While records are appended, the number of shards is asked for so often; 5,000 ms by default. */
+  /** The interval at which the number of shards is refreshed while records are appended. The default is 5,000 ms. */
   readonly refreshMs?: number | undefined;
 }
 
@@ -156,7 +156,7 @@ export class LogboomClient {
   #isClosing = false;
   #limitsAskedAtMs: number | undefined;
 
-  /** @param ports of the real world, unless there is another one */
+  /** @param ports the clock, connections and compression; the simulator passes its own */
   constructor(options: ClientOptions = {}, ports = nodePorts) {
     const addresses = (options.addresses ?? (options.address ?? defaultAddress).split(','))
       .map((address) => address.trim())
@@ -209,7 +209,7 @@ export class LogboomClient {
    * Appends one batch: all of its records or none, at consecutive positions. It is retried when nothing can have been
    * stored, and always with a producer position.
    *
-   * @throws LogboomError with what the server refused
+   * @throws LogboomError if the server refuses the batch
    * @throws ClientError OUTCOME_UNKNOWN without a producer, when the connection was lost in between
    */
   append(
@@ -226,8 +226,8 @@ export class LogboomClient {
   }
 
   /**
-   * Opens an appender, which batches and pipelines by itself. Asks the server for its limits and for where the producer
-   * stands.
+   * Opens an appender, which batches and pipelines automatically. Fetches the server's limits and the producer's
+   * position.
    *
    * @throws LogboomError STREAM_NOT_FOUND
    */
@@ -237,12 +237,13 @@ export class LogboomClient {
     const wanted = options.producer === false ? undefined : (options.producer ?? unnamedProducer(this.#ports));
     const codec = options.codec === undefined ? this.#codec : codecOf(options.codec);
     const [state, serverLimits] = await Promise.all([
-      // Also without a producer: it tells whether the stream is there, and its epoch.
+      // This call is needed even without a producer, because it checks that the stream exists and returns its epoch.
       this.producer(stream, wanted?.id ?? '-', { signal }),
       this.#limits({ signal }),
       codec === Codec.none ? undefined : this.#compressor.load(),
     ]);
-    // A session stays where it is opened until it is at rest.
+    // A session stays on the node where it was opened until it has nothing in flight, so the leader should be known
+    // first.
     await this.#connection.ready(stream);
     if (signal?.aborted) throw abortError(signal);
     if (this.#isClosing) throw new ClientError('CLOSED', 'the client is closed');
@@ -309,7 +310,8 @@ export class LogboomClient {
   }
 
   /**
-   * The shard of a topic that a topic appender would choose for one source; for who sends batches with {@link append}.
+   * Returns the shard of a topic that a topic appender would choose for one source, for callers that send batches with
+   * {@link append}.
    *
    * @throws LogboomError STREAM_NOT_FOUND
    */
@@ -319,7 +321,8 @@ export class LogboomClient {
 
   get #shardLookup(): ShardLookup {
     return {
-      // GetStream, which servers without topics have too. A further shard, named by itself, is one stream.
+      // The lookup uses GetStream, which servers without topics have too. A further shard, named by itself, is one
+      // stream.
       topic: async (name, options) => {
         const { shardCount, epoch } = await this.streams.get(name, options);
         return { shardCount: Math.max(1, shardCount), epoch };
@@ -329,7 +332,7 @@ export class LogboomClient {
     };
   }
 
-  /** Where a producer stands: what a restarted producer asks before it goes on. */
+  /** Returns a producer's position, from which a restarted producer continues. */
   async producer(stream: string, producerId: string, options: CallOptions = {}): Promise<ProducerState> {
     const request = { stream, producerId };
     const bounds = { ...options, stream, idempotent: true };
@@ -337,62 +340,65 @@ export class LogboomClient {
     return { ...state, lastSeq: state.nextRecordNumber > 0 ? state.lastSeq : undefined };
   }
 
-  /** One page of records. */
+  /** Reads one page of records. */
   readPage(stream: string, options: ReadPageOptions = {}): Promise<Page> {
     return readPage(this.#reader, { name: stream, isTopic: false }, options);
   }
 
-  /** Page after page until the limit or the end of the stream; the next is fetched while one is being used. */
+  /** Yields pages until the limit or the end of the stream, and prefetches the next page. */
   readPages(stream: string, options: ReadOptions = {}): AsyncIterableIterator<Page> {
     return readPages(this.#reader, { name: stream, isTopic: false }, options);
   }
 
-  /** The same, record by record. */
+  /** Works like {@link readPages}, but yields single records. */
   async *read(stream: string, options: ReadOptions = {}): AsyncIterableIterator<LogRecord> {
     for await (const page of this.readPages(stream, options)) yield* page;
   }
 
-  /** Records from a position on, and then what is appended; resumes by itself after a lost connection. */
+  /**
+   * Yields the records from a position on, and then new records as they are appended. The tail resumes after a lost
+   * connection.
+   */
   async *tail(stream: string, options: TailOptions = {}): AsyncIterableIterator<LogRecord> {
     for await (const page of this.tailPages(stream, options)) yield* page;
   }
 
-  /** The same in the portions in which they arrive. */
+  /** Works like {@link tail}, but yields the records in the pages in which they arrive. */
   tailPages(stream: string, options: TailOptions = {}): AsyncIterableIterator<TailPage> {
     return tailPages(this.#reader, { name: stream, isTopic: false }, options);
   }
 
   /**
-   * One page of a topic: its shards merged by append time, each record with its `shard`. `fromSeq`, `expectedEpoch` and `minLsn`
-   * count within one shard, and are refused where there are several.
+   * Reads one page of a topic: its shards merged by append time, each record with its `shard`. `fromSeq`,
+   * `expectedEpoch` and `minLsn` count within one shard, and are refused where there are several.
    */
   readTopicPage(topic: string, options: ReadPageOptions = {}): Promise<Page> {
     return readPage(this.#reader, { name: topic, isTopic: true }, options);
   }
 
-  /** As {@link readPages}, of a topic. */
+  /** Works like {@link readPages}, for a topic. */
   readTopicPages(topic: string, options: ReadOptions = {}): AsyncIterableIterator<Page> {
     return readPages(this.#reader, { name: topic, isTopic: true }, options);
   }
 
-  /** The same, record by record. */
+  /** Works like {@link readTopicPages}, but yields single records. */
   async *readTopic(topic: string, options: ReadOptions = {}): AsyncIterableIterator<LogRecord> {
     for await (const page of this.readTopicPages(topic, options)) yield* page;
   }
 
-  /** As {@link tail}, of all shards of a topic, including those that are added meanwhile. */
+  /** Works like {@link tail}, for all shards of a topic, including those that are added meanwhile. */
   async *tailTopic(topic: string, options: TailOptions = {}): AsyncIterableIterator<LogRecord> {
     for await (const page of this.tailTopicPages(topic, options)) yield* page;
   }
 
-  /** The same in the portions in which they arrive. */
+  /** Works like {@link tailTopic}, but yields the records in the pages in which they arrive. */
   tailTopicPages(topic: string, options: TailOptions = {}): AsyncIterableIterator<TailPage> {
     return tailPages(this.#reader, { name: topic, isTopic: true }, options);
   }
 
   /**
-   * A member of a consumer group, to loop over: it gets the records of its share of the topics' shards, in order per shard and
-   * at least once. See docs/read/groups.md.
+   * Returns a member of a consumer group to iterate over. The member gets the records of its share of the topics'
+   * shards, in order per shard and at least once. See docs/read/groups.md.
    */
   consume(topics: string | readonly string[], options: ConsumeOptions): Consumer {
     const parts = {
@@ -405,15 +411,15 @@ export class LogboomClient {
     return new Consumer(parts, consumerSettings(topics, options));
   }
 
-  /** The records around one record, by position and not by time. */
+  /** Returns the records around one record, by position and not by time. */
   context(stream: string, seq: number, options: ContextOptions = {}): Promise<ContextRecords> {
     return readContext(this.#reader, stream, seq, options);
   }
 
   /**
-   * Closes appenders, waiting for what is pending in them, and consumers, and then the connections. Tails and verifications
-   * end with CLOSED; a request in flight may still be answered, and is not sent again. Rejects with the first failure of an
-   * appender that nobody was told of before, closed all the same.
+   * Flushes and closes the appenders, closes the consumers, and then closes the connections. Tails and verifications
+   * end with CLOSED. A request in flight may still get its response, and is not retried. Rejects with the first
+   * unreported failure of an appender, but closes the client in any case.
    */
   async close(): Promise<void> {
     this.#isClosing = true;

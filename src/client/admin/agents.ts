@@ -19,7 +19,7 @@ export interface PipelineInfo {
   readonly name: string;
   readonly version: number;
   readonly groups: readonly string[];
-  /** What `apply` takes. Undefined if this version is a deletion. */
+  /** The definition in the form that `apply` takes, or undefined if this version is a deletion. */
   readonly definition: PipelineDefinition | undefined;
   readonly deleted: boolean;
   readonly timeMs: number;
@@ -44,7 +44,7 @@ export class Pipelines {
   }
 
   /**
-   * Stores all of them or none. One that is as its newest version gets no new version.
+   * Stores all of the pipelines or none. A pipeline that equals its newest version gets no new version.
    *
    * @throws LogboomError CONFIGURATION_INVALID, which names the field; PIPELINE_LIMIT_REACHED
    */
@@ -57,18 +57,21 @@ export class Pipelines {
     return (await call(this.#connection, methods.ApplyPipelines, request, options)).changes.map(changeOf);
   }
 
-  /** The newest version of each that is not deleted, ascending by name. */
+  /** Returns the newest version of each pipeline that is not deleted, sorted by name. */
   async list(options: CallOptions & { readonly group?: string | undefined } = {}): Promise<PipelineInfo[]> {
     const { pipelines } = await call(this.#connection, methods.ListPipelines, { group: options.group }, options);
     return pipelines.map(infoOf);
   }
 
-  /** The versions that are kept, the newest first; also of a deleted pipeline. @throws LogboomError PIPELINE_NOT_FOUND */
+  /**
+   * Returns the retained versions, newest first, even if the pipeline is deleted. @throws LogboomError
+   * PIPELINE_NOT_FOUND
+   */
   async history(name: string, options: CallOptions = {}): Promise<PipelineInfo[]> {
     return (await call(this.#connection, methods.GetPipeline, { name }, options)).versions.map(infoOf);
   }
 
-  /** Answers the deletion, which is a version and can be rolled back. @throws LogboomError PIPELINE_NOT_FOUND */
+  /** Returns the deletion, which is a version and can be rolled back. @throws LogboomError PIPELINE_NOT_FOUND */
   async delete(name: string, options: CallOptions = {}): Promise<PipelineInfo> {
     return infoOf((await call(this.#connection, methods.DeletePipeline, { name }, options, false)).deletion);
   }
@@ -92,7 +95,10 @@ export class Agents {
     this.#connection = connection;
   }
 
-  /** Ascending by group and id, over all pages. Their text is as they sent it: escape it before it is shown. */
+  /**
+   * Yields all agents, sorted by group and id. Their text fields are as the agents sent them, so escape them for
+   * display.
+   */
   async *list(options: CallOptions & { readonly group?: string | undefined } = {}): AsyncIterableIterator<AgentInfo> {
     let pageToken = '';
     do {
@@ -102,10 +108,14 @@ export class Agents {
     } while (pageToken !== '');
   }
 
-  /** For agents. Waits up to `waitMs` for a change of the group's pipelines; the deadline begins after that. */
+  /**
+   * Sends an agent's heartbeat, and waits up to `waitMs` for a change of the group's pipelines; the deadline begins
+   * after that.
+   */
   heartbeat(heartbeat: Heartbeat, options: CallOptions = {}): Promise<HeartbeatAnswer> {
     const deadlineMs = (heartbeat.waitMs ?? 0) + (options.deadlineMs ?? this.#connection.options.deadlineMs);
-    // Not as idempotent: the connection would take the wait for a fault, and question the cluster every few seconds.
+    // The call is not marked idempotent, because the connection would mistake the wait for a fault and probe the
+    // cluster every few seconds.
     return call(this.#connection, methods.Heartbeat, heartbeat, { ...options, deadlineMs }, false);
   }
 }

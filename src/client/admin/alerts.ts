@@ -30,9 +30,9 @@ export type ListAlertsOptions = Init<messages.ListAlertsRequest> & CallOptions;
 
 export interface TestRuleOptions extends CallOptions {
   readonly startUnixMs: number;
-  /** By default the present. */
+  /** The default is the current time. */
   readonly endUnixMs?: number | undefined;
-  /** Where it would be applied, which matters if that names a tenant. */
+  /** The namespace in which the rule would be applied, which matters if the namespace names a tenant. */
   readonly namespace?: string | undefined;
 }
 
@@ -53,19 +53,19 @@ export class Alerts {
     return (await this.#call(methods.ApplyRuleGroups, { namespace, groups, replace, dryRun }, options)).changes;
   }
 
-  /** The groups with the state of their rules, and the receivers. */
+  /** Returns the groups with the state of their rules, and the receivers. */
   async rules(options: ListRulesOptions = {}): Promise<RuleGroupList> {
     const { namespace, group, rule, withoutAlerts } = options;
     return this.#call(methods.ListRuleGroups, { namespace, group, rule, withoutAlerts }, options);
   }
 
-  /** Pending and firing alerts, the newest first. */
+  /** Returns the pending and firing alerts, the newest first. */
   async list(options: ListAlertsOptions = {}): Promise<AlertList> {
     const { namespace, group, rule, fingerprint, withLines } = options;
     return this.#call(methods.ListAlerts, { namespace, group, rule, fingerprint, withLines }, options);
   }
 
-  /** Deletes one group, or all of the namespace, and answers their names. @throws LogboomError RULE_GROUP_NOT_FOUND */
+  /** Deletes one group, or all of the namespace, and returns their names. @throws LogboomError RULE_GROUP_NOT_FOUND */
   async delete(
     namespace: string,
     options: CallOptions & { readonly group?: string | undefined } = {},
@@ -73,7 +73,7 @@ export class Alerts {
     return (await this.#call(methods.DeleteRuleGroups, { namespace, group: options.group }, options, false)).groups;
   }
 
-  /** When the group's one rule would have fired. Like a query, it has no default deadline. */
+  /** Reports when the group's one rule would have fired. Like a query, this call has no default deadline. */
   async test(group: RuleGroup, options: TestRuleOptions): Promise<RuleTest> {
     const { namespace, startUnixMs, endUnixMs } = options;
     const request = { namespace, group, startUnixMs, endUnixMs };

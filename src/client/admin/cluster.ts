@@ -30,11 +30,14 @@ export type ClusterSetting = messages.ClusterSetting;
 export interface ClusterInfo {
   readonly clusterId: string;
   readonly nodes: readonly NodeInfo[];
-  /** Partition of each hash slot. */
+  /** The partition of each hash slot. */
   readonly slotPartitions: readonly number[];
-  /** The version of the table behind this answer, or 0 if it is not known. A higher one of the same cluster is newer. */
+  /**
+   * The version of the partition table in this response, or 0 if it is unknown. Within one cluster, a higher version is
+   * newer.
+   */
   readonly tableVersion: number;
-  /** Who leads which partition, as far as the node that answered knows. */
+  /** The leader of each partition, as far as the responding node knows. */
   readonly leaders: readonly { readonly partition: number; readonly node: number; readonly term: number }[];
   /** The node that answered. */
   readonly answeredBy: number;
@@ -43,18 +46,18 @@ export interface ClusterInfo {
 
 export interface Diagnosis {
   readonly cluster: Omit<ClusterInfo, 'slotPartitions'>;
-  /** Partition 0, the metadata, among them. */
+  /** The list includes partition 0, which holds the metadata. */
   readonly partitions: readonly PartitionInfo[];
-  /** Undefined when the leader of the metadata could not be asked; a finding says why. */
+  /** The membership is undefined when the leader of the metadata could not be asked; a finding says why. */
   readonly membership: Membership | undefined;
-  /** The worst first; none when all is well. */
+  /** The problems that were found, worst first. The list is empty for a healthy cluster. */
   readonly findings: readonly Finding[];
 }
 
 export interface VerificationProgress {
   readonly values: number;
   readonly bytes: number;
-  /** Roughly, of all that is to be read; 0 when unknown. */
+  /** An estimate of the total number of bytes to read, or 0 if it is unknown. */
   readonly totalBytes: number;
 }
 
@@ -76,7 +79,7 @@ export class Cluster {
     this.#connection = connection;
   }
 
-  /** What one node knows with `ownView`; without it all nodes are asked how they are. */
+  /** Asks all nodes for their state. With `ownView`, one node responds from its own knowledge instead. */
   async describe(options: CallOptions & { readonly ownView?: boolean | undefined } = {}): Promise<ClusterInfo> {
     const { ownView, signal, deadlineMs } = options;
     const request = { ownView };
@@ -88,12 +91,15 @@ export class Cluster {
     return { ...response, limits: response.limits };
   }
 
-  /** The limits of the server, asked once. */
+  /** Returns the server's limits, which are cached after the first call. */
   async limits(options: CallOptions = {}): Promise<Limits> {
     return this.#limits ?? (await this.describe({ ...options, ownView: true })).limits;
   }
 
-  /** Those that hold streams; with `withMetadata`, before them partition 0, the cluster's metadata. */
+  /**
+   * Returns the partitions that hold streams. With `withMetadata`, the list begins with partition 0, the cluster's
+   * metadata.
+   */
   async partitions(
     options: CallOptions & { readonly withMetadata?: boolean | undefined } = {},
   ): Promise<readonly PartitionInfo[]> {
@@ -108,7 +114,7 @@ export class Cluster {
   }
 
   /**
-   * What keeps the cluster from working as it should and what to do, with the reports that this was concluded from.
+   * Returns the cluster's problems and their remedies, with the reports on which they are based.
    *
    * @throws LogboomError UNIMPLEMENTED when the node that was asked runs the first release
    */
@@ -125,7 +131,7 @@ export class Cluster {
   }
 
   /**
-   * The topics and sources that have grown fastest in the last minutes, of those that the token may see.
+   * Returns the topics and sources that have grown fastest in the last minutes, among those that the token may see.
    *
    * @throws LogboomError UNIMPLEMENTED from a server before 0.3.0
    */
@@ -141,16 +147,17 @@ export class Cluster {
   }
 
   /**
-   * Takes a snapshot of all that a partition has acknowledged so far, and resolves when it is complete in the repository,
-   * confirmed by a quorum and committed. Takes as long as there is new data, so it has no deadline unless one is given;
-   * `partitions` tells how far it is.
+   * Takes a snapshot of all that a partition has acknowledged so far, and resolves when it is complete in the
+   * repository, confirmed by a quorum and committed. The duration depends on the amount of new data, so the call has no
+   * deadline unless one is given; `partitions` reports the progress.
    *
-   * @throws LogboomError REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED, SNAPSHOT_NOT_CONFIRMED, ...
+   * @throws LogboomError REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED, SNAPSHOT_NOT_CONFIRMED,
+   *   ...
    */
   async createSnapshot(partition: number, options: CallOptions = {}): Promise<CreatedSnapshot> {
     const { signal, deadlineMs = Infinity } = options;
     const request = { partition };
-    // One more snapshot does no harm, so a lost answer is asked for again.
+    // An extra snapshot does no harm, so the call is retried if its response is lost.
     return this.#connection.unary(methods.CreateSnapshot, request, {
       signal,
       deadlineMs,
@@ -158,7 +165,7 @@ export class Cluster {
     });
   }
 
-  /** A partition's snapshots as the repository lists them, the newest first. */
+  /** Returns a partition's snapshots as the repository lists them, the newest first. */
   async listSnapshots(partition: number, options: CallOptions = {}): Promise<SnapshotList> {
     return this.#connection.unary(
       methods.ListSnapshots,
@@ -170,7 +177,7 @@ export class Cluster {
     );
   }
 
-  /** Lets the log of a partition go as far as is safe now; with `dryRun` only says what would be done. */
+  /** Trims a partition's Raft log as far as is safe now. With `dryRun`, the call only reports what it would do. */
   async trim(
     partition: number,
     options: CallOptions & { readonly dryRun?: boolean | undefined } = {},
@@ -180,10 +187,11 @@ export class Cluster {
   }
 
   /**
-   * Lets another node lead a partition, and resolves when it does; without `node`, whichever voter lacks least.
+   * Transfers a partition's leadership, and resolves when the transfer is complete. Without `node`, the most up-to-date
+   * voter is chosen.
    *
-   * @throws LogboomError NODE_HAS_NO_REPLICA, REPLICA_IS_LEARNER, REPLICA_NOT_ANSWERING, REPLICA_BEHIND, TRANSFER_IN_PROGRESS,
-   * TRANSFER_FAILED, PARTITION_NOT_FOUND
+   * @throws LogboomError NODE_HAS_NO_REPLICA, REPLICA_IS_LEARNER, REPLICA_NOT_ANSWERING, REPLICA_BEHIND,
+   *   TRANSFER_IN_PROGRESS, TRANSFER_FAILED, PARTITION_NOT_FOUND
    */
   async transferLeadership(
     partition: number,
@@ -191,16 +199,17 @@ export class Cluster {
   ): Promise<LeadershipTransfer> {
     const { node, ...bounds } = options;
     const request = { partition, node };
-    // Without a node, a second one would hand over once more; and why it was refused is what the caller wants to know.
+    // A retry without `node` would transfer the leadership a second time. The caller also needs to see why a transfer
+    // was refused.
     return this.#connection.unary(methods.TransferLeadership, request, { ...bounds, idempotent: false });
   }
 
-  /** The members of the cluster, and the desired placement of replicas. */
+  /** Returns the members of the cluster, and the desired placement of replicas. */
   async membership(options: CallOptions = {}): Promise<Membership> {
     return this.#connection.unary(methods.DescribeMembership, {}, { ...options, idempotent: true });
   }
 
-  /** Lets in a node that waits to be approved. @throws LogboomError NODE_NOT_FOUND, NODE_LIMIT_REACHED, ... */
+  /** Admits a node that waits to be approved. @throws LogboomError NODE_NOT_FOUND, NODE_LIMIT_REACHED, ... */
   async addNode(node: number, options: CallOptions = {}): Promise<MemberInfo> {
     return this.#connection.unary(methods.AddNode, { node }, { ...options, idempotent: false });
   }
@@ -219,12 +228,18 @@ export class Cluster {
     return this.#connection.unary(methods.RemoveNode, { node }, { ...options, idempotent: true });
   }
 
-  /** Gives up the data of a node for an empty one that waits under its id. @throws LogboomError NODE_NOT_FOUND, QUORUM_WOULD_BE_LOST */
+  /**
+   * Abandons a node's data, and admits the empty node that waits with the same id. @throws LogboomError NODE_NOT_FOUND,
+   * QUORUM_WOULD_BE_LOST
+   */
   async replaceNode(node: number, options: CallOptions = {}): Promise<MemberInfo> {
     return this.#connection.unary(methods.ReplaceNode, { node }, { ...options, idempotent: false });
   }
 
-  /** Decides that a replica is to move; `membership` tells when it has. @throws LogboomError PLACEMENT_INVALID, PLACEMENT_IN_PROGRESS */
+  /**
+   * Schedules the move of a replica. `membership` shows when the move is complete. @throws LogboomError
+   * PLACEMENT_INVALID, PLACEMENT_IN_PROGRESS
+   */
   async movePartition(
     move: { readonly partition: number; readonly fromNode: number; readonly toNode: number },
     options: CallOptions = {},
@@ -232,14 +247,15 @@ export class Cluster {
     return this.#connection.unary(methods.MovePartition, move, { ...options, idempotent: false });
   }
 
-  /** @param value undefined: back to the default. @throws LogboomError CONFIGURATION_INVALID, REPLICATION_FACTOR_TOO_HIGH */
+  /** An undefined `value` restores the default. @throws LogboomError CONFIGURATION_INVALID, REPLICATION_FACTOR_TOO_HIGH */
   async setSetting(name: string, value: string | undefined, options: CallOptions = {}): Promise<ClusterSetting> {
     return this.#connection.unary(methods.SetClusterSetting, { name, value }, { ...options, idempotent: true });
   }
 
   /**
-   * Reads every stored value of one replica of a partition and verifies its checksum: of the replica on `node`, or, without
-   * it, on whichever node answers. Takes as long as there is data, so it has no deadline of its own.
+   * Reads every stored value of one replica of a partition, and verifies its checksum. The replica is the one on
+   * `node`, or by default on the node that receives the call. The duration depends on the amount of data, so the call
+   * has no default deadline.
    *
    * @throws LogboomError NODE_NOT_FOUND, NODE_HAS_NO_REPLICA, REPLICA_NOT_ANSWERING, PARTITION_NOT_FOUND
    */

@@ -15,12 +15,12 @@ import { bounds } from './streams.js';
 export type Erasure = messages.Erasure;
 
 export interface EraseOptions extends CallOptions {
-  /** By default all that the token may read or erase. */
+  /** The default is all topics that the token may read or erase. */
   readonly topics?: readonly string[] | undefined;
-  /** Event times, as in a search. By default all history. */
+  /** The range of event times, as in a search. The default is all history. */
   readonly startNanos?: bigint | undefined;
   readonly endNanos?: bigint | undefined;
-  /** Of a preview: only the records that it saw are erased. */
+  /** The token from a preview. With it, only the records that the preview saw are erased. */
   readonly scopeToken?: string | undefined;
 }
 
@@ -35,15 +35,15 @@ export class Erasures {
     this.#connection = connection;
   }
 
-  /** What `erase` would erase. It changes nothing. */
+  /** Reports what `erase` would erase, without changing anything. */
   async preview(query: string, options: EraseOptions = {}): Promise<ErasurePreview> {
     const { records, topics, samples, scopeToken } = await this.#erase({ query, dryRun: true }, options);
     return { records, topics, samples: hitsOf(samples), scopeToken };
   }
 
   /**
-   * Resolves when no reader gets the matches of the log query any more. `list` tells when their bytes are gone too. Like a query, it
-   * has no default deadline.
+   * Resolves when no reader gets the matches of the log query any more. `list` shows when their bytes are gone too.
+   * Like a query, it has no default deadline.
    *
    * @throws LogboomError ERASURE_INTERRUPTED, ERASURE_LIMIT_REACHED, and as a search
    */
@@ -51,12 +51,15 @@ export class Erasures {
     return (await this.#erase({ query }, options)).erasure as Erasure;
   }
 
-  /** Removes the bytes of deleted topics, and of what retention has deleted from `topics`. These need not exist. */
+  /**
+   * Removes the bytes of deleted topics, and of the records that retention has deleted from `topics`. The topics need
+   * not exist.
+   */
   async purge(topics: readonly string[], options: CallOptions = {}): Promise<Erasure> {
     return (await this.#erase({ purgeOnly: true }, { ...options, topics })).erasure as Erasure;
   }
 
-  /** Oldest first. */
+  /** Returns the erasures, oldest first. */
   async list(options: CallOptions & { readonly id?: string | undefined } = {}): Promise<readonly Erasure[]> {
     const how = { ...bounds(options), stream: systemStreams.erasures, idempotent: true };
     try {

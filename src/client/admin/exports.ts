@@ -23,9 +23,9 @@ export interface CreateExportOptions extends Omit<Init<ExportDefinition>, 'name'
   readonly topic: string;
   /** An absolute path of the servers, or a bucket's `s3://` or `gs://` URL, at or below one of their `export.allowedLocations`. */
   readonly location: string;
-  /** By default `parquet`. */
+  /** The default is `parquet`. */
   readonly format?: 'parquet' | 'csv' | 'json' | undefined;
-  /** `newest` leaves out the records that the topic has already. By default `oldest`. */
+  /** `newest` leaves out the records that the topic has already. The default is `oldest`. */
   readonly start?: 'oldest' | 'newest' | undefined;
   /** Continues after the objects of an export that is gone. Without it the location must be empty. */
   readonly adopt?: boolean | undefined;
@@ -45,18 +45,18 @@ export class Exports {
     return infoOf((await this.#call(methods.CreateExport, request, { signal, deadlineMs }, false)).export);
   }
 
-  /** Ascending by name. */
+  /** Returns the exports, sorted by name. */
   async list(options: CallOptions & { readonly topic?: string | undefined } = {}): Promise<ExportInfo[]> {
     return (await this.#call(methods.ListExports, { topic: options.topic }, options)).exports.map(infoOf);
   }
 
-  /** With the position, lag, gaps and last failure of each shard. */
+  /** Returns the export with the position, lag, gaps and last failure of each shard. */
   async describe(name: string, options: CallOptions = {}): Promise<ExportDescription> {
     const response = await this.#call(methods.DescribeExport, { name }, options);
     return { ...infoOf(response.export), shards: response.shards };
   }
 
-  /** No further object is begun; one that is being uploaded may still appear. */
+  /** Stops the export from starting new objects. An object that is being uploaded may still appear. */
   async pause(name: string, options: CallOptions = {}): Promise<ExportInfo> {
     return infoOf((await this.#call(methods.PauseExport, { name }, options)).export);
   }

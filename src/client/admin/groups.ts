@@ -10,13 +10,13 @@ import { bounds } from './streams.js';
 
 export interface GroupInfo {
   readonly name: string;
-  /** How its members are connected; `none` without members. */
+  /** The protocol that the members use, or `none` if there are no members. */
   readonly protocol: 'none' | 'native' | 'kafka';
   readonly memberCount: number;
   readonly topics: readonly string[];
-  /** The sum over the shards. Undefined if it was not asked for, or if a shard did not answer. */
+  /** The total lag of all shards, or undefined if it was not requested or a shard did not respond. */
   readonly lagRecords: number | undefined;
-  /** The greatest over the shards. */
+  /** The greatest lag of any shard. */
   readonly lagMs: number | undefined;
 }
 
@@ -29,24 +29,24 @@ export type CheckpointReset = messages.CheckpointReset;
 /** Client ids and the metadata of checkpoints are as consumers sent them: escape them before they are shown. */
 export interface GroupDescription extends GroupInfo {
   readonly members: readonly GroupMember[];
-  /** Ascending by topic and shard. */
+  /** The shards are sorted by topic and index. */
   readonly shards: readonly GroupShard[];
   readonly holds: readonly RetentionHold[];
 }
 
 export interface ListGroupsOptions extends CallOptions {
-  /** Only groups with a checkpoint or a member on this topic. */
+  /** Lists only groups with a checkpoint or a member on this topic. */
   readonly topic?: string | undefined;
-  /** Asks every shard for its end. */
+  /** Includes the lag, which requires asking every shard for its end. */
   readonly withLag?: boolean | undefined;
 }
 
 export interface ResetGroupOptions extends CallOptions {
   /** An end of each shard, a seq, or the first record appended at or after a time. */
   readonly to: 'oldest' | 'newest' | { readonly seq: number } | { readonly timeMs: number };
-  /** By default all of the group's topics. */
+  /** The default is all of the group's topics. */
   readonly topic?: string | undefined;
-  /** By default all. */
+  /** The default is all shards. */
   readonly shards?: readonly number[] | undefined;
   readonly dryRun?: boolean | undefined;
 }
@@ -62,7 +62,7 @@ export class Groups {
     this.#connection = connection;
   }
 
-  /** Ascending by name, over all pages. */
+  /** Yields all groups, sorted by name. */
   async *list(options: ListGroupsOptions = {}): AsyncIterableIterator<GroupInfo> {
     const { topic, withLag } = options;
     let pageToken = '';
@@ -73,14 +73,14 @@ export class Groups {
     } while (pageToken !== '');
   }
 
-  /** Members, checkpoints and lag. @throws LogboomError GROUP_NOT_FOUND */
+  /** Returns the group's members, checkpoints and lag. @throws LogboomError GROUP_NOT_FOUND */
   async describe(group: string, options: CallOptions = {}): Promise<GroupDescription> {
     const response = await callCoordinator(this.#connection, methods.DescribeGroup, { group }, options);
     const { members, shards, holds } = response;
     return { ...infoOf(response.group), members, shards, holds };
   }
 
-  /** Ascending by topic and shard; none if the group does not exist. */
+  /** Returns the checkpoints, sorted by topic and shard. A group that does not exist has none. */
   async checkpoints(
     group: string,
     options: CallOptions & { readonly topics?: readonly string[] | undefined } = {},
@@ -93,16 +93,22 @@ export class Groups {
   async reset(group: string, options: ResetGroupOptions): Promise<readonly CheckpointReset[]> {
     const { to, topic, shards, dryRun = false } = options;
     const request = { group, topic, shards, dryRun, ...targetOf(to) };
-    // A second reset would undo what members did after the first, and tell of other old positions.
+    // A second reset would undo the progress that members made after the first, and report different old positions.
     return (await callCoordinator(this.#connection, methods.ResetGroup, request, options, dryRun)).resets;
   }
 
-  /** Keeps from retention what the group has not processed, up to `bytes` of each shard; 0 ends that. Answers all its holds. */
+  /**
+   * Protects the group's unprocessed records from retention, up to `bytes` per shard; 0 removes the hold. Returns all
+   * of the group's holds.
+   */
   async hold(group: string, hold: RetentionHold, options: CallOptions = {}): Promise<readonly RetentionHold[]> {
     return (await callCoordinator(this.#connection, methods.UpdateGroup, { group, hold }, options)).holds;
   }
 
-  /** With its checkpoints and holds. It is refused while the group has members. @throws LogboomError GROUP_NOT_FOUND */
+  /**
+   * Deletes the group with its checkpoints and holds. The call is refused while the group has members. @throws
+   * LogboomError GROUP_NOT_FOUND
+   */
   async delete(group: string, options: CallOptions = {}): Promise<void> {
     await callCoordinator(this.#connection, methods.DeleteGroup, { group }, options, false);
   }

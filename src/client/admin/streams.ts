@@ -18,7 +18,7 @@ import type { Stream } from '../../lib/proto/generated/logboom/v1/streams.js';
 /** A stream as the server describes it. */
 export interface StreamInfo {
   readonly name: string;
-  /** Changes when a stream of this name is deleted and created again. */
+  /** The epoch changes when a stream of this name is deleted and created again. */
   readonly epoch: number;
   readonly partition: number;
   /** 0 keeps records for ever. */
@@ -34,24 +34,24 @@ export interface StreamInfo {
   readonly localAgeMs?: number;
   /** The same for the oldest history of a stream or shard that would take more on a disk. */
   readonly localBytes?: number;
-  /** Its topic's limit in bytes a second; `client.topics.update` changes it. */
+  /** The topic's limit in bytes per second; `client.topics.update` changes it. */
   readonly rateLimit?: number;
-  /** Position of the oldest record; equal to `nextSeq` when there is none. */
+  /** The position of the oldest record; equal to `nextSeq` when there is none. */
   readonly firstSeq: number;
-  /** Position that the next record will have. */
+  /** The position that the next record will have. */
   readonly nextSeq: number;
-  /** Of the batches as they were appended. Retention counts these. */
+  /** The size of the batches as they were appended. Retention counts these bytes. */
   readonly storedBytes: number;
-  /** The records that are in sealed segments. */
+  /** The number of records that are in sealed segments. */
   readonly sealedRecords?: number;
-  /** What the records take on each replica, after sealing. */
+  /** The disk space that the records use on each replica, after sealing. */
   readonly diskBytes?: number;
-  /** Of the sealed segments that are read from the snapshot repository. They are no part of `diskBytes`. */
+  /** The size of the sealed segments that are read from the snapshot repository. `diskBytes` does not include them. */
   readonly remoteBytes?: number;
   readonly createdMs: number;
-  /** Undefined before the first append. */
+  /** The time of the last append, or undefined before the first. */
   readonly lastAppendMs: number | undefined;
-  /** Empty when none is set. */
+  /** The token is empty if none is set. */
   readonly fencingToken: string;
   readonly producerCount: number;
   /** A topic's first shard has the number of its shards, and further shards have 0. A stream on its own has 1. */
@@ -69,16 +69,16 @@ export interface CreateStreamOptions extends CallOptions, LocalLimits {
   readonly retentionAgeMs?: number | undefined;
   readonly retentionBytes?: number | undefined;
   readonly fencingToken?: string | undefined;
-  /** Answers the existing stream, whatever its configuration, in place of STREAM_ALREADY_EXISTS. */
+  /** Returns the existing stream, whatever its configuration, in place of STREAM_ALREADY_EXISTS. */
   readonly ifNotExists?: boolean | undefined;
 }
 
 export interface UpdateStreamOptions extends CallOptions, LocalLimits {
   readonly retentionAgeMs?: number | undefined;
   readonly retentionBytes?: number | undefined;
-  /** Empty removes it. */
+  /** An empty text removes the token. */
   readonly fencingToken?: string | undefined;
-  /** Only when the stream carries this token now (empty: none); otherwise FENCING_TOKEN_MISMATCH. */
+  /** The update fails with FENCING_TOKEN_MISMATCH unless the stream has this token now. An empty text means no token. */
   readonly expectedFencingToken?: string | undefined;
 }
 
@@ -115,7 +115,7 @@ export class Streams {
     return infoOf(response.stream);
   }
 
-  /** Ascending by name, over all pages. */
+  /** Yields all streams, sorted by name. */
   async *list(options: CallOptions & { readonly prefix?: string | undefined } = {}): AsyncIterableIterator<StreamInfo> {
     let pageToken = '';
     do {
@@ -129,7 +129,7 @@ export class Streams {
     } while (pageToken !== '');
   }
 
-  /** What is not given stays as it is. */
+  /** Changes only the settings that are given. */
   async update(name: string, options: UpdateStreamOptions): Promise<StreamInfo> {
     const { fencingToken, expectedFencingToken } = options;
     const value = { name, ...pickSettings(options, streamSettingNames), fencingToken, expectedFencingToken };
@@ -157,7 +157,7 @@ export class Streams {
     return infoOf(response.stream);
   }
 
-  /** With all its records. Answers the positions that went with it. */
+  /** Deletes the stream with all its records, and returns the range of positions that was deleted. */
   async delete(
     name: string,
     options: CallOptions & { readonly expectedEpoch?: number | undefined } = {},
@@ -189,7 +189,7 @@ export function infoOf(stream: Stream | undefined): StreamInfo {
   const { config, createdUnixMs, lastAppendUnixMs, shardCount, deleting: _deleting, remoteBytes, ...same } = stream;
   return {
     ...same,
-    // Servers that do not seal send none.
+    // Servers that do not seal send neither size.
     ...(remoteBytes > 0 ? { remoteBytes } : { diskBytes: same.diskBytes || same.storedBytes }),
     ...(reportedSettings(config) satisfies Pick<StreamInfo, TopicSettingName>),
     createdMs: createdUnixMs,

@@ -32,17 +32,17 @@ export interface TopicInfo {
   readonly localAgeMs?: number;
   /** The same for the oldest history of a shard that would take more on a disk. */
   readonly localBytes?: number;
-  /** The bytes a second that senders may append to all shards together, before compression. Undefined sets no limit. */
+  /** The bytes per second that senders may append to all shards together, before compression. Undefined sets no limit. */
   readonly rateLimit?: number;
-  /** Its deletion was begun, and `delete` finishes it. Only `list` shows such a topic. */
+  /** Whether the topic's deletion has begun; `delete` finishes it. Only `list` shows such a topic. */
   readonly deleting: boolean;
-  /** By index. Only in `list` may one be missing. */
+  /** The shards, in order of their index. A shard can be missing only in the result of `list`. */
   readonly shards: readonly StreamInfo[];
 }
 
-/** What is not given stays as it is. */
+/** Settings that are not given keep their values. */
 export interface UpdateTopicOptions extends CallOptions, LocalLimits {
-  /** 1 to 256, and not fewer than the topic has. */
+  /** The number of shards: 1 to 256, and not fewer than the topic has. */
   readonly shards?: number | undefined;
   readonly retentionAgeMs?: number | undefined;
   /** The limit for each shard. */
@@ -56,9 +56,9 @@ export interface UpdateTopicOptions extends CallOptions, LocalLimits {
   readonly rateLimit?: number | undefined;
 }
 
-/** By default one shard that keeps its records and is indexed. */
+/** By default, a topic has one shard, keeps its records and is indexed. */
 export interface CreateTopicOptions extends UpdateTopicOptions {
-  /** Answers the existing topic, whatever its shards and configuration, in place of STREAM_ALREADY_EXISTS. */
+  /** Returns the existing topic, whatever its shards and configuration, in place of STREAM_ALREADY_EXISTS. */
   readonly ifNotExists?: boolean | undefined;
 }
 
@@ -84,9 +84,10 @@ export class Topics {
   }
 
   /**
-   * For senders, who need only the right `append`: the server creates a missing topic as its settings `newTopics.*` say.
+   * Returns the topic, which the server creates from its `newTopics.*` settings if it is missing. The call is meant for
+   * senders, and needs only the `append` permission.
    *
-   * @throws LogboomError STREAM_NOT_FOUND when these demand a right that the token lacks
+   * @throws LogboomError STREAM_NOT_FOUND if those settings require a permission that the token lacks
    */
   async ensure(name: string, options: CallOptions = {}): Promise<TopicInfo & { readonly created: boolean }> {
     const call = { ...bounds(options), stream: name, idempotent: true };
@@ -99,7 +100,7 @@ export class Topics {
     return topicInfoOf((await this.#unary(methods.GetTopic, { name }, call)).topic);
   }
 
-  /** Ascending by name, over all pages. */
+  /** Yields all topics, sorted by name. */
   async *list(options: CallOptions & { readonly prefix?: string | undefined } = {}): AsyncIterableIterator<TopicInfo> {
     let pageToken = '';
     do {
@@ -122,10 +123,11 @@ export class Topics {
   }
 
   /**
-   * With all its shards and records.
+   * Deletes the topic with all its shards and records.
    *
-   * @param options.expectedEpoch of the first shard. With it a call whose outcome is unknown is sent again, because it cannot
-   *   meet a newer topic of the same name; STREAM_NOT_FOUND may then mean that an earlier attempt deleted it.
+   * @param options.expectedEpoch the epoch of the first shard. With it a call whose outcome is unknown is sent again,
+   *   because it cannot meet a newer topic of the same name; STREAM_NOT_FOUND may then mean that an earlier attempt
+   *   deleted it.
    */
   async delete(
     name: string,

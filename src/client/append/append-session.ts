@@ -9,24 +9,23 @@ import type { GatheringLimits } from './gathering.js';
 import type { SessionCalls, SessionMember, SessionSeat } from './session-calls.js';
 import { errorOfAppend } from '../wire/status.js';
 
-/** A batch on its way. */
 export interface OutgoingBatch {
   readonly requestId: number;
-  /** Before compression. */
+  /** The size of the records before compression. */
   readonly payloadBytes: number;
   /** The encoded request; undefined while the batch is being compressed. */
   request: Buffer | undefined;
 }
 
-/** What the session tells its owner; exactly one of the two for each batch. */
+/** The events that a session reports to its owner. Each batch gets exactly one of `stored` and `failed`. */
 export interface SessionEvents<Batch> {
   stored(batch: Batch, response: AppendResponseMessage): void;
-  /** @param fatal whether everything behind the batch fails with it */
+  /** @param fatal whether all later batches fail with this one */
   failed(batch: Batch, error: Error, fatal: boolean): void;
-  /** Nothing was stored for a while, for this reason; told once, until `resumed`. */
+  /** Reports that nothing has been stored for a while. The event is not repeated before `resumed`. */
   interrupted(cause: Error): void;
   resumed(): void;
-  /** A batch that {@link AppendSession.hasRoom} had no room for may have it now. */
+  /** Reports that {@link AppendSession.hasRoom} may now accept a batch that it held back. */
   mayGo(): void;
 }
 
@@ -34,9 +33,12 @@ export interface SessionOptions extends GatheringLimits {
   readonly stream: string;
   /** Whether a batch may be sent again when it is not known whether it was stored. */
   readonly idempotent: boolean;
-  /** How long to go on while attempts fail, or nothing is answered. */
+  /** How long the session keeps trying while attempts fail or get no response. */
   readonly giveUpAfterMs: number;
-  /** A call is left after so long without anything to do, and ended with the last that leaves: servers bound how many there are. */
+  /**
+   * The session leaves its call after this much idle time. The last member to leave ends the call, because servers
+   * limit the number of calls.
+   */
   readonly idleMsMax: number;
 }
 
@@ -45,37 +47,43 @@ export interface SessionOptions extends GatheringLimits {
  * it.
  */
 const sharedRequestBytesMax = 16 * 1024;
-/** A timer that is later by so much was not only kept waiting by other work. */
+/** A timer that fires this late means that the process was paused, and not merely busy. */
 const standstillMs = 1000;
-/** A lost connection that is back, or a short back-pressure, before that is nobody's business. */
+/** A lost connection or back-pressure that ends within this time is not reported. */
 const interruptionMs = 1000;
 
-/** A rate limit may be raised meanwhile, so a batch is sent after so long at the latest. */
+/** The longest wait for a rate limit, because the limit may be raised in the meantime. */
 const throttleMsMax = 5000;
 
-/** Refusals that follow from the refusal of a batch before: its record numbers, positions or version are missing. */
+/**
+ * These refusals result from the refusal of an earlier batch, whose record numbers, positions or version are then
+ * missing.
+ */
 const followsFromRefusal = new Set(['PRODUCER_GAP', 'SEQ_MISMATCH', 'CHECKPOINT_MISMATCH']);
 
 /**
- * Sends the batches of one stream through an AppendSession, in order, several at a time, and keeps each until its answer is here.
- * The call may be one that other streams share (see session-calls.ts). When it breaks, or the server refuses a batch for now, it sends again from the first batch without an answer, byte
- * for byte the same. Batches are stored in the order they were given, none twice and none left out, as long as they carry
- * a producer (the server recognises repeats, and refuses what comes after a gap); without one only a single batch is in
- * flight, and one whose outcome is unknown is reported, never sent again.
+ * Sends the batches of one stream through an AppendSession call, in order and pipelined, and keeps each until its
+ * response arrives. Other streams may share the call (see session-calls.ts).
  *
- * The queue at any time, in the order of the batches:
+ * If the call breaks, or the server refuses a batch temporarily, the session resends the same bytes from the first
+ * unacknowledged batch. With a producer, batches are stored in order and exactly once, because the server recognises
+ * repeats and refuses batches after a gap. Without a producer, only one batch is in flight, and a batch whose outcome
+ * is unknown is reported and never resent.
+ *
+ * The queue has three parts, in the order of the batches:
  *
  * ```
- * | refused for now, to be sent again | sent, no answer yet | not sent yet |
+ * | refused for now, to be sent again | sent, no response yet | not sent yet |
  *  <--------- refusedCount -----------> <- the rest of sentCount ->
  * ```
  *
- * While there are refused ones nothing new is sent; when every sent one has its answer, all go again.
+ * Nothing new is sent while there are refused batches. They are all resent once every sent batch has its response.
  *
- * Under a rate limit one batch is in flight, and the next waits as long as the server says. That is no failure, so it may last for ever.
+ * Under a rate limit, one batch is in flight, and the next waits as long as the server says. Throttling is not a
+ * failure, so it may last indefinitely.
  *
- * A call that was opened elsewhere than where the stream's leader is now known to be still works, because nodes pass
- * appends on. The session moves: when all that was sent has its answer, what comes next goes through a call to the leader.
+ * A call to a node that does not lead the stream still works, because nodes forward appends. The session moves to a
+ * call to the leader once all sent batches have their responses.
  */
 export class AppendSession<Batch extends OutgoingBatch> implements SessionMember {
   readonly #calls: SessionCalls;
@@ -88,15 +96,18 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   #refusedCount = 0;
   /** How many batches may be in flight now. */
   #window: number;
-  /** In the call that batches go through. */
+  /** The session's handle on the call that carries its batches. */
   #seat: SessionSeat | undefined;
-  /** Whether that is to be a call of its own. */
+  /** Whether the session needs a call of its own. */
   #isAlone = false;
   #retryTimer: Timer | undefined;
   #stallTimer: Timer | undefined;
   #idleTimer: Timer | undefined;
   #failures = 0;
-  /** By a clock that no suspended machine and no correction moves, where the system has one. */
+  /**
+   * The time of the last progress, by the monotonic clock, which ignores suspension and clock corrections where the
+   * system allows.
+   */
   #progressAtMs = 0;
   /** The time of the first failure since there was progress. */
   #failingSinceMs: number | undefined;
@@ -115,18 +126,21 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     this.#window = options.inFlightBatchesMax;
   }
 
-  /** Batches without a final answer. */
+  /** The number of batches without a final response. */
   get unsettledCount(): number {
     return this.#queue.length;
   }
 
-  /** Whether a batch had better be sent now, or gather more records until it `mayGo` or one before it is answered. */
+  /**
+   * Returns whether a batch should be sent now. If not, it gathers more records until `mayGo` or the response to an
+   * earlier batch.
+   */
   hasRoom(batchBytes: number): boolean {
     const unsettled = this.#queue.length;
     return this.#seat?.hasRoom(batchBytes, unsettled, this.#options) ?? unsettled === 0;
   }
 
-  /** Takes a batch; it is sent as soon as it has its request and its turn. */
+  /** Queues a batch, which is sent in order once its request is encoded. */
   offer(batch: Batch): void {
     if (this.#ended) return this.#events.failed(batch, this.#failure ?? closed(), true);
     if (this.#queue.length === 0) this.#progressed();
@@ -134,7 +148,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     this.pump();
   }
 
-  /** Sends what can be sent; to be called when a batch got its request. */
+  /** Sends all batches that are ready. The owner must call this after it has encoded a batch's request. */
   pump(): void {
     if (this.#ended || this.#retryTimer || this.#refusedCount > 0) return;
     if (this.#seat && this.#shouldMove(this.#seat)) {
@@ -156,7 +170,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     }
   }
 
-  /** Leaves the call. Batches that are still here are forgotten: their owner knows them. */
+  /** Leaves the call. Queued batches are dropped without an event, because the owner tracks them. */
   end(): void {
     this.#ended = true;
     this.#retryTimer?.cancel();
@@ -188,7 +202,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   }
 
   answered(answer: SessionAnswer): void {
-    // One that was not sent has no answer.
+    // The batch exists, because only a sent batch gets a response.
     const batch = this.#queue[this.#refusedCount] as Batch;
     if (answer.ok) this.#stored(batch, answer.ok);
     else if (answer.error) this.#refused(batch, errorOfAppend(answer.error));
@@ -236,16 +250,17 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
       this.#refusedCount += 1;
       return;
     }
-    // A deadline of the server's own: ours would not come as an answer.
+    // An expired deadline here is the server's own, because the client's would not arrive as a response.
     const again = isRetryable(error, this.#options.idempotent) || (this.#options.idempotent && isRetryLater(error));
-    // Labels are sent only when some node has said that the cluster takes them: this one is about to learn it.
+    // Labels are sent only after some node has reported that the cluster supports them, so this node will soon learn
+    // the feature level.
     if (again || isLogboomError(error, 'FEATURE_LEVEL_UNSUPPORTED')) {
       this.#refusedCount += 1;
       this.#lastRefusal = error;
       return;
     }
     if (!this.#options.idempotent && isLogboomError(error) && error.retryable) {
-      // May be stored or not, as with a lost connection; what comes behind it does not depend on it.
+      // The batch may or may not be stored, as with a lost connection. Later batches do not depend on it.
       this.#drop(this.#refusedCount, outcomeUnknown(error));
       return;
     }
@@ -262,9 +277,10 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     this.#seat = undefined;
     this.mayGo();
     if (this.#connection.closed) return this.#fatal(closed());
-    // Nobody waits for anything: the next batch opens another session.
+    // No batch is pending, and the next batch will open a new call.
     if (this.#queue.length === 0) return;
-    // A node that stops has answered all that it took off the session before it ends it: what is left was never looked at.
+    // A stopping node responds to every request that it has read before it ends the call, so it never read the
+    // remaining ones.
     const neverTaken = isLogboomError(error, 'SHUTTING_DOWN') && isCertainlyNotDone(error);
     const neverSent = isClientError(error, 'UNREACHABLE') || neverTaken;
     if (!neverSent && !isRetryable(error, true) && !isRetryLater(error)) return this.#fatal(error);
@@ -273,7 +289,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     this.#sendAgainLater(error);
   }
 
-  /** After a delay all that is in the queue goes again, from the first. */
+  /** Resends the whole queue after a delay. */
   #sendAgainLater(error: Error | undefined): void {
     const cause = error ?? this.#lastRefusal;
     if (!error) this.#learnFrom(cause);
@@ -291,7 +307,8 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
         ? 0
         : retryDelayMs(options.retry, this.#failures, cause, options.random);
     const nowMs = this.#clock.monotonicMs();
-    // Not since the progress: a process that stood still meanwhile has tried nothing yet.
+    // The timeout counts from the first failure and not from the last progress, because a paused process has not tried
+    // anything in between.
     this.#failingSinceMs ??= nowMs;
     if (nowMs + delayMs - this.#failingSinceMs > this.#options.giveUpAfterMs)
       return this.#fatal(cause ?? new ClientError('CONNECTION_LOST', 'the session ended'));
@@ -306,14 +323,14 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     });
   }
 
-  /** Sends again through another node when this one cannot take it, otherwise through the same call. */
+  /** Leaves the call if the refusal shows that another node must take the batches. */
   #learnFrom(refusal: Error | undefined): void {
     if (!isLogboomError(refusal) || !this.#seat) return;
     this.#connection.failed(this.#seat.route, refusal);
     if (refusal.reason === 'NOT_LEADER' || refusal.reason === 'SHUTTING_DOWN') this.#leaveCall();
   }
 
-  /** One timer for all the batches that come and go meanwhile. */
+  /** Uses a single timer, which is not reset for each batch. */
   #watchIdleness(forMs: number): void {
     this.#idleTimer ??= this.#clock.setTimer(forMs, () => {
       this.#idleTimer = undefined;
@@ -330,7 +347,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     this.#stallTimer ??= this.#clock.setAwaitedTimer(forMs, () => {
       this.#stallTimer = undefined;
       if (this.#sentCount === 0) return;
-      // The process stood still: what came meanwhile is read after this.
+      // The process was paused, and responses that arrived meanwhile are read only after this timer.
       if (this.#clock.monotonicMs() - dueMs > standstillMs) this.#progressAtMs = this.#clock.monotonicMs();
       const waitedMs = this.#clock.monotonicMs() - this.#progressAtMs;
       const leftMs = this.#options.giveUpAfterMs - waitedMs;
@@ -339,7 +356,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     });
   }
 
-  /** Fails all that is here with `error`, and ends. */
+  /** Fails all queued batches with `error`, and ends the session. */
   fail(error: Error): void {
     if (!this.#ended) this.#fatal(error);
   }

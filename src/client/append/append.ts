@@ -14,11 +14,11 @@ import { appendRequest } from '../../lib/proto/hot-messages.js';
 import { methods } from '../../lib/proto/methods.js';
 
 export interface AppendBatchOptions extends CallOptions {
-  /** Makes the append idempotent: who sends it, and the number of its first record. */
+  /** Makes the append idempotent by giving its sender and the number of its first record. */
   readonly producer?: { readonly id: string; readonly epoch?: number; readonly firstRecordNumber: number } | undefined;
-  /** Only when the stream's next record will have this position; otherwise SEQ_MISMATCH. */
+  /** The append fails with SEQ_MISMATCH unless the stream's next record will have this position. */
   readonly expectedNextSeq?: number | undefined;
-  /** Needed when the stream carries a fencing token. */
+  /** The token is required if the stream has one. */
   readonly fencingToken?: string | undefined;
   readonly expectedEpoch?: number | undefined;
   readonly codec?: 'zstd' | 'none' | undefined;
@@ -34,7 +34,7 @@ export interface AppendBatchResult {
   readonly streamEpoch: number;
   readonly lsn: number;
   readonly appendTimeMs: number;
-  /** These records were stored before; the positions are those of then. */
+  /** Whether an earlier attempt had stored these records. The positions are then those of that attempt. */
   readonly repeated: boolean;
 }
 
@@ -42,7 +42,7 @@ interface AppendSetup {
   readonly connection: Connection;
   readonly compressor: Compressor;
   readonly codec: Codec;
-  /** Whether the cluster takes the codec with labels; asked only for a batch that has some. */
+  /** Returns whether the cluster supports the codec with labels. Only a batch with labels needs this check. */
   readonly takesLabels: (options: CallOptions) => Promise<boolean>;
   /** Rejects when the cluster keeps no checkpoints. */
   readonly takesCheckpoints: (options: CallOptions) => Promise<unknown>;
@@ -51,7 +51,7 @@ interface AppendSetup {
 /** Smaller batches are not worth the codec's own bytes and time. */
 const compressBytesMin = 512;
 
-/** One batch in one call. */
+/** Appends one batch in one call. */
 export async function appendBatch(
   setup: AppendSetup,
   stream: string,
@@ -66,13 +66,14 @@ export async function appendBatch(
   }
   const plain = { shared, hasCodec: false };
   if (shared.set === undefined && !records.some(hasLabels)) return send(setup, stream, records, options, plain);
-  // Sent later than this call returns, when the caller may have used its buffers again.
+  // The records are copied, because they are sent after this call returns, when the caller may have reused its buffers.
   const kept = records.map(copyOf);
   if (await setup.takesLabels(options)) {
     try {
       return await send(setup, stream, kept, options, { shared, hasCodec: true });
     } catch (error) {
-      // A leader that has not heard of the level yet; or a batch that was first sent before the upgrade, with attributes.
+      // Either the leader has not learned the feature level yet, or the batch was first sent before the upgrade, with
+      // labels as attributes.
       if (!isLogboomError(error, 'FEATURE_LEVEL_UNSUPPORTED') && !isLogboomError(error, 'PRODUCER_CONFLICT'))
         throw error;
       return send(setup, stream, kept, options, plain).catch((again: unknown) => {
@@ -165,7 +166,7 @@ function withCheckpoint(request: Buffer, checkpoint: CheckpointChangeMessage): B
 function leavesOutcomeOpen(error: unknown): boolean {
   if (isLogboomError(error)) {
     const open = error.reason === 'DEADLINE_EXCEEDED' || error.reason === 'LEADERSHIP_LOST';
-    // What the server says of appends that it had taken when their partition could not go on.
+    // The server reports an unknown outcome for appends that it had accepted when their partition stopped.
     return open || error.facts['outcome'] === 'unknown';
   }
   return isClientError(error, 'CONNECTION_LOST');

@@ -21,7 +21,7 @@ export interface AppendResult {
   readonly lsn: number;
   /** The time the server gave to the record, in milliseconds since the Unix epoch. */
   readonly appendTimeMs: number;
-  /** The record had been stored before, by an attempt whose answer was lost. */
+  /** Whether the record had been stored before, by an attempt whose response was lost. */
   readonly repeated: boolean;
 }
 
@@ -30,23 +30,29 @@ export interface AppenderLimits {
   /** A batch is closed before it has more encoded bytes than this; a larger record goes alone. */
   readonly batchBytesMax: number;
   /**
-   * Up to this a batch grows that has to wait for others anyway, as far as it is expected to be within `batchBytesMax` when it is
-   * compressed. Who sets only that one has set both.
+   * A batch that has to wait for others anyway may grow to this size, if it is expected to compress to within
+   * `batchBytesMax`. Setting only `batchBytesMax` sets both limits.
    */
   readonly backlogBatchBytesMax: number;
   readonly batchRecordsMax: number;
-  /** Batches sent and not answered. Always 1 without a producer. */
+  /** The maximum number of batches that await a response. Without a producer, the limit is always 1. */
   readonly inFlightBatchesMax: number;
-  /** While servers are busy, a batch with fewer encoded bytes gathers more records until one in flight is answered; 1: never. */
+  /**
+   * While servers are busy, a batch with fewer encoded bytes gathers more records until one in flight is answered. The
+   * value 1 disables this.
+   */
   readonly gatherBytes: number;
-  /** Encoded bytes accepted and not answered; beyond it `append` refuses. */
+  /**
+   * The maximum size of the encoded records that are accepted and not yet acknowledged. Beyond it, `append` refuses
+   * records.
+   */
   readonly pendingBytesMax: number;
   readonly pendingRecordsMax: number;
   /** All pending records fail when no batch was stored for so long. */
   readonly giveUpAfterMs: number;
 }
 
-/** What an appender stands on; made by `LogboomClient.appender`. */
+/** The dependencies of an appender, which `LogboomClient.appender` assembles. */
 export interface AppenderSetup {
   readonly calls: SessionCalls;
   readonly target: AppendTarget;
@@ -57,10 +63,16 @@ export interface AppenderSetup {
   readonly compressor: ClientCompressor;
   readonly nextRecordNumber: number;
   readonly expectedNextSeq: number | undefined;
-  /** Makes another producer, of an id as long; for who has no name of its own. */
+  /**
+   * Creates a new producer with an id of the same length. Only an appender that generated its own producer has this
+   * function.
+   */
   readonly nextProducer: (() => AppendTarget['producer']) | undefined;
   readonly signal: AbortSignal | undefined;
-  /** Nobody need close the appender any more: it is closed, or it failed and somebody knows. May be called again. */
+  /**
+   * Reports that the client need not close the appender any more, because it is closed or its failure has been
+   * reported. The appender may call this more than once.
+   */
   readonly onRelease: () => void;
   readonly onInterruption: ((error: Error) => void) | undefined;
   readonly onResumption: (() => void) | undefined;
@@ -73,9 +85,9 @@ const compressedShareMax = 0.9;
 /** After that many batches at most, incompressible data is given another try. */
 const skippedBatchesMax = 64;
 /**
- * Servers forget a producer a week after its last record (`producers.expiryMs`), and would then miss all records before the next one. An
- * appender that made its producer itself takes another one after so long without anything to do; not sooner, for a stream has
- * room for so many producers.
+ * Servers forget a producer a week after its last record (`producers.expiryMs`), and would then see a gap before its
+ * next record. An appender that generated its producer therefore replaces it after this much idle time. It does not do
+ * so sooner, because a stream has a limit on the number of producers.
  */
 const producerAgeMsMax = 6 * 24 * 3_600_000;
 const initialCapacityBytes = 64 * 1024;
@@ -90,13 +102,14 @@ interface PendingBatch {
   readonly payloadBytes: number;
   readonly valueBytes: number;
   request: Buffer | undefined;
-  /** By index in the batch; holes for records appended without a promise. */
+  /** The array is indexed by position in the batch, and has holes for records that were appended without a promise. */
   readonly resolves: Resolve[];
   readonly rejects: Reject[];
   buffer: BatchBuffer | undefined;
 }
 
-// A Promise's executor runs at once: this takes its functions without a closure a record.
+// A Promise's executor runs synchronously, so one shared executor can capture its functions without a closure per
+// record.
 let capturedResolve: Resolve;
 let capturedReject: Reject;
 const capture = (resolve: Resolve, reject: Reject): void => {
@@ -105,14 +118,14 @@ const capture = (resolve: Resolve, reject: Reject): void => {
 };
 
 /**
- * Appends records to one stream, in order, in batches that it makes itself: with nothing in flight a record leaves at the
- * end of the current turn of the event loop; what comes while batches are in flight goes along with them, or gathers until one of
- * them is answered when servers are busy (see {@link Gathering}).
+ * Appends records to one stream, in order, and batches them automatically. With nothing in flight, a record is sent at
+ * the end of the current turn of the event loop. Records that arrive while batches are in flight are pipelined or, if
+ * servers are busy, gathered until a response arrives (see {@link AdaptiveBatching}).
  *
- * Made by `LogboomClient.appender`. Unless that was switched off, records are numbered for a producer, and whatever
- * happens to connections and servers each is stored exactly once, in order. A refusal that no retry can change (fenced,
- * stream deleted, conditional append failed, ...) fails the appender: every pending record is rejected with it, and every
- * later call, because nothing may overtake what was refused.
+ * `LogboomClient.appender` creates an appender. Unless numbering is switched off, records are numbered for a producer,
+ * and each is stored exactly once and in order, whatever happens to connections and servers. A refusal that no retry
+ * can change (fenced, stream deleted, conditional append failed, ...) fails the appender. Every pending record and
+ * every later call is then rejected with that error, because no record may overtake a refused one.
  */
 export class Appender {
   readonly #setup: AppenderSetup;
@@ -184,7 +197,7 @@ export class Appender {
   get stream(): string {
     return this.#setup.target.stream;
   }
-  /** Number that the next record gets in the producer's numbering. */
+  /** The number that the next record gets in the producer's numbering. */
   get nextRecordNumber(): number {
     return this.#nextRecordNumber;
   }
@@ -192,18 +205,21 @@ export class Appender {
   get producer(): { readonly id: string; readonly epoch: number } | undefined {
     return this.#target.producer;
   }
-  /** Records accepted and not answered. */
+  /** The number of records that are accepted and have no response yet. */
   get pendingRecords(): number {
     return this.#acceptedRecords - this.#settledRecords;
   }
   get pendingBytes(): number {
     return this.#pendingBytes;
   }
-  /** Records stored by this appender; with the positions of the first and the last of them. */
+  /**
+   * The number of records that this appender has stored. `firstSeq` and `lastSeq` are the positions of the first and
+   * the last.
+   */
   get appendedRecords(): number {
     return this.#appendedRecords;
   }
-  /** Bytes of their values. */
+  /** The total size of the stored records' values. */
   get appendedBytes(): number {
     return this.#appendedBytes;
   }
@@ -222,7 +238,8 @@ export class Appender {
   /**
    * Appends one record. Resolves when it is stored as durably as the server promises.
    *
-   * @throws LogboomError RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE at once, without harm to the others; or why the appender failed
+   * @throws LogboomError RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE at once, without affecting other records; or the error
+   *   that failed the appender
    * @throws ClientError APPENDER_FULL: see {@link ready}; OUTCOME_UNKNOWN without a producer; CLOSED
    */
   append(record: RecordInput): Promise<AppendResult> {
@@ -242,8 +259,8 @@ export class Appender {
   }
 
   /**
-   * Appends one record without a promise of its own: for bulk, where {@link flush} tells whether all went well. Throws
-   * what `append` would reject with at once.
+   * Appends one record without a promise of its own, for bulk loads in which {@link flush} reports failures. Throws the
+   * errors with which `append` would reject immediately.
    */
   enqueue(record: RecordInput): void {
     const refusal = this.#refusal();
@@ -252,7 +269,7 @@ export class Appender {
     this.#accepted();
   }
 
-  /** The same for the bytes `[start, end)` of a buffer. */
+  /** Enqueues a record whose value is the bytes `[start, end)` of a buffer. */
   enqueueBytes(source: Buffer, start: number, end: number): void {
     const refusal = this.#refusal();
     if (refusal) throw refusal;
@@ -261,8 +278,8 @@ export class Appender {
   }
 
   /**
-   * Resolves when there is room again, or the appender failed (the next call tells). Others who append may take the room
-   * first: `while (appender.full) await appender.ready()`.
+   * Resolves when the appender has capacity again or has failed, which the next call reports. Another caller may use
+   * the capacity first, so loop: `while (appender.full) await appender.ready()`.
    */
   async ready(): Promise<void> {
     while (this.full && !this.#failure && !this.#closed)
@@ -270,9 +287,9 @@ export class Appender {
   }
 
   /**
-   * Sends what is pending and resolves when everything appended before is answered.
+   * Sends the pending records and resolves when everything appended before is answered.
    *
-   * @throws why the appender failed, or the first failure of an enqueued record since the last flush
+   * @throws the error that failed the appender, or the first failure of an enqueued record since the last flush
    */
   async flush(): Promise<void> {
     if (this.#open.recordCount > 0) this.#seal();
@@ -285,7 +302,10 @@ export class Appender {
     if (error) throw error;
   }
 
-  /** Flushes and ends the session; from now on `append` refuses with CLOSED. Rejects as `flush` does, closed all the same. */
+  /**
+   * Flushes and ends the session; from now on `append` refuses with CLOSED. Rejects as `flush` does, but closes the
+   * appender in any case.
+   */
   async close(): Promise<void> {
     if (this.#closed) return;
     this.#closing = true;
@@ -313,12 +333,12 @@ export class Appender {
     return new ClientError('APPENDER_FULL', message);
   }
 
-  /** Closes the open batch when a record of that many bytes does not fit; answers the one to add it to. */
+  /** Closes the open batch when a record of that many bytes does not fit, and returns the batch to add the record to. */
   #makeRoom(encodedBytes: number): BatchBuffer {
     const { limits, recordLimits } = this.#setup;
     const open = this.#open;
     checkRecord(open, recordLimits);
-    // With label sets it goes as a zstd frame even when that is larger.
+    // A batch with label sets is sent as a zstd frame, even if the frame is larger.
     const isFramed = open.hasLabelSets || open.measuredLabelSet !== undefined;
     const bytes = isFramed ? zstdBytesMax(open.payloadBytes + encodedBytes) : open.payloadBytes + encodedBytes;
     if (open.recordCount > 0 && (open.recordCount >= limits.batchRecordsMax || bytes > this.#batchBytesMax())) {
@@ -329,7 +349,10 @@ export class Appender {
     return this.#open;
   }
 
-  /** Not larger than the usual ones while there is room in flight: a single large one would have client and servers take turns. */
+  /**
+   * Batches keep their usual size while the pipeline has capacity, because a single large batch would make client and
+   * servers wait for each other.
+   */
   #batchBytesMax(): number {
     const { batchBytesMax, backlogBatchBytesMax, inFlightBatchesMax } = this.#setup.limits;
     if (this.#session.unsettledCount < inFlightBatchesMax) return batchBytesMax;
@@ -342,8 +365,8 @@ export class Appender {
   }
 
   /**
-   * At the end of this turn, behind all promise reactions: what the code that is running now appends, and what those
-   * append who wait for the answers that just came, goes out in one batch.
+   * Flushes at the end of this turn of the event loop, after all promise reactions. One batch then holds the records
+   * from the running code, and those from callers that the latest responses woke.
    */
   #scheduleFlush(): void {
     this.#flushScheduled = true;
@@ -383,7 +406,7 @@ export class Appender {
     this.#session.offer(batch);
   }
 
-  /** All records before are answered: nothing depends on who sent them. */
+  /** The producer can be replaced safely, because all earlier records have their responses. */
   #renewProducer(): void {
     const producer = this.#setup.nextProducer?.();
     if (producer === undefined) return;
@@ -435,7 +458,7 @@ export class Appender {
     void compressor
       .compress(codec, buffer.payload)
       .then(finish, (error: unknown) => {
-        // The server takes it as it is; only bytes are lost.
+        // The server also accepts the uncompressed batch, so the failure costs only bytes.
         this.#setup.calls.connection.options.logger.warn('compression failed, sending uncompressed', { error });
         if (hasLabelSets) finish(storedZstdFrame(buffer.payload));
         else batch.request = uncompressed();
@@ -450,7 +473,7 @@ export class Appender {
     return false;
   }
 
-  /** Decides, and learns: data that does not shrink is tried ever more rarely. */
+  /** Returns whether compression saved enough, and backs off exponentially from data that does not shrink. */
   #worthCompressing(compressedBytes: number, payloadBytes: number): boolean {
     const worth = compressedBytes <= payloadBytes * compressedShareMax;
     this.#skipStep = worth ? 0 : Math.min(skippedBatchesMax, this.#skipStep * 2 || 4);
@@ -497,9 +520,9 @@ export class Appender {
 
   #batchFailed(batch: PendingBatch, error: Error, fatal: boolean): void {
     if (fatal) this.#fail(error);
-    // Without a producer numbers do not matter; positions of a conditional append are checked by the server.
+    // Without a producer, record numbers do not matter; positions of a conditional append are checked by the server.
     let toldCount = 0;
-    // Passes over the holes.
+    // forEach skips the holes.
     batch.rejects.forEach((reject) => {
       reject(error);
       toldCount += 1;
@@ -510,7 +533,7 @@ export class Appender {
     this.#sendLater();
   }
 
-  /** What has gathered goes at the end of this turn, if it may. */
+  /** Schedules an attempt to send the open batch at the end of this turn of the event loop. */
   #sendLater(): void {
     if (this.#open.recordCount > 0 && !this.#failure && !this.#flushScheduled) this.#scheduleFlush();
   }
@@ -525,7 +548,7 @@ export class Appender {
     this.#settledRecords += recordCount;
     this.#pendingBytes -= payloadBytes;
     if (this.#readyWaiters.length > 0 && !this.full) this.#wake(this.#readyWaiters.splice(0));
-    // Batches are settled in order, so that a count says which.
+    // Batches are settled in order, so a count identifies the settled records.
     while (this.#flushWaiters[0] && this.#flushWaiters[0].acceptedRecords <= this.#settledRecords)
       this.#flushWaiters.shift()?.resolve();
   }
@@ -548,7 +571,10 @@ export class Appender {
     this.#wake(this.#readyWaiters.splice(0));
   }
 
-  /** Whoever makes another appender after a failure need not close this one; until somebody knows, the client's end tells it. */
+  /**
+   * A caller that has seen the failure need not close this appender. A failure that nobody has seen is reported when
+   * the client closes.
+   */
   #failureTold(): void {
     if (this.#failure) this.#setup.onRelease();
   }
@@ -562,7 +588,10 @@ export class Appender {
     this.#setup.onRelease();
   }
 
-  /** Callbacks run amid the answers of a call that others share: one that throws must not cost them theirs. */
+  /**
+   * Callbacks run while the responses of a shared call are dispatched. A callback that throws must not make other
+   * appenders lose their responses.
+   */
   #tell(callback: () => void): void {
     try {
       callback();

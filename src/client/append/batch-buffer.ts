@@ -13,10 +13,10 @@ export interface RecordFields {
   readonly labels?: Labels | undefined;
 }
 
-/** What can be appended. A string is stored as UTF-8; bytes are copied at once, so the caller may use them again. */
+/** A record to append. A string is stored as UTF-8; bytes are copied at once, so the caller may use them again. */
 export type RecordInput = string | Uint8Array | RecordFields;
 
-/** What stands behind the value. */
+/** The encoded fields that follow a record's value. */
 interface Tail {
   readonly fields: ByteBuffer;
   readonly attributeCount: number;
@@ -29,12 +29,13 @@ const noTail: Tail = { fields: new ByteBuffer(0), attributeCount: 0, attributeBy
 const noLabelling: Labelling = { shared: new SharedLabels(undefined), hasCodec: false };
 
 /**
- * A batch with room in front for the header of its request, so that it is encoded once, where it will be sent from.
+ * A batch with space in front for the header of its request, so that it is encoded once, where it will be sent from.
  *
- * {@link measure} comes first and {@link add} takes the very same record, so that a batch is closed before it overflows.
+ * {@link measure} comes first and {@link add} takes the very same record, so that a batch is closed before it
+ * overflows.
  */
 export class BatchBuffer extends RecordSetWriter {
-  /** Bytes of the values alone. */
+  /** The total size of the values, without their other fields. */
   valueBytes = 0;
   readonly #labelling: Labelling;
   #scratch: ByteBuffer | undefined;
@@ -46,7 +47,7 @@ export class BatchBuffer extends RecordSetWriter {
   #labelSet: LabelSet | undefined;
   #labelSetNumber = 0;
 
-  /** @param shared in memory that a worker thread can read in place */
+  /** @param shared whether to use memory that a worker thread can read in place */
   constructor(headroomBytes: number, capacityBytes: number, shared: boolean, labelling = noLabelling) {
     super(capacityBytes, { headroomBytes, isShared: shared });
     this.#labelling = labelling;
@@ -57,12 +58,12 @@ export class BatchBuffer extends RecordSetWriter {
     this.valueBytes = 0;
   }
 
-  /** Undefined also when its labels are written as attributes. */
+  /** The label set of the measured record, or undefined if it has no labels or they are written as attributes. */
   get measuredLabelSet(): LabelSet | undefined {
     return this.#labelSet;
   }
 
-  /** Encoded size of the record message itself, which is what the server's record limit counts. */
+  /** The encoded size of the record message itself, which is what the server's record limit counts. */
   get measuredRecordBytes(): number {
     return this.#bodyBytes;
   }
@@ -71,12 +72,12 @@ export class BatchBuffer extends RecordSetWriter {
     return this.#tail.attributeCount;
   }
 
-  /** Bytes of keys and values, as the server's limit counts them. */
+  /** The size of the keys and values, as the server's limit counts them. */
   get measuredAttributeBytes(): number {
     return this.#tail.attributeBytes;
   }
 
-  /** Bytes that the record takes in the batch, with its label set when that is new there. */
+  /** Returns the number of bytes that the record takes in the batch, with its label set when that is new there. */
   measure(record: RecordInput): number {
     if (typeof record === 'string') return this.measureBytes(Buffer.byteLength(record, 'utf8'));
     if (record instanceof Uint8Array) return this.measureBytes(record.length);
@@ -85,13 +86,13 @@ export class BatchBuffer extends RecordSetWriter {
     return this.#measure(valueBytes, this.#labelling.shared.with(record.labels), record);
   }
 
-  /** The same for a record that is a part of a larger buffer. */
+  /** Measures a record that has only a value of `length` bytes. */
   measureBytes(length: number): number {
     const { set } = this.#labelling.shared;
     return set === undefined ? this.#measured(length, noTail, set) : this.#measure(length, set);
   }
 
-  /** The same for what `other` measured, when the record goes into this buffer instead. */
+  /** Takes over the measurement from `other`, when the record goes into this buffer instead. */
   copyMeasure(other: BatchBuffer): number {
     return this.#measured(other.#valueBytes, other.#tail, other.#labelSet);
   }
@@ -106,7 +107,7 @@ export class BatchBuffer extends RecordSetWriter {
     this.write(this.#admit(), source, start, end, this.#tail.fields);
   }
 
-  /** Counts the measured record, and answers the number of its label set. */
+  /** Counts the measured record, and returns the number of its label set. */
   #admit(): number {
     this.valueBytes += this.#valueBytes;
     const set = this.#labelSet;

@@ -12,10 +12,10 @@ import { AppendSession } from './append-session.js';
 import type { OutgoingBatch } from './append-session.js';
 import type { SessionCalls } from './session-calls.js';
 
-/** Where a producer stands, and what it has stored about that. */
+/** A producer's position, and the entries of its checkpoint. */
 export interface ProducerCheckpoint {
   readonly entries: Map<string, Buffer>;
-  /** Counts the changes; 0 before the first. */
+  /** The number of changes so far. */
   readonly version: number;
   /** Whether the stream knows the producer. */
   readonly known: boolean;
@@ -28,19 +28,19 @@ export interface ProducerCheckpoint {
 export type CheckpointingLimits = Limits & { readonly [Name in 'labels' | 'checkpoints']-?: NonNullable<Limits[Name]> };
 
 export interface CheckpointWriterOptions {
-  /** 4 by default. */
+  /** The default is 4. */
   readonly inFlightBatchesMax?: number | undefined;
-  /** How long to go on while nothing is stored; 60,000 ms by default. */
+  /** How long the writer keeps trying while nothing is stored. The default is 60,000 ms. */
   readonly giveUpAfterMs?: number | undefined;
   readonly fencingToken?: string | undefined;
-  /** For batches that say that they have no label sets. Without it, every batch gets the codec with labels. */
+  /** The codec for batches that say that they have no label sets. Without it, every batch gets the codec with labels. */
   readonly codec?: 'zstd' | 'none' | undefined;
-  /** Closes the writer: what is pending is rejected with the signal's reason. */
+  /** Aborting closes the writer, and rejects the pending batches with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
-  /** As of an appender. */
+  /** The two callbacks work as they do for an appender. */
   readonly onInterruption?: ((error: Error) => void) | undefined;
   readonly onResumption?: (() => void) | undefined;
-  /** A batch that `hasRoom` had no room for may have it now. So it may whenever a `send` has settled. */
+  /** Reports that `hasRoom` may now accept a batch that it held back. The same is true whenever a `send` has settled. */
   readonly onRoom?: (() => void) | undefined;
 }
 
@@ -59,7 +59,7 @@ export interface CheckpointWriterSetup<KnownLimits = CheckpointingLimits> extend
   readonly producerId: string;
   readonly saved: ProducerCheckpoint;
   readonly limits: KnownLimits;
-  /** Only records are sent. */
+  /** Whether the writer sends only records, without changes of the checkpoint. */
   readonly isPlain?: boolean;
   readonly onEnd: () => void;
 }
@@ -70,14 +70,15 @@ interface PendingBatch extends OutgoingBatch {
 }
 
 /**
- * Pipelines the batches of one producer, each with a change of its checkpoint. They are stored in the order they were given, none
- * twice and none left out. The first failure is final: open another writer, and go on from what that has `saved`.
+ * Pipelines the batches of one producer, each with a change of its checkpoint. They are stored in the order they were
+ * given, none twice and none left out. The first failure is final: open another writer, and continue from its `saved`
+ * state.
  */
 export class ProducerWriter<KnownLimits> {
-  /** What the server had when this writer took over. */
+  /** The producer's state on the server when this writer took over. */
   readonly saved: ProducerCheckpoint;
   readonly limits: KnownLimits;
-  /** The positions of the first and the last record that it has stored. */
+  /** The positions of the first and the last record that this writer has stored. */
   firstSeq: number | undefined;
   lastSeq: number | undefined;
   readonly #setup: CheckpointWriterSetup<KnownLimits>;
@@ -104,7 +105,7 @@ export class ProducerWriter<KnownLimits> {
           batch.reject(error);
           this.close(error);
         },
-        // Not amid the answers of a call that others share.
+        // The callbacks are deferred, so that they do not run while the responses of a shared call are dispatched.
         interrupted: (cause) => queueMicrotask(() => setup.onInterruption?.(cause)),
         resumed: () => queueMicrotask(() => setup.onResumption?.()),
         mayGo: () => queueMicrotask(() => setup.onRoom?.()),
@@ -113,12 +114,12 @@ export class ProducerWriter<KnownLimits> {
     setup.signal?.addEventListener('abort', this.#onAbort, { once: true });
   }
 
-  /** Calls of {@link send} that have no answer yet. The caller keeps their number in bounds. */
+  /** The number of {@link send} calls that have no response yet. The caller must bound this number. */
   get unsettledCount(): number {
     return this.#session.unsettledCount;
   }
 
-  /** Whether a batch of this size had better be sent now than gather more records. */
+  /** Returns whether a batch of this size should be sent now, rather than gather more records. */
   hasRoom(payloadBytes: number): boolean {
     return this.#session.hasRoom(payloadBytes);
   }
@@ -159,7 +160,7 @@ export class ProducerWriter<KnownLimits> {
     });
   }
 
-  /** Ends at once: what is pending is rejected, though some of it may still be stored. */
+  /** Closes the writer immediately. Pending batches are rejected, although some of them may still be stored. */
   close(reason: Error = new ClientError('CLOSED', 'the checkpoint writer is closed')): void {
     this.#setup.signal?.removeEventListener('abort', this.#onAbort);
     this.#session.fail(reason);
@@ -174,7 +175,7 @@ export class ProducerWriter<KnownLimits> {
     if (frame) return done(frame);
     compressor
       .compress(codec, payload)
-      // The server takes it as it is; only bytes are lost.
+      // The server also accepts an uncompressed frame, so the failure costs only bytes.
       .catch(() => storedZstdFrame(payload))
       .then(done)
       .then(

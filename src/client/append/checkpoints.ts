@@ -18,9 +18,9 @@ import type { Cluster, Limits } from '../admin/cluster.js';
 import { bounds } from '../admin/streams.js';
 
 export interface CheckpointOptions extends CallOptions {
-  /** Needed when the stream carries a fencing token. */
+  /** The token is required if the stream has one. */
   readonly fencingToken?: string | undefined;
-  /** Only when this is the stream's epoch: a restore, or a stream created anew, is refused with STREAM_EPOCH_MISMATCH. */
+  /** The call fails with STREAM_EPOCH_MISMATCH if the stream has another epoch, because it was restored or re-created. */
   readonly expectedEpoch?: number | undefined;
 }
 
@@ -34,11 +34,11 @@ interface CheckpointsSetup {
   readonly calls: SessionCalls;
   readonly compressor: ClientCompressor;
   readonly cluster: Cluster;
-  /** Those that are open; the client closes them. */
+  /** The open writers, which the client closes. */
   readonly writers: Set<Pick<CheckpointWriter, 'close'>>;
 }
 
-/** Two that take over at the same time must not draw the same epoch. Epochs last for billions of such steps. */
+/** Two writers that take over at the same time must not draw the same epoch. Epochs last for billions of such steps. */
 const epochStepMax = 2 ** 20;
 
 /**
@@ -54,7 +54,10 @@ export class Checkpoints {
     this.#connection = setup.calls.connection;
   }
 
-  /** While the producer goes on appending, entries may be newer than the rest of the answer. The deadline is that of each page. */
+  /**
+   * Reads the checkpoint. If the producer is still appending, the entries may be newer than the rest of the result. The
+   * deadline applies to each page.
+   */
   async read(
     stream: string,
     producerId: string,
@@ -67,7 +70,7 @@ export class Checkpoints {
     const { version, known, epoch, nextRecordNumber, streamEpoch } = page;
     const entries = new Map<string, Buffer>();
     for (;;) {
-      // Copies: one entry that is kept must not keep its whole page.
+      // The values are copied, so that a retained entry does not keep its whole page in memory.
       for (const { key, value } of page.entries) entries.set(key, Buffer.from(value));
       if (page.nextPageToken.length === 0) return { entries, version, known, epoch, nextRecordNumber, streamEpoch };
       const next = { ...request, expectedEpoch: streamEpoch, pageToken: page.nextPageToken };
@@ -76,10 +79,10 @@ export class Checkpoints {
   }
 
   /**
-   * Fences whoever used this id before, and then reads: the answer accounts for every record that earlier runs will ever store.
-   * Go on with its `epoch`, `nextRecordNumber` and `version`.
+   * Fences earlier users of this id, and then reads the checkpoint. The result accounts for every record that earlier
+   * runs will ever store. Continue with its `epoch`, `nextRecordNumber` and `version`.
    *
-   * @throws LogboomError PRODUCER_FENCED when another one takes over at the same time
+   * @throws LogboomError PRODUCER_FENCED when another run takes over at the same time
    */
   async takeOver(stream: string, producerId: string, options: CheckpointOptions = {}): Promise<ProducerCheckpoint> {
     await checkpointingLimits(this.#setup.cluster, options);
@@ -111,18 +114,25 @@ export class Checkpoints {
     await this.#connection.unary(methods.Append, request, { ...bounds(options), stream, idempotent: true });
   }
 
-  /** Takes over as {@link takeOver} does, for one who encodes batches by itself and sends several at a time. */
+  /**
+   * Takes over as {@link takeOver} does, and returns a writer for a caller that encodes batches by itself and sends
+   * several at a time.
+   */
   async writer(stream: string, producerId: string, options: CheckpointWriterOptions = {}): Promise<CheckpointWriter> {
     const { compressor } = this.#setup;
     const { signal, fencingToken } = options;
     expectListeners(signal);
-    // Its owner cuts batches by them, and may be here because they were lowered.
+    // The limits are fetched again, because the caller sizes its batches by them, and may be reopening because they
+    // were lowered.
     const limits = await checkpointingLimits(this.#setup.cluster, { signal }, true);
     const [saved] = await Promise.all([this.takeOver(stream, producerId, { signal, fencingToken }), compressor.load()]);
     return this.#open(CheckpointWriter, { ...options, stream, producerId, saved, limits });
   }
 
-  /** A writer that neither reads nor changes a checkpoint, for any feature level. Its first append fences earlier runs. */
+  /**
+   * Returns a writer that neither reads nor changes a checkpoint, for any feature level. Its first append fences
+   * earlier runs.
+   */
   async plainWriter(
     stream: string,
     producerId: string,
@@ -151,7 +161,8 @@ export class Checkpoints {
   ): Promise<ProducerWriter<KnownLimits>> {
     const { calls, compressor, writers } = this.#setup;
     const { stream, signal } = setup;
-    // A session stays where it is opened until it is at rest.
+    // A session stays on the node where it was opened until it has nothing in flight, so the leader should be known
+    // first.
     await this.#connection.ready(stream);
     if (signal?.aborted) throw abortError(signal);
     if (this.#connection.closed) throw new ClientError('CLOSED', 'the client is closed');

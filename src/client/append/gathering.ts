@@ -1,25 +1,26 @@
 /** The shortest round trip in the last one or two windows stands for a server that has nothing else to do. */
 const windowMs = 60_000;
-/** Share that a new round trip has in the average. */
+/** The weight of a new round trip in the moving average. */
 const gain = 1 / 8;
 
 /** The limits of the appender that a batch comes from. */
 export interface GatheringLimits {
-  /** A batch from this size on is worth its own way, and need not wait for more records. */
+  /** A batch of at least this size need not wait for more records. */
   readonly gatherBytes: number;
   readonly inFlightBatchesMax: number;
 }
 
 /**
- * Decides whether a batch goes out now, or gathers more records until one in flight is answered: an append costs every replica
- * much the same with one record as with a hundred, so under load few large ones get through sooner than many small ones.
+ * Decides whether a batch is sent now, or gathers more records until a batch in flight gets its response. An append
+ * costs every replica about the same with one record as with a hundred, so under load a few large batches finish sooner
+ * than many small ones.
  *
- * With nothing in flight a batch always goes. How many small ones may be in flight follows from the round trip: all that may be
- * while it is as short as it has been, fewer in the measure in which it has become longer, for then it is the servers that appends
- * wait for and not the way to them. It is the answers that set the pace: there is no timer, and a batch waits for one round trip
- * at most.
+ * With nothing in flight, a batch is always sent. The number of small batches allowed in flight depends on the
+ * round-trip time. It is the maximum while round trips are at their shortest, and falls in proportion as they grow,
+ * because appends then wait for the servers and not for the network. Responses drive the sending: there is no timer,
+ * and a batch waits for at most one round trip.
  *
- * Small batches of several streams that leave together count as one.
+ * Small batches of several streams that are sent together count as one.
  */
 export class Gathering {
   #averageMs = 0;
@@ -33,7 +34,7 @@ export class Gathering {
     return batchBytes >= gatherBytes || inFlight < this.#smallOnesMax(inFlightBatchesMax);
   }
 
-  /** Small batches were answered. What a large one takes says nothing of the others, and is left out. */
+  /** Records the round trip of small batches. Callers leave out large batches, whose times are not comparable. */
   answered(roundTripMs: number, nowMs: number): void {
     if (nowMs >= this.#windowEndsMs) {
       this.#windowEndsMs = nowMs + windowMs;
@@ -46,7 +47,7 @@ export class Gathering {
 
   #smallOnesMax(inFlightBatchesMax: number): number {
     const shortestMs = Math.min(this.#shortestMs, this.#shortestBeforeMs);
-    // One that nothing is known of does not begin with many small ones.
+    // Until a round trip has been measured, only one small batch is in flight.
     if (this.#averageMs === 0) return 1;
     return Math.max(1, Math.round((inFlightBatchesMax * shortestMs) / this.#averageMs));
   }

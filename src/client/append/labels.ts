@@ -8,7 +8,7 @@ export type Labels = Readonly<Record<string, string>>;
 export interface LabelSet {
   /** The fields of a LabelSet message, which are also those of a record's attributes. */
   readonly bytes: Buffer;
-  /** Equal for equal sets. */
+  /** A key that is equal for equal sets. */
   readonly identity: string;
   readonly count: number;
   /** Only keys and values count. */
@@ -17,7 +17,7 @@ export interface LabelSet {
 
 const scratch = new ByteBuffer(1024);
 
-/** Undefined without labels. */
+/** Returns undefined if there are no labels. */
 export function encodeLabels(labels: Labels | undefined): LabelSet | undefined {
   const pairs = Object.entries(labels ?? {});
   if (pairs.length === 0) return undefined;
@@ -31,7 +31,7 @@ export function encodeLabels(labels: Labels | undefined): LabelSet | undefined {
 export class SharedLabels {
   readonly set: LabelSet | undefined;
   readonly #labels: Labels;
-  /** Records mostly come in runs of one source. A copy, for the caller may change its object. */
+  /** Records mostly come in runs of one source. The cache holds a copy, because the caller may change its object. */
   #last: { readonly pairs: readonly [string, string][]; readonly set: LabelSet | undefined } | undefined;
 
   constructor(labels: Labels | undefined) {
@@ -54,6 +54,6 @@ export class SharedLabels {
 /** How the records of a batch get their labels. */
 export interface Labelling {
   readonly shared: SharedLabels;
-  /** The cluster takes the codec with labels; otherwise they are written as each record's first attributes. */
+  /** Whether the cluster supports the codec with labels; otherwise they are written as each record's first attributes. */
   readonly hasCodec: boolean;
 }

@@ -4,28 +4,30 @@ import { Gathering } from './gathering.js';
 
 /** A call that many streams append through. */
 export interface Crowd {
-  /** Its turn has come. False when it has nothing to send. */
+  /** Gives the call a slot to send in. Returns false if the call has nothing to send. */
   go(): boolean;
 }
 
-/** A crowd that is not answered by then holds up no other: its partition may have no quorum. */
+/** A call that has no response after this time loses its slot, because its partition may have no quorum. */
 const turnMsMax = 500;
 
 /**
- * Lets the crowds of one node take turns while that node is busy. A node runs all its partitions on one thread, so what is sent to it
- * at the same time only waits there, in small appends. Waiting here, the same records gather into fewer and larger ones.
+ * Limits how many busy calls send to one node at a time while that node is loaded. A node runs all its partitions on
+ * one thread, so concurrent small appends would only wait there. If they wait in the client instead, the same records
+ * gather into fewer and larger appends.
  *
- * All may go while round trips are as short as they have been, and fewer as they grow, down to one: see {@link Gathering}.
+ * All calls may send while round trips are at their shortest, and fewer as round trips grow, down to one. See {@link
+ * AdaptiveBatching}.
  */
 export class NodeTurns {
   readonly #clock: ClientClock;
   readonly #endTurn: (work: () => void) => void;
   readonly #gathering = new Gathering();
-  /** In the order of their turns. */
+  /** The calls that wait for a slot, in order of arrival. */
   readonly #waiting = new Set<Crowd>();
   readonly #going = new Map<Crowd, Timer>();
 
-  /** @param endTurn of the event loop */
+  /** @param endTurn runs work at the end of the current turn of the event loop */
   constructor(clock: ClientClock, endTurn: (work: () => void) => void) {
     this.#clock = clock;
     this.#endTurn = endTurn;
@@ -39,7 +41,7 @@ export class NodeTurns {
     return this.#waiting.has(crowd);
   }
 
-  /** Ends its turn, if it has one, and has it wait for the next. */
+  /** Releases the call's slot, if it has one, and queues the call for another. */
   queue(crowd: Crowd): void {
     if (this.#waiting.has(crowd)) return;
     this.leave(crowd);
@@ -53,7 +55,10 @@ export class NodeTurns {
     if (this.#going.delete(crowd) && this.#waiting.size > 0) this.#endTurn(this.#letGo);
   }
 
-  /** At the end of a turn of the event loop, when those who were just answered have asked for room for what they gathered. */
+  /**
+   * Runs at the end of a turn of the event loop, by when the members that just got responses have asked to send their
+   * gathered records.
+   */
   readonly #letGo = (): void => {
     const limits = { gatherBytes: Infinity, inFlightBatchesMax: this.#waiting.size + this.#going.size };
     for (const crowd of this.#waiting) {

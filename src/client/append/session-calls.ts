@@ -1,10 +1,11 @@
 /**
- * Calls to AppendSession. Appenders whose streams belong to one partition share a call: an append costs client and server much the
- * same with one record as with a hundred, and a good part of it is the message that it comes in. What they send in one turn of the
- * event loop goes in one message, and while servers are busy all of them gather records until the last such lot is answered.
+ * Manages the calls to AppendSession. Appenders whose streams belong to one partition share a call, because an append
+ * costs client and server about the same with one record as with a hundred, and much of that cost is per message. The
+ * requests of one turn of the event loop go in one message. While servers are busy, all members gather records until
+ * the last such group has its responses.
  *
- * They share no more than that. One whose requests are large has a call of its own, so that nobody waits behind them, and so has one that may
- * not send a request twice, because a call may be given up for the sake of the others.
+ * An appender with large requests has a call of its own, so that no other waits behind them. So does an appender that
+ * must not send a request twice, because a shared call may be abandoned for the sake of its other members.
  */
 import type { Timer } from '../../lib/base/ports/clock.js';
 import { varintBytes, writeVarint } from '../../lib/base/varint.js';
@@ -20,13 +21,13 @@ import type { Route } from '../routing/routes.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
 import { methods } from '../../lib/proto/methods.js';
 
-/** Who takes part in a call. */
+/** A session that sends through a call. */
 export interface SessionMember {
-  /** To the oldest of the member's requests that had no answer. */
+  /** Delivers the response to the member's oldest outstanding request. */
   answered(answer: SessionAnswer): void;
-  /** The call is over; what was not answered never will be. */
+  /** Reports that the call has ended. Outstanding requests will never get a response. */
   broken(error: Error): void;
-  /** What had no room, see {@link SessionSeat.hasRoom}, has it now, if it is sent in this turn. */
+  /** Reports that a batch that {@link CallHandle.hasRoom} held back may be sent in this turn of the event loop. */
   mayGo(): void;
 }
 
@@ -34,7 +35,7 @@ export interface SessionRequest {
   readonly requestId: number;
   /** Whether its batch was too large to gather; see {@link Gathering}. */
   readonly isLarge: boolean;
-  /** An encoded AppendSessionRequest; not changed before it is answered. */
+  /** An encoded AppendSessionRequest, which must not change before its response arrives. */
   readonly request: Buffer;
 }
 
@@ -44,23 +45,29 @@ export interface Sharing {
   readonly alone: boolean;
 }
 
-/** A message with several appends is this small so that servers begin with the first while others are on their way. */
+/** A message with several appends is this small so that servers begin with the first while others are in transit. */
 const messageBytesMax = 64 * 1024;
-/** What has been without an answer for longer holds nobody back: it may wait for a leader, or for its own partition's quorum. */
+/**
+ * A request that has had no response for longer than this holds no others back, because it may be waiting for a leader
+ * or for its partition's quorum.
+ */
 const gatherMsMax = 1000;
-/** A call with so many appends in one flight, or waiting for it, takes turns with its like; see {@link NodeTurns}. A few streams never wait for others. */
+/**
+ * A call with this many appends in one flight, or waiting for one, queues with other busy calls in {@link
+ * NodeSendQueue}. A call with few streams never waits for others.
+ */
 const crowdAppendsMin = 16;
 /** A call that the peer does not end in return must not keep the process alive. */
 const endMsMax = 1000;
 
-/** The place of a member in a call. */
+/** A member's handle on a call. */
 export class SessionSeat {
   readonly #call: SessionCall;
   readonly member: SessionMember;
   /** Whether the call is one for several members, however many it has now. */
   readonly isShared: boolean;
   isTaken = true;
-  /** It has waited and was told `mayGo`, which holds even if another member sends before it asks again. */
+  /** Whether the member has waited and received `mayGo`. The permit holds even if another member sends first. */
   hasPass = false;
 
   constructor(call: SessionCall, member: SessionMember, isShared: boolean) {
@@ -78,20 +85,20 @@ export class SessionSeat {
   }
 
   /**
-   * Whether a batch had better be sent now, or gather more records until `mayGo`.
+   * Returns whether a batch should be sent now, rather than gather more records until `mayGo`.
    *
-   * @param unsettled batches of the member without an answer, sent or not
+   * @param unsettled the number of the member's batches without a response, sent or not
    */
   hasRoom(batchBytes: number, unsettled: number, limits: GatheringLimits): boolean {
     return this.#call.hasRoom(this, batchBytes, unsettled, limits);
   }
 
-  /** The member hears nothing more. What it has sent may still be carried out. */
+  /** Stops all events to the member. Requests that it has sent may still be carried out. */
   leave(): void {
     this.#call.leave(this);
   }
 
-  /** A refusal as callers see it. */
+  /** Converts a refusal to the error that callers see. */
   errorOf(refusal: Error): Error {
     return this.#call.errorOf(refusal);
   }
@@ -104,9 +111,9 @@ export class SessionSeat {
 
 export class SessionCalls {
   readonly connection: Connection;
-  /** By address and partition. */
+  /** The shared calls, keyed by partition and address. */
   readonly #shared = new Map<string, SessionCall>();
-  /** By address. */
+  /** The send queue of each node, keyed by address. */
   readonly #turns = new Map<string, NodeTurns>();
 
   constructor(connection: Connection) {
@@ -121,7 +128,7 @@ export class SessionCalls {
       return new SessionCall(this.connection, route, turns, idempotent, () => {}).join(member, false);
     const key = `${route.partition} ${route.address}`;
     let call = this.#shared.get(key);
-    // A call has the rights of the token that it was opened with, which may not cover the newcomer's stream.
+    // A call has the permissions of the token that it was opened with, which may not cover the newcomer's stream.
     if (call === undefined || call.hasOldToken()) {
       call = new SessionCall(this.connection, route, turns, idempotent, () => {
         if (this.#shared.get(key) === call) this.#shared.delete(key);
@@ -139,7 +146,7 @@ export class SessionCalls {
   }
 }
 
-/** What left in one turn. */
+/** The requests that were sent in one turn of the event loop. */
 interface Flight {
   unanswered: number;
   readonly isCrowd: boolean;
@@ -155,21 +162,21 @@ class SessionCall implements Crowd {
   readonly #onOver: () => void;
   readonly #call: Duplex;
   readonly #seats = new Set<SessionSeat>();
-  /** Sent in this order, and answered in it. */
+  /** The outstanding requests. Responses arrive in this order. */
   readonly #unanswered: { readonly seat: SessionSeat; readonly requestId: number }[] = [];
-  /** Leave at the end of this turn. */
+  /** The requests to send at the end of this turn of the event loop. */
   #outgoing: SessionRequest[] = [];
   readonly #flights: Flight[] = [];
   readonly #gathering = new Gathering();
-  /** Have something that gathers. */
+  /** The members whose batches are held back to gather records. */
   #waiting = new Set<SessionSeat>();
   #waitingTimer: Timer | undefined;
   #silenceWatch: SilenceWatch | undefined;
   #isOver = false;
-  /** Undefined before the first answer, which tells it. */
+  /** The server's limit of appends per message, which is unknown until the first response. */
   #appendsMax: number | undefined;
 
-  /** @param onOver the call takes no further members */
+  /** @param onOver runs when the call takes no further members */
   constructor(connection: Connection, route: Route, turns: NodeTurns, isWatched: boolean, onOver: () => void) {
     this.#connection = connection;
     this.route = route;
@@ -182,7 +189,7 @@ class SessionCall implements Crowd {
     call.on('error', (error: Error & { code: number; details: string }) =>
       this.fail(connection.errorOfStream(call, error, route.address)),
     );
-    // An error would have come before: the server has ended a call that we did not.
+    // A failure would have raised 'error' first, so the server has ended a call that the client left open.
     call.on('end', () =>
       this.fail(new ClientError('CONNECTION_LOST', `the server ended the session (${route.address})`)),
     );
@@ -199,7 +206,8 @@ class SessionCall implements Crowd {
   }
 
   send(seat: SessionSeat, request: SessionRequest): void {
-    // Its answer tells it from now on. Left among the waiting, it could win a turn that nobody uses.
+    // From now on, the response wakes this member. If the member stayed in the set, it could win a slot that nobody
+    // uses.
     this.#waiting.delete(seat);
     this.#unanswered.push({ seat, requestId: request.requestId });
     if (this.#isWatched)
@@ -213,11 +221,11 @@ class SessionCall implements Crowd {
     const { hasPass } = seat;
     seat.hasPass = false;
     if (hasPass && unsettled === 0) return true;
-    // One more in what leaves anyway.
+    // A request that joins a message that is about to be sent adds no flight.
     const inFlight = this.#outgoing.length > 0 ? unsettled : Math.max(unsettled, this.#recentFlights());
     const waitsForTurn = batchBytes < limits.gatherBytes && this.#turns.isWaiting(this);
     if (!waitsForTurn && this.#gathering.mayGo(batchBytes, inFlight, limits)) return true;
-    // Otherwise an answer of its own tells it.
+    // A member with unsettled batches is woken by its own next response instead.
     if (unsettled === 0) {
       this.#waiting.add(seat);
       this.#waitingTimer ??= this.#connection.clock.setAwaitedTimer(gatherMsMax, () => this.#goOutOfTurn());
@@ -277,7 +285,7 @@ class SessionCall implements Crowd {
     const seats = [...this.#seats];
     this.#seats.clear();
     for (const seat of seats) {
-      // One that was told may have made another leave.
+      // Notifying one member may have made another leave.
       if (!seat.isTaken) continue;
       seat.isTaken = false;
       seat.member.broken(error);
@@ -296,7 +304,7 @@ class SessionCall implements Crowd {
 
   readonly #sendOutgoing = (): void => {
     const outgoing = this.#outgoing;
-    // A single one has left already, or the call is over.
+    // The request of a sole member has been sent already, or the call has ended.
     if (outgoing.length === 0) return;
     this.#outgoing = [];
     this.#flights.push({
@@ -326,7 +334,7 @@ class SessionCall implements Crowd {
 
   /** @throws ClientError PROTOCOL */
   #answered(answer: SessionAnswer): void {
-    // A member has given the call up meanwhile.
+    // A member has ended the call meanwhile.
     if (this.#isOver) return;
     const sent = this.#unanswered.shift();
     if (sent?.requestId !== answer.requestId) {
@@ -359,9 +367,10 @@ class SessionCall implements Crowd {
 const appendsTag = 0x1a;
 
 /**
- * Puts encoded requests together, in order, as AppendSessionRequests with `appends`, which are encoded as the requests are.
+ * Puts encoded requests together, in order, as AppendSessionRequests with `appends`, which are encoded as the requests
+ * are.
  *
- * @param appendsMax of one message; below 2 every request is one
+ * @param appendsMax the limit per message; below 2, every request is a message of its own
  */
 export function messagesOf(requests: readonly Buffer[], appendsMax: number): readonly Buffer[] {
   if (appendsMax < 2 || requests.length < 2) return requests;

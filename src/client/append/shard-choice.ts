@@ -1,12 +1,12 @@
-/** Which shard of a topic the records of one source go to. */
+/** Chooses which shard of a topic the records of one source go to. */
 import { shardName, shardOfKey } from '../../lib/base/shards.js';
 import type { CallOptions } from '../routing/connection.js';
 import { encodeLabels } from './labels.js';
 import type { Labels } from './labels.js';
 
-/** What is known of a source; the first that is given decides. */
+/** The identity of a source. The first field that is given decides the shard. */
 export interface RecordSource {
-  /** Stays in the shard that knows it. A new one goes by its `key`, or without one by its id. */
+  /** A producer stays in the shard that knows it. A new producer is placed by `key`, or without a key by its id. */
   readonly producerId?: string | undefined;
   readonly key?: string | Uint8Array | undefined;
   readonly labels?: Labels | undefined;
@@ -21,15 +21,15 @@ export interface ChosenShard {
   readonly topicEpoch: number;
 }
 
-/** What choosing asks of the cluster. */
+/** The requests to the cluster that the choice of a shard needs. */
 export interface ShardLookup {
   topic(name: string, options: CallOptions): Promise<{ readonly shardCount: number; readonly epoch: number }>;
   knows(stream: string, producerId: string, options: CallOptions): Promise<boolean>;
-  /** In [0, 1). */
+  /** Returns a number in [0, 1). */
   random(): number;
 }
 
-/** Any shard for a source of which nothing is known. */
+/** Chooses a random shard for a source that has no producer, key or labels. */
 export async function chooseShard(
   lookup: ShardLookup,
   topic: string,
@@ -44,7 +44,8 @@ export async function chooseShard(
   if (producerId === undefined) return chosen(usual);
   const knows = (shard: number): Promise<boolean> => lookup.knows(shardName(topic, shard), producerId, options);
   if (await knows(usual)) return chosen(usual);
-  // It may have begun before the topic grew. Every shard must answer: a guess would store its records again.
+  // The producer may have begun before the topic grew. Every shard must respond, because a guess would store its
+  // records again.
   const found = (await Promise.all(Array.from({ length: shardCount }, (_, shard) => knows(shard)))).indexOf(true);
   return chosen(found < 0 ? usual : found);
 }

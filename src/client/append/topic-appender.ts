@@ -16,17 +16,17 @@ export interface TopicRecordFields extends RecordFields {
 export type TopicRecordInput = string | Uint8Array | TopicRecordFields;
 
 export interface TopicAppendResult extends AppendResult {
-  /** Whose positions `seq` counts. */
+  /** The shard in which `seq` is a position. */
   readonly shard: number;
 }
 
-/** What a topic appender stands on; made by `LogboomClient.topicAppender`. */
+/** The dependencies of a topic appender, which `LogboomClient.topicAppender` assembles. */
 export interface TopicAppenderSetup {
   readonly topic: string;
   readonly shardCount: number;
   /** The shard that takes all records of a named producer. */
   readonly producerShard: number | undefined;
-  /** For records without one of their own. */
+  /** The key for records that have none of their own. */
   readonly key: string | Uint8Array | undefined;
   readonly labels: Labels | undefined;
   /** How old the number of shards may be before it is asked for again. */
@@ -48,14 +48,14 @@ const spreadBytes = 1024 * 1024;
 export class TopicAppender {
   readonly #setup: TopicAppenderSetup;
   readonly #labels: SharedLabels;
-  /** By shard; of a named producer only its own. */
+  /** The appender of each shard. A named producer has an appender only for its own shard. */
   readonly #shards = new Map<number, Appender>();
   /** A shard gets full only by a record that is added, so that `full` need not ask all of them. */
   readonly #filled = new Set<Appender>();
   #shardCount: number;
   #spreadShard: number;
   #spreadBytes = 0;
-  /** What was hashed last: records mostly come in runs of one key or source. */
+  /** The last key and its shard are cached, because records mostly come in runs of one key or source. */
   #hashed: { readonly key: string | Uint8Array; readonly shard: number } | undefined;
   #isInTurn = false;
   #countedAtMs: number;
@@ -80,11 +80,14 @@ export class TopicAppender {
   get topic(): string {
     return this.#setup.topic;
   }
-  /** As far as this appender knows. */
+  /** The number of shards, as far as this appender knows. */
   get shardCount(): number {
     return this.#shardCount;
   }
-  /** By shard, for what each has stored and has pending. Of a named producer only its own. */
+  /**
+   * The appender of each shard, which counts its stored and pending records. A named producer has an appender only for
+   * its own shard.
+   */
   get shards(): ReadonlyMap<number, Appender> {
     return this.#shards;
   }
@@ -92,7 +95,7 @@ export class TopicAppender {
   get producerShard(): number | undefined {
     return this.#setup.producerShard;
   }
-  /** Number that the next record of a named producer gets; 0 without one. */
+  /** The number that the next record of a named producer gets; 0 without one. */
   get nextRecordNumber(): number {
     const { producerShard } = this.#setup;
     return producerShard === undefined ? 0 : (this.#shards.get(producerShard)?.nextRecordNumber ?? 0);
@@ -100,21 +103,21 @@ export class TopicAppender {
   get appendedRecords(): number {
     return this.#sum((appender) => appender.appendedRecords);
   }
-  /** Bytes of their values. */
+  /** The total size of the stored records' values. */
   get appendedBytes(): number {
     return this.#sum((appender) => appender.appendedBytes);
   }
   get pendingRecords(): number {
     return this.#sum((appender) => appender.pendingRecords);
   }
-  /** Whether `append` might refuse with APPENDER_FULL: some shard has no room. */
+  /** Whether `append` might refuse with APPENDER_FULL, because the appender of some shard is full. */
   get full(): boolean {
     if (this.#filled.size === 0) return false;
     for (const appender of this.#filled) if (!appender.full) this.#filled.delete(appender);
     return this.#filled.size > 0;
   }
 
-  /** As `Appender.append`. @throws LogboomError INVALID_ARGUMENT for a key on the record of a named producer */
+  /** Works like `Appender.append`. @throws LogboomError INVALID_ARGUMENT for a key on the record of a named producer */
   async append(record: TopicRecordInput): Promise<TopicAppendResult> {
     const shard = this.#shardOf(record);
     const appender = this.#appenderOf(shard);
@@ -124,7 +127,7 @@ export class TopicAppender {
     return { ...(await appending), shard };
   }
 
-  /** As `Appender.enqueue`. */
+  /** Works like `Appender.enqueue`. */
   enqueue(record: TopicRecordInput): void {
     const shard = this.#shardOf(record);
     const appender = this.#appenderOf(shard);
@@ -133,7 +136,7 @@ export class TopicAppender {
     this.#added(shard, appender, pendingBytes);
   }
 
-  /** The same for the bytes `[start, end)` of a buffer. */
+  /** Enqueues a record whose value is the bytes `[start, end)` of a buffer. */
   enqueueBytes(source: Buffer, start: number, end: number): void {
     const shard = this.#shardOf(source);
     const appender = this.#appenderOf(shard);
@@ -142,7 +145,7 @@ export class TopicAppender {
     this.#added(shard, appender, pendingBytes);
   }
 
-  /** Resolves when every shard has had room again. */
+  /** Resolves when every shard has had capacity again. */
   async ready(): Promise<void> {
     await Promise.all([...this.#filled].map((appender) => appender.ready()));
   }
@@ -173,7 +176,7 @@ export class TopicAppender {
       throw new LogboomError('INVALID_ARGUMENT', message, { facts: { field: 'key' } });
     }
     if (this.#shardCount === 1) return 0;
-    // Not remembered: the caller may change its bytes.
+    // A binary key is not cached, because the caller may change its bytes.
     if (fields?.key instanceof Uint8Array) return shardOfKey(fields.key, this.#shardCount);
     const key = fields?.key ?? sharedKey ?? this.#labels.with(fields?.labels)?.bytes;
     if (key === undefined) return this.#spreadShard;
@@ -209,7 +212,7 @@ export class TopicAppender {
     void this.#grow();
   };
 
-  /** Beside the appends, which go on with the shards that are known. */
+  /** Picks up new shards in the background, while appends continue on the known shards. */
   async #grow(): Promise<void> {
     const { countShards, ports, logger, topic } = this.#setup;
     this.#isCounting = true;
@@ -224,7 +227,7 @@ export class TopicAppender {
     }
   }
 
-  /** All or none. */
+  /** Opens appenders for all of the shards, or for none. */
   async #open(shards: readonly number[], shardCount: number): Promise<void> {
     const openings = await Promise.allSettled(shards.map((shard) => this.#setup.openShard(shard, shardCount)));
     const opened = openings.flatMap((opening) => (opening.status === 'fulfilled' ? [opening.value] : []));

@@ -6,17 +6,21 @@ import type { Clock } from '../../lib/base/ports/clock.js';
 import { pingAfterGoaway, watchSessions } from './pings.js';
 
 /**
- * A connection attempt of grpc-js has no time limit: when a peer vanishes between accepting it and its first HTTP/2 frame,
- * the channel refuses every call from then on. A channel that calls have found without a connection for this long is
- * therefore given up for a new one; to a node that is really gone, that costs one more attempt.
+ * A connection attempt of grpc-js has no time limit: when a peer vanishes between accepting it and its first HTTP/2
+ * frame, the channel refuses every call from then on. A channel that calls have found without a connection for this
+ * long is therefore replaced; for a node that is really gone, that costs one more attempt.
  */
 const unconnectedMsMax = 2000;
-/** The same where no further call comes to find it so, and the one that waits has no deadline. */
+/**
+ * The timeout for connecting when no further call arrives to notice the stuck channel, and the waiting call has no
+ * deadline.
+ */
 const connectingMsMax = 10_000;
 
 /**
- * A server takes so many calls at a time on one connection, by default 4,096, and HTTP/2 has the rest wait without a word. Calls that
- * last, such as sessions and tails, get another connection before that, and the first one keeps room for all others.
+ * A server accepts a limited number of concurrent calls per connection, 4,096 by default, and HTTP/2 silently queues
+ * the rest. Long-lived calls, such as sessions and tails, get another connection well before that, so that the first
+ * keeps capacity for all other calls.
  */
 const lastingCallsMax = 1000;
 
@@ -29,10 +33,13 @@ interface Channel {
 
 const stateOf = ({ client }: Channel): connectivityState => client.getChannel().getConnectivityState(false);
 
-/** Makes what calls to one address go through; it connects with the first of them. */
+/** Creates the gRPC client for one address, which connects on its first call. */
 export type MakeGrpcClient = (address: string, credentials: ChannelCredentials, options: ChannelOptions) => Client;
 
-/** Bytes of the connection's window; grpc-js has one option for this and for the window of each call. */
+/**
+ * The option for the size of the connection's flow-control window, in bytes. grpc-js has one option for this and for
+ * the window of each call.
+ */
 export const connectionWindowOption = 'logboom.connection_window';
 
 export const makeGrpcClient: MakeGrpcClient = (address, credentials, options) => {
@@ -52,13 +59,13 @@ export interface ChannelPorts {
 }
 
 export class Channels {
-  /** Each address has one channel for everything, and further ones for calls that last. */
+  /** Each address has one channel for everything, and further ones for long-lived calls. */
   readonly #channels = new Map<string, Channel[]>();
   readonly #options: ChannelOptions;
   readonly #credentials: () => ChannelCredentials;
   readonly #ports: ChannelPorts;
 
-  /** @param credentials asked for every connection that is made */
+  /** @param credentials called for every connection that is made */
   constructor(options: ChannelOptions, credentials: () => ChannelCredentials, ports: ChannelPorts) {
     this.#options = options;
     this.#credentials = credentials;
@@ -80,7 +87,7 @@ export class Channels {
     const timer = this.#ports.clock.setTimer(connectingMsMax, () => {
       if (stateOf(channel) === connectivityState.CONNECTING) this.#replace(address, index);
     });
-    // Comes once, however the call ends.
+    // The status event fires exactly once, however the call ends.
     call.once('status', () => {
       timer.cancel();
       channel.lastingCalls -= 1;
@@ -93,7 +100,7 @@ export class Channels {
     return known !== undefined && !this.#isGivenUp(known) ? known : this.#replace(address, index);
   }
 
-  /** Calls that wait for the old one to connect end as never sent; those that have begun go on. */
+  /** Calls that wait for the old channel to connect end as never sent; those that have begun go on. */
   #replace(address: string, index: number): Channel {
     const channels = this.#channels.get(address) ?? [];
     this.#channels.set(address, channels);
@@ -104,7 +111,7 @@ export class Channels {
     return channel;
   }
 
-  /** The credentials have changed: further calls connect anew, those in flight end where they are. */
+  /** Applies changed credentials. Later calls open new connections, and calls in flight finish on the old ones. */
   renew(): void {
     this.close();
   }

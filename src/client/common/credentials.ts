@@ -1,4 +1,4 @@
-/** How a client shows who it is, and knows with whom it talks: TLS and the token of each call. */
+/** The client's credentials: TLS, and the token that each call carries. */
 import { readFileSync } from 'node:fs';
 import { credentials, Metadata } from '@grpc/grpc-js';
 import type { ChannelCredentials, ChannelOptions } from '@grpc/grpc-js';
@@ -10,9 +10,9 @@ import { tlsCredentials } from './tls-credentials.js';
 
 /** Files in PEM form, read again for each new connection. */
 export interface TlsOptions {
-  /** Authorities that the server's certificate must be signed by; without it those that Node.js knows. */
+  /** The certificate authorities for verifying the server. The default is those that Node.js trusts. */
   readonly caFile?: string | undefined;
-  /** Certificate of this client, for servers that ask for one; with `keyFile`. */
+  /** The client's certificate, for servers that require one. Give `keyFile` with it. */
   readonly certFile?: string | undefined;
   readonly keyFile?: string | undefined;
   /** The name that the server's certificate must carry, where it is not the host of the address. */
@@ -20,17 +20,17 @@ export interface TlsOptions {
 }
 
 export interface CredentialOptions {
-  /** `true`: TLS with the authorities that Node.js knows. Without it connections are plain. */
+  /** `true` enables TLS with the authorities that Node.js trusts. Without this option, connections are unencrypted. */
   readonly tls?: TlsOptions | boolean | undefined;
-  /** Sent with every call. */
+  /** The token that is sent with every call. */
   readonly token?: string | undefined;
   /** A file that holds the token; read again when it changes, so that a token can be replaced while the client runs. */
   readonly tokenFile?: string | undefined;
-  /** Allows sending the token unencrypted beyond this machine, to whoever listens on the way. */
+  /** Allows sending the token unencrypted beyond this machine, where it can be intercepted. */
   readonly allowPlaintextToken?: boolean | undefined;
 }
 
-/** How old what was read of a token file may become. */
+/** How long the content of a token file is cached. */
 const tokenAgeMsMax = 1000;
 
 export class Credentials {
@@ -57,7 +57,7 @@ export class Credentials {
     if (exposed !== undefined) throw invalid(plaintextMessage(exposed));
   }
 
-  /** What a channel needs besides. */
+  /** The channel options that the TLS settings require. */
   get channelOptions(): ChannelOptions {
     const serverName = this.#tls?.serverName;
     return serverName === undefined
@@ -65,30 +65,33 @@ export class Credentials {
       : { 'grpc.ssl_target_name_override': serverName, 'grpc.default_authority': serverName };
   }
 
-  /** For a new connection. Files that have become unreadable do not end a client that runs. */
+  /** Returns the credentials for a new connection. Files that have become unreadable do not stop a running client. */
   channelCredentials(): ChannelCredentials {
     try {
       this.#channelCredentials = this.#readChannelCredentials();
     } catch {
-      // Those that were read before may still do, and the server says so if not.
+      // The previous credentials may still be valid, and the server refuses them if not.
     }
     return this.#channelCredentials;
   }
 
-  /** Whether calls may go there: a token is for the server alone. */
+  /** Returns whether calls may go to the address without exposing the token. */
   mayUse(address: string): boolean {
     const isExposed = this.#token !== undefined && this.#tls === undefined && !this.#allowPlaintextToken;
     return !isExposed || isLoopback(address.slice(0, address.lastIndexOf(':')));
   }
 
-  /** To be sent with a call. @throws ClientError UNREACHABLE for where a token must not go */
+  /**
+   * Returns the metadata to send with a call. @throws ClientError UNREACHABLE if the token must not be sent to the
+   * address
+   */
   metadata(address: string): Metadata {
     if (this.#tokenFile !== undefined && this.#nowMs() - this.#tokenReadMs > tokenAgeMsMax) this.#readAgain();
     if (!this.mayUse(address)) throw new ClientError('UNREACHABLE', plaintextMessage(address));
     return this.#metadata;
   }
 
-  /** Whether another token is to be had than the one that was sent: then a refused call may be made again. */
+  /** Returns whether the token has been replaced since `sent`, in which case a refused call may be retried. */
   hasChangedSince(sent: Metadata): boolean {
     if (this.#tokenFile === undefined) return false;
     this.#readAgain();
@@ -101,7 +104,7 @@ export class Credentials {
       if (token !== this.#token) this.#take(token);
       this.#tokenReadMs = this.#nowMs();
     } catch {
-      // It may be on its way; the token that was read before is as good as it was.
+      // The file may be in the middle of being replaced, so the previous token stays in use.
       this.#tokenReadMs = this.#nowMs();
     }
   }

@@ -4,7 +4,7 @@ import { neverSent } from './never-sent.js';
 import type { Reason } from '../../lib/base/errors.js';
 
 /**
- * What can go wrong between the caller and a server, as opposed to what a server answers (a {@link LogboomError}).
+ * The failures between the caller and a server, as opposed to a server's own errors (a {@link LogboomError}).
  *
  * - `UNREACHABLE` no address could be connected to; the request was never sent
  * - `CONNECTION_LOST` the connection broke while a request was in flight
@@ -36,7 +36,7 @@ export function isClientError(error: unknown, code?: ClientErrorCode): error is 
 export const isUnknownMethod = (error: unknown): boolean =>
   isClientError(error, 'REFUSED') && (error.cause as { code?: unknown } | undefined)?.code === GrpcStatus.unimplemented;
 
-/** Refusals that come before anything is proposed: the append is certainly not stored. */
+/** These refusals come before anything is proposed: the append is certainly not stored. */
 const certainlyNotDone: ReadonlySet<Reason> = new Set<Reason>([
   'NOT_LEADER',
   'QUEUE_FULL',
@@ -44,7 +44,10 @@ const certainlyNotDone: ReadonlySet<Reason> = new Set<Reason>([
   'SHUTTING_DOWN',
 ]);
 
-/** A node that stops, and calls that were taken when their partition could not go on, say so when they do not know. */
+/**
+ * A stopping node, or a partition that stopped after it accepted a call, marks the outcome as unknown if the call may
+ * have had an effect.
+ */
 export const isCertainlyNotDone = ({ reason, facts }: LogboomError): boolean =>
   certainlyNotDone.has(reason) && facts['outcome'] !== 'unknown';
 
@@ -52,10 +55,10 @@ export const isRateLimited = (error: unknown): error is LogboomError =>
   isLogboomError(error, 'QUEUE_FULL') && error.facts['limit'] === 'rate_limit';
 
 /**
- * Whether to send the same request again.
+ * Returns whether to send the same request again.
  *
  * @param idempotent whether doing it twice does no more than doing it once; otherwise only failures that certainly
- * changed nothing are retried
+ *   changed nothing are retried
  */
 export function isRetryable(error: unknown, idempotent: boolean): boolean {
   if (isLogboomError(error)) {
@@ -67,11 +70,14 @@ export function isRetryable(error: unknown, idempotent: boolean): boolean {
   return isClientError(error, 'CONNECTION_LOST') && idempotent;
 }
 
-/** Whether a call that has used up its attempts or its time is worth making again later. */
+/** Returns whether a call that has used up its attempts or its time is worth making again later. */
 export const isTransient = (error: unknown): boolean =>
   isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED');
 
-/** The error of a reason as it came over the wire; reasons of a newer server than this client fall back to its status. */
+/**
+ * Returns the error for a reason from the wire, or undefined for an unknown reason of a newer server. The caller then
+ * uses the gRPC status.
+ */
 export function errorOfReason(
   reason: string,
   message: string,
@@ -83,13 +89,16 @@ export function errorOfReason(
   return new LogboomError(reason as Reason, message, { facts, ...hint });
 }
 
-/** The error of a gRPC status without a reason of ours: from grpc-js itself, a proxy, or another kind of server. */
+/**
+ * Returns the error for a gRPC status without a reason of ours: from grpc-js itself, a proxy, or another kind of
+ * server.
+ */
 export function errorOfStatus(status: number, message: string, cause: unknown): Error {
   switch (status) {
     case GrpcStatus.deadlineExceeded:
       return new LogboomError('DEADLINE_EXCEEDED', `the deadline passed${waited(message)}`, { cause });
     case GrpcStatus.cancelled:
-      // Not by us, or nobody would ask: a server that is killed resets its streams with this.
+      // The client does not convert its own cancellations. A server that is killed resets its streams with this status.
       return new ClientError('CONNECTION_LOST', `the connection was lost: ${message}`, { cause });
     case GrpcStatus.unavailable:
       // Anything else may have reached the server.
@@ -98,7 +107,7 @@ export function errorOfStatus(status: number, message: string, cause: unknown): 
         : new ClientError('CONNECTION_LOST', `the connection was lost: ${message}`, { cause });
     case GrpcStatus.internal:
       if (neverSent.test(message)) return new ClientError('UNREACHABLE', reachMessage(message), { cause });
-      // How grpc-js reports streams that end with the connection (RST_STREAM, closed sessions).
+      // grpc-js uses these words for streams that end with the connection (RST_STREAM, closed sessions).
       if (/RST_STREAM|stream (was )?(closed|ended)|session|GOAWAY|ECONNRESET/i.test(message))
         return new ClientError('CONNECTION_LOST', `the connection was lost: ${message}`, { cause });
       return new ClientError('REFUSED', `the server failed (gRPC status ${status}): ${message}`, { cause });
@@ -107,13 +116,13 @@ export function errorOfStatus(status: number, message: string, cause: unknown): 
   }
 }
 
-/** How long, out of grpc-js's list of where the time went; what another peer says as it is. */
+/** Extracts the duration from grpc-js's message. Any other peer's message is kept as it is. */
 function waited(message: string): string {
   const seconds = /^Deadline exceeded after ([\d.]+)s/.exec(message)?.[1];
   return seconds === undefined ? `: ${message}` : ` after ${seconds} s without an answer`;
 }
 
-/** The cause in grpc-js's words, without its own frame and time stamp. */
+/** Extracts the cause from grpc-js's message, without the boilerplate and the timestamp. */
 function reachMessage(message: string): string {
   const detail = /Last error: (.*?)\.?(?: Resolution note:.*)?$/s.exec(message)?.[1] ?? message;
   return `no server answers: ${detail

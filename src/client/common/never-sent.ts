@@ -1,6 +1,7 @@
 /**
- * grpc-js's words for a call that never got a connection, lost its channel or connection before it began, or was refused before the other
- * side looked at it (REFUSED_STREAM; RFC 9113, 8.7), as a node does with calls that cross its farewell.
+ * grpc-js's words for a call that never got a connection, lost its channel or connection before it began, or was
+ * refused before the other side processed it (REFUSED_STREAM; RFC 9113, 8.7), as a node does with calls that race with
+ * its GOAWAY.
  */
 export const neverSent = new RegExp(
   [
@@ -10,7 +11,8 @@ export const neverSent = new RegExp(
     'channel closed before call started',
     'failed to start HTTP/2 stream',
     'stream refused by server',
-    // The last two under Node 24. Calls that had begun never end with these errors of their session.
+    // Node 24 has these words for the previous two cases. Calls that had begun never end with these errors of their
+    // session.
     'internal client error: (the session has been destroyed|new streams cannot be created)',
     'REFUSED_STREAM',
   ].join('|'),

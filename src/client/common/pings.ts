@@ -7,7 +7,7 @@
  */
 import type { Client } from '@grpc/grpc-js';
 
-/** What is needed of Node's. */
+/** The part of Node's HTTP/2 session that this file uses. */
 interface Http2Session {
   readonly destroyed: boolean;
   setLocalWindowSize(bytes: number): void;
@@ -31,9 +31,9 @@ interface ChannelInternals {
 }
 
 /**
- * Tells of each connection that a client makes; grpc-js has no public way to them.
+ * Reports each connection that a client makes; grpc-js has no public API for them.
  *
- * @param client a new one, with `grpc.use_local_subchannel_pool`: other channels of the process are left alone
+ * @param client a new client, with `grpc.use_local_subchannel_pool`: other channels of the process are left alone
  */
 export function watchSessions(client: Client, onSession: (session: Http2Session) => void): void {
   const { subchannelPool: pool } = (client.getChannel() as unknown as ChannelInternals).internalChannel;

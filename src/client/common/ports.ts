@@ -1,4 +1,4 @@
-/** What a client stands on besides its options: time, connections, compression. The simulator has its own. */
+/** The client's ports for time, connections and compression. The simulator has its own implementations. */
 import { randomBytes } from 'node:crypto';
 import { timerMsMax } from '../../lib/async/deadlines.js';
 import type { Clock, Timer } from '../../lib/base/ports/clock.js';
@@ -8,12 +8,12 @@ import type { MakeGrpcClient } from './channels.js';
 import { ClientZstd } from '../../lib/zstd/client-zstd.js';
 
 export interface ClientClock extends Clock {
-  /** As `setTimer`, for what somebody waits for: a pending one keeps the process alive. */
+  /** Works like `setTimer`, but the pending timer keeps the process alive, because a caller awaits it. */
   setAwaitedTimer(delayMs: number, callback: () => void): Timer;
 }
 
 export interface ClientCompressor extends Compressor {
-  /** Resolves when {@link compressNow} answers for what is small enough. */
+  /** Resolves when {@link compressNow} can compress small inputs. */
   load(): Promise<void>;
   compressNow(bytes: Uint8Array): Uint8Array | undefined;
   close(): void;
@@ -23,13 +23,13 @@ export interface ClientPorts {
   readonly clock: ClientClock;
   readonly makeGrpcClient: MakeGrpcClient;
   readonly makeCompressor: () => ClientCompressor;
-  /** Runs something at the end of this turn of the event loop, behind all promise reactions. */
+  /** Runs a callback at the end of this turn of the event loop, after all promise reactions. */
   readonly endTurn: (callback: () => void) => void;
-  /** Resolves when calls that were made so far have had their turn to leave for the network. */
+  /** Resolves when the calls made so far have had a chance to be written to the network. */
   readonly letSend: () => Promise<void>;
-  /** In [0, 1). */
+  /** Returns a number in [0, 1). */
   readonly random: () => number;
-  /** Something that nobody else has, of letters and digits. */
+  /** Returns a unique id of letters and digits. */
   readonly makeId: () => string;
 }
 
@@ -55,7 +55,8 @@ export const nodePorts: ClientPorts = {
   makeGrpcClient,
   makeCompressor: () => new ClientZstd(),
   endTurn: (callback) => queueMicrotask(() => process.nextTick(callback)),
-  // HTTP/2 writes before the immediates of the turn in which it was given something, and grpc-js may take a turn to give it.
+  // HTTP/2 writes its data before the immediates of the same turn of the event loop, and grpc-js may need one turn to
+  // pass the data on.
   letSend: () => new Promise((resolve) => setImmediate(() => setImmediate(resolve))),
   random: Math.random,
   makeId: () => randomBytes(12).toString('hex'),

@@ -5,21 +5,22 @@ import type { ClientClock } from './ports.js';
 
 /** How failed requests are sent again: exponential backoff with jitter, never sooner than the server's hint. */
 export interface RetryOptions {
-  /** Most attempts at one request, the first included; 1 switches retries off. Default 8. */
+  /** The maximum number of attempts at one request, the first included; 1 switches retries off. The default is 8. */
   readonly attemptsMax: number;
-  /** Upper bound of the first delay. Default 50 ms. */
+  /** The upper bound of the first delay. The default is 50 ms. */
   readonly initialDelayMs: number;
-  /** Upper bound of every delay but the server's own hint. Default 2,000 ms. */
+  /** The upper bound of every delay but the server's own hint. The default is 2,000 ms. */
   readonly delayMsMax: number;
 }
 
 export const defaultRetry: RetryOptions = { attemptsMax: 8, initialDelayMs: 50, delayMsMax: 2000 };
 
-/** The delay before the attempt after `failures` failures, the last of them with `error`. */
+/** Returns the delay before the attempt after `failures` failures, the last of them with `error`. */
 export function retryDelayMs(options: RetryOptions, failures: number, error: unknown, random: () => number): number {
   const delay = withJitter(backoffMs({ minMs: options.initialDelayMs, maxMs: options.delayMsMax }, failures), random());
   const hint = error instanceof LogboomError ? (error.retryAfterMs ?? 0) : 0;
-  // A hint is when the server expects to be ready: everybody coming back in that very instant would undo it.
+  // The hint says when the server expects to be ready. Jitter keeps all clients from returning at that instant and
+  // overloading it again.
   return hint > 0 ? Math.max(delay, hint * (1 + random() / 4)) : delay;
 }
 
@@ -41,14 +42,14 @@ export function pause(clock: ClientClock, delayMs: number, signal?: AbortSignal)
 
 const shared = new WeakSet<AbortSignal>();
 
-/** A signal may end calls by the hundred; Node takes more than ten listeners for a leak, and says so. */
+/** Hundreds of calls may share one signal, and Node warns of a leak above ten listeners. */
 export function expectListeners(signal: AbortSignal | undefined): void {
   if (signal === undefined || shared.has(signal)) return;
   shared.add(signal);
   setMaxListeners(0, signal);
 }
 
-/** What an aborted call throws: the reason given to `abort()`, an `AbortError` by default. */
+/** Returns the error that an aborted call throws: the reason given to `abort()`, an `AbortError` by default. */
 export function abortError(signal: AbortSignal): Error {
   const reason: unknown = signal.reason;
   return reason instanceof Error ? reason : new Error('aborted', { cause: reason });

@@ -11,7 +11,7 @@ export interface CommitterParts {
   readonly group: string;
   memberId(): string;
   leases(): readonly Lease[];
-  /** The coordinator says that the lease is another member's by now. */
+  /** Reports that the coordinator has given the lease to another member. */
   onFenced(lease: Lease): void;
 }
 
@@ -21,14 +21,14 @@ const commitsPerCallMax = 256;
 export class Committer {
   readonly #parts: CommitterParts;
   readonly #running = new Semaphore(1);
-  /** The commit that has not begun: all who ask meanwhile share it. */
+  /** The next commit, which has not started yet. All callers until then share it. */
   #waiting: Promise<void> | undefined;
 
   constructor(parts: CommitterParts) {
     this.#parts = parts;
   }
 
-  /** Resolves when all that is processed by now is stored, or its lease has ended. */
+  /** Resolves when the currently processed position of each lease is stored, or the lease has ended. */
   flush(): Promise<void> {
     if (this.#waiting) return this.#waiting;
     const waiting = this.#running.run(async () => {

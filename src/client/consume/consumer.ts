@@ -23,9 +23,12 @@ export interface ConsumerParts {
   readonly open: Set<Consumer>;
 }
 
-/** After so long the next shard has its turn. */
+/** The time slice after which the loop moves on to the next shard. */
 const turnMs = 20;
-/** The event loop runs between turns, at most so often: a loop that awaits nothing would starve heartbeats and reads. */
+/**
+ * The minimum interval at which the consumer yields to the event loop between time slices. A loop that awaits nothing
+ * would otherwise starve heartbeats and reads.
+ */
 const yieldMs = 2;
 /** The server has to unpack and cut a batch that is larger than a page. */
 const pageBytesMin = 256 * 1024;
@@ -36,11 +39,11 @@ const pagesPerShard = 2;
 const endsRefreshMs = 250;
 
 /**
- * A member of a consumer group; `client.consume` makes it. It joins when its loop begins, and commits and leaves when the loop
- * ends. It serves one loop, over its records or its {@link pages}.
+ * A member of a consumer group; `client.consume` makes it. It joins when its loop begins, and commits and leaves when
+ * the loop ends. It serves one loop, over its records or its {@link pages}.
  *
- * An iterator cannot tell `break` from a throw, so after either the record in hand is not committed. To end the loop with that
- * record, call {@link stop}.
+ * An iterator cannot tell `break` from a throw, so after either the current record is not committed. To end the loop
+ * with that record, call {@link stop}.
  */
 export class Consumer implements AsyncIterable<LogRecord> {
   readonly #parts: ConsumerParts;
@@ -48,18 +51,18 @@ export class Consumer implements AsyncIterable<LogRecord> {
   readonly #ports: ClientPorts;
   readonly #membership: Membership;
   readonly #news = new Wakeup();
-  /** Aborts when the loop is to end at its next pass. */
+  /** This controller aborts when the loop is to end at its next pass. */
   readonly #stopped = new AbortController();
   /** The leases, and the membership, whose calls fail. */
   readonly #interrupted = new Set<object>();
   readonly #lastRead = new Map<string, Lease>();
-  /** The topics of the leases that were revoked since the loop last looked. */
+  /** The topics of the leases that were revoked since the loop last checked. */
   readonly #revokedTopics = new Set<string>();
-  /** The lease of what the loop is working on. */
+  /** The lease of the record or page that the loop is processing. */
   #inHand: Lease | undefined;
-  /** Since when the caller's code has been running; undefined while the loop waits for records. */
+  /** The time since which the caller's code has been running; undefined while the loop waits for records. */
   #busySinceMs: number | undefined;
-  /** Until then the lease in hand goes on without a look at anything else. */
+  /** Until this time, the current lease delivers records without any other checks. */
   #turnEndsMs = 0;
   #turn = 0;
   #yieldAtMs = 0;
@@ -86,12 +89,12 @@ export class Consumer implements AsyncIterable<LogRecord> {
     });
   }
 
-  /** As the group's description shows it. It changes when the member joins again after its loop hung. */
+  /** The member's id, as the group's description shows it. The id changes when the member rejoins after its loop hung. */
   get memberId(): string {
     return this.#membership.memberId;
   }
 
-  /** The shards that it owns now. */
+  /** The shards that the member owns now. */
   get shards(): OwnedShard[] {
     return this.#membership.leases.filter(({ state }) => state === 'owned').map((lease) => lease.describe());
   }
@@ -100,7 +103,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
     return this.#iterator((lease) => lease.takeRecord());
   }
 
-  /** The same records, as many at a time as have arrived of one shard, up to `recordsMax` (1,000 by default). */
+  /** Yields the records in pages. A page has the available records of one shard, up to `recordsMax` (1,000 by default). */
   pages({ recordsMax = 1000 }: { readonly recordsMax?: number | undefined } = {}): AsyncIterableIterator<ConsumedPage> {
     if (!(recordsMax >= 1)) throw new RangeError(`recordsMax must be at least 1, not ${recordsMax}`);
     return this.#iterator((lease) => {
@@ -117,7 +120,8 @@ export class Consumer implements AsyncIterable<LogRecord> {
   }
 
   /**
-   * Stores a checkpoint behind the record now. Without one: behind all that the loop has got of the shards that the member has.
+   * Stores a checkpoint after the record now. Without a record, it commits all that the loop has received from the
+   * member's shards.
    *
    * @throws LogboomError MEMBER_FENCED when a shard was lost before its checkpoint was stored
    */
@@ -132,16 +136,17 @@ export class Consumer implements AsyncIterable<LogRecord> {
     if (lost) throw fencedError(this.#settings.group, lost.lease);
   }
 
-  /** Ends the loop when it next asks for a record, so the one in hand is finished first. */
+  /** Ends the loop when it next asks for a record, so the current record is finished first. */
   stop(): void {
     this.#stopped.abort();
     this.#wake();
   }
 
   /**
-   * Commits what is processed and leaves, without waiting for the record in hand. The end of the loop does this by itself.
+   * Commits the processed records and leaves the group, without waiting for the current record. The end of the loop
+   * does this automatically.
    *
-   * @throws what the commit met; the member has left all the same
+   * @throws the commit's error; the member has left in any case
    */
   close(): Promise<void> {
     this.#closing ??= this.#membership.close().finally(() => this.#parts.open.delete(this));
@@ -188,7 +193,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
     return iterator;
   }
 
-  /** Waits for the next shard that has records. Undefined when the loop is to end. */
+  /** Waits for the next shard that has records. Returns undefined when the loop is to end. */
   async #nextTurn<Item>(take: (lease: Lease) => Item | undefined): Promise<Item | undefined> {
     this.#inHand = undefined;
     this.#busySinceMs = undefined;
@@ -263,7 +268,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
     this.#endsRefreshAtMs = this.#nowMs() + endsRefreshMs;
   }
 
-  /** The lease keeps its turn. */
+  /** Unpacks the lease's next records, or handles its notice. The lease keeps its position in the round-robin. */
   async #advance(lease: Lease): Promise<void> {
     this.#turn -= 1;
     const notice = await lease.advance(this.#parts.reader.compressor);
@@ -294,7 +299,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
     this.#news.notify();
   }
 
-  /** The record in hand is finished first, so that the next owner does not repeat it. */
+  /** The current record is finished first, so that the next owner does not repeat it. */
   #giveUp(lease: Lease): void {
     this.#revokedTopics.add(lease.topic);
     if (lease === this.#inHand || this.#settings.onRevoke) this.#revoked.push(lease);
@@ -337,7 +342,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
     this.#membership.resume();
   }
 
-  /** For callbacks outside the loop: what they throw ends it. */
+  /** Runs a callback outside the loop. An error that the callback throws ends the loop. */
   #notify(callback: () => void): void {
     try {
       callback();
@@ -392,7 +397,7 @@ function lossError(group: string, { topic, shard, firstSeq, nextSeq }: RecordLos
   });
 }
 
-/** A topic is looked up by its first shard, which answers while the leaders of the others may be away. */
+/** A topic is looked up by its first shard, which responds even if the other shards have no leader. */
 function inTopicTerms(error: unknown): never {
   if (!isLogboomError(error, 'STREAM_NOT_FOUND') || 'deleting_epoch' in error.facts) throw error;
   const { reason, facts } = error;

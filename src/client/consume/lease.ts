@@ -10,17 +10,20 @@ import { Wakeup } from './wakeup.js';
 
 type Notice = RecordLoss | Error;
 
-/** What a batch costs in memory beside its bytes. */
+/** The memory that a batch uses in addition to its bytes. */
 const batchOverheadBytes = 256;
-/** What is read ahead stays compressed, for log text grows tenfold. So much is unpacked at a time, or else one batch. */
+/**
+ * Prefetched batches stay compressed, because log text expands tenfold. This many bytes are unpacked at a time, but at
+ * least one batch.
+ */
 const unpackBytesMax = 256 * 1024;
 
 const bytesOf = ({ batch }: BatchSliceMessage): number =>
   ((batch?.compressed?.length ?? 0) || (batch?.records?.length ?? 0)) + batchOverheadBytes;
 
 /**
- * One ownership of one shard: what is read ahead, and how far the loop has come.
- * Always `committedSeq <= processedSeq <= deliveredSeq`; each is the first seq that is not yet so.
+ * One period of ownership of one shard, with its prefetched batches and the loop's progress. `committedSeq <=
+ * processedSeq <= deliveredSeq` always holds, and each is the first seq that has not reached that state.
  */
 export class Lease {
   readonly topic: string;
@@ -31,15 +34,15 @@ export class Lease {
   state: 'owned' | 'revoked' | 'ended' = 'owned';
   /** The epoch that the reader is in. It follows a restore only where all earlier positions keep their meaning. */
   streamEpoch: number;
-  /** The shard has answered a read, so the positions are known to be its own. */
+  /** Whether the shard has responded to a read, so the positions are known to be its own. */
   isConfirmed = false;
   deliveredSeq: number;
   processedSeq: number;
   committedSeq: number;
-  /** In the order of the shard. An error is the last item. */
+  /** The prefetched items, in the shard's order. An error is always the last item. */
   #queue: (BatchSliceMessage | { readonly notice: Notice })[] = [];
   #queuedBytes = 0;
-  /** What comes before the queue. */
+  /** The unpacked batches, which precede those in the queue. */
   #unpacked: BatchRecords[] = [];
   /** The position of the next record in the first unpacked batch. */
   #index = 0;
@@ -58,7 +61,7 @@ export class Lease {
     expectListeners(this.signal);
   }
 
-  /** Aborts when the lease stops delivering. */
+  /** The signal aborts when the lease stops delivering. */
   get signal(): AbortSignal {
     return this.#reading.signal;
   }
@@ -91,7 +94,7 @@ export class Lease {
     while (this.#queuedBytes >= bytes) await this.#drained.wait();
   }
 
-  /** The next record, if it is unpacked. */
+  /** Returns the next record, if it is unpacked. */
   takeRecord(): LogRecord | undefined {
     const batch = this.#unpacked[0];
     if (batch === undefined) return undefined;
@@ -103,7 +106,10 @@ export class Lease {
     return record;
   }
 
-  /** For when no record is unpacked: unpacks the next ones, or answers the loss or the error that comes in their place. */
+  /**
+   * Unpacks the next records, or returns the loss or the error that comes in their place. Call this only when no record
+   * is unpacked.
+   */
   async advance(compressor: Compressor): Promise<Notice | undefined> {
     const slices: BatchSliceMessage[] = [];
     let unpackedBytes = 0;
@@ -132,7 +138,7 @@ export class Lease {
     this.deliveredSeq = nextSeq;
   }
 
-  /** Stops reading, and drops what was read ahead. */
+  /** Stops reading, and drops the prefetched batches. */
   stop(state: 'revoked' | 'ended'): void {
     if (this.state !== 'ended') this.state = state;
     this.#queue = [];

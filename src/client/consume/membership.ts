@@ -10,22 +10,25 @@ import { Lease } from './lease.js';
 import type { ConsumerSettings } from './options.js';
 import { Wakeup } from './wakeup.js';
 
-/** What a membership asks of its consumer, and tells it. */
+/** The callbacks from a membership to its consumer. */
 export interface MembershipListener {
-  /** Whether the loop has been busy with one record for too long. */
+  /** Returns whether the loop has been busy with one record for too long. */
   isHung(): boolean;
-  /** The coordinator has answered, with these new leases. */
+  /** Reports a response from the coordinator, with the new leases. */
   onHeartbeat(added: readonly Lease[]): void;
-  /** The lease delivers no more. The listener is to `release` it. */
+  /** Reports that the lease has stopped delivering. The listener must `release` it. */
   onRevoked(lease: Lease): void;
-  /** Undefined when the coordinator answers. */
+  /** `error` is undefined when the coordinator responds. */
   onHealth(error: Error | undefined): void;
   onFailure(error: unknown): void;
 }
 
-/** Shorter than the silence after which a connection questions its node, so that one that stands still is left in time. */
+/**
+ * This wait is shorter than the silence after which a connection probes its node, so that a stalled node is abandoned
+ * in time.
+ */
 const heartbeatWaitMsMax = 1000;
-/** Leaving only saves the others a session timeout. */
+/** The timeout is short, because leaving only saves the other members a session timeout. */
 const leaveMs = 2000;
 
 const keyOf = (lease: ShardLease | undefined): string => `${lease?.generation} ${lease?.shard} ${lease?.topic}`;
@@ -35,7 +38,7 @@ export class Membership {
   memberId: string;
   /** The leases that are owned or revoked. The array is replaced at every change, and never modified. */
   leases: readonly Lease[] = [];
-  /** Until this monotonic time the coordinator gives no lease away unasked. */
+  /** Until this monotonic time, the coordinator reassigns no lease that the member has not released. */
   validUntilMs = Number.NEGATIVE_INFINITY;
   readonly #connection: Connection;
   readonly #settings: ConsumerSettings;
@@ -72,7 +75,10 @@ export class Membership {
     return this.#committer.flush();
   }
 
-  /** Commits what is processed of revoked leases, and gives them up. If the commit fails, the next owner repeats some records. */
+  /**
+   * Commits the processed positions of revoked leases, and releases them. If the commit fails, the next owner repeats
+   * some records.
+   */
   async release(leases: readonly Lease[]): Promise<void> {
     await this.#commitQuietly();
     for (const lease of leases) this.#end(lease);
@@ -83,7 +89,7 @@ export class Membership {
     if (!this.#mayBeMember) this.#changed.notify();
   }
 
-  /** Commits and leaves. @throws what the commit met */
+  /** Commits and leaves. @throws the commit's error */
   async close(): Promise<void> {
     this.#closed.abort();
     this.#changed.notify();
@@ -118,7 +124,7 @@ export class Membership {
         failures = 0;
       } catch (error) {
         if (this.#isClosed) return;
-        // Before it ever worked this is a call like any other, with an end to its attempts.
+        // Until the member has joined once, a heartbeat has limited retries like any other call.
         if (!this.#hasJoined || !isTransient(error)) throw error;
         this.#listener.onHealth(error as Error);
         nextAtMs =
@@ -135,7 +141,7 @@ export class Membership {
     const owned = this.leases.map(({ topic, shard, generation }) => ({ topic, shard, generation }));
     const sentAtMs = this.#connection.clock.monotonicMs();
     const member = { group, memberId: this.memberId, clientId, topics, start: groupStarts[start], sessionTimeoutMs };
-    // Delivery stands still until the answer when the leases are in doubt.
+    // The heartbeat does not wait if the leases might expire meanwhile, because delivery then stops until the response.
     const isInDoubt = owned.length > 0 && sentAtMs + waitMs >= this.validUntilMs;
     const request = { ...member, owned, waitMs: isInDoubt ? 0 : waitMs };
     const deadlineMs = this.#hasJoined ? sessionTimeoutMs : undefined;
@@ -144,13 +150,16 @@ export class Membership {
     const { shards } = await callCoordinator(this.#connection, methods.GroupHeartbeat, request, bounds);
     if (this.#isClosed) return;
     this.#hasJoined = true;
-    // From the sending: the coordinator's own count began later.
+    // Counting from the time of sending is safe, because the coordinator's timeout started later.
     this.validUntilMs = sentAtMs + sessionTimeoutMs;
     this.#listener.onHealth(undefined);
     this.#assign(shards, new Set(owned.map(keyOf)));
   }
 
-  /** @param sent the leases that the heartbeat named. One that has ended since is taken anew only with a newer checkpoint. */
+  /**
+   * @param sent the leases that the heartbeat named. A lease that has ended since is taken again only with a newer
+   *   checkpoint.
+   */
   #assign(shards: readonly AssignedShard[], sent: ReadonlySet<string>): void {
     const assigned = new Set(shards.map(({ lease }) => keyOf(lease)));
     for (const lease of this.leases) {
@@ -176,7 +185,7 @@ export class Membership {
     for (const lease of this.leases) this.#lose(lease);
     await this.#leave();
     while (this.#listener.isHung() && !this.#isClosed) await this.#changed.wait();
-    // Nothing that the earlier member still has in flight can then be taken for this one's.
+    // With a new id, requests of the earlier member that are still in flight cannot be mistaken for this member's.
     this.memberId = ports.makeId();
   }
 

@@ -4,7 +4,7 @@ import type { LogRecord } from '../wire/records.js';
 export interface OwnedShard {
   readonly topic: string;
   readonly shard: number;
-  /** Rises whenever the shard gets an owner or is reset. */
+  /** The generation rises whenever the shard gets an owner or is reset. */
   readonly generation: number;
   /** The record that the loop gets next. */
   readonly nextSeq: number;
@@ -15,7 +15,7 @@ export interface RecordLoss {
   readonly topic: string;
   readonly shard: number;
   readonly firstSeq: number;
-  /** The first record after them. */
+  /** The first record after the lost ones. */
   readonly nextSeq: number;
 }
 
@@ -35,19 +35,22 @@ export interface ConsumeOptions {
    * `commit` and `markProcessed` say so.
    */
   readonly commit?: 'auto' | 'manual' | undefined;
-  /** How often what is processed gets committed; 1,000 ms by default. */
+  /** How often the processed positions are committed; 1,000 ms by default. */
   readonly commitIntervalMs?: number | undefined;
   /** A member that the coordinator has not heard for so long loses its shards; 10,000 ms by default. */
   readonly sessionTimeoutMs?: number | undefined;
   /** A member whose loop takes longer over one record or page leaves the group until it goes on; 300,000 ms by default. */
   readonly processingTimeoutMs?: number | undefined;
-  /** What is read ahead, compressed, over all shards; 64 MiB by default, and at least 512 KiB for each shard. */
+  /**
+   * The compressed size of the prefetched batches of all shards; 64 MiB by default, and at least 512 KiB for each
+   * shard.
+   */
   readonly bufferBytes?: number | undefined;
   /** Ends the loop when the group has got all that the topics held when the loop began. */
   readonly untilEnd?: boolean | undefined;
-  /** Shown when the group is described. */
+  /** A name that the group's description shows for this member. */
   readonly clientId?: string | undefined;
-  /** As `stop()`, but the loop then throws the signal's reason. */
+  /** Aborting works like `stop()`, but the loop then throws the signal's reason. */
   readonly signal?: AbortSignal | undefined;
   /** Called in the place of the lost records, which the group then skips. Without it the loop throws RECORD_TRIMMED. */
   readonly onLoss?: ((loss: RecordLoss) => void | Promise<void>) | undefined;
@@ -58,9 +61,9 @@ export interface ConsumeOptions {
    * It is not called after `break`, a throw or `close()`.
    */
   readonly onRevoke?: ((shards: readonly OwnedShard[]) => void | Promise<void>) | undefined;
-  /** Called when the coordinator or a shard does not answer; the consumer goes on trying. */
+  /** Called when the coordinator or a shard does not respond; the consumer goes on trying. */
   readonly onInterruption?: ((error: Error) => void) | undefined;
-  /** Called when all of them answer again. */
+  /** Called when the coordinator and all shards respond again. */
   readonly onResumption?: (() => void) | undefined;
 }
 

@@ -11,17 +11,17 @@ import type { Lease } from './lease.js';
 export interface ShardReaderParts {
   readonly setup: ReaderSetup;
   readonly group: string;
-  /** By stream, the consumer's last lease that read it. */
+  /** The consumer's last lease that read each stream, keyed by stream name. */
   readonly lastRead: Map<string, Lease>;
   /** The size of a page, and of the queue below which the next one is added. */
   pageBytes(): number;
-  /** The lease has something new in its queue, or is confirmed. */
+  /** Reports that the lease has something new in its queue, or is confirmed. */
   onQueued(): void;
-  /** Undefined when the shard answers. */
+  /** `error` is undefined when the shard responds. */
   onHealth(lease: Lease, error: Error | undefined): void;
 }
 
-/** What a page and a message of a tail have in common. */
+/** The fields that a page and a message of a tail have in common. */
 interface Portion {
   readonly batches: readonly BatchSliceMessage[];
   readonly recordCount: number;
@@ -43,7 +43,7 @@ export class ShardReader {
     this.#parts = parts;
     this.#lease = lease;
     this.#nextSeq = lease.deliveredSeq;
-    // The coordinator may notice a new epoch before the reader does, and the consumer is to be told either way.
+    // The coordinator may notice a new epoch before the reader does, and the consumer must be notified either way.
     lease.streamEpoch = parts.lastRead.get(lease.stream)?.streamEpoch ?? lease.streamEpoch;
   }
 
@@ -101,7 +101,7 @@ export class ShardReader {
     this.#parts.onQueued();
   }
 
-  /** @throws what the reader cannot go on after */
+  /** @throws the error if the reader cannot continue after it */
   async #recover(error: unknown): Promise<void> {
     const lease = this.#lease;
     if (lease.state !== 'owned') return;

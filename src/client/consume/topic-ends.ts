@@ -6,12 +6,12 @@ import type { Lease } from './lease.js';
 import type { ConsumerSettings } from './options.js';
 
 /**
- * The ends that a group's topics had at one time. A member waits for the shards of the others too: they may be on their way to
- * it, or belong to a member that has died.
+ * The end positions that a group's topics had at one time. A member also waits for the shards of other members, because
+ * those may be about to move to it, or belong to a member that has died.
  */
 export class TopicEnds {
   readonly #settings: ConsumerSettings;
-  /** By stream. A shard that never had a record has none. */
+  /** The end of each shard, keyed by stream name. A shard that never had a record has no entry. */
   readonly #ends = new Map<string, number>();
   #checkpoints = new Map<string, number>();
 
@@ -27,12 +27,12 @@ export class TopicEnds {
     return found;
   }
 
-  /** Whether the member has got all of its own shards. */
+  /** Returns whether the member has delivered its own shards up to their ends. */
   areOwnReached(leases: readonly Lease[]): boolean {
     return leases.every((lease) => lease.isConfirmed && lease.deliveredSeq >= (this.#ends.get(lease.stream) ?? 0));
   }
 
-  /** Whether the other shards were committed to their ends when {@link refresh} last asked. */
+  /** Returns whether the other shards were committed to their ends when {@link refresh} last asked. */
   areOthersReached(leases: readonly Lease[]): boolean {
     const own = new Set(leases.map(({ stream }) => stream));
     return [...this.#ends].every(([stream, end]) => own.has(stream) || (this.#checkpoints.get(stream) ?? 0) >= end);

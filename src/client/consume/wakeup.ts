@@ -1,6 +1,6 @@
 import type { ClientClock } from '../common/ports.js';
 
-/** A condition variable: who waits looks at its condition first, and again afterwards. */
+/** A condition variable. A waiter checks its condition before it waits, and again afterwards. */
 export class Wakeup {
   readonly #waiters = new Set<() => void>();
 

@@ -10,36 +10,39 @@ import type { Compressor } from '../../lib/base/ports/compressor.js';
 import { expectListeners } from '../common/retry.js';
 import { methods, type RequestInit, type ResponseOf } from '../../lib/proto/methods.js';
 
-/** Where a read begins: at most one of these; without any at the oldest record, or backward at the newest. */
+/**
+ * The start of a read. Give at most one field. By default a read starts at the oldest record, or backward at the
+ * newest.
+ */
 export interface ReadStart {
-  /** This record first. */
+  /** Starts with this record. */
   readonly fromSeq?: number | undefined;
-  /** Records appended at or after this time, in milliseconds since the Unix epoch. */
+  /** Reads the records appended at or after this time, in milliseconds since the Unix epoch. */
   readonly sinceMs?: number | undefined;
-  /** The newest so many records. */
+  /** Reads this many of the newest records. */
   readonly last?: number | undefined;
-  /** Where an earlier page ended. */
+  /** Continues where an earlier page ended. */
   readonly pageToken?: string | undefined;
 }
 
 export interface ReadPageOptions extends ReadStart, ReadBound, CallOptions {
-  /** Newest first. */
+  /** Reads the newest records first. */
   readonly reverse?: boolean | undefined;
-  /** Most records of the page: 1 to 10,000, by default 1,000. */
+  /** The maximum number of records in the page: 1 to 10,000, by default 1,000. */
   readonly limit?: number | undefined;
-  /** Most bytes of the page: 1 KiB to 64 MiB, by default 3 MiB; a page holds at least one record. */
+  /** The maximum size of the page: 1 KiB to 64 MiB, by default 3 MiB; a page holds at least one record. */
   readonly maxBytes?: number | undefined;
-  /** Only when this is the stream's epoch. */
+  /** The read fails unless this is the stream's epoch. */
   readonly expectedEpoch?: number | undefined;
   /**
-   * The name of an export, whose files are read in place of the live records, with the same page tokens. RECORD_TRIMMED has it
-   * as the fact `archive`. Not with `minLsn` or `stale`.
+   * The name of an export, whose files are read in place of the live records, with the same page tokens. RECORD_TRIMMED
+   * has it as the fact `archive`. This option excludes `minLsn` or `stale`.
    */
   readonly archive?: string | undefined;
 }
 
 export interface ReadOptions extends ReadPageOptions {
-  /** Most records of the whole read, over all its pages; without it until the end of the stream. */
+  /** The maximum number of records in all pages together. By default the read continues to the end of the stream. */
   readonly limit?: number | undefined;
 }
 
@@ -49,7 +52,7 @@ type ReadResponse = ResponseOf<'Read'> & {
   readonly hasEarlierTopic?: boolean;
 };
 
-/** What is read: one stream, or all shards of a topic. */
+/** The target of a read: one stream, or all shards of a topic. */
 export interface ReadTarget {
   readonly name: string;
   readonly isTopic: boolean;
@@ -62,21 +65,27 @@ export class Page implements Iterable<LogRecord> {
   readonly batches: readonly BatchRecords[];
   readonly backward: boolean;
   readonly recordCount: number;
-  /** Never empty: at the end of the stream it continues with what is appended later. */
+  /** The token is never empty: at the end of the stream it continues with the records that are appended later. */
   readonly nextPageToken: string;
-  /** `limit`: there is more. `stream`: it ended at the newest record, or backward at the oldest. */
+  /**
+   * `limit` means that there are more records. `stream` means that the page ends at the newest record, or backward at
+   * the oldest.
+   */
   readonly end: 'limit' | 'stream';
-  /** A topic's shards; 1 for a stream. With more than one, the four numbers below are 0. */
+  /** The number of the topic's shards, or 1 for a stream. With more than one, the four numbers below are 0. */
   readonly shardCount: number;
-  /** Positions of the stream at the time of the read. */
+  /** The positions of the stream at the time of the read. */
   readonly firstSeq: number;
   readonly nextSeq: number;
   readonly streamEpoch: number;
-  /** The page shows the stream's partition as of this LSN, or newer: a `minLsn` for what is read next. */
+  /** The page shows the stream's partition as of this LSN, or newer. Use it as the `minLsn` of the next read. */
   readonly appliedLsn: number;
   /** The filter of an archive's export. The archive has only the records that passed, as the filter wrote them. */
   readonly filter: string | undefined;
-  /** On the first page of an archive: its export also has files of an earlier topic of this name, which only SQL reads. */
+  /**
+   * The first page of an archive has this flag if its export also has files of an earlier topic of this name, which
+   * only SQL reads.
+   */
   readonly hasEarlierTopic?: true | undefined;
 
   constructor(response: ReadResponse, batches: readonly BatchRecords[], backward: boolean) {
@@ -103,7 +112,7 @@ export class Page implements Iterable<LogRecord> {
 
 /** The records around one record. */
 export interface ContextRecords {
-  /** Ascending; the record itself is among them. */
+  /** The records in ascending order, including the requested one. */
   readonly records: readonly LogRecord[];
   readonly beforeCount: number;
   readonly afterCount: number;
@@ -112,21 +121,20 @@ export interface ContextRecords {
   readonly firstSeq: number;
   readonly nextSeq: number;
   readonly streamEpoch: number;
-  /** As of a page. */
+  /** See {@link Page.appliedLsn}. */
   readonly appliedLsn: number;
 }
 
 export interface ContextOptions extends ReadBound, CallOptions {
-  /** Records before and after; 10 each by default, at most 5,000. */
+  /** The number of records before and after; 10 each by default, at most 5,000. */
   readonly before?: number | undefined;
   readonly after?: number | undefined;
-  /** Only records of the same producer, in its own numbering. */
+  /** Returns only records of the same producer, in its own numbering. */
   readonly sameProducer?: boolean | undefined;
   readonly maxBytes?: number | undefined;
   readonly expectedEpoch?: number | undefined;
 }
 
-/** What reading stands on. */
 export interface ReaderSetup {
   readonly connection: Connection;
   readonly compressor: Compressor;
@@ -145,7 +153,7 @@ export async function readPage(setup: ReaderSetup, source: ReadTarget, options: 
   return pageOf(setup, await fetchPage(setup, source, options), options);
 }
 
-/** A page as it comes, compressed. */
+/** Fetches a page without decompressing it. */
 export async function fetchPage(
   setup: ReaderSetup,
   source: ReadTarget,
@@ -171,7 +179,7 @@ export async function fetchPage(
     if (source.isTopic)
       return await setup.connection.unary(methods.ReadTopic, { topic: source.name, ...value }, bounds);
   } catch (error) {
-    // Where a server knows no topics, each is one stream.
+    // On a server that has no topic methods, each topic is one stream.
     if (!isUnknownMethod(error)) throw error;
   }
   return setup.connection.unary(methods.Read, { stream: source.name, ...value }, bounds);
@@ -199,7 +207,7 @@ async function pageOf(setup: ReaderSetup, response: ReadResponse, { reverse = fa
   return new Page(response, await unpackBatches(response.batches, setup.compressor), reverse);
 }
 
-/** Pages one after another until the limit or the end of the stream; the next is fetched while one is unpacked and used. */
+/** Yields pages until the limit or the end of the stream; the next is prefetched while one is unpacked and used. */
 export async function* readPages(setup: ReaderSetup, source: ReadTarget, options: ReadOptions): AsyncGenerator<Page> {
   let remaining = options.limit ?? Number.POSITIVE_INFINITY;
   if (remaining <= 0) return;
@@ -230,9 +238,10 @@ export async function* readPages(setup: ReaderSetup, source: ReadTarget, options
           pageToken: page.nextPageToken,
         };
         upcoming = fetchPage(setup, source, { ...continuation, limit: limit(), signal });
-        // Its failure is told when its turn comes.
+        // A failure of the prefetch is thrown when its page is awaited.
         upcoming.catch(() => {});
-        // A request leaves with a turn of the event loop, and neither unpacking nor most consumers let there be one.
+        // A request is written only on a turn of the event loop, and neither unpacking nor most consumers yield to the
+        // loop.
         await setup.connection.options.ports.letSend();
       }
       yield await pageOf(setup, page, options);

@@ -12,14 +12,14 @@ export interface ResumeOptions extends CallOptions {
   readonly onResumption?: (() => void) | undefined;
 }
 
-/** A tail waits for appends most of the time: that alone says little. */
+/** A tail mostly waits for appends, so it tolerates a longer silence than other calls. */
 export const tailSilenceMs = 5000;
 
 /**
- * The messages of a tail, over as many connections as it takes.
+ * Yields the messages of a tail, over as many connections as it takes.
  *
- * @param stream whose leader is to be asked, if any
- * @param attempt opens the tail behind the last message that was handed out
+ * @param stream the stream whose leader is to be asked, if any
+ * @param attempt opens the tail after the last message that was handed out
  */
 export async function* resuming<Message>(
   connection: Connection,
@@ -52,7 +52,7 @@ export async function* resuming<Message>(
       lost = error as Error;
     }
     failures += 1;
-    // Before it ever worked this is a call like any other, with an end to its attempts.
+    // Until the tail has delivered a message, it has limited retries like any other call.
     if (!reached && failures >= retry.attemptsMax) throw lost;
     if (reached && interruptedAtMs === undefined) options.onInterruption?.(lost);
     interruptedAtMs ??= connection.clock.wallMs();

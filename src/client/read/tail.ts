@@ -15,19 +15,19 @@ import { SilenceWatch } from '../routing/silence-watch.js';
 import type { CallFailure } from '../wire/status.js';
 import { methods, type ResponseOf } from '../../lib/proto/methods.js';
 
-/** A bound holds for where the tail begins; what comes later comes as the replica applies it. */
+/** A read bound applies only to the start of the tail. Later records arrive as the replica applies them. */
 export interface TailOptions extends ReadStart, ReadBound, ResumeOptions {
   /** Bounds each message of the server, as in a read. */
   readonly maxBytes?: number | undefined;
 }
 
-/** What one message of a tail brought. */
+/** The content of one message of a tail. */
 export interface TailPage extends Iterable<LogRecord> {
   readonly batches: readonly BatchRecords[];
   readonly recordCount: number;
-  /** Continues behind this page, here or in a read. */
+  /** The token that continues after this page, in a tail or in a read. */
   readonly nextPageToken: string;
-  /** A topic's shards; 1 for a stream. With more than one, the four numbers below are 0. */
+  /** The number of the topic's shards, or 1 for a stream. With more than one, the four numbers below are 0. */
   readonly shardCount: number;
   readonly firstSeq: number;
   readonly nextSeq: number;
@@ -39,13 +39,13 @@ type Position =
   { readonly fromSeq: number; readonly expectedEpoch: number } | { readonly pageToken: string } | ReadStart;
 
 /**
- * Records from a position on, and then what is appended, as it is appended. It never ends by itself: break out of it, or
- * abort its signal. A lost connection is resumed behind the last page that was handed out, so that the sequence has
- * neither a gap nor a repeat; until the first page came, from a position that was fixed before the first connection
- * (`last` and "from now on" move with every append, so they are turned into a seq first; a topic's are fixed by
- * its first message, which comes at once).
+ * Yields the records from a position on, and then new records as they are appended. The tail never ends by itself:
+ * break out of it, or abort its signal. After a lost connection, it resumes after the last page that it yielded, so the
+ * sequence has neither a gap nor a repeat. Before the first page, it resumes from a position that was fixed before the
+ * first connection. `last` and "from now on" move with every append, so they are converted to a seq first; for a topic,
+ * the first message fixes them, and arrives at once.
  *
- * A consumer that is slower than the stream holds at most what the flow control of its connection lets through.
+ * A consumer that is slower than the stream buffers only as much as the flow control of its connection allows.
  *
  * @throws LogboomError RECORD_TRIMMED when retention overtook the reader, STREAM_NOT_FOUND when the stream was deleted
  */
@@ -57,7 +57,7 @@ export async function* tailPages(
   checkStart(options);
   const { connection } = setup;
   const stream = leaderNeeded(source.name, options);
-  // It stays where it goes: the leader is to be known before.
+  // A tail stays on the node where it starts, so the leader should be known first.
   const ready = stream === undefined ? undefined : connection.ready(stream);
   expectListeners(options.signal);
   let position = (await Promise.all([resolveStart(setup, source, options), ready]))[0];
@@ -68,7 +68,7 @@ export async function* tailPages(
   }
 }
 
-/** A position that means the same on every attempt. */
+/** Returns a position that means the same on every attempt. */
 async function resolveStart(setup: ReaderSetup, source: ReadTarget, options: TailOptions): Promise<Position> {
   const { fromSeq, sinceMs, pageToken, last, signal, deadlineMs } = options;
   if (pageToken !== undefined) return { pageToken };
@@ -82,7 +82,7 @@ async function resolveStart(setup: ReaderSetup, source: ReadTarget, options: Tai
   return { fromSeq: from, expectedEpoch: found.epoch };
 }
 
-/** Where a server knows no topics, each is one stream. */
+/** On a server that has no topic methods, each topic is one stream. */
 async function* tailAt(...[setup, source, ...rest]: Parameters<typeof tailOnce>): AsyncGenerator<TailPage> {
   try {
     yield* tailOnce(setup, source, ...rest);
@@ -112,7 +112,7 @@ async function* tailOnce(...args: Parameters<typeof tailResponses>): AsyncGenera
   }
 }
 
-/** The messages of one call as they come, compressed. */
+/** Yields the messages of one call without decompressing them. */
 export async function* tailResponses(
   setup: ReaderSetup,
   { name, isTopic }: ReadTarget,
@@ -122,7 +122,7 @@ export async function* tailResponses(
 ): AsyncGenerator<ResponseOf<'TailTopic'>> {
   const { sinceMs, ...start } = position as ReadStart & { expectedEpoch?: number };
   const { maxBytes, signal } = options;
-  // From here on it is listened to.
+  // The listener below handles any later abort.
   if (signal?.aborted) throw abortError(signal);
   const bound = boundMessage(options);
   const request = { ...start, sinceUnixMs: sinceMs, maxBytes, acceptCodecs: setup.acceptCodecs, bound };
@@ -145,7 +145,7 @@ export async function* tailResponses(
   }
 }
 
-/** The messages of a call; reads no further ahead than the stream's own small buffer. */
+/** Yields the messages of a call, and reads no further ahead than the stream's own small buffer. */
 export async function* messages(
   connection: Connection,
   call: ClientReadableStream<Buffer>,

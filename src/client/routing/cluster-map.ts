@@ -8,12 +8,11 @@ interface Leader {
 }
 
 /**
- * What a client knows of the cluster: which partition a stream belongs to, and at which address the leader of that
- * partition is. It may be out of date at any time, which costs a request one more hop and nothing else: every node takes
- * every request, and passes it on to the leader that it knows.
+ * The client's cache of each stream's partition and each partition's leader address. It may be stale at any time, which
+ * only costs a request one more hop, because every node accepts every request and forwards it to the leader.
  *
- * Without addresses for a node alone: there is nothing to choose, and the one that it advertises may be no better than the one
- * that the client was given.
+ * The map has no addresses for a single-node cluster. There is nothing to choose then, and the advertised address may
+ * be no better than the configured one.
  */
 export class ClusterMap {
   #clusterId = '';
@@ -28,7 +27,7 @@ export class ClusterMap {
     return [...this.#addresses.values()];
   }
 
-  /** Undefined as long as the table of slots is not known. */
+  /** Returns undefined as long as the table of slots is not known. */
   partitionOf(stream: string): number | undefined {
     if (this.#slotPartitions.length === 0) return undefined;
     return this.#slotPartitions[slotOf(stream, this.#slotPartitions.length, crc32)];
@@ -38,11 +37,14 @@ export class ClusterMap {
     return partition === undefined ? undefined : this.#leaders.get(partition)?.address;
   }
 
-  /** Takes over what a node says and what is not older than what is known: a node that is cut off has an old table. */
+  /**
+   * Adopts the parts of a node's description that are not older than the cached ones. An isolated node has an old
+   * table.
+   */
   learn(description: ClusterDescription): void {
     const { clusterId, leaders, tableVersion } = description;
     if (clusterId !== this.#clusterId) {
-      // Another cluster at the same addresses counts its terms and tables anew.
+      // Another cluster at the same addresses counts its terms and tables from the start.
       this.#leaders.clear();
       this.#tableVersion = 0;
       this.#clusterId = clusterId;
@@ -66,12 +68,12 @@ export class ClusterMap {
     this.#slotPartitions = slotPartitions;
   }
 
-  /** A node has refused and named the one that leads. */
+  /** Records the leader that a node named in its refusal. */
   hint(partition: number, address: string): void {
     this.#leaders.set(partition, { address, term: this.#leaders.get(partition)?.term ?? 0 });
   }
 
-  /** A node that was taken for the leader says that it is not. What another node says with the same term counts again. */
+  /** Forgets a presumed leader that has denied leading, so that another node's report with the same term counts again. */
   forget(partition: number, address: string): void {
     if (this.#leaders.get(partition)?.address === address) this.#leaders.delete(partition);
   }

@@ -23,7 +23,7 @@ import { methods, type Method } from '../../lib/proto/methods.js';
 export interface CallOptions {
   /** Ends the call, retries included, with the signal's reason. */
   readonly signal?: AbortSignal | undefined;
-  /** Time for the call, retries included; the client's default when it is not given. */
+  /** The timeout for the call, retries included; the client's default when it is not given. */
   readonly deadlineMs?: number | undefined;
 }
 
@@ -37,16 +37,16 @@ export interface ConnectionOptions {
   readonly ports: ClientPorts;
 }
 
-/** A page may be asked up to 64 MiB, and its last batch may stick out of it. */
+/** A page may be requested with up to 64 MiB, and its last batch may exceed that. */
 const receiveBytesMax = 96 * 1024 * 1024;
 
 const channelOptions = {
   'grpc.max_receive_message_length': receiveBytesMax,
   'grpc.max_send_message_length': -1,
-  // A peer that is gone without a word is noticed within 15 s, also on a tail that waits for nothing.
+  // A peer that vanishes silently is noticed within 15 s, even on an idle tail.
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 5_000,
-  // Retries are ours: only we know what may be sent twice.
+  // The client does its own retries, because only it knows which requests may be sent twice.
   'grpc.enable_retries': 0,
   'grpc.initial_reconnect_backoff_ms': 100,
   'grpc.max_reconnect_backoff_ms': 1_000,
@@ -57,14 +57,14 @@ const channelOptions = {
   'grpc-node.flow_control_window': 4 * 1024 * 1024,
 };
 
-/** Time for a node to say what it knows: it asks nobody for it. */
+/** The timeout for a node's own view of the cluster. It is short, because the node asks no other node. */
 const describeMs = 1000;
 
 const passThrough = (bytes: Buffer): Buffer => bytes;
 
 export interface UnaryOptions extends CallOptions {
   readonly idempotent: boolean;
-  /** What the request is about: it goes to the leader of this stream's partition. */
+  /** The request goes to the leader of this stream's partition. */
   readonly stream?: string | undefined;
 }
 
@@ -77,7 +77,7 @@ interface AttemptOptions {
 
 export type Duplex = ClientDuplexStream<Buffer, Buffer>;
 
-/** What to send one attempt at a request with. */
+/** Makes one attempt at a request on the given route. */
 type Attempt<Result> = (route: Route) => Promise<Result>;
 
 interface RetryBounds {
@@ -85,7 +85,7 @@ interface RetryBounds {
   readonly signal?: AbortSignal | undefined;
 }
 
-/** Calls to the nodes of one cluster: each goes to the leader that it is for, as far as that is known. */
+/** Sends calls to the nodes of one cluster. Each call goes to the responsible leader, if that is known. */
 export class Connection {
   readonly options: ConnectionOptions;
   readonly #routes: Routes;
@@ -94,7 +94,7 @@ export class Connection {
   readonly #channels: Channels;
   /** The metadata with which each streaming call began. */
   readonly #sentWith = new WeakMap<object, Metadata>();
-  /** Open calls that bring responses until somebody ends them. */
+  /** The open server-streaming calls, which run until they are cancelled. */
   readonly #serverStreams = new Set<ClientReadableStream<Buffer>>();
   #closed = false;
 
@@ -129,12 +129,12 @@ export class Connection {
     return this.#routes.home;
   }
 
-  /** Number of addresses that there are to choose from. */
+  /** The number of addresses that there are to choose from. */
   get addressCount(): number {
     return this.#routes.addresses.length;
   }
 
-  /** Where a request goes now: to the leader of the stream's partition, or to any node. */
+  /** Returns where a request goes now: to the leader of the stream's partition, or to any node. */
   route(stream?: string): Route {
     const route = this.#routes.route(stream);
     if (stream === undefined) return route;
@@ -145,17 +145,20 @@ export class Connection {
     return route;
   }
 
-  /** Asks in the background for the other nodes, unless they are known: for requests that any node serves, and that last. */
+  /**
+   * Discovers the other nodes in the background, unless they are known. Long-lived requests that any node serves use
+   * this.
+   */
   learnNodes(): void {
     this.#refresh.used(false);
   }
 
-  /** Whether the node at the other end is known to lead. */
+  /** Returns whether the node at the other end is known to lead. */
   isDirect(route: Route): boolean {
     return this.#routes.isDirect(route);
   }
 
-  /** To be told of every failed attempt. */
+  /** Callers must report every failed attempt here. */
   failed(route: Route, error: unknown): void {
     if (this.#routes.failed(route, error) && !this.#closed) void this.#refresh.refresh();
   }
@@ -164,12 +167,15 @@ export class Connection {
     this.#routes.answered(route.address);
   }
 
-  /** What a node said of the cluster. */
+  /** Updates the cluster map from a node's description. */
   learned(description: ClusterDescription): void {
     this.#refresh.learned(this.#usable(description));
   }
 
-  /** Resolves when the cluster is known, or was asked in vain: for requests that stay where they go first. */
+  /**
+   * Resolves when the cluster map is fresh, or its refresh has failed. Requests that stay on their first node wait for
+   * this.
+   */
   async ready(stream: string): Promise<void> {
     if (!this.#refresh.isFresh) await this.#refresh.refresh();
     const unproven = this.#routes.unprovenLeader(this.#routes.route(stream));
@@ -177,9 +183,9 @@ export class Connection {
   }
 
   /**
-   * Looks after a request that has had no answer for long: asks the node whether it is there, and another one who leads.
+   * Checks on a request that has had no response for a long time, by probing its node and refreshing the cluster map.
    *
-   * @returns whether to give the attempt up: the node does not answer, or another one leads
+   * @returns whether to abandon the attempt, because the node does not respond or another node leads
    */
   async examine(route: Route): Promise<boolean> {
     if (this.#routes.isSingle || this.#closed) return false;
@@ -189,10 +195,10 @@ export class Connection {
   }
 
   /**
-   * One request, one response, as often as the retry options allow.
+   * Makes a unary call, and retries it as often as the retry options allow.
    *
    * @param options.idempotent whether the request may be sent again when it is not known whether it was carried out
-   * @param options.stream what the request is about
+   * @param options.stream the stream whose leader gets the request
    */
   async unary<Request, Response>(
     method: Method<Request, Response>,
@@ -202,7 +208,7 @@ export class Connection {
     return decodeResponse(method.response, await this.unaryBytes(method, method.request.encode(request), options));
   }
 
-  /** The same with the encoded messages. */
+  /** Works like {@link unary}, with encoded messages. */
   async unaryBytes({ path }: Method, request: Buffer, options: UnaryOptions): Promise<Buffer> {
     const { stream, idempotent, signal } = options;
     expectListeners(signal);
@@ -224,7 +230,7 @@ export class Connection {
     attempt: Attempt<Result>,
   ): Promise<Result> {
     const { retry, logger, random } = this.options;
-    // What is told in the end.
+    // This is the error to throw if all attempts fail.
     let previous: Error | undefined;
     const startedMs = this.clock.monotonicMs();
     for (let failures = 1; ; failures += 1) {
@@ -235,7 +241,7 @@ export class Connection {
         return result;
       } catch (error) {
         this.failed(route, error);
-        // That the deadline passed says less than what the attempts before it met.
+        // The error of an earlier attempt is more informative than the expired deadline.
         if (call.idempotent && previous !== undefined && isLogboomError(error, 'DEADLINE_EXCEEDED')) throw previous;
         if (!isRetryable(error, call.idempotent))
           throw ofAllAttempts(error, previous, this.clock.monotonicMs() - startedMs);
@@ -246,7 +252,7 @@ export class Connection {
           isClientError(error, 'UNREACHABLE') && failures < this.addressCount
             ? 0
             : retryDelayMs(retry, failures, error, random);
-        // No time for another attempt.
+        // There is no time for another attempt.
         if (bounds.deadlineAtMs !== undefined && this.clock.wallMs() + delayMs >= bounds.deadlineAtMs) throw previous;
         logger.debug('request failed, trying again', { ...call, ...route, failures, delayMs, error });
         if (delayMs > 0) await pause(this.clock, delayMs, bounds.signal);
@@ -283,18 +289,18 @@ export class Connection {
     return call;
   }
 
-  /** Why a stream ended, as callers see it. */
+  /** Converts the failure of a streaming call to the error that callers see. */
   errorOfStream(call: object, failure: CallFailure, address: string): Error {
     if (this.#closed) return new ClientError('CLOSED', 'the client was closed', { cause: failure });
     return this.#errorOf(failure, address, this.#sentWith.get(call));
   }
 
-  /** The same of what the stream itself answers: a node that passes requests on answers as the next one does. */
+  /** Converts a refusal inside a streaming call likewise, because a forwarding node relays the next node's refusals. */
   refusalInStream(call: object, refusal: Error, address: string): Error {
     return this.#unlessReplaced(refusal, address, this.#sentWith.get(call));
   }
 
-  /** Whether the token that a stream was opened with has been replaced. */
+  /** Returns whether the token that a stream was opened with has been replaced. */
   hasOldToken(call: object): boolean {
     const sent = this.#sentWith.get(call);
     return sent !== undefined && this.options.credentials.hasChangedSince(sent);
@@ -307,7 +313,10 @@ export class Connection {
     this.#channels.close();
   }
 
-  /** A request that cannot be sent twice is not risked on a node that has answered nothing yet, where there are others and time. */
+  /**
+   * Probes a node that has not responded yet before a non-idempotent request is risked on it, if there are other nodes
+   * and enough time.
+   */
   async #provenRoute(stream: string | undefined, { deadlineAtMs = Infinity, signal }: RetryBounds): Promise<Route> {
     for (let asked = 0; ; asked += 1) {
       const route = this.route(stream);
@@ -318,7 +327,7 @@ export class Connection {
     }
   }
 
-  /** Finds out whether a node is there, and what it knows. */
+  /** Checks that a node is reachable, and fetches its view of the cluster. */
   #ask(address: string): Promise<void> {
     let asking = this.#asking.get(address);
     if (asking) return asking;
@@ -336,8 +345,8 @@ export class Connection {
   }
 
   /**
-   * A token that was withdrawn, and has another one in its place by now, is no reason to give up: whoever replaces tokens
-   * puts the new one where clients find it before the old one goes.
+   * A revoked token that has been replaced in the meantime gives a retryable error. A rotation puts the new token where
+   * clients find it before it removes the old one.
    */
   #errorOf(failure: CallFailure, address: string, sent: Metadata | undefined): Error {
     return this.#unlessReplaced(withAddress(errorOfCall(failure), address), address, sent);
@@ -349,7 +358,7 @@ export class Connection {
     return new ClientError('CONNECTION_LOST', `the token was replaced meanwhile (${address})`, { cause: error });
   }
 
-  /** Without addresses to which nothing may be sent from here. */
+  /** Removes the addresses to which the token must not be sent. */
   #usable(description: ClusterDescription): ClusterDescription {
     const { credentials } = this.options;
     const nodes = description.nodes.map((node) => ({
@@ -365,7 +374,7 @@ export class Connection {
     return this.#channels;
   }
 
-  /** @throws ClientError also when the answer takes too long: whoever is well answers at once */
+  /** @throws ClientError on a timeout too, because a healthy node responds at once */
   async #describe(address: string): Promise<ClusterDescription> {
     const method = methods.DescribeCluster;
     const request = method.request.encode({ ownView: true });
@@ -388,7 +397,7 @@ export class Connection {
       const onAbort = (): void => call.cancel();
       const startedMs = this.clock.monotonicMs();
       const finish = (error: ServiceError | null, response?: Buffer): void => {
-        // The server's timer may fire before ours, and its words lack the time.
+        // The server's timer may fire before ours, and its message lacks the duration.
         if (error?.details === 'Deadline exceeded')
           error.details += ` after ${((this.clock.monotonicMs() - startedMs) / 1000).toFixed(3)}s`;
         watch?.end();
@@ -413,12 +422,12 @@ export class Connection {
   }
 }
 
-/** That one node cannot be reached says little when another has said what is wrong. */
+/** Prefers a server's error to the less informative failure to reach another node. */
 function moreTelling(previous: Error | undefined, error: Error): Error {
   return isLogboomError(previous) && isClientError(error, 'UNREACHABLE') ? previous : error;
 }
 
-/** The words of grpc-js are about the last attempt only: its time is not that of the call, nor the whole story. */
+/** Rewrites a deadline error to cover the whole call, because grpc-js's message describes only the last attempt. */
 function ofAllAttempts(error: unknown, previous: Error | undefined, tookMs: number): unknown {
   if (previous === undefined || !isLogboomError(error, 'DEADLINE_EXCEEDED')) return error;
   const message = `the deadline passed after ${(tookMs / 1000).toFixed(1)} s: the last attempt was not answered; before it: ${previous.message}`;

@@ -3,25 +3,25 @@ import type { Logger } from '../../lib/base/ports/logger.js';
 import type { DescribeClusterResponse as ClusterDescription } from '../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Routes } from './routes.js';
 
-/** How old what is known of the cluster may become while it is used. */
+/** The maximum age of the cluster map while it is in use. */
 const ageMsMax = 10_000;
-/** Least time between two refreshes; while they do not help it doubles. */
+/** The minimum time between two refreshes, which doubles while they do not help. */
 const intervalLimits = { minMs: 200, maxMs: 5_000 };
-/** Nodes asked in one refresh. */
+/** The maximum number of nodes that one refresh asks. */
 const askedMax = 3;
 
 export interface MapRefreshParts {
   readonly routes: Routes;
   readonly logger: Logger;
-  /** One question to one node, bounded in time. */
+  /** Asks one node, with a timeout. */
   readonly describe: (address: string) => Promise<ClusterDescription>;
-  /** Monotonic. */
+  /** Returns the monotonic time. */
   readonly nowMs: () => number;
 }
 
 /**
- * Keeps what a client knows of the cluster up to date: one refresh at a time, at a bounded rate, and only while there are
- * requests, so that an idle client is silent.
+ * Keeps the cluster map up to date: one refresh at a time, at a bounded rate, and only while there are requests, so
+ * that an idle client is silent.
  */
 export class MapRefresh {
   readonly #parts: MapRefreshParts;
@@ -29,7 +29,7 @@ export class MapRefresh {
   #running: Promise<void> | undefined;
   #startedAtMs = Number.NEGATIVE_INFINITY;
   #learnedAtMs = Number.NEGATIVE_INFINITY;
-  /** Refreshes one soon after another: the ones before have failed, or told of no leader. */
+  /** The number of refreshes in quick succession, which means that the earlier ones failed or found no leader. */
   #fruitless = 0;
 
   constructor(parts: MapRefreshParts) {
@@ -41,12 +41,12 @@ export class MapRefresh {
     return this.#nowMs() - this.#learnedAtMs <= ageMsMax;
   }
 
-  /** To be called when what is known was used: `isDoubtful` when it did not lead to a leader. */
+  /** Callers report each use of the map here. `isDoubtful` means that the map did not lead to a leader. */
   used(isDoubtful: boolean): void {
     if (isDoubtful || !this.isFresh) void this.refresh();
   }
 
-  /** Resolves when it is done, whether it succeeded or not; at once when the last one was just now. */
+  /** Resolves when the refresh ends, whether or not it succeeds, or immediately if the last one was too recent. */
   refresh(): Promise<void> {
     if (this.#running) return this.#running;
     const intervalMs = backoffMs(intervalLimits, this.#fruitless + 1);
@@ -59,7 +59,7 @@ export class MapRefresh {
     return this.#running;
   }
 
-  /** Another call has brought a description. */
+  /** Adopts a description, which may come from another call. */
   learned(description: ClusterDescription): void {
     this.#learnedAtMs = this.#nowMs();
     this.#parts.routes.learn(description);

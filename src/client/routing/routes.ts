@@ -12,20 +12,23 @@ export interface Route {
 }
 
 /**
- * Chooses the address for each attempt: that of the leader when it is known and answers, otherwise any node, which passes
- * requests on. All requests without a leader go to the same node, the home, until it fails.
+ * Chooses the address for each attempt: the leader's if it is known and responds, otherwise that of any node, which
+ * forwards the request. All requests without a known leader go to the same node, the home, until that node fails.
  *
- * What a node advertises need not be reachable from here, and connecting in vain may take as long as a call has. So a
- * leader's address is used once it has answered something, and no request is risked on it before.
+ * An advertised address may be unreachable from here, and a failed connection attempt may use up a call's deadline. So
+ * a leader's address gets requests only after it has responded once.
  */
 export class Routes {
   readonly #given: readonly string[];
   readonly #map = new ClusterMap();
   readonly #suspects: Suspects;
-  /** Addresses that have answered, and have not failed since. */
+  /** The addresses that have responded, and have not failed since. */
   readonly #proven = new Set<string>();
   #home: string;
-  /** The last home that was chosen in turn. Hints leave it alone, so that stale ones cannot keep a node from its turn. */
+  /**
+   * The last home that the round-robin chose. Hints do not change it, so that stale hints cannot keep a node from being
+   * tried.
+   */
   #turn: string;
 
   constructor(given: readonly string[], suspects: Suspects) {
@@ -39,7 +42,7 @@ export class Routes {
     return this.#home;
   }
 
-  /** All that is known: first what the client was given, which is known to be meant for it. */
+  /** All known addresses. The configured ones come first, because they are known to be meant for this client. */
   get addresses(): readonly string[] {
     return [...new Set([...this.#given, ...this.#map.addresses])];
   }
@@ -50,14 +53,14 @@ export class Routes {
     return { address: leader !== undefined && this.#proven.has(leader) ? leader : this.#home, partition };
   }
 
-  /** A leader's address that is to be asked whether it is there, before requests go to it. */
+  /** Returns the leader's address if it must be probed before requests go to it. */
   unprovenLeader({ partition }: Route): string | undefined {
     const leader = this.#map.leaderOf(partition);
     const isOpen = leader !== undefined && !this.#proven.has(leader) && !this.#suspects.has(leader);
     return isOpen ? leader : undefined;
   }
 
-  /** Whether the route leads to the node that is known to lead. */
+  /** Returns whether the route leads to the node that is known to lead. */
   isDirect({ address, partition }: Route): boolean {
     return partition !== undefined && this.#map.leaderOf(partition) === address;
   }
@@ -67,13 +70,13 @@ export class Routes {
     return this.addresses.length === 1;
   }
 
-  /** Whether another node than at the end of the route is known to lead. */
+  /** Returns whether a node other than the route's is known to lead. */
   isElsewhere({ address, partition }: Route): boolean {
     const leader = this.#map.leaderOf(partition);
     return leader !== undefined && leader !== address && this.#proven.has(leader);
   }
 
-  /** It has answered something, and has not failed since. */
+  /** Returns whether the address has responded, and has not failed since. */
   isProven(address: string): boolean {
     return this.#proven.has(address);
   }
@@ -82,7 +85,7 @@ export class Routes {
     return this.#suspects.has(address);
   }
 
-  /** To be asked about the cluster, the most promising first. */
+  /** Returns the addresses to ask about the cluster, the most promising first. */
   candidates(): readonly string[] {
     const { addresses } = this;
     const home = addresses.indexOf(this.#home);
@@ -103,7 +106,7 @@ export class Routes {
   /**
    * Takes the failure of an attempt into account: the next one goes elsewhere where that may help.
    *
-   * @returns whether what is known of the cluster may be out of date
+   * @returns whether the cluster map may be out of date
    */
   failed(route: Route, error: unknown): boolean {
     if (isClientError(error, 'UNREACHABLE') || isClientError(error, 'CONNECTION_LOST')) {
@@ -124,10 +127,10 @@ export class Routes {
   }
 
   /**
-   * A node did not know better than to refuse: the one it names is asked next, otherwise any other.
+   * Handles NOT_LEADER. The node that the refusal names is tried next, or else any other node.
    *
-   * Two nodes that name each other do not make a loop: an attempt that follows a hint is an attempt like any other, with
-   * its delay, and counted.
+   * Two nodes that name each other do not make a loop: an attempt that follows a hint is an attempt like any other,
+   * with its delay, and counted.
    */
   #refused({ address, partition }: Route, hint: string | number | undefined): void {
     const isKnown = typeof hint === 'string' && hint !== '' && hint !== address;
@@ -136,7 +139,8 @@ export class Routes {
       if (isKnown) this.#map.hint(partition, hint);
     }
     if (address !== this.#home) return;
-    // Without a table of partitions the hint still says where to go. Only one is followed in each turn.
+    // Without a table of partitions the hint still says where to go. Only one hint is followed per step of the
+    // round-robin.
     if (isKnown && address === this.#turn && this.addresses.includes(hint)) this.#home = hint;
     else this.#moveHome();
   }

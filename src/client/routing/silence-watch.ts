@@ -2,18 +2,18 @@ import { ClientError } from '../common/errors.js';
 import type { Clock, Timer } from '../../lib/base/ports/clock.js';
 import type { Route } from './routes.js';
 
-/** Without a word for so long, a node that has a request is looked after. An election is over sooner. */
+/** A node that has a request and stays silent for this long is probed. An election takes less time. */
 const silenceMsDefault = 1500;
 
-/** What is needed of a connection. */
+/** The part of a connection that the watch uses. */
 interface Examiner {
   readonly clock: Clock;
   examine(route: Route): Promise<boolean>;
 }
 
 /**
- * Watches over a request in flight, for nodes that stand still or are cut off: their connections last for a long time, and
- * the leader is another one by then. A node that is merely slow answers a question in between, and is waited for.
+ * Watches a request in flight for a stalled or isolated node, whose connection stays open long after another node has
+ * become leader. A node that is merely slow responds to the probe, and the request keeps waiting for it.
  */
 export class SilenceWatch {
   readonly #examiner: Examiner;
@@ -34,7 +34,7 @@ export class SilenceWatch {
     this.#arm(silenceMs);
   }
 
-  /** The node has answered something. */
+  /** Records that the node has responded. */
   heard(): void {
     this.#heardAtMs = this.#examiner.clock.monotonicMs();
   }
@@ -45,7 +45,7 @@ export class SilenceWatch {
   }
 
   #arm(delayMs: number): void {
-    // It is the request that keeps the process alive.
+    // This timer need not keep the process alive, because the request does.
     this.#timer = this.#examiner.clock.setTimer(delayMs, () => void this.#look());
   }
 

@@ -1,6 +1,6 @@
 import { backoffMs } from '../../lib/async/backoff.js';
 
-/** Bounds of the time for which an address is left alone after it failed; it doubles with every failure in a row. */
+/** The bounds of the time for which an address is avoided after it failed; it doubles with every failure in a row. */
 const suspectLimits = { minMs: 500, maxMs: 10_000 };
 
 interface Suspect {
@@ -8,7 +8,7 @@ interface Suspect {
   readonly untilMs: number;
 }
 
-/** Addresses that did not answer lately, and are to be tried after all others. */
+/** The addresses that did not respond lately, and are to be tried after all others. */
 export class Suspects {
   readonly #suspects = new Map<string, Suspect>();
   readonly #nowMs: () => number;

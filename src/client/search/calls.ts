@@ -9,7 +9,10 @@ import type { CallOptions, Connection } from '../routing/connection.js';
 import type { Route } from '../routing/routes.js';
 import { SilenceWatch } from '../routing/silence-watch.js';
 
-/** The responses of one attempt. It is given up when its node falls silent and does not answer a question either. */
+/**
+ * Yields the responses of one attempt. The attempt is abandoned if its node falls silent and does not respond to a
+ * probe either.
+ */
 export async function* responses<Request, Response>(
   connection: Connection,
   method: Method<Request, Response>,
@@ -49,8 +52,8 @@ export async function* responses<Request, Response>(
 }
 
 /**
- * A whole answer. Nothing is handed out before it is complete, so a failed attempt can be repeated on another node. The client's
- * default deadline does not apply: the server ends a query at its own limit.
+ * Collects a whole result. Nothing is returned before it is complete, so a failed attempt can be repeated on another
+ * node. The client's default deadline does not apply: the server ends a query at its own limit.
  *
  * @param collect reads the responses of one attempt
  */

@@ -1,15 +1,15 @@
-/** What searches answer. */
+/** The results of searches. */
 import type * as wire from '../../lib/proto/generated/logboom/v1/query.js';
 import type { Attribute } from '../../lib/proto/generated/logboom/v1/streams.js';
 import { ClientError, errorOfReason } from '../common/errors.js';
 
-/** By the names of LogQL: `service.name` is `service_name`. */
+/** The keys are LogQL's names, so `service.name` is `service_name`. */
 type Fields = Readonly<Record<string, string>>;
 
 export const fieldsOf = (attributes: readonly Attribute[]): Fields =>
   Object.fromEntries(attributes.map(({ key, value }) => [key, value]));
 
-/** A record that a query found. `line` may share memory with its page: copy what is kept for long. */
+/** A record that a query found. `line` may share memory with its page, so copy it to keep it for long. */
 export class Hit {
   readonly topic: string;
   readonly shard: number;
@@ -20,9 +20,9 @@ export class Hit {
   readonly line: Buffer;
   /** The labels of the source, with `topic`. */
   readonly labels: Fields;
-  /** The record's own, with `detected_level`. */
+  /** The record's own attributes, with `detected_level`. */
   readonly attributes: Fields;
-  /** What stages of the query added. */
+  /** The fields that stages of the query added. */
   readonly parsed: Fields;
 
   constructor(message: wire.Hit) {
@@ -44,7 +44,7 @@ export class Hit {
 
 export const hitsOf = (messages: readonly wire.Hit[]): Hit[] => messages.map((message) => new Hit(message));
 
-/** Records that an answer lacks. */
+/** A range of records that is missing from a result. */
 export type Gap = wire.Gap;
 
 /** The work of a query; of a paged one, that of one page. */
@@ -52,28 +52,28 @@ export type QueryStats = wire.QueryStats;
 
 interface Answer {
   readonly stats: QueryStats;
-  /** The answer is complete when there is none. */
+  /** The result is complete if there are no gaps. */
   readonly gaps: readonly Gap[];
 }
 
 export interface HitPage extends Answer {
   readonly hits: readonly Hit[];
-  /** Undefined after the last page. */
+  /** The token is undefined on the last page. */
   readonly nextPageToken: string | undefined;
-  /** A tail goes on from it with exactly the records that the query did not see. */
+  /** A tail continues from this token with exactly the records that the query did not see. */
   readonly tailToken: string;
 }
 
 export interface QueryTailPage {
   readonly hits: readonly Hit[];
-  /** Goes on behind this page. */
+  /** The token that continues after this page. */
   readonly tailToken: string;
   readonly gaps: readonly Gap[];
 }
 
 export interface Series {
   readonly labels: Fields;
-  /** Ascending, one for each value. A step without a value is left out. */
+  /** The time of each value, in ascending order. A step without a value is left out. */
   readonly timesMs: readonly number[];
   readonly values: readonly number[];
 }
@@ -87,20 +87,20 @@ export interface MetricResult extends Answer {
 export interface Source {
   readonly labels: Fields;
   readonly records: number;
-  /** The size of their values. */
+  /** The size of the records' values. */
   readonly bytes: number;
 }
 
 export interface SourceList extends Answer {
   readonly sources: readonly Source[];
-  /** There are more than the limit. */
+  /** Whether there are more sources than the limit. */
   readonly truncated: boolean;
 }
 
 export interface LabelList extends Answer {
-  /** Ascending. */
+  /** The items are in ascending order. */
   readonly items: readonly string[];
-  /** There are more than the limit. */
+  /** Whether there are more items than the limit. */
   readonly truncated: boolean;
 }
 
@@ -108,23 +108,26 @@ export interface LabelList extends Answer {
 export type Pattern = wire.Pattern;
 
 export interface PatternList extends Answer {
-  /** The most frequent first; in a comparison, the likeliest cause. */
+  /** The most frequent pattern comes first, or in a comparison the likeliest cause. */
   readonly patterns: readonly Pattern[];
-  /** With `each`: by topic, shard and seq. */
+  /** The records that `each` requests, sorted by topic, shard and seq. */
   readonly records: readonly wire.PatternRecord[];
   readonly summary: wire.PatternSummary;
 }
 
 export interface SourceContext {
   readonly seq: number;
-  /** Ascending by seq, with the record itself. Empty if that is erased. */
+  /** The records in order of seq, including the requested one. The list is empty if that record is erased. */
   readonly hits: readonly Hit[];
-  /** The server stopped looking for neighbours at `query.contextBytes`: the source may have more. */
+  /** Whether the server stopped looking for neighbours at `query.contextBytes`: the source may have more. */
   readonly truncated: boolean;
 }
 
 export interface GapOptions {
-  /** Called for records that the answer lacks. Without it, and without `allowPartial`, the first gap is thrown. */
+  /**
+   * Called for records that are missing from the result. Without it, and without `allowPartial`, the first gap is
+   * thrown.
+   */
   readonly onGap?: ((gap: Gap) => void) | undefined;
 }
 

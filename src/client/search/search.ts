@@ -25,64 +25,67 @@ import type {
 
 /** Times are event times, in nanoseconds since the Unix epoch. There is no deadline unless `deadlineMs` sets one, for each page. */
 interface ScopeOptions extends CallOptions, GapOptions {
-  /** Only these, each of which must exist. Without any: all that the caller may read. */
+  /** The topics to search, each of which must exist. The default is all that the caller may read. */
   readonly topics?: readonly string[] | undefined;
   readonly startNanos?: bigint | undefined;
-  /** Hits and sources end before it; a metric query is evaluated up to and at it, by default now. */
+  /** Hits and sources end before this time; a metric query is evaluated up to and at it, by default now. */
   readonly endNanos?: bigint | undefined;
-  /** A shard that cannot be searched is a gap in the answer, and no error. */
+  /** Reports a shard that cannot be searched as a gap in the result, instead of failing. */
   readonly allowPartial?: boolean | undefined;
 }
 
 export interface QueryOptions extends ScopeOptions {
-  /** Told the work so far. It begins anew with each page, and when a query is repeated. */
+  /** Receives the work done so far. The counts restart with each page, and when a query is retried. */
   readonly onProgress?: ((stats: QueryStats) => void) | undefined;
 }
 
 export interface HitPageOptions extends QueryOptions {
-  /** Newest first. */
+  /** Returns the newest hits first. */
   readonly reverse?: boolean | undefined;
   /** A page has 100 hits by default. `pages` and `hits` have no limit by default. */
   readonly limit?: number | undefined;
-  /** With the same query, topics, times and direction as before. */
+  /** Use the token with the same query, topics, times and direction as before. */
   readonly pageToken?: string | undefined;
 }
 
 export interface HitOptions extends HitPageOptions {
-  /** Hits of each page. By default 1,000 for the first one, which is to come soon, and then 10,000. */
+  /** The number of hits per page. The default is 1,000 for the first page, so that it arrives quickly, and then 10,000. */
   readonly pageSize?: number | undefined;
 }
 
 export interface MetricOptions extends QueryOptions {
-  /** Evaluates at `startNanos`, which is then required, and at every step after it. Without it: once, at `endNanos`. */
+  /**
+   * Evaluates at `startNanos`, which is then required, and at every step after it. Without a step, the query is
+   * evaluated once, at `endNanos`.
+   */
   readonly stepMs?: number | undefined;
 }
 
 export interface PatternOptions extends QueryOptions {
-  /** Of the trends; by default one that gives up to 60 steps. */
+  /** The step of the trends. The default gives up to 60 steps. */
   readonly stepMs?: number | undefined;
-  /** Only what is new, gone or surging against this much time before `startNanos`. */
+  /** Returns only the patterns that are new, gone or surging against this much time before `startNanos`. */
   readonly compareMs?: number | undefined;
   /** A pattern comes once for each level that its lines have. */
   readonly byLevel?: boolean | undefined;
-  /** Answers `records` in place of `patterns`. It fails with QUERY_LIMIT_EXCEEDED where it would have to sample. */
+  /** Returns `records` in place of `patterns`. The call fails with QUERY_LIMIT_EXCEEDED where it would have to sample. */
   readonly each?: boolean | undefined;
 }
 
 export interface QueryTailOptions extends Omit<ResumeOptions, 'deadlineMs'>, GapOptions {
   readonly topics?: readonly string[] | undefined;
-  /** A page of a query or of a tail has this token. Without it, the tail has what is appended from now on. */
+  /** A page of a query or of a tail has this token. Without it, the tail has the records that are appended from now on. */
   readonly tailToken?: string | undefined;
 }
 
 export interface SourceOptions extends ScopeOptions {
-  /** Such as `{app="web"}`; all records by default. */
+  /** A selector such as `{app="web"}`. The default is all records. */
   readonly selector?: string | undefined;
   readonly limit?: number | undefined;
 }
 
 export interface SourceContextOptions extends CallOptions {
-  /** 0 to 5,000 records each; 5 by default. */
+  /** The number of records on each side, from 0 to 5,000. The default is 5. */
   readonly before?: number | undefined;
   readonly after?: number | undefined;
 }
@@ -96,7 +99,7 @@ const metricTypes: Partial<Record<ResultType, MetricResult['type']>> = {
 const firstPageSize = 1000;
 const laterPageSize = 10_000;
 const contextSeqsMax = 1000;
-/** An answer is held whole, so the records of one call are bounded. */
+/** A result is held whole in memory, so the records of one call are bounded. */
 const contextHitsMax = 20_000;
 
 /** Queries in LogQL; `client.search`. */
@@ -107,14 +110,14 @@ export class Search {
     this.#connection = connection;
   }
 
-  /** One page of a log query, ordered by time, topic, shard and seq. */
+  /** Returns one page of a log query, ordered by time, topic, shard and seq. */
   async page(query: string, options: HitPageOptions = {}): Promise<HitPage> {
     const page = await this.#page(query, options);
     reportGaps(page.gaps, options);
     return page;
   }
 
-  /** Page after page; the next is fetched while one is being used. All of them see the records that the first one saw. */
+  /** Yields all pages, and prefetches the next one. Every page sees the records that the first page saw. */
   async *pages(query: string, options: HitOptions = {}): AsyncIterableIterator<HitPage> {
     const left = new AbortController();
     const signal = options.signal ? AbortSignal.any([options.signal, left.signal]) : left.signal;
@@ -139,7 +142,7 @@ export class Search {
         reportGaps(page.gaps, options);
         wanted -= page.hits.length;
         next = page.nextPageToken !== undefined && wanted > 0 ? fetch(page.nextPageToken, laterPageSize) : undefined;
-        // Its failure is told when it is awaited, which it may never be.
+        // A failure of the prefetch is thrown when the page is awaited, which may never happen.
         next?.catch(() => {});
         yield page;
       }
@@ -148,12 +151,12 @@ export class Search {
     }
   }
 
-  /** The same, hit by hit. */
+  /** Works like {@link pages}, but yields single hits. */
   async *hits(query: string, options: HitOptions = {}): AsyncIterableIterator<Hit> {
     for await (const page of this.pages(query, options)) yield* page.hits;
   }
 
-  /** A metric query. */
+  /** Evaluates a metric query. */
   async metrics(query: string, options: MetricOptions = {}): Promise<MetricResult> {
     const answer = await this.#query({ query, stepMs: options.stepMs }, options);
     const type = metricTypes[answer.type];
@@ -167,7 +170,10 @@ export class Search {
     return { type, series, stats: statsOf(answer), gaps: answer.gaps };
   }
 
-  /** Folds the hits of a log query into patterns. Of very many hits the server takes a sample, and says so in the summary. */
+  /**
+   * Folds the hits of a log query into patterns. If there are very many hits, the server takes a sample, and says so in
+   * the summary.
+   */
   async patterns(query: string, options: PatternOptions = {}): Promise<PatternList> {
     const { stepMs, compareMs, byLevel, each } = options;
     const request = { query, stepMs, compareMs, byLevel, each, ...scopeOf(options) };
@@ -188,16 +194,20 @@ export class Search {
   }
 
   /**
-   * What is appended and passes a log query, each shard's hits in the order of their seq. It never ends by itself, and resumes
-   * after a lost connection without a gap or a repeat.
+   * Yields the new records that match a log query, each shard's hits in the order of their seq. The tail never ends by
+   * itself, and resumes after a lost connection without a gap or a repeat.
    *
-   * @throws LogboomError RECORD_TRIMMED when retention overtook it, STREAM_NOT_FOUND when a topic was deleted; not with `onGap`
+   * @throws LogboomError RECORD_TRIMMED when retention overtook it, STREAM_NOT_FOUND when a topic was deleted; not with
+   *   `onGap`
    */
   async *tail(query: string, options: QueryTailOptions = {}): AsyncIterableIterator<Hit> {
     for await (const page of this.tailPages(query, options)) yield* page.hits;
   }
 
-  /** The same in the portions in which it arrives. Pages without hits come too, the first at once: they move the token on. */
+  /**
+   * Works like {@link tail}, but yields the pages as they arrive. Pages without hits come too, the first at once, and
+   * advance the token.
+   */
   async *tailPages(query: string, options: QueryTailOptions = {}): AsyncIterableIterator<QueryTailPage> {
     const { topics, signal } = options;
     const connection = this.#connection;
@@ -215,7 +225,7 @@ export class Search {
     }
   }
 
-  /** The label sets that have records, with counts. With `by`, those that agree in these labels count as one. */
+  /** Returns the label sets that have records, with counts. With `by`, those that agree in these labels count as one. */
   async sources(options: SourceOptions & { readonly by?: readonly string[] | undefined } = {}): Promise<SourceList> {
     const answer = await this.#listSources({ by: options.by }, options);
     const sources = answer.sources.map((source) => ({ ...source, labels: fieldsOf(source.labels) }));
@@ -233,8 +243,8 @@ export class Search {
   }
 
   /**
-   * For each of some records of one shard, in the order given, the records before and after it that have the same source: the same
-   * labels, or without labels the same producer.
+   * For each of some records of one shard, in the order given, yields the records before and after it that have the
+   * same source: the same labels, or without labels the same producer.
    */
   async *context(
     records: { readonly topic: string; readonly shard: number; readonly seqs: readonly number[] },
@@ -259,7 +269,7 @@ export class Search {
     return { hits: hitsOf(hits), nextPageToken: nextPageToken || undefined, tailToken, stats: statsOf(answer), gaps };
   }
 
-  /** The last message of the answer, with the hits and series of all of them. */
+  /** Returns the last message of the response, with the hits and series of all messages. */
   #query(request: Init<wire.QueryRequest>, options: QueryOptions): Promise<wire.QueryResponse> {
     const whole = { ...request, ...scopeOf(options) };
     return wholeAnswer(this.#connection, methods.Query, whole, options, async (answers) => {
@@ -292,7 +302,7 @@ export class Search {
 
 const endedEarly = (): Error => new ClientError('CONNECTION_LOST', 'the server ended the query without its answer');
 
-/** All messages of an answer, of which the last has `done` set. */
+/** Collects all messages of a response, of which the last has `done` set. */
 async function untilDone<Part extends Pick<wire.QueryResponse, 'stats' | 'done'>>(
   answers: AsyncIterable<Part>,
   { onProgress }: QueryOptions,

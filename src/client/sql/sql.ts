@@ -10,29 +10,32 @@ import { parameterMessage, valueOf, type SqlParameter, type SqlValue } from './v
 export type SqlColumn = wire.SqlColumn;
 export type SqlStats = wire.SqlStats;
 
-/** By the names of the columns. Of columns with one name, later ones get `:1`, `:2` ... appended. */
+/** A row, keyed by column name. If several columns have one name, the later ones get `:1`, `:2` ... appended. */
 export type SqlRow = Readonly<Record<string, SqlValue>>;
 
 /** There is no deadline unless `deadlineMs` sets one: the server ends a statement at `sql.timeoutMs`. */
 export interface SqlOptions extends CallOptions, GapOptions {
-  /** For `$1`, `$2` ... or for each `?`. */
+  /** The values for `$1`, `$2` ... or for each `?`. */
   readonly parameters?: readonly SqlParameter[] | undefined;
   /** Leaves JSON, lists, structs and maps as JSON text. Parsing rounds the integers in them that are beyond 2^53. */
   readonly keepJson?: boolean | undefined;
-  /** Reads every record, without asking the search index. The answer is the same. */
+  /** Reads every record, without asking the search index. The result is the same. */
   readonly noPushdown?: boolean | undefined;
-  /** Told the work that was done, at the end. */
+  /** Receives the statistics at the end. */
   readonly onStats?: ((stats: SqlStats) => void) | undefined;
 }
 
 export interface SqlTextOptions extends Omit<SqlOptions, 'keepJson'> {
-  /** `json`: an object on each line. `csv`: with a header, and safe to open in a spreadsheet, which `raw-csv` is not. */
+  /**
+   * `json` writes an object on each line. `csv` has a header, and is safe to open in a spreadsheet, which `raw-csv` is
+   * not.
+   */
   readonly format: 'json' | 'csv' | 'raw-csv';
 }
 
 export interface SqlPage {
   readonly columns: readonly SqlColumn[];
-  /** In the order of the columns. */
+  /** Each row has its values in the order of the columns. */
   readonly rows: readonly (readonly SqlValue[])[];
 }
 
@@ -59,7 +62,7 @@ export class Sql {
     this.#connection = connection;
   }
 
-  /** The whole result, in memory. */
+  /** Returns the whole result, in memory. */
   async query(statement: string, options: SqlOptions = {}): Promise<SqlResult> {
     let stats = StatsMessage.create();
     const onStats = (told: SqlStats): void => {
@@ -75,12 +78,15 @@ export class Sql {
     return { columns, rows, stats };
   }
 
-  /** Row by row, as they come. */
+  /** Yields the rows as they arrive. */
   async *rows(statement: string, options: SqlOptions = {}): AsyncIterableIterator<SqlRow> {
     for await (const page of this.pages(statement, options)) yield* rowsOf(page);
   }
 
-  /** In the portions in which they arrive. The first has no rows, so that an empty result has its columns too. */
+  /**
+   * Yields the rows in the pages in which they arrive. The first has no rows, so that an empty result has its columns
+   * too.
+   */
   async *pages(statement: string, options: SqlOptions = {}): AsyncIterableIterator<SqlPage> {
     const { keepJson = false } = options;
     let columns: readonly SqlColumn[] | undefined;
@@ -90,7 +96,7 @@ export class Sql {
     }
   }
 
-  /** Whole lines of CSV or JSON in UTF-8, as the server wrote them: the fast way to a file. */
+  /** Yields whole lines of CSV or JSON in UTF-8, as the server wrote them. This is the fast way to write a file. */
   async *text(statement: string, options: SqlTextOptions): AsyncIterableIterator<Uint8Array> {
     if (!Object.hasOwn(textFormats, options.format))
       throw new RangeError(`the format is json, csv or raw-csv, not ${options.format}`);
@@ -98,7 +104,7 @@ export class Sql {
       if (data.length > 0) yield data;
   }
 
-  /** All but the last, whose gaps and statistics go to the caller's options. */
+  /** Yields all messages but the last, whose gaps and statistics go to the caller's options. */
   async *#messages(statement: string, format: SqlFormat, options: SqlOptions): AsyncGenerator<wire.ExecuteSqlResponse> {
     const connection = this.#connection;
     const { clock } = connection;
@@ -110,7 +116,7 @@ export class Sql {
     const { ahead, rest } = await connection.retrying(call, { signal, deadlineAtMs }, async (route) => {
       const leftMs = deadlineAtMs === undefined ? undefined : deadlineAtMs - clock.wallMs();
       const answers = responses(connection, methods.ExecuteSql, request, route, { signal, deadlineMs: leftMs });
-      // The columns, and then the first rows or the end.
+      // An attempt covers the columns, and then the first rows or the end.
       return { ahead: [await nextOf(answers), await nextOf(answers)], rest: answers };
     });
     try {

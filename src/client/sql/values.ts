@@ -1,4 +1,4 @@
-/** Values of SQL as those of JavaScript. */
+/** Converts between SQL values and JavaScript values. */
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import type { Init } from '../../lib/proto/codec.js';
 import type * as wire from '../../lib/proto/generated/logboom/v1/sql.js';

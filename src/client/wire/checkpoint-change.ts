@@ -1,9 +1,9 @@
 import type { checkpointChange } from '../../lib/proto/hot-messages.js';
 import type { MessageValue } from '../../lib/proto/schema.js';
 
-/** What changes in a producer's checkpoint. A key may be named once. */
+/** The changes to a producer's checkpoint. A key may be named once. */
 export interface CheckpointEdit {
-  /** A `Map` will do. A string is stored as UTF-8; bytes are copied at once. */
+  /** The entries to set, for example as a `Map`. A string is stored as UTF-8; bytes are copied at once. */
   readonly set?: Iterable<readonly [key: string, value: string | Uint8Array]> | undefined;
   readonly remove?: Iterable<string> | undefined;
 }
@@ -15,7 +15,7 @@ export interface CheckpointChange extends CheckpointEdit {
 
 export type CheckpointChangeMessage = MessageValue<typeof checkpointChange>;
 
-/** Shares nothing with what it is given. */
+/** Returns a message that shares no memory with the argument. */
 export function changeMessage({ version, set = [], remove = [] }: CheckpointChange): CheckpointChangeMessage {
   return { version, set: Array.from(set, ([key, value]) => ({ key, value: Buffer.from(value) })), remove: [...remove] };
 }

@@ -10,7 +10,7 @@ export interface RecordAttribute {
   readonly value: string;
 }
 
-/** Who sent a record, and its place in that producer's own numbering. */
+/** A record's producer, and the record's place in that producer's own numbering. */
 export interface RecordProducer {
   readonly id: string;
   readonly epoch: number;
@@ -42,17 +42,20 @@ export class LogRecord {
     this.#end = end;
   }
 
-  /** The time the server gave to it, in milliseconds since the Unix epoch; it never goes back within a stream. */
+  /** The time the server gave to the record, in milliseconds since the Unix epoch; it never goes back within a stream. */
   get appendTimeMs(): number {
     return this.batch.appendTimeMs;
   }
 
-  /** In a read of a topic and in a consumer, the shard whose positions `seq` counts. 0 in a read of a stream. */
+  /**
+   * In a read of a topic and in a consumer, the shard whose positions `seq` counts. The value is 0 in a read of a
+   * stream.
+   */
   get shard(): number {
     return this.batch.origin?.shard ?? this.batch.shard;
   }
 
-  /** In a consumer, its topic. Empty in a read. */
+  /** The record's topic in a consumer, or an empty text in a read. */
   get topic(): string {
     return this.batch.origin?.topic ?? '';
   }
@@ -61,7 +64,7 @@ export class LogRecord {
     return this.batch.lsn;
   }
 
-  /** Undefined when it was appended without a producer. */
+  /** The producer, or undefined if the record was appended without one. */
   get producer(): RecordProducer | undefined {
     const { producer, firstSeq } = this.batch;
     if (!producer) return undefined;
@@ -81,7 +84,7 @@ export class LogRecord {
     return bytes.subarray(valueStart, valueEnd);
   }
 
-  /** The value as UTF-8 text; what is not valid comes as U+FFFD. */
+  /** The value as UTF-8 text. Invalid bytes become U+FFFD. */
   get text(): string {
     return this.value.toString('utf8');
   }
@@ -91,20 +94,23 @@ export class LogRecord {
     return this.#enter().timestampNanos();
   }
 
-  /** Its labels, and then its own attributes. */
+  /** The record's labels, and then its own attributes. */
   get attributes(): readonly RecordAttribute[] {
     const { labels, ownAttributes } = this;
     return labels.length === 0 ? ownAttributes : [...labels, ...ownAttributes];
   }
 
-  /** The attributes that it shares with the other records of its source. Records of one batch and source share the list. */
+  /**
+   * The attributes that the record shares with the other records of its source. Records of one batch and source share
+   * the list.
+   */
   get labels(): readonly RecordAttribute[] {
     if (!this.batch.hasLabelSets) return noAttributes;
     const number = this.#enter().labelSet;
     return number === 0 ? noAttributes : this.batch.labelSet(number);
   }
 
-  /** Without its labels. */
+  /** The record's attributes, without its labels. */
   get ownAttributes(): readonly RecordAttribute[] {
     const { attributesStart: start, attributesEnd: end } = this.#enter();
     return start === end ? noAttributes : readAttributes(this.batch.bytes, start, end, malformed);
@@ -119,7 +125,7 @@ export class LogRecord {
 
 /** The records of one batch, or the part of them that belongs to a page. */
 export class BatchRecords {
-  /** Position of the first record in `bytes`, which may lie before the page. */
+  /** The position of the first record in `bytes`, which may lie before the page. */
   readonly firstSeq: number;
   readonly appendTimeMs: number;
   readonly lsn: number;
@@ -129,9 +135,9 @@ export class BatchRecords {
   readonly bytes: Buffer;
   readonly windowOffset: number;
   readonly recordCount: number;
-  /** It came in the codec with labels. In the others, the fields of label sets are unknown fields. */
+  /** Whether the batch came in the codec with labels. In the other codecs, the fields of label sets are unknown fields. */
   readonly hasLabelSets: boolean;
-  /** Where a consumer read it; the consumer sets it. */
+  /** The shard from which a consumer read the batch. The consumer sets this field. */
   origin: { readonly topic: string; readonly shard: number } | undefined;
   #window: Window | undefined;
   readonly #labelSets: (readonly RecordAttribute[])[] = [];
@@ -157,14 +163,14 @@ export class BatchRecords {
     return (this.#labelSets[number] ??= this.#decodeLabelSet(number));
   }
 
-  /** Records ascending, or from the end of the window when `backward`. */
+  /** Yields the records in ascending order, or from the end of the window when `backward`. */
   *records(backward = false): Generator<LogRecord> {
     const offsets = this.#found().offsets;
     const count = this.recordCount;
     for (let step = 0; step < count; step += 1) yield this.#record(offsets, backward ? count - 1 - step : step);
   }
 
-  /** The record at `index` of the window. */
+  /** Returns the record at `index` of the window. */
   at(index: number): LogRecord {
     return this.#record(this.#found().offsets, index);
   }
@@ -189,9 +195,9 @@ export class BatchRecords {
 }
 
 interface Window {
-  /** It has passed the window's records and their label sets. */
+  /** The reader has passed the window's records and their label sets. */
   readonly reader: RecordReader;
-  /** Start and end of each record. */
+  /** The start and the end of each record. */
   readonly offsets: Uint32Array;
 }
 
@@ -213,7 +219,7 @@ function findWindow({ bytes, hasLabelSets, windowOffset, recordCount }: BatchRec
 /** A RecordSet in memory is never larger than this, whatever a peer declares. */
 const batchBytesMax = 256 * 1024 * 1024;
 
-/** Brings the slices of a page to uncompressed form, all at the same time. */
+/** Decompresses the slices of a page concurrently. */
 export async function unpackBatches(
   slices: readonly BatchSliceMessage[],
   compressor: Compressor,

@@ -2,18 +2,18 @@ import type { Codec } from '../../lib/base/ports/compressor.js';
 import { varintBytes, writeVarint } from '../../lib/base/varint.js';
 import { appendRequest } from '../../lib/proto/hot-messages.js';
 
-/** What all requests of an appender have in common. */
+/** The fields that all requests of an appender have in common. */
 export interface AppendTarget {
   readonly stream: string;
   readonly fencingToken?: string | undefined;
   readonly expectedEpoch?: number | undefined;
-  /** Id and epoch of the producer; absent for appends that are not idempotent. */
+  /** The id and epoch of the producer; absent for appends that are not idempotent. */
   readonly producer?: { readonly id: string; readonly epoch: number } | undefined;
 }
 
-/** What is special to one request. */
+/** The fields that differ from request to request. */
 export interface BatchHeader {
-  /** 0 for a unary Append, which has none. */
+  /** The id is 0 for a unary Append, which has none. */
   readonly requestId: number;
   readonly firstRecordNumber: number;
   readonly expectedNextSeq: number | undefined;
@@ -39,13 +39,13 @@ export interface BatchHeader {
 export class HeaderWriter {
   readonly #constant: Buffer;
   readonly #producerConstant: Buffer | undefined;
-  /** Room that the longest header takes. */
+  /** The size of the longest header. */
   readonly bytesMax: number;
 
   constructor(target: AppendTarget) {
     const { stream, fencingToken, expectedEpoch, producer } = target;
     this.#constant = appendRequest.encode({ stream, fencingToken, expectedEpoch });
-    // Encoded as a request with nothing but the producer, less tag and length of the producer itself.
+    // Encode a request that has only the producer, and strip that field's tag and length.
     if (producer) {
       const field = appendRequest.encode({ producer: { ...producer, firstRecordNumber: 0 } });
       this.#producerConstant = field.subarray(1 + varintBytes(producerLength(producer)));
@@ -53,7 +53,7 @@ export class HeaderWriter {
     this.bytesMax = this.#constant.length + (this.#producerConstant?.length ?? 0) + 96;
   }
 
-  /** Writes the header so that it ends at `end`; answers where it begins. */
+  /** Writes the header so that it ends at `end`, and returns where it begins. */
   writeBefore(target: Buffer, end: number, header: BatchHeader): number {
     const batchHeaderBytes =
       (header.codec === 0 ? 0 : 2) +

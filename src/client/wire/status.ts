@@ -11,7 +11,7 @@ export interface CallFailure {
 }
 
 /**
- * The error a failed call stands for: a LogboomError with reason and facts when the server sent them (as
+ * Returns the error that a failed call stands for: a LogboomError with reason and facts when the server sent them (as
  * google.rpc.ErrorInfo in `grpc-status-details-bin`), otherwise a ClientError.
  */
 export function errorOfCall(failure: CallFailure): Error {
@@ -23,7 +23,7 @@ export function errorOfCall(failure: CallFailure): Error {
   );
 }
 
-/** The same for a refused append of a session. */
+/** Works like {@link errorOfCall}, for a refused append of a session. */
 export function errorOfAppend(refusal: MessageValue<typeof appendError>): Error {
   const retryAfterMs = refusal.retryAfterMs > 0 ? refusal.retryAfterMs : undefined;
   return (
