@@ -26,15 +26,15 @@ import type { ProducerPosition, StreamConfig, StreamView } from './common/types.
 export interface CreateStreamRequest {
   readonly name: string;
   readonly config: StreamConfig;
-  /** Empty for none. */
+  /** An empty text means no token. */
   readonly fencingToken: string;
   readonly ifNotExists: boolean;
 }
 
 export interface UpdateStreamRequest extends ConfigChange {
-  /** Empty removes it. */
+  /** An empty text removes the token. */
   readonly fencingToken?: string | undefined;
-  /** Update only if the stream has this token; empty: only if it has none. */
+  /** The update applies only if the stream has this token. An empty text means no token. */
   readonly expectedFencingToken?: string | undefined;
 }
 

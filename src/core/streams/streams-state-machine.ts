@@ -34,7 +34,7 @@ import { StreamTable } from './state/stream-table.js';
 import type { StreamsResult, StreamView } from './common/types.js';
 
 export interface StreamsStateMachineOptions {
-  /** Producer states kept in memory; others are read from the store. 10,000 (about 2 MB) when not set. */
+  /** The number of producer states to cache; others are read from the store. The default is 10,000 (about 2 MB). */
   readonly producersCachedMax?: number;
 }
 
@@ -141,12 +141,12 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     return this.#streams.count;
   }
 
-  /** In no particular order; `listStreams` sorts. */
+  /** Returns the streams in no particular order; `listStreams` sorts. */
   streams(): Iterable<StreamView> {
     return this.#streams.views();
   }
 
-  /** Ascending by UTF-16 code units. */
+  /** Returns the names, sorted by UTF-16 code units. */
   sortedStreamNames(): readonly string[] {
     return this.#streams.sortedNames();
   }
@@ -156,7 +156,10 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     return this.#producers.cachedCount;
   }
 
-  /** The longest gap between appends, from the last one before the load until `nowMs`. It can reveal a wrong clock. */
+  /**
+   * Returns the longest gap between appends, from the last one before the load until `nowMs`. It can reveal a wrong
+   * clock.
+   */
   longestGapMs(nowMs: number): number {
     return this.#time.longestGapMs(nowMs);
   }

@@ -13,7 +13,7 @@ import type { RefusedResult } from '../common/types.js';
 
 export interface ApplyContext {
   readonly lsn: Lsn;
-  /** Entry time: the leader's stamp, or later; see commands/entry-time.ts. */
+  /** The entry's time, which is the leader's stamp, or later; see commands/entry-time.ts. */
   readonly timeMs: number;
   readonly transaction: StateTransaction;
   readonly streams: StreamTable;

@@ -17,7 +17,7 @@ const writtenBytesMax = 12 * 1024 * 1024;
 
 export const emptyCheckpoint: CheckpointHead = { version: 0, changeCrc: 0, entryCount: 0, bytes: 0, activeMs: 0 };
 
-/** The last header field, since feature level 2. Omitted if there is no change. */
+/** Encodes the header field that feature level 2 added. The field is omitted if there is no change. */
 export function encodeCheckpointChange(change: CheckpointChange | undefined): readonly HeaderField[] {
   return change === undefined ? [] : [[change.version, change.crc, change.entriesMax, change.bytesMax, change.encoded]];
 }
@@ -33,7 +33,7 @@ export function decodeCheckpointChange(header: HeaderReader): CheckpointChange |
   }));
 }
 
-/** Whether this change was already applied. Only the latest change can be compared by content. */
+/** Returns whether this change was already applied. Only the latest change can be compared by content. */
 export function isRepeatedChange(change: CheckpointChange, { checkpoint = emptyCheckpoint }: ProducerValue): boolean {
   return (
     change.version < checkpoint.version ||

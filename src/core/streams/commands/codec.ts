@@ -35,7 +35,10 @@ const packr = new Packr({ useRecords: false });
 
 const nothing = new Uint8Array(0);
 
-/** Set in every command's type from feature level 2 on, so all replicas switch to per-stream time at the same entry. */
+/**
+ * This flag is set in every command's type from feature level 2 on, so all replicas switch to per-stream time at the
+ * same entry.
+ */
 const timePerStreamFlag = 0x40;
 
 /** A command with its leader's timestamp. */

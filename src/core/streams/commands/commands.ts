@@ -9,7 +9,7 @@ export interface CreateStreamCommand {
   /** The new stream's epoch, which the leader picks at random with `nextIdentity`. */
   readonly epoch: number;
   readonly config: StreamConfig;
-  /** Empty for none. */
+  /** An empty text means no token. */
   readonly fencingToken: string;
   readonly ifNotExists: boolean;
   /** The leader's limit of streams in the partition. */
@@ -25,9 +25,9 @@ export interface ConfigChange extends TopicSettings {
 export interface UpdateStreamCommand extends ConfigChange {
   readonly type: 'update-stream';
   readonly streamId: number;
-  /** Undefined leaves it as it is. */
+  /** Undefined leaves the token unchanged. */
   readonly fencingToken: string | undefined;
-  /** Only when the stream carries this token now; empty: none. */
+  /** The update applies only if the stream has this token. An empty text means no token. */
   readonly expectedFencingToken: string | undefined;
 }
 
@@ -45,7 +45,7 @@ export interface CreateShardCommand extends Omit<CreateStreamCommand, 'type'> {
 export interface UpdateShardCommand extends ConfigChange {
   readonly type: 'update-shard';
   readonly streamId: number;
-  /** Update only if the stream has this revision; 0: only if it has no sharding. */
+  /** The update applies only if the stream has this revision. 0 means that the stream must have no sharding. */
   readonly expectedRevision: number;
   readonly sharding: Sharding;
 }
@@ -61,7 +61,7 @@ export interface AppendCommand {
   readonly codec: Codec;
   readonly recordCount: number;
   readonly uncompressedBytes: number;
-  /** CRC-32 of the uncompressed RecordSet. With the length, it distinguishes a duplicate from a conflict. */
+  /** The CRC-32 of the uncompressed RecordSet. With the length, it distinguishes a duplicate from a conflict. */
   readonly contentCrc: number;
   readonly producer: ProducerPosition | undefined;
   /** The leader's limit of producers in a stream. */
@@ -71,18 +71,21 @@ export interface AppendCommand {
   readonly expectedEpoch: number | undefined;
   /** The producer's bytes, untouched. */
   readonly payload: Uint8Array;
-  /** Only with a producer. */
+  /** Only an append with a producer can change a checkpoint. */
   readonly checkpoint?: CheckpointChange | undefined;
-  /** Only after apply has answered `maybe-sealed`. */
+  /** The leader sets this field only after apply has returned `maybe-sealed`. */
   readonly repeat?: SealedRepeat | undefined;
 }
 
-/** What the leader has found in the segments of a producer's batch that begins with an append's first record number. */
+/**
+ * The result of the leader's search in the segments for the producer's batch that begins with an append's first record
+ * number.
+ */
 export interface SealedRepeat {
   readonly producerLsn: number;
-  /** It has looked at all retained batches below this seq. */
+  /** The search covered all retained batches below this seq. */
   readonly belowSeq: number;
-  /** Undefined if there is none. */
+  /** The batch, or undefined if none was found. */
   readonly batch: RepeatedBatch | undefined;
 }
 
@@ -92,7 +95,7 @@ export interface RepeatedBatch {
   readonly contentCrc: number;
   readonly uncompressedBytes: number;
   readonly lsn: number;
-  /** As it was stored. */
+  /** The time as it was stored, without any time reset. */
   readonly appendTimeMs: number;
 }
 
@@ -100,7 +103,7 @@ export interface RepeatedBatch {
 export interface CheckpointChange {
   /** The checkpoint's version after this change. */
   readonly version: number;
-  /** CRC-32 of `encoded`. */
+  /** The CRC-32 of `encoded`. */
   readonly crc: number;
   /** The leader's limits per checkpoint. */
   readonly entriesMax: number;
@@ -123,9 +126,12 @@ export interface UpdateProducerCommand extends Pick<
 export interface SetFirstSeqCommand {
   readonly type: 'set-first-seq';
   readonly streamId: number;
-  /** First record of a stored batch, or the end of the stream. */
+  /** The first record of a stored batch, or the end of the stream. */
   readonly firstSeq: number;
-  /** The stream's cumulative stored bytes below it. Apply needs them for a batch inside of a segment; feature level 3. */
+  /**
+   * The stream's cumulative stored bytes below `firstSeq`. Apply needs them for a batch inside of a segment. The field
+   * needs feature level 3.
+   */
   readonly bytesBefore?: number | undefined;
 }
 
@@ -152,13 +158,13 @@ export interface BeginSegmentCommand {
   readonly streamId: number;
 }
 
-/** A quorum has the file synced. With a generation above 0, it replaces the segment of the same range. */
+/** Seals a segment whose file a quorum has synced. With a generation above 0, it replaces the segment of the same range. */
 export interface SealSegmentCommand {
   readonly type: 'seal-segment';
   readonly segment: SealedSegment;
 }
 
-/** Gives up begun segments, so that their files can be deleted. */
+/** Abandons begun segments, so that their files can be deleted. */
 export interface AbortSegmentsCommand {
   readonly type: 'abort-segments';
   readonly ids: readonly number[];
@@ -168,7 +174,10 @@ export interface AbortSegmentsCommand {
 export interface EraseRecordsCommand {
   readonly type: 'erase-records';
   readonly streamId: number;
-  /** Ascending pairs of a first seq and one above the last. Without any, it covers only what retention has deleted. */
+  /**
+   * Ascending pairs of a first seq and one above the last. Without any, the command covers only the records that
+   * retention has deleted.
+   */
   readonly ranges: readonly number[];
 }
 

@@ -37,7 +37,10 @@ export function decodeCreateStream(header: HeaderReader): CreateStreamCommand {
   };
 }
 
-/** Idempotent: the same configuration returns the existing stream, so a client can retry after a lost response. */
+/**
+ * Creation is idempotent: the same configuration returns the existing stream, so a client can retry after a lost
+ * response.
+ */
 export function applyCreateStream(command: CreateStreamCommand, context: ApplyContext): StreamsResult {
   const existing = context.streams.applyingByName(command.name);
   if (existing !== undefined) {

@@ -30,7 +30,10 @@ export function applyDeleteStream(command: DeleteStreamCommand, context: ApplyCo
   return stream.sharding === undefined ? removeStream(stream, context) : isShard(stream, 'delete');
 }
 
-/** Bounded writes, however large the stream: its batches, segments and producers are left to physical deletion. */
+/**
+ * The writes are bounded however large the stream is, because its batches, segments and producers are left to physical
+ * deletion.
+ */
 export function removeStream(stream: StreamState, context: ApplyContext): StreamsResult {
   const { streams, transaction, lsn } = context;
   transaction.deleteIndex(streamKey(stream.id));

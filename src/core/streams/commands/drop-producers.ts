@@ -32,7 +32,7 @@ export function applyDropProducers(command: DropProducersCommand, context: Apply
     if (producer === undefined || !isExpired(producer, stream, timeMs, command.idleMs)) continue;
     producers.delete(stream.id, producerId, transaction);
     if ((producer.checkpoint?.entryCount ?? 0) > 0) {
-      // Constant work, however large the checkpoint: its entries are left to physical deletion.
+      // The work is constant however large the checkpoint is, because its entries are left to physical deletion.
       transaction.putIndex(droppedCheckpointKey(stream.id, producer.lsn), encodeNumberValue(context.lsn));
       context.clearing.checkpointDropped(context.lsn, stream.id, producer.lsn);
     }
@@ -45,7 +45,7 @@ export function applyDropProducers(command: DropProducersCommand, context: Apply
   return { type: 'producers-dropped', count };
 }
 
-/** Whether the producer has no retained record and has been idle for `idleMs` of entry time. */
+/** Returns whether the producer has no retained record and has been idle for `idleMs` of entry time. */
 export function isExpired(
   producer: ProducerValue,
   stream: StreamWithResets & { readonly firstSeq: number },
@@ -56,7 +56,7 @@ export function isExpired(
   return !hasRecords && isIdle(producer, stream, timeMs - idleMs);
 }
 
-/** Whether the producer has not appended, changed its checkpoint or been fenced since `sinceMs`. */
+/** Returns whether the producer has not appended, changed its checkpoint or been fenced since `sinceMs`. */
 export function isIdle(producer: ProducerValue, stream: StreamWithResets, sinceMs: number): boolean {
   const appendedMs = appendTimeOf(stream, producer.lastSeq, producer.lastAppendMs);
   return Math.max(appendedMs, producer.checkpoint?.activeMs ?? 0) <= sinceMs;

@@ -6,7 +6,8 @@ import type { StreamTable } from '../state/stream-table.js';
 import type { StampedCommand } from './codec.js';
 
 /**
- * 2020-01-01. An earlier timestamp comes from an unset clock, and retention would soon delete records that carry it.
+ * This is 2020-01-01. An earlier timestamp comes from an unset clock, and retention would soon delete records that
+ * carry it.
  */
 const setClockMsMin = 1_577_836_800_000;
 
@@ -14,7 +15,7 @@ export class EntryTime {
   readonly #streams: StreamTable;
   #latestMs = 0;
   #isPerStream = false;
-  // Local to this replica: no result depends on these two.
+  // These two fields are local to the replica, and no result depends on them.
   #previousMs = 0;
   #longestGapMs = 0;
 
@@ -53,7 +54,7 @@ export class EntryTime {
     transaction.putIndex(entryTimeKey, encodeEntryTimeValue(value));
   }
 
-  /** The longest gap between appends, from the last append before the load until `nowMs`. */
+  /** Returns the longest gap between appends, from the last append before the load until `nowMs`. */
   longestGapMs(nowMs: number): number {
     return Math.max(this.#longestGapMs, this.#previousMs === 0 ? 0 : nowMs - this.#previousMs);
   }

@@ -39,7 +39,8 @@ export function applyEraseRecords(command: EraseRecordsCommand, context: ApplyCo
   if (stream === undefined) return streamGone(command.streamId);
   const refusal = refusalOf(command.ranges, stream);
   if (refusal !== undefined) return refusal;
-  // No query finds what retention has deleted, but a segment holds it until its last record expires, and so may one that is being built.
+  // No query finds records that retention has deleted, but a segment holds them until its last record expires. A
+  // segment that is being built may hold them too.
   const mayHoldExpired = segments.hasBegun || (segments.applying(stream.id)[0]?.fromSeq ?? Infinity) < stream.firstSeq;
   const ranges = joined(
     mayHoldExpired && stream.firstSeq > 0 ? [0, stream.firstSeq, ...command.ranges] : command.ranges,
@@ -74,7 +75,7 @@ function refusalOf(ranges: readonly number[], { name, nextSeq, erasures }: Strea
   );
 }
 
-/** @param ranges their beginnings ascend */
+/** Merges the ranges that overlap or touch. Their starts must ascend. */
 function joined(ranges: readonly number[]): number[] {
   const apart: number[] = [];
   for (let at = 0; at < ranges.length; at += 2) {
@@ -85,7 +86,7 @@ function joined(ranges: readonly number[]): number[] {
   return apart;
 }
 
-/** A mark whose records are still in the logical state stays, whatever the caller believes: they would come back. */
+/** Refuses to drop a mark whose records are still in the logical state, because the records would become readable again. */
 export function applyForgetErased({ streamId, lsn }: ForgetErasedCommand, context: ApplyContext): StreamsResult {
   const { streams, segments, transaction } = context;
   const stream = streams.applyingById(streamId);

@@ -44,7 +44,7 @@ export function judgeProducer(stream: StreamState, command: AppendCommand, conte
   return answered(judgeStored(stream, command, position, producer, context));
 }
 
-/** PRODUCER_FENCED or PRODUCER_GAP. */
+/** Returns PRODUCER_FENCED or PRODUCER_GAP if the position calls for either. */
 export function outOfTurn(position: ProducerPosition, producer: ProducerValue | undefined): RefusedResult | undefined {
   const nextNumber = producer?.nextNumber ?? 0;
   if (producer !== undefined && position.epoch < producer.epoch) return fenced(position, producer);
@@ -83,9 +83,9 @@ function judgeStored(
 }
 
 /**
- * The retained batch that begins with the append's first record number. A batch below the tail counts as absent from the store
- * even if it is still there, because physical deletion progresses differently on each replica. Of a sealed one, apply knows only
- * what the command says.
+ * Returns the retained batch that begins with the append's first record number. A batch below the tail counts as absent
+ * from the store even if it is still there, because physical deletion progresses differently on each replica. About a
+ * sealed batch, apply knows only what the command says.
  */
 function retainedBatch(
   stream: StreamState,

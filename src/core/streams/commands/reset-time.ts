@@ -18,7 +18,7 @@ export function decodeResetTime(header: HeaderReader): ResetTimeCommand {
   return { type: 'reset-time', streamId: header.integer(), callerTimeMs: header.integer() };
 }
 
-/** Constant work, however many records the stream has. */
+/** The work is constant, however many records the stream has. */
 export function applyResetTime(command: ResetTimeCommand, context: ApplyContext): StreamsResult {
   const { streams, transaction } = context;
   const stream = streams.applyingById(command.streamId);

@@ -62,7 +62,7 @@ export function applySealSegment(command: SealSegmentCommand, context: ApplyCont
   transaction.putIndex(segmentKey(stream.id, segment.toSeq), encodeSegmentValue(segment));
   if (isRewrite) {
     segments.replace(segment);
-    // Readers that keep what they know of a stream's segments watch the stream.
+    // Readers that cache a stream's segments watch the stream, and must learn of the replacement.
     streams.changed(stream);
     return { type: 'segment-sealed' };
   }

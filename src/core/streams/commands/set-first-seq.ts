@@ -55,8 +55,8 @@ export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyCont
 }
 
 /**
- * Stored bytes of all batches below `seq`; undefined if no batch begins at `seq`. It is asked only for the tail,
- * which physical deletion never touches, so the result is the same on all replicas.
+ * Returns the stored bytes of all batches below `seq`; undefined if no batch begins at `seq`. It is called only for the
+ * tail, which physical deletion never touches, so the result is the same on all replicas.
  */
 function bytesBelow(stream: StreamState, seq: number, { transaction }: ApplyContext): number | undefined {
   if (seq === stream.nextSeq) return stream.bytesThrough;

@@ -19,8 +19,9 @@ export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
 }
 
 /**
- * Encodes the last fields of a header: the switch of the index, the time setting, the local limits, and the rate limit. A command ends behind the
- * last that it uses, so that it is written as at the lowest feature level that can hold it.
+ * Encodes the last fields of a header: the index switch, the time setting, the local limits and the rate limit. A
+ * command ends after the last group that it uses, so that it has the encoding of the lowest feature level that can hold
+ * it.
  *
  * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED
  */

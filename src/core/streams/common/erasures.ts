@@ -4,25 +4,25 @@
  */
 
 export interface ErasureMark {
-  /** Of the entry that made it. A segment with a higher id has its records erased already. */
+  /** The LSN of the entry that made the mark. A segment with a higher id has its records erased already. */
   readonly lsn: number;
   /** Pairs of a first seq and one above the last. They ascend, and do not touch. */
   readonly ranges: readonly number[];
 }
 
 export interface Erasures {
-  /** Of the newest mark that the stream ever had; 0 if it had none. */
+  /** The LSN of the newest mark that the stream ever had; 0 if it had none. */
   readonly lastLsn: number;
-  /** Oldest first. */
+  /** The marks, oldest first. */
   readonly marks: readonly ErasureMark[];
 }
 
 export const noErasures: Erasures = { lastLsn: 0, marks: [] };
 
-/** Together they bound a stream's marks to 2 million ranges, which take 32 MB on each replica. */
+/** Together these limits bound a stream's marks to 2 million ranges, which take 32 MB on each replica. */
 export const erasureLimits = { rangesMax: 500, marksMax: 4096 } as const;
 
-/** The index of the first number of the first pair that ends above `seq`. */
+/** Returns the index of the first number of the first pair that ends above `seq`. */
 function pairAbove(ranges: readonly number[], seq: number): number {
   let [low, high] = [0, ranges.length / 2];
   while (low < high) {
@@ -33,14 +33,14 @@ function pairAbove(ranges: readonly number[], seq: number): number {
   return 2 * low;
 }
 
-/** The lowest seq at or above `seq` that the mark covers; Infinity if there is none. */
+/** Returns the lowest seq at or above `seq` that the mark covers; Infinity if there is none. */
 export const markedFrom = ({ ranges }: ErasureMark, seq: number): number =>
   Math.max(seq, ranges[pairAbove(ranges, seq)] ?? Infinity);
 
 export const touches = (mark: ErasureMark, fromSeq: number, toSeq: number): boolean =>
   markedFrom(mark, fromSeq) < toSeq;
 
-/** Whether a mark with an LSN above `afterLsn` covers a seq in `[fromSeq, toSeq)`. */
+/** Returns whether a mark with an LSN above `afterLsn` covers a seq in `[fromSeq, toSeq)`. */
 export const isMarked = (
   { erasures }: { readonly erasures: Erasures },
   fromSeq: number,
@@ -48,7 +48,7 @@ export const isMarked = (
   afterLsn = 0,
 ): boolean => erasures.marks.some((mark) => mark.lsn > afterLsn && touches(mark, fromSeq, toSeq));
 
-/** A 1 for each record of the batch that is marked; undefined if none is. */
+/** Returns a 1 for each record of the batch that is marked; undefined if none is. */
 export function erasedIn(marks: readonly ErasureMark[], firstSeq: number, recordCount: number): Uint8Array | undefined {
   let flags: Uint8Array | undefined;
   for (const { ranges } of marks) {

@@ -15,7 +15,10 @@ export interface StreamFork {
 /** Older forks are forgotten, and their page tokens are then treated as those of an unknown epoch. */
 export const forksKept = 8;
 
-/** A salt is the second of its restore, followed by random bits. Releases up to 0.2.0 drew all 53, so theirs are nearly always larger. */
+/**
+ * A salt is the second of its restore, followed by random bits. Releases up to 0.2.0 drew all 53 bits at random, so
+ * their salts are nearly always larger.
+ */
 const salts = { ofOneSecond: 2 ** 14, timedMax: 2 ** 46 };
 
 /** @param identity a random number */
@@ -24,9 +27,9 @@ export function restoreSalt(nowMs: number, identity: number): number {
 }
 
 /**
- * The epoch after a fork, the same on every replica.
+ * Returns the epoch after a fork, which is the same on every replica.
  *
- * @param salt of the restore, in [1, 2^53)
+ * @param salt the restore's salt, in [1, 2^53)
  */
 export function forkedEpoch(epoch: number, salt: number): number {
   const half = 0x1_0000_0000;
@@ -35,14 +38,17 @@ export function forkedEpoch(epoch: number, salt: number): number {
   return high * half + low || (epoch === 1 ? 2 : 1);
 }
 
-/** The highest position of an older epoch that is still valid; undefined if the epoch is unknown. */
+/** Returns the highest position of an older epoch that is still valid; undefined if the epoch is unknown. */
 export function forkSeqOf({ forks }: { readonly forks: readonly StreamFork[] }, epoch: number): Seq | undefined {
   const at = forks.findIndex((fork) => fork.epoch === epoch);
   if (at < 0) return undefined;
   return forks.slice(at).reduce((lowest, { seq }) => (seq < lowest ? seq : lowest), (forks[at] as StreamFork).seq);
 }
 
-/** The start of the second in which a restore replaced one epoch with the next; undefined if its salt does not tell. */
+/**
+ * Returns the start of the second in which a restore replaced one epoch with the next; undefined if its salt has no
+ * time.
+ */
 export function restoreTimeMs(endedEpoch: number, nextEpoch: number): number | undefined {
   // Two epochs differ by the salt, and an exclusive or is its own inverse.
   const salt = forkedEpoch(endedEpoch, nextEpoch);

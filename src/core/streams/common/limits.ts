@@ -5,17 +5,16 @@ import { streamNameBytesMax } from '../../../lib/base/stream-name.js';
  * `producersPerStreamMax`, the checkpoint limits) travel in the command, so nodes with different settings still agree.
  */
 export interface StreamsLimits {
-  /** Encoded bytes of one Record message. */
+  /** The encoded size of one Record message. */
   readonly recordBytesMax: number;
-  /** Bytes of a batch's encoded RecordSet, before and after compression. */
+  /** The size of a batch's encoded RecordSet, before and after compression. */
   readonly batchBytesMax: number;
   readonly batchRecordsMax: number;
   readonly attributesPerRecordMax: number;
-  /** Keys and values of a record's attributes together, in bytes of UTF-8. */
+  /** The size of the keys and values of a record's attributes together, in bytes of UTF-8. */
   readonly attributeBytesPerRecordMax: number;
-  /** Labels of one label set. */
   readonly labelsPerSetMax: number;
-  /** Keys and values of one label set together, in bytes of UTF-8. */
+  /** The size of the keys and values of one label set together, in bytes of UTF-8. */
   readonly labelBytesPerSetMax: number;
   /**
    * Replaces `attributesPerRecordMax` in batches of the codec `zstdLabels`, where only `recordBytesMax` bounds the size
@@ -26,12 +25,12 @@ export interface StreamsLimits {
   readonly streamNameBytesMax: number;
   readonly fencingTokenBytesMax: number;
   readonly producerIdBytesMax: number;
-  /** Streams of one partition. */
+  /** The limit applies to each partition. */
   readonly streamsMax: number;
   readonly producersPerStreamMax: number;
-  /** Entry time that must pass after a producer's last record before its state may be dropped. */
+  /** The entry time that must pass after a producer's last record before its state may be dropped. */
   readonly producerIdleMs: number;
-  /** Limits per producer checkpoint. Bytes count keys and values. */
+  /** These limits apply per producer checkpoint. Bytes count keys and values. */
   readonly checkpointEntriesMax: number;
   readonly checkpointBytesMax: number;
 }
@@ -57,22 +56,22 @@ export const defaultStreamsLimits: StreamsLimits = {
 
 type CheckpointLimits = Readonly<Record<'keyBytes' | 'valueBytes' | 'changeEntries' | 'entries' | 'bytes', number>>;
 
-/** As CheckpointLimits of proto/logboom/v1/cluster.proto. */
+/** Returns theCheckpointLimits of proto/logboom/v1/cluster.proto. */
 export function checkpointLimitsOf(limits: StreamsLimits): CheckpointLimits {
   return {
-    // Fits a 4 KiB path, and keeps the store's key below its limit of 8 KiB.
+    // The limit fits a 4 KiB path, and keeps the store's key below its limit of 8 KiB.
     keyBytes: 6 * 1024,
-    // Fits a record that the producer is holding back, plus its metadata. The largest entry still fits one index write
-    // (commands/change-checkpoint.ts) and one page scan (state/checkpoint-entries.ts).
+    // The limit fits a record that the producer is holding back, plus its metadata. The largest entry still fits one
+    // index write (commands/change-checkpoint.ts) and one page scan (state/checkpoint-entries.ts).
     valueBytes: Math.min(limits.recordBytesMax + 64 * 1024, limits.batchBytesMax, 6 * 1024 * 1024),
-    // Apply looks up each of them, on the thread that runs consensus.
+    // Apply looks up each entry, on the thread that runs consensus.
     changeEntries: 4096,
     entries: limits.checkpointEntriesMax,
     bytes: limits.checkpointBytesMax,
   };
 }
 
-/** Bounds of read requests; part of the API (proto/logboom/v1/streams.proto). */
+/** The bounds of read requests, which are part of the API (proto/logboom/v1/streams.proto). */
 export const readLimits = {
   recordsMax: 10_000,
   recordsDefault: 1_000,

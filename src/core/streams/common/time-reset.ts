@@ -10,14 +10,17 @@ export interface TimeReset {
 }
 
 export interface StreamWithResets {
-  /** Oldest first; both fields ascend. */
+  /** The resets are ordered oldest first, and both of their fields ascend. */
   readonly timeResets: readonly TimeReset[];
 }
 
-/** Far above normal clock skew. A stream whose last append is further in the future than this needs a reset. */
+/**
+ * The tolerance is far above normal clock skew. A stream whose last append is further in the future than this needs a
+ * reset.
+ */
 export const clockToleranceMs = 60_000;
 
-/** The append time of the record at `seq`, which was stored with `storedMs`. It never decreases along a stream. */
+/** Returns the append time of the record at `seq`, which was stored with `storedMs`. It never decreases along a stream. */
 export function appendTimeOf({ timeResets }: StreamWithResets, seq: number, storedMs: number): number {
   for (const { belowSeq, timeMs } of timeResets) if (seq < belowSeq) return Math.min(storedMs, timeMs);
   return storedMs;

@@ -21,54 +21,57 @@ export type LaterConfigFields = {
   readonly [Name in Exclude<keyof StreamConfig, 'retentionAgeMs' | 'retentionBytes'>]: StreamConfig[Name];
 };
 
-/** What a stream of a topic with several shards stores about that topic. */
+/** The state that a stream of a topic with several shards stores about that topic. */
 export interface Sharding {
   /** Distinguishes the topic from an earlier one of the same name: its first shard's epoch when it became sharded, or was marked as deleting. */
   readonly topicId: number;
   /** On the first shard, counts the changes from 1. Any other shard has the revision that it was last synced with. */
   readonly revision: number;
-  /** Shards that exist and may be used; never decreases. 0 except on the first shard. */
+  /** The number of shards that exist and may be used. It never decreases, and is 0 except on the first shard. */
   readonly shardCount: number;
-  /** Shards that may exist, at least `shardCount`; never decreases. 0 except on the first shard. */
+  /** The number of shards that may exist, at least `shardCount`. It never decreases, and is 0 except on the first shard. */
   readonly plannedShards: number;
-  /** The topic's deletion has begun and cannot be undone. False except on the first shard. */
+  /** Whether the topic's deletion has begun, which cannot be undone. Only the first shard sets this flag. */
   readonly isDeleting: boolean;
 }
 
 /** One stream as readers see it: immutable, replaced when the stream changes. */
 export interface StreamView extends StreamWithResets {
-  /** LSN of the entry that created it: unique in its partition for all time. The topic of `publish` and `watch`. */
+  /**
+   * The LSN of the entry that created the stream, which is never reused in its partition. `publish` and `watch` use it
+   * as their key.
+   */
   readonly id: number;
   readonly name: string;
   /**
-   * Chosen at random by the leader that created the stream. It changes when the stream is deleted and re-created under
-   * the same name, and after a restore.
+   * The epoch is chosen at random by the leader that created the stream. It changes when the stream is deleted and
+   * re-created under the same name, and after a restore.
    */
   readonly epoch: number;
-  /** Restores, oldest first. */
+  /** The stream's restores, oldest first. */
   readonly forks: readonly StreamFork[];
   readonly config: StreamConfig;
-  /** Empty when none is set. */
+  /** The token is empty if none is set. */
   readonly fencingToken: string;
-  /** Oldest retained record; equal to `nextSeq` when there is none. */
+  /** The oldest retained record; equal to `nextSeq` when there is none. */
   readonly firstSeq: Seq;
   readonly nextSeq: Seq;
-  /** Payload bytes of the retained batches, as stored. */
+  /** The payload bytes of the retained batches, as stored. */
   readonly storedBytes: number;
-  /** Those of all batches that the stream ever had. */
+  /** The payload bytes of all batches that the stream ever had. */
   readonly bytesThrough: number;
   readonly createdMs: number;
-  /** 0 before the first append. */
+  /** The time is 0 before the first append. */
   readonly lastAppendMs: number;
   readonly producerCount: number;
   readonly erasures: Erasures;
-  /** Undefined for a topic of one shard. */
+  /** A topic of one shard has no sharding. */
   readonly sharding?: Sharding | undefined;
 }
 
 /** The descriptor of a file that holds a range of a stream's batches in place of the store. */
 export interface SealedSegment extends PlacedSegment {
-  /** How often the range was written anew, for erasures. */
+  /** The number of times that erasures have rewritten the range. */
   readonly generation: number;
   readonly streamId: number;
   readonly batchCount: number;
@@ -84,7 +87,7 @@ export interface SealedSegment extends PlacedSegment {
     readonly storedBytes: number;
     readonly appendTimeMs: number;
   };
-  /** Undefined for a plain file. */
+  /** A plain file has no search data. */
   readonly search: SearchFacts | undefined;
 }
 
@@ -95,9 +98,9 @@ export type StreamBounds = Pick<StreamView, 'name' | 'epoch' | 'forks' | 'firstS
 export interface ProducerView {
   readonly epoch: number;
   readonly nextRecordNumber: number;
-  /** Position of its last record; 0 while it has none. */
+  /** The position of the producer's last record; 0 while it has none. */
   readonly lastSeq: Seq;
-  /** Append time of its last record. */
+  /** The append time of the producer's last record. */
   readonly lastAppendMs: number;
 }
 
@@ -114,7 +117,7 @@ export interface CheckpointPage {
 export interface ProducerPosition {
   readonly id: string;
   readonly epoch: number;
-  /** Number of the first record of the batch in the producer's own numbering. */
+  /** The number of the first record of the batch in the producer's own numbering. */
   readonly firstRecordNumber: number;
 }
 
@@ -139,7 +142,7 @@ export type StreamsResult =
 interface MaybeSealedResult {
   readonly type: 'maybe-sealed';
   readonly producerLsn: number;
-  /** Of the producer's last record. */
+  /** The position of the producer's last record. */
   readonly lastSeq: number;
 }
 
@@ -159,7 +162,7 @@ export interface AppendedResult {
   readonly lastSeq: Seq;
   /** The LSN under which the records are stored. For a duplicate, that of the original append. */
   readonly lsn: Lsn;
-  /** For a duplicate, that of the original append. */
+  /** A duplicate has the time of the original append. */
   readonly appendTimeMs: number;
   /** The append was a duplicate, so nothing was appended. */
   readonly repeated: boolean;
@@ -176,39 +179,39 @@ export type Direction = 'forward' | 'backward';
 
 /** Where a read begins. */
 export type ReadStart =
-  /** Forward at the oldest record, backward at the newest. */
+  /** Starts forward at the oldest record, backward at the newest. */
   | { readonly type: 'edge' }
-  /** After the newest record: only what is appended from now on. */
+  /** Starts after the newest record, so only later appends are read. */
   | { readonly type: 'end' }
   /** Starts with this record. `nextSeq` gives an empty page forward, and means the newest record backward. */
   | { readonly type: 'seq'; readonly seq: number }
-  /** Forward from the oldest record appended at or after this time; backward from the newest down to that one. */
+  /** Reads forward from the oldest record appended at or after this time; backward from the newest down to that one. */
   | { readonly type: 'since'; readonly timeMs: number }
-  /** The newest `count` records. */
+  /** Reads the newest `count` records. */
   | { readonly type: 'last'; readonly count: number }
   | { readonly type: 'token'; readonly token: string };
 
-/** A resolved position of a read; what a page token carries. */
+/** A resolved position of a read, which a page token carries. */
 export interface ReadPosition {
   readonly direction: Direction;
-  /** Forward: the next record to read. Backward: one above it. */
+  /** The next record to read in a forward read, or one above it in a backward read. */
   readonly seq: Seq;
-  /** Backward: the last record to be read, 0 for the oldest. Forward always 0. */
+  /** The last record of a backward read, or 0 for the oldest. A forward read always has 0. */
   readonly boundSeq: Seq;
 }
 
-/** Records of one stored batch: what `BatchSlice` of the API carries. */
+/** The records of one stored batch, as the API's `BatchSlice` carries them. */
 export interface PageSlice {
-  /** Position of the first record in `payload`. */
+  /** The position of the first record in `payload`. */
   readonly firstSeq: Seq;
   readonly appendTimeMs: number;
   readonly lsn: Lsn;
   readonly codec: Codec;
-  /** Records in `payload`. */
+  /** The number of records in `payload`. */
   readonly recordCount: number;
-  /** Bytes of `payload` when it is not compressed. */
+  /** The size of `payload` when it is not compressed. */
   readonly uncompressedBytes: number;
-  /** Without codec the encoded RecordSet, otherwise its compressed form. */
+  /** The encoded RecordSet, which is compressed if there is a codec. */
   readonly payload: Uint8Array;
   /** The records of `payload` that belong to the page. Without a codec, always all of them. */
   readonly windowOffset: number;
@@ -218,11 +221,11 @@ export interface PageSlice {
 }
 
 export interface PageOptions {
-  /** 1 to 10,000 records; 1,000 when undefined. */
+  /** The number of records, from 1 to 10,000. The default is 1,000. */
   readonly limit?: number | undefined;
-  /** 1 KiB to 64 MiB of encoded slices; 3 MiB when undefined. One record is always taken, however large. */
+  /** The size of the encoded slices, from 1 KiB to 64 MiB, by default 3 MiB. One record is always taken, however large. */
   readonly maxBytes?: number | undefined;
-  /** Codecs that the client accepts. Batches in other codecs are sent uncompressed. */
+  /** The codecs that the client accepts. Batches in other codecs are sent uncompressed. */
   readonly acceptCodecs?: readonly number[] | undefined;
   /** Batches that need no conversion are sent whole, without parsing. One is always taken, however large. */
   readonly wholeBatches?: boolean | undefined;
@@ -231,7 +234,7 @@ export interface PageOptions {
 }
 
 export interface Page {
-  /** In reading order of batches; records within a slice are always ascending. */
+  /** The slices are in reading order; records within a slice are always ascending. */
   readonly slices: readonly PageSlice[];
   readonly recordCount: number;
   /** Where the next page begins. */
@@ -248,18 +251,17 @@ export interface Page {
 
 export interface ContextRequest {
   readonly seq: number;
-  /** 0 to 5,000 records. */
+  /** Each side has 0 to 5,000 records. */
   readonly before: number;
-  /** 0 to 5,000 records. */
   readonly after: number;
-  /** `producer`: the records of the same producer, in its own numbering. */
+  /** `producer` selects the records of the same producer, in its own numbering. */
   readonly scope: 'stream' | 'producer';
   readonly maxBytes?: number | undefined;
   readonly acceptCodecs?: readonly number[] | undefined;
 }
 
 export interface ContextPage {
-  /** Ascending; the record itself is among them. */
+  /** The slices ascend, and include the requested record. */
   readonly slices: readonly PageSlice[];
   readonly beforeCount: number;
   readonly afterCount: number;

@@ -2,7 +2,7 @@
 import { ProtobufReader } from '../../../lib/base/protobuf.js';
 
 export interface EntryChange {
-  /** UTF-8. */
+  /** The key in UTF-8. */
   readonly key: Uint8Array;
   /** Undefined removes the entry. */
   readonly value: Uint8Array | undefined;

@@ -7,19 +7,22 @@ import type { StreamFork } from '../common/fork.js';
 import type { LaterConfigFields, Sharding, StreamConfig } from '../common/types.js';
 
 const version = 1;
-/** For a stream that was restored. */
+/** The layout for a stream that was restored. */
 const forkedVersion = 2;
-/** For a stream whose topic has several shards; since feature level 2. */
+/** The layout for a stream whose topic has several shards; since feature level 2. */
 const shardedVersion = 3;
-/** For a stream without a search index; since feature level 2. A flag says whether sharding fields follow. */
+/** The layout for a stream without a search index; since feature level 2. A flag says whether sharding fields follow. */
 const unindexedVersion = 4;
-/** For a stream with a time setting; since feature level 3. It is version 4, then the switch of the index and the setting. */
+/**
+ * The layout for a stream with a time setting; since feature level 3. It is version 4, then the switch of the index and
+ * the setting.
+ */
 const timedVersion = 5;
-/** For a stream with local limits; since feature level 3. It is version 5, then the two limits. */
+/** The layout for a stream with local limits; since feature level 3. It is version 5, then the two limits. */
 const tieredVersion = 6;
-/** For a stream with a rate limit; since feature level 3. It is version 6, then the limit and its shares. */
+/** The layout for a stream with a rate limit; since feature level 3. It is version 6, then the limit and its shares. */
 const limitedVersion = 7;
-/** For a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
+/** The layout for a producer that has changed its checkpoint or was fenced without records; since feature level 2. */
 const checkpointedVersion = 2;
 const withProducer = 1;
 
@@ -27,10 +30,10 @@ const withProducer = 1;
 export interface BatchValue {
   readonly lsn: number;
   readonly recordCount: number;
-  /** Payload bytes, as stored. */
+  /** The size of the payload, as stored. */
   readonly storedBytes: number;
   readonly appendTimeMs: number;
-  /** Cumulative stored bytes of all batches that the stream ever had, including this one. */
+  /** The cumulative stored bytes of all batches that the stream ever had, including this one. */
   readonly bytesThrough: number;
   readonly producer: { readonly lsn: number; readonly firstNumber: number } | undefined;
 }
@@ -66,20 +69,20 @@ export function decodeBatchValue(bytes: Uint8Array): BatchValue {
 
 /** The summary of a checkpoint, stored in its producer's value. */
 export interface CheckpointHead {
-  /** Counts the changes. */
+  /** The number of changes so far. */
   readonly version: number;
-  /** CRC-32 of the latest change, to distinguish a duplicate from a different change with the same version. */
+  /** The CRC-32 of the latest change, to distinguish a duplicate from a different change with the same version. */
   readonly changeCrc: number;
   readonly entryCount: number;
-  /** Total size of keys and values. */
+  /** The total size of keys and values. */
   readonly bytes: number;
-  /** Entry time of the latest change or fence. */
+  /** The entry time of the latest change or fence. */
   readonly activeMs: number;
 }
 
 /** A producer of a stream. */
 export interface ProducerValue {
-  /** LSN of the entry that created this state. The producer's batches and checkpoint are keyed by it. */
+  /** The LSN of the entry that created this state. The producer's batches and checkpoint are keyed by it. */
   readonly lsn: number;
   readonly epoch: number;
   /** While this is 0 the producer has no records, and `lastSeq` and `lastAppendMs` are 0. */
@@ -193,7 +196,7 @@ export interface StreamValue {
   readonly fencingToken: string;
   readonly firstSeq: number;
   readonly nextSeq: number;
-  /** Stored bytes of all batches below `firstSeq`. */
+  /** The stored bytes of all batches below `firstSeq`. */
   readonly bytesBefore: number;
   readonly bytesThrough: number;
   readonly lastAppendMs: number;
@@ -328,7 +331,7 @@ function decodeFlag(reader: LayoutReader): boolean {
   return flags === 1;
 }
 
-/** One number: the LSN of a deletion, or the seq below which all is cleared. */
+/** Encodes one number: the LSN of a deletion, or the seq below which all is cleared. */
 export function encodeNumberValue(value: number): Uint8Array {
   return new LayoutWriter(version, 9).uint64(value).finish();
 }

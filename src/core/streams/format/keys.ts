@@ -40,7 +40,7 @@ export const Keyspace = {
 } as const;
 type Keyspace = (typeof Keyspace)[keyof typeof Keyspace];
 
-/** `from <= key < to`. */
+/** The keys with `from <= key < to`. */
 export interface KeyRange {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
@@ -94,47 +94,45 @@ export function checkpointPieceKey(
   return key;
 }
 
-/** All pieces of one producer's checkpoint. */
+/** Returns the range of all pieces of one producer's checkpoint. */
 export function checkpointRange(streamId: number, producerLsn: number): KeyRange {
   const from = integerKey(Keyspace.checkpointPiece, streamId, producerLsn);
   return { from, to: integerKey(Keyspace.checkpointPiece, streamId, producerLsn + 1) };
 }
 
-/** All keys of a keyspace. */
 export function keyspaceRange(keyspace: Keyspace): KeyRange {
   return { from: new Uint8Array([keyspace]), to: new Uint8Array([keyspace + 1]) };
 }
 
-/** All keys of a stream in one of its keyspaces. */
+/** Returns the range of all keys of a stream in one of its keyspaces. */
 export function streamRange(keyspace: Keyspace, streamId: number): KeyRange {
   return { from: integerKey(keyspace, streamId), to: integerKey(keyspace, streamId + 1) };
 }
 
-/** Batches whose first seq is in `[from, to)`. */
+/** Returns the range of the batches whose first seq is in `[from, to)`. */
 export function batchRange(streamId: number, from: number, to: number): KeyRange {
   return { from: batchKey(streamId, from), to: batchKey(streamId, to) };
 }
 
-/** Batches of one producer whose first record number is in `[from, to)`. */
+/** Returns the range of the batches of one producer whose first record number is in `[from, to)`. */
 export function producerBatchRange(streamId: number, producerLsn: number, from: number, to: number): KeyRange {
   return { from: producerBatchKey(streamId, producerLsn, from), to: producerBatchKey(streamId, producerLsn, to) };
 }
 
-/** The stream of any key but `entryTimeKey` and that of a begun segment. */
+/** Returns the stream of any key but `entryTimeKey` and that of a begun segment. */
 export const keyStreamId = (key: Uint8Array): number => readUint64(key, 1);
-/** First seq of a batch key. */
+/** Returns the first seq of a batch key. */
 export const keyFirstSeq = (key: Uint8Array): number => readUint64(key, 9);
-/** One above the last seq of a sealed segment. */
+/** Returns one above the last seq of a sealed segment. */
 export const keyEndSeq = (key: Uint8Array): number => readUint64(key, 9);
 export const keyBegunId = (key: Uint8Array): number => readUint64(key, 1);
 export const keyMarkLsn = (key: Uint8Array): number => readUint64(key, 9);
-/** First record number of a producer's batch key. */
+/** Returns the first record number of a producer's batch key. */
 export const keyFirstNumber = (key: Uint8Array): number => readUint64(key, 17);
-/** Producer LSN of a checkpoint's piece, or of a dropped checkpoint. */
+/** Returns the producer LSN of a checkpoint's piece, or of a dropped checkpoint. */
 export const keyProducerLsn = (key: Uint8Array): number => readUint64(key, 9);
-/** The checkpoint entry's key, extracted from the key of one of its pieces. */
+/** Returns the checkpoint entry's key, extracted from the key of one of its pieces. */
 export const keyCheckpointEntry = (key: Uint8Array): Uint8Array => key.subarray(19, -2);
-/** Producer id of a producer key. */
 export const keyProducerId = (key: Uint8Array): string => decodeUtf8(key.subarray(9));
 
 function integerKey(keyspace: Keyspace, ...parts: readonly number[]): Uint8Array {

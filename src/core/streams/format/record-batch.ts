@@ -11,11 +11,11 @@ import { checkLabelledRecordSet, checkRecordSet } from '../../../lib/records/che
 /** A RecordBatch message, read but not yet checked against its content. */
 export interface RecordBatch {
   readonly codec: Codec;
-  /** As declared; 0 when left out. */
+  /** The count that the sender declared, or 0 if it declared none. */
   readonly recordCount: number;
-  /** As declared; 0 when left out. */
+  /** The size that the sender declared, or 0 if it declared none. */
   readonly uncompressedBytes: number;
-  /** Without codec the encoded RecordSet, otherwise its compressed form; a view of the message's bytes. */
+  /** The encoded RecordSet, which is compressed if there is a codec. The array is a view of the message's bytes. */
   readonly payload: Uint8Array;
 }
 
@@ -25,8 +25,8 @@ export interface VerifiedBatch {
   readonly recordCount: number;
   readonly uncompressedBytes: number;
   /**
-   * CRC-32 of the uncompressed RecordSet. With `uncompressedBytes`, it distinguishes a duplicate from a conflict in any
-   * codec.
+   * The CRC-32 of the uncompressed RecordSet. With `uncompressedBytes`, it distinguishes a duplicate from a conflict in
+   * any codec.
    */
   readonly contentCrc: number;
   readonly payload: Uint8Array;
@@ -127,7 +127,7 @@ export async function verifyBatch(batch: RecordBatch, tools: BatchTools): Promis
 }
 
 /**
- * For a batch whose records this process has checked as `verifyBatch` does, before it compressed them itself.
+ * Accepts a batch whose records this process has checked as `verifyBatch` does, before it compressed them itself.
  *
  * @throws LogboomError BATCH_TOO_LARGE
  */

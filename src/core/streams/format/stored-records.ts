@@ -36,7 +36,7 @@ export interface StoredRecords {
   readonly payload: Uint8Array;
 }
 
-/** The size of the whole value, without the producer id. */
+/** Returns the size of the whole value, without the producer id. */
 export const storedRecordsBytes = (payloadBytes: number): number => headerBytes + payloadBytes;
 
 /** Encodes the part of the value before the payload. */

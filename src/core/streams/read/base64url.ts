@@ -11,7 +11,7 @@ export function encodeBase64url(bytes: Uint8Array): string {
   return text;
 }
 
-/** Undefined when the text is not the encoding of `length` bytes. */
+/** Returns undefined when the text is not the encoding of `length` bytes. */
 export function decodeBase64url(text: string, length: number): Uint8Array | undefined {
   if (text.length !== (length / 3) * 4) return undefined;
   const bytes = new Uint8Array(length);

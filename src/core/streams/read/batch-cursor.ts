@@ -42,12 +42,12 @@ export abstract class BatchCursor {
   #seenRecords = 0;
   #seenBytes = 0;
 
-  /** The next batches, at most `limit`; fewer only at the end. */
+  /** Returns the next batches, at most `limit`; fewer only at the end. */
   protected abstract scan(limit: number): Promise<readonly BatchRef[]>;
 
   /**
-   * The next batches, up to the one that reaches any of the three limits. At least one, unless the cursor is at the
-   * end.
+   * Returns the next batches, up to the one that reaches any of the three limits. There is at least one, unless the
+   * cursor is at the end.
    *
    * @throws RecordsGone
    */
@@ -109,7 +109,7 @@ function refsOf(entries: readonly (BatchEntry & Partial<SealedEntry>)[], { seale
   }));
 }
 
-/** Batches from the one that holds `from` to the end of `stream`. Checks for gaps. */
+/** Iterates over the batches from the one that holds `from` to the end of `stream`. Checks for gaps. */
 export class ForwardCursor extends BatchCursor {
   readonly #reader: HistoryReader;
   readonly #stream: Pick<StreamView, 'id' | 'nextSeq'>;
@@ -145,7 +145,7 @@ export class ForwardCursor extends BatchCursor {
   }
 }
 
-/** Batches from the one that holds `upTo - 1` down to the one that holds `downTo`. Checks for gaps. */
+/** Iterates over the batches from the one that holds `upTo - 1` down to the one that holds `downTo`. Checks for gaps. */
 export class BackwardCursor extends BatchCursor {
   readonly #reader: HistoryReader;
   readonly #streamId: number;
@@ -179,7 +179,7 @@ export class BackwardCursor extends BatchCursor {
   }
 }
 
-/** The retained batches of one producer, by its own numbering, up or down from one of them. */
+/** Iterates over the retained batches of one producer, by its own numbering, up or down from one of them. */
 export class ProducerCursor extends BatchCursor {
   readonly #reader: HistoryReader;
   readonly #stream: StreamView;

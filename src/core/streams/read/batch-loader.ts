@@ -88,7 +88,8 @@ export async function readBatchesBackward(
 }
 
 /**
- * The error for records that are missing from the index or the store: they were deleted meanwhile, or it is corrupt.
+ * Returns the error for records that are missing from the index or the store: they were deleted meanwhile, or the store
+ * is corrupt.
  */
 export function goneError(streams: StreamLookup, streamId: number, seq: number): LogboomError {
   const stream = requireStreamById(streams, streamId);

@@ -7,10 +7,10 @@ import { isUnreadable, scanBatches, scanBatchesBackward, unreadableSegmentOf } f
 import { boundaryOf, type HistoryReader } from './history.js';
 import { lastEntryOf } from './sealed-batches.js';
 
-/** What a segment's descriptor tells of its last batch. */
+/** The fields that a segment's descriptor has about its last batch. */
 export type BatchBounds = Omit<BatchEntry, 'producer'>;
 
-/** The batch that holds a retained record, with the append time that readers see. */
+/** Returns the batch that holds a retained record, with the append time that readers see. */
 export async function batchHolding(
   reader: HistoryReader,
   stream: StreamView,
@@ -18,14 +18,17 @@ export async function batchHolding(
 ): Promise<BatchBounds | undefined> {
   const { segments } = boundaryOf(reader, stream.id);
   const segment = segments[indexAbove(segments, seq)];
-  // The newest batch is asked for again and again, and that of a sealed stream needs no file.
+  // The newest batch is requested often, and a segment's last batch can be described without reading the file.
   const last = segment && lastEntryOf(segment);
   const [batch] = last && last.firstSeq <= seq ? [last] : await scanBatchesBackward(reader, stream.id, 0, seq + 1, 1);
   if (batch === undefined || batch.endSeq <= seq) return undefined;
   return { ...batch, appendTimeMs: appendTimeOf(stream, batch.firstSeq, batch.appendTimeMs) };
 }
 
-/** As `batchHolding`, for measures of lag. If the batch's segment cannot be read, the answer is where that begins, so it is never too young. */
+/**
+ * Works like `batchHolding`, for measuring lag. If the batch's segment cannot be read, the result describes the start
+ * of that segment, so the lag is never understated.
+ */
 export async function batchNear(
   reader: HistoryReader,
   stream: StreamView,
@@ -45,12 +48,12 @@ export async function batchNear(
 const scanWidth = 64;
 
 /**
- * First seq of the oldest retained batch for which `holds`, or the end of the stream. `holds` must stay true from its
- * first true on. The descriptors decide which segment it is in, so one file at most is read. Then it halves the range of
- * positions: about log2(records / 64) scans of one entry and one of up to 64, see
+ * Returns the first seq of the oldest retained batch for which `holds`, or the end of the stream. `holds` must stay
+ * true from its first true on. The descriptors decide which segment it is in, so one file at most is read. Then it
+ * halves the range of positions: about log2(records / 64) scans of one entry and one of up to 64, see
  * docs/decisions/0002-time-lookup-by-binary-search.md.
  *
- * @param mayFallShort if that segment cannot be read, the answer is its beginning
+ * @param mayFallShort if that segment cannot be read, the result is its beginning
  */
 export async function findBatch(
   reader: HistoryReader,
@@ -91,7 +94,7 @@ async function findBetween(
   return rest.find(holds)?.firstSeq ?? found;
 }
 
-/** First seq of the oldest retained batch that was appended at or after `timeMs`, or the end of the stream. */
+/** Returns the first seq of the oldest retained batch that was appended at or after `timeMs`, or the end of the stream. */
 export async function seqAtTime(
   reader: HistoryReader,
   stream: StreamView,

@@ -11,7 +11,7 @@ import { erasedContent } from './erased-batches.js';
 import { atOneBoundary, type Boundary, type HistoryReader, type SealedHistory } from './history.js';
 import { entryAt, indexFrom } from './sealed-batches.js';
 
-/** At most `limit` batches whose first seq is in `[from, to)`, ascending. */
+/** Returns at most `limit` batches whose first seq is in `[from, to)`, ascending. */
 export function scanBatches(
   reader: HistoryReader,
   streamId: number,
@@ -37,7 +37,7 @@ export function scanBatches(
   });
 }
 
-/** At most `limit` batches whose first seq is in `[from, to)`, descending. */
+/** Returns at most `limit` batches whose first seq is in `[from, to)`, descending. */
 export function scanBatchesBackward(
   reader: HistoryReader,
   streamId: number,
@@ -67,7 +67,7 @@ export interface BatchPlace {
 }
 
 /**
- * Undefined where a batch is gone. Records that are marked when the call begins are erased.
+ * Returns undefined for each batch that is gone. Records that are marked when the call begins are erased.
  *
  * @throws LogboomError DATA_CORRUPT, SEGMENT_UNAVAILABLE
  */
@@ -114,7 +114,7 @@ function getAsStored(
   });
 }
 
-/** By first seq. */
+/** Returns the sealed batches, keyed by their first seq. */
 async function getSealed(
   reader: HistoryReader,
   { segments, storeSeq }: Boundary,
@@ -166,13 +166,13 @@ export function tableOf(reader: HistoryReader, segment: SealedSegment): ReturnTy
   return files.table(segment, signal);
 }
 
-/** Whether the error says that a segment's file cannot be read, for now or for good. */
+/** Returns whether the error says that a segment's file cannot be read, temporarily or permanently. */
 export const isUnreadable = (
   error: unknown,
 ): error is LogboomError & { readonly facts: { readonly segment: unknown } } =>
   error instanceof LogboomError && error.facts['segment'] !== undefined;
 
-/** The stream's segment of which the error says so, if there is one. */
+/** Returns the stream's segment that the error reports as unreadable, if there is one. */
 export function unreadableSegmentOf(
   reader: HistoryReader,
   streamId: number,

@@ -29,15 +29,18 @@ export interface ContextSource {
 
 /** The batches on one side of the record's batch. */
 interface Side {
-  /** Outward from the record. */
+  /** The batches are ordered outward from the record. */
   readonly batches: readonly { readonly batch: LoadedBatch; readonly window: Window }[];
-  /** Their size. It must be exact, so that a side gets no more than it needs while the other could use the rest. */
+  /**
+   * The size of the batches. It must be exact, so that a side gets no more than it needs while the other could use the
+   * rest.
+   */
   readonly bytes: number;
-  /** There are more than were asked for. */
+  /** Whether this side has more records than were requested. */
   readonly hasMore: boolean;
 }
 
-/** The seq lies within the retained stream. @throws RecordsGone, LogboomError PRODUCER_NOT_FOUND, INVALID_ARGUMENT */
+/** The seq must lie within the retained stream. @throws RecordsGone, LogboomError PRODUCER_NOT_FOUND, INVALID_ARGUMENT */
 export async function readContext(source: ContextSource, request: ContextRequest): Promise<ContextPage> {
   inRange('before', request.before, 0, readLimits.contextRecordsMax);
   inRange('after', request.after, 0, readLimits.contextRecordsMax);
@@ -93,7 +96,7 @@ async function loadTarget(
   return { entry, batch };
 }
 
-/** Cursors over the batches below and above the record's own. */
+/** Returns cursors over the batches below and above the record's own. */
 function cursorsAround(
   { reader, stream }: ContextSource,
   { scope }: ContextRequest,
@@ -120,7 +123,7 @@ function cursorsAround(
   ];
 }
 
-/** Batches outward until there are enough records or bytes. */
+/** Loads batches outward until there are enough records or bytes. */
 async function gather(
   source: ContextSource,
   cursor: BatchCursor,
@@ -155,7 +158,7 @@ async function neededBytes(cutter: SliceCutter, batch: LoadedBatch, window: Wind
   const overhead = sliceOverheadBytes(batch);
   if (cutter.staysCompressed(batch) && overhead + payload.length <= bytesMax) return overhead + payload.length;
   if (isWholeRecordSet(batch, window)) return overhead + uncompressedBytes;
-  // Must be opened to be measured: a side's outermost batch, whose records may be of any size, or a batch with labels.
+  // A side's outermost batch, whose records may be of any size, and a batch with labels must be opened to be measured.
   return overhead + (await cutter.open(batch)).bytesOf(window);
 }
 
@@ -167,7 +170,7 @@ interface OwnSlice {
   readonly bytesAfter: number;
 }
 
-/** The record with as many neighbours of its own batch as its sides' shares allow. */
+/** Returns the record with as many neighbours of its own batch as its sides' shares allow. */
 async function cutTarget(
   cutter: SliceCutter,
   batch: LoadedBatch,

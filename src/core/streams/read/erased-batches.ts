@@ -17,11 +17,14 @@ const shapeOf = ({ codec, recordCount }: Batch): BatchShape => ({
 export interface ErasedContent {
   readonly payload: Uint8Array;
   readonly uncompressedBytes: number;
-  /** That of the old content would let somebody test guesses of what was erased. */
+  /** The checksum of the new content. The old checksum would let somebody test guesses of the erased text. */
   readonly contentCrc: number;
 }
 
-/** Undefined if no mark covers a record of the batch. It keeps its codec. @throws LogboomError DATA_CORRUPT */
+/**
+ * Returns undefined if no mark covers a record of the batch. The new content keeps the batch's codec. @throws
+ * LogboomError DATA_CORRUPT
+ */
 export function erasedContent(
   batch: Batch,
   marks: readonly ErasureMark[],

@@ -1,4 +1,4 @@
-/** What a read of batches goes through: the state store, which has the tail of each stream, and the sealed segments. */
+/** The sources that a read of batches uses: the state store, which has the tail of each stream, and the sealed segments. */
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { ColdUsage, SegmentReader } from '../../../lib/base/ports/segment-codec.js';
 import type { IndexEntry, StateReader } from '../../../lib/base/state-machine.js';
@@ -11,7 +11,7 @@ import type { BatchTools } from './erased-batches.js';
 import { behindGate, type RemoteGate } from './remote-gates.js';
 
 export interface HistoryReader extends StateReader {
-  /** Undefined for a reader of streams that are never sealed. */
+  /** The field is undefined for a reader of streams that are never sealed. */
   readonly sealed: SealedHistory | undefined;
 }
 
@@ -21,12 +21,15 @@ export interface SealedHistory {
   /** See `PayloadsWanted`. */
   readonly isCompact: boolean;
   readonly usage?: ColdUsage | undefined;
-  /** As they are now, whatever view of the stream the reader began with. */
+  /** Returns the current segments, whatever view of the stream the reader began with. */
   segmentsOf(streamId: number): readonly SealedSegment[];
-  /** Likewise. */
+  /** Returns the current erasure marks, whatever view of the stream the reader began with. */
   marksOf(streamId: number): readonly ErasureMark[];
   readonly batchTools: BatchTools;
-  /** This replica's store has the stream's retained batches from this seq on, also those that are sealed; 0 if it has all. */
+  /**
+   * Returns the seq from which this replica's store has the stream's retained batches, including sealed ones, or 0 if
+   * it has all.
+   */
   storedFrom(streamId: number): number;
 }
 
@@ -48,7 +51,7 @@ export interface HistoryOptions {
   readonly usage?: ColdUsage | undefined;
 }
 
-/** For one request: a replica's store changes when it is reopened. */
+/** Create a reader for each request, because a replica's store changes when it is reopened. */
 export function historyReader(replica: HistoryHolder, options: HistoryOptions = {}): HistoryReader {
   return new ReplicaHistory(replica, options);
 }
@@ -136,10 +139,10 @@ export function boundaryOf({ sealed }: HistoryReader, streamId: number): Boundar
 }
 
 /**
- * Reads at one boundary. A read is done again if the store has let go of batches that it looked for there, or if it fails while
- * retention retires a segment, or an erasure replaces one.
+ * Reads at one boundary. A read is repeated if the store has released batches that it looked for there, or if it fails
+ * while retention retires a segment, or an erasure replaces one.
  *
- * @param read `lowestSeq` in its answer is the lowest seq that it looked for
+ * @param read `lowestSeq` in its result is the lowest seq that it looked for
  */
 export async function atOneBoundary<Found>(
   reader: HistoryReader,

@@ -4,14 +4,14 @@ import type { StreamView } from '../common/types.js';
 /** The input of `listStreams`. The state machine implements it. */
 export interface StreamCatalog {
   streamByName(name: string): StreamView | undefined;
-  /** Ascending by UTF-16 code units. */
+  /** Returns the names, sorted by UTF-16 code units. */
   sortedStreamNames(): readonly string[];
 }
 
 export interface ListStreamsRequest {
-  /** Only names that begin with this; all when empty. */
+  /** Only names that begin with this prefix are listed. */
   readonly prefix: string;
-  /** Only names above this; from the first when empty. */
+  /** Only names above this one are listed. An empty text starts with the first name. */
   readonly after: string;
   readonly limit: number;
 }
@@ -42,7 +42,7 @@ const firstNotBelow = (names: readonly string[], name: string): number =>
   search(names, (candidate) => candidate >= name);
 const firstAbove = (names: readonly string[], name: string): number => search(names, (candidate) => candidate > name);
 
-/** Index of the first name for which `holds`, which stays true from there on. */
+/** Returns the index of the first name for which `holds`, which stays true from there on. */
 function search(names: readonly string[], holds: (name: string) => boolean): number {
   let low = 0;
   let high = names.length;

@@ -43,10 +43,10 @@ export function encodePageToken(stream: TokenStream, position: ReadPosition, crc
 }
 
 /**
- * The position that a token stands for. That it lies within the stream is checked by `requireReadable`.
+ * Returns the position that a token stands for. `requireReadable` checks that it lies within the stream.
  *
  * @throws LogboomError PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_STREAM, STREAM_EPOCH_MISMATCH, PAGE_TOKEN_WRONG_DIRECTION;
- * checked in this order
+ *   checked in this order
  */
 export function decodePageToken(token: string, stream: StreamBounds, direction: Direction, crc32: Crc32): ReadPosition {
   const { epoch, seq, boundSeq, direction: made } = parsePageToken(token, stream.name, crc32);

@@ -18,17 +18,23 @@ export interface ProducerBatch extends Pick<BatchHeader, 'lsn' | 'firstSeq' | 'r
 export interface ProducerScan {
   readonly streamId: number;
   readonly producerLsn: number;
-  /** Upward, the batches that begin at this record number or above; downward, those that begin below it. */
+  /**
+   * An upward scan returns the batches that begin at or above this record number, and a downward scan those that begin
+   * below it.
+   */
   readonly number: number;
-  /** The batches lie at or above this seq if upward, and below it if downward. It spares looking into the other segments. */
+  /**
+   * The batches lie at or above this seq if upward, and below it if downward. The bound avoids reading the other
+   * segments.
+   */
   readonly seq: number;
-  /** The producer has no record above it. It spares the same. */
+  /** The producer has no record above this seq, so later segments need not be read. */
   readonly lastSeq?: number | undefined;
   readonly isReverse: boolean;
   readonly limit: number;
 }
 
-/** The last may be below the stream's first seq. */
+/** The last batches of the result may be below the stream's first seq. */
 export function scanProducerBatches(reader: HistoryReader, scan: ProducerScan): Promise<ProducerBatch[]> {
   const { streamId, isReverse, limit } = scan;
   return atOneBoundary(reader, streamId, async (boundary) => {
@@ -55,7 +61,7 @@ async function scanStored(reader: HistoryReader, { storeSeq }: Boundary, scan: P
     }));
     const kept = batches.filter(({ firstSeq }) => firstSeq >= storeSeq);
     found.push(...kept);
-    // Upward, the scan may have begun with batches whose deletion is under way.
+    // Upward, the scan may have begun with batches whose deletion is in progress.
     if (isReverse || kept.length === batches.length) break;
     from = (batches.at(-1) as ProducerBatch).firstNumber + 1;
   }
@@ -94,7 +100,8 @@ async function scanSealed(
 }
 
 /**
- * What the leader adds to an append that repeats record numbers which may be sealed, because apply reads no file.
+ * Returns the evidence that the leader adds to an append that repeats record numbers which may be sealed, because apply
+ * reads no file.
  *
  * @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT
  */
@@ -112,7 +119,10 @@ export function findSealedRepeat(
   });
 }
 
-/** An erasure changes a batch's checksum, so a repeat of such a batch is known by its record numbers alone. @throws LogboomError as above */
+/**
+ * An erasure changes a batch's checksum, so a repeat of such a batch is known by its record numbers alone. @throws
+ * LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT
+ */
 export async function asSent(
   reader: HistoryReader,
   repeat: SealedRepeat,

@@ -1,4 +1,7 @@
-/** Finds the segments that have batches of a producer. In the repository each look is a request, so it takes few after one another. */
+/**
+ * Finds the segments that have batches of a producer. Each lookup in the repository is a request, so the search keeps
+ * sequential lookups few.
+ */
 import type { SealedSegment } from '../common/types.js';
 import type { HistoryReader } from './history.js';
 
@@ -11,7 +14,7 @@ export interface ProducerSpan {
 const looksAtOnceMax = 32;
 
 /**
- * Those of the segments whose span is wanted, in their order.
+ * Yields the segments whose span is wanted, in their order.
  *
  * @param isWanted stays true along the segments from its first true on, as record numbers ascend with seqs
  */
@@ -25,7 +28,7 @@ export async function* segmentsWith(
   const { files, signal } = reader.sealed;
   const spanAt = async (at: number): Promise<ProducerSpan | undefined> =>
     spanOf(await files.producerSpans(segments[at] as SealedSegment, signal), producerLsn);
-  // A segment that is only looked ahead to may never be needed, so its error counts only when it is its turn.
+  // A prefetched segment may never be needed, so its error counts only when the scan reaches it.
   const peek = (at: number): Promise<ProducerSpan | undefined> => spanAt(at).catch(() => undefined);
   let [peekedTo, gaps] = [0, 0];
   for (let at = 0; at < segments.length; at += 1) {

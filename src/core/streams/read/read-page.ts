@@ -1,4 +1,4 @@
-/** Pages of records, forward and backward, by seq, time, count or token. */
+/** Reads pages of records, forward and backward, by seq, time, count or token. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import type { Seq } from '../../../lib/base/ids.js';
@@ -46,7 +46,10 @@ export interface ReadPageRequest extends PageOptions {
   readonly expectedEpoch?: number | undefined;
 }
 
-/** Stored bytes read at a time if batches must be decompressed, because their decompressed size is not yet known. */
+/**
+ * The number of stored bytes to read at a time if batches must be decompressed, because their decompressed size is not
+ * yet known.
+ */
 const decompressedReadBytes = 256 * 1024;
 /** How often a read restarts because retention deleted its start position. */
 const restartsMax = 3;
@@ -126,10 +129,10 @@ export class PageReader {
   }
 
   /**
-   * The records around one record.
+   * Returns the records around one record.
    *
    * @throws LogboomError STREAM_NOT_FOUND, STREAM_EPOCH_MISMATCH, RECORD_TRIMMED, SEQ_BEYOND_END, PRODUCER_NOT_FOUND,
-   * INVALID_ARGUMENT, DATA_CORRUPT
+   *   INVALID_ARGUMENT, DATA_CORRUPT
    */
   async getContext(
     reader: HistoryReader,
@@ -148,7 +151,7 @@ export class PageReader {
     }
   }
 
-  /** A page ends before a segment that cannot be read, so that only a reader who has come to its records fails. */
+  /** A page ends before a segment that cannot be read, so that only a reader that has reached its records fails. */
   async #fillUpToDamage(
     page: PageInProgress,
     reader: HistoryReader,
@@ -207,7 +210,7 @@ class PageInProgress {
   bytesLeft: number;
   readonly #bytesMax: number;
   readonly #isBackward: boolean;
-  /** Backward: the last record that belongs to the read. */
+  /** The last record that belongs to a backward read. */
   readonly #lowest: number;
   /** The position beyond which the page takes nothing. */
   #stop: number;
@@ -227,7 +230,7 @@ class PageInProgress {
     return this.#isBackward ? this.seq <= this.#stop : this.seq >= this.#stop;
   }
 
-  /** Answers false, and changes nothing, unless the segment begins between the position and the present stop. */
+  /** Returns false, and changes nothing, unless the segment begins between the position and the present stop. */
   stopBefore({ fromSeq, toSeq }: Pick<SealedSegment, 'fromSeq' | 'toSeq'>): boolean {
     const isAhead = this.#isBackward
       ? this.#stop < toSeq && toSeq < this.seq
@@ -250,7 +253,7 @@ class PageInProgress {
       : new ForwardCursor(reader, { id: this.stream.id, nextSeq: asSeq(this.#stop) }, this.seq);
   }
 
-  /** The records of a batch that the page may still take. */
+  /** Returns the records of a batch that the page may still take. */
   windowOf(batch: { readonly firstSeq: number; readonly recordCount: number }): { from: number; to: number } {
     if (this.#isBackward) {
       const to = this.seq - batch.firstSeq;

@@ -31,7 +31,7 @@ export async function resolveReadStart(
   }
 }
 
-/** Forward from `oldest`; backward from the newest record, down to `oldest` when the read is bound to it. */
+/** Starts forward from `oldest`; backward from the newest record, down to `oldest` when the read is bound to it. */
 function newestOr(stream: StreamBounds, direction: Direction, oldest: number, isBound = false): ReadPosition {
   if (direction === 'forward') return { direction, seq: asSeq(oldest), boundSeq: asSeq(0) };
   return { direction, seq: stream.nextSeq, boundSeq: asSeq(isBound ? oldest : 0) };

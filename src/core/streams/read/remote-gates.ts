@@ -1,9 +1,9 @@
-/** For readers that must not wait for the snapshot repository, or not for long. */
+/** These gates serve readers that must not wait for the snapshot repository, or not for long. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { PlacedSegment, SegmentReader } from '../../../lib/base/ports/segment-codec.js';
 
-/** Stands before each read of a segment that is in the repository only. */
+/** Wraps each read of a segment that is in the repository only. */
 export type RemoteGate = <Value>(segment: PlacedSegment, read: () => Promise<Value>) => Promise<Value>;
 
 export class RemoteNeeded extends Error {
@@ -16,14 +16,15 @@ export class RemoteNeeded extends Error {
   }
 }
 
-/** For a reader that holds what local reads need. It gives that back, and begins again. */
+/** This gate is for a reader that holds resources that local reads need. The reader releases them, and starts again. */
 export const refusesRemote: RemoteGate = (segment) => Promise.reject(new RemoteNeeded(segment));
 
 const briefWaitMs = 2000;
 
 /**
- * For background work that can do with a segment's descriptor. Its reads share one short time, from the first on. After that a
- * segment counts as unreadable, and is fetched all the same, for the next round.
+ * Returns a gate for background work that can fall back on a segment's descriptor. All its reads share one short
+ * timeout, which starts with the first. After the timeout a segment counts as unreadable, but the fetch continues, for
+ * the next run.
  */
 export function waitsBriefly(clock: Clock): RemoteGate {
   let untilMs: number | undefined;

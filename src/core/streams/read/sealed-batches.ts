@@ -6,13 +6,13 @@ import { firstIndexWhere } from '../state/segment-table.js';
 
 export interface SealedEntry extends BatchEntry {
   readonly uncompressedBytes: number;
-  /** Its file has the payload as it was sent. */
+  /** Whether the segment's file has the payload as it was sent. */
   readonly isPlain: boolean;
 }
 
 export const batchCountOf = (table: BatchTable): number => table.lsns.length;
 
-/** The index of the first batch that begins at or above `seq`; their number if there is none. */
+/** Returns the index of the first batch that begins at or above `seq`, or the number of batches if there is none. */
 export function indexFrom(table: BatchTable, seq: number): number {
   return firstIndexWhere(batchCountOf(table), (index) => (table.firstSeqs[index] as number) >= seq);
 }
@@ -33,7 +33,7 @@ export function entryAt(segment: SealedSegment, table: BatchTable, index: number
   };
 }
 
-/** All but the producer of a segment's last batch, from the descriptor alone. */
+/** Describes a segment's last batch, except for its producer, from the descriptor alone. */
 export function lastEntryOf({ last, toSeq, bytesThrough }: SealedSegment): Omit<BatchEntry, 'producer'> {
   return { ...last, bytesThrough, firstSeq: toSeq - last.recordCount, endSeq: toSeq };
 }

@@ -35,15 +35,15 @@ export interface PageBudget {
   readonly fromEnd: boolean;
 }
 
-/** Upper bound on an encoded BatchSlice's size apart from payload and producer id: tags, lengths, varints. */
+/** An upper bound on an encoded BatchSlice's size apart from payload and producer id: tags, lengths, varints. */
 const sliceFieldsBytes = 96;
 
-/** Upper bound on a slice's size apart from its payload. */
+/** Returns an upper bound on a slice's size apart from its payload. */
 export function sliceOverheadBytes({ records }: LoadedBatch): number {
   return sliceFieldsBytes + (records.producer === undefined ? 0 : encodeUtf8(records.producer.id).length);
 }
 
-/** Upper bound on a slice's size on the wire. */
+/** Returns an upper bound on a slice's size on the wire. */
 export const sliceBytes = (batch: LoadedBatch, slice: PageSlice): number =>
   sliceOverheadBytes(batch) + slice.payload.length;
 
@@ -56,7 +56,7 @@ export class SliceCutter {
     this.#acceptCodecs = acceptCodecs;
   }
 
-  /** Whether the batch goes out compressed when it fits. */
+  /** Returns whether the batch goes out compressed when it fits. */
   staysCompressed({ records }: LoadedBatch): boolean {
     return records.codec !== Codec.none && this.#acceptCodecs.includes(records.codec);
   }
@@ -137,12 +137,12 @@ export class SliceCutter {
   }
 }
 
-/** Whether the stored RecordSet, unchanged, is the plain slice of the window. */
+/** Returns whether the stored RecordSet, unchanged, is the plain slice of the window. */
 export function isWholeRecordSet({ records }: LoadedBatch, { from, to }: Window): boolean {
   return records.codec !== Codec.zstdLabels && to - from === records.recordCount;
 }
 
-/** A batch as it is stored, with a window. */
+/** Returns a batch as it is stored, with a window. */
 export function storedSlice({ lsn, records }: LoadedBatch, window: Window): PageSlice {
   return {
     firstSeq: asSeq(records.firstSeq),
@@ -159,7 +159,7 @@ export function storedSlice({ lsn, records }: LoadedBatch, window: Window): Page
   };
 }
 
-/** The slice whose payload is the RecordSet of just this window. */
+/** Returns the slice whose payload is the RecordSet of just this window. */
 function windowSlice({ lsn, records }: LoadedBatch, payload: Uint8Array, window: Window): PageSlice {
   const { producer } = records;
   return {
@@ -177,8 +177,8 @@ function windowSlice({ lsn, records }: LoadedBatch, payload: Uint8Array, window:
 }
 
 /**
- * The part of the window that has at most `bytesMax` bytes, from its beginning or from its end; at least `recordsMin`
- * records of it.
+ * Returns the part of the window that has at most `bytesMax` bytes, from its beginning or from its end; at least
+ * `recordsMin` records of it.
  */
 export function fit(batch: OpenBatch, window: Window, bytesMax: number, fromEnd: boolean, recordsMin: number): Window {
   const partOf = (count: number): Window =>

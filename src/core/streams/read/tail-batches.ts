@@ -6,7 +6,7 @@ import { decodeStoredRecords, requireStoredFor } from '../format/stored-records.
 import type { BatchEntry } from '../state/batch-index.js';
 
 /**
- * Undefined where a batch is gone.
+ * Returns undefined for each batch that is gone.
  *
  * @throws LogboomError DATA_CORRUPT
  */

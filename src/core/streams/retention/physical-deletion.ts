@@ -45,16 +45,17 @@ export interface PhysicalDeletionStep {
 export interface PhysicalDeletionBudget {
   /** The store's persisted LSN. Only data that became garbage at or below it is deleted. */
   readonly persistedLsn: Lsn;
-  /** Whether this replica has the file, synced and sound. It keeps the batches of all other segments. */
+  /** Returns whether this replica has the file, synced and intact. The replica keeps the batches of all other segments. */
   readonly hasFile?: (segment: SealedSegment) => boolean;
-  /** Batches of one step; 1,000 when not set. */
+  /** The maximum number of batches per step. The default is 1,000. */
   readonly batchesMax?: number;
 }
 
 const batchesMaxDefault = 1000;
 
 /**
- * The next step; undefined if there is nothing to delete (yet). After a failure, the next call tries another stream.
+ * Returns the next step; undefined if there is nothing to delete (yet). After a failure, the next call tries another
+ * stream.
  */
 export async function nextPhysicalDeletion(
   machine: { readonly clearing: ClearingWork; readonly segments: PublishedSegments },
@@ -79,7 +80,10 @@ export async function nextPhysicalDeletion(
   }
 }
 
-/** One segment at a time, and only once all before it is gone: what lies there may be hidden by an entry that is not persisted. */
+/**
+ * Releases one segment at a time, and only once all earlier batches are gone, because those may be hidden by an entry
+ * that is not persisted yet.
+ */
 function releasableSeq(segments: readonly SealedSegment[], clearedSeq: number, budget: PhysicalDeletionBudget): number {
   const segment = segments[indexAbove(segments, clearedSeq)];
   if (segment === undefined || segment.fromSeq > clearedSeq) return clearedSeq;

@@ -17,10 +17,10 @@ import type { StreamView } from '../common/types.js';
 export type OldestBatches = Map<number, { readonly firstSeq: number; readonly appendTimeMs: number }>;
 
 /**
- * The retention command that is due now; undefined if there is nothing to delete. Only whole batches are deleted. By
- * age, a batch is deleted when its append time is more than `retentionAgeMs` ago. By size, the oldest batches are
- * deleted until the rest has at most `retentionBytes` stored bytes. A stream whose newest batch alone is larger keeps
- * nothing.
+ * Returns the retention command that is due now; undefined if there is nothing to delete. Only whole batches are
+ * deleted. By age, a batch is deleted when its append time is more than `retentionAgeMs` ago. By size, the oldest
+ * batches are deleted until the rest has at most `retentionBytes` stored bytes. A stream whose newest batch alone is
+ * larger keeps nothing.
  *
  * @param nowMs the leader's wall time; do not call while it cannot be trusted
  */
@@ -75,7 +75,7 @@ export interface Hold {
   readonly bytes: number;
 }
 
-/** The first seq of the oldest batch that one of the holds keeps, or the end of the stream. */
+/** Returns the first seq of the oldest batch that one of the holds keeps, or the end of the stream. */
 export function firstSeqHeld(reader: HistoryReader, stream: StreamView, holds: readonly Hold[]): Promise<number> {
   const bytesFrom = (batch: BatchBounds): number => stream.bytesThrough - (batch.bytesThrough - batch.storedBytes);
   const isHeld = (batch: BatchBounds): boolean =>
@@ -84,9 +84,10 @@ export function firstSeqHeld(reader: HistoryReader, stream: StreamView, holds: r
 }
 
 /**
- * The command that deletes the records below a batch. Inside of a segment it carries what apply cannot look up.
+ * Returns the command that deletes the records below a batch. Inside of a segment it carries the byte count that apply
+ * cannot look up.
  *
- * @param firstSeq of a retained batch, or the end of the stream
+ * @param firstSeq the first seq of a retained batch, or the end of the stream
  */
 export async function firstSeqCommand(
   reader: HistoryReader,

@@ -6,11 +6,11 @@ import { batchKey, batchRange, keyFirstSeq } from '../format/keys.js';
 
 export interface BatchEntry extends BatchValue {
   readonly firstSeq: number;
-  /** One above its last record. */
+  /** The seq after the batch's last record. */
   readonly endSeq: number;
 }
 
-/** At most `limit` batches whose first seq is in `[from, to)`, ascending. */
+/** Returns at most `limit` batches whose first seq is in `[from, to)`, ascending. */
 export async function scanStoredBatches(
   reader: StateReader,
   streamId: number,
@@ -34,7 +34,7 @@ export async function scanStoredBatches(
   return recent;
 }
 
-/** At most `limit` batches whose first seq is in `[from, to)`, descending. */
+/** Returns at most `limit` batches whose first seq is in `[from, to)`, descending. */
 export async function scanStoredBatchesBackward(
   reader: StateReader,
   streamId: number,

@@ -11,13 +11,13 @@ import type { EntryChange } from '../format/checkpoint-change.js';
 import { decodePieceValue, decodeProducerValue, encodePieceValue } from '../format/index-values.js';
 import { checkpointPieceKey, checkpointRange, keyCheckpointEntry, producerKey } from '../format/keys.js';
 
-/** Part of the stored format. */
+/** This size is part of the stored format. */
 const pieceBytes = 8 * 1024;
-/** The rest of a piece's key and value, and what the store adds. */
+/** The rest of a piece's key and value, and the store's own overhead. */
 const pieceOverheadBytes = 100;
-/** More pieces than the largest entry has. */
+/** A page scans more pieces than the largest entry has. */
 const pagePieces = 1000;
-/** Well below the 4 MiB that gRPC clients take by default. A page holds at least one entry, however large. */
+/** The limit is well below the 4 MiB that gRPC clients take by default. A page holds at least one entry, however large. */
 export const checkpointPageBytesMax = 1024 * 1024;
 
 const pieceCount = (valueBytes: number | undefined): number =>
@@ -29,7 +29,7 @@ export interface CheckpointOwner {
   readonly producerLsn: number;
 }
 
-/** Undefined when there is no such entry. */
+/** Returns undefined when there is no such entry. */
 export function storedValueBytes(
   { streamId, producerLsn }: CheckpointOwner,
   key: Uint8Array,
@@ -39,7 +39,7 @@ export function storedValueBytes(
   return first && decodePieceValue(first).valueBytes;
 }
 
-/** Upper bound of what {@link writeEntry} adds to a write of the index. */
+/** Returns an upper bound on the bytes that {@link writeEntry} adds to a write of the index. */
 export function writtenBytes({ key, value }: EntryChange, bytesBefore: number | undefined): number {
   const pieces = Math.max(pieceCount(value?.length), pieceCount(bytesBefore));
   return pieces * (key.length + pieceOverheadBytes) + (value?.length ?? 0);

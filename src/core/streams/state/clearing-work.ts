@@ -1,10 +1,10 @@
 /**
- * The pending work of physical deletion: batches below a stream's first seq, sealed batches, deleted streams, the descriptors
- * of retired segments, and the checkpoints of dropped producers.
+ * The pending work of physical deletion: batches below a stream's first seq, sealed batches, deleted streams, the
+ * descriptors of retired segments, and the checkpoints of dropped producers.
  *
- * Not part of the replicated state. Invariant: data is offered for deletion only after the entry that made it garbage
- * is persisted here (its LSN is at or below the persisted LSN). So after any crash, the replayed state never points to
- * physically deleted data.
+ * This work is not part of the replicated state. Invariant: data is offered for deletion only after the entry that made
+ * it garbage is persisted here (its LSN is at or below the persisted LSN). So after any crash, the replayed state never
+ * points to physically deleted data.
  */
 interface Retained {
   /** Batches below this are physically gone. */
@@ -13,8 +13,8 @@ interface Retained {
   storedFrom: number;
   sealedBelow: number;
   /**
-   * First seqs to clear up to, ascending. At most two: the oldest pending one and the newest. The oldest is never
-   * replaced, so deletion makes progress however often the first seq moves.
+   * The first seqs to clear up to, ascending. There are at most two: the oldest pending one and the newest. The oldest
+   * is never replaced, so deletion makes progress however often the first seq moves.
    */
   targets: { lsn: number; firstSeq: number }[];
 }
@@ -30,22 +30,25 @@ export type ClearingTask = {
   | { readonly type: 'dropped-checkpoint'; readonly producerLsn: number }
 );
 
-/** The seq below which a stream's sealed batches may be deleted, given that those below `clearedSeq` are. */
+/** Returns the seq below which a stream's sealed batches may be deleted, given that those below `clearedSeq` are. */
 export type Releasable = (streamId: number, clearedSeq: number) => number;
 
 export class ClearingWork {
   readonly #retained = new Map<number, Retained>();
-  /** Streams with targets. */
+  /** The ids of the streams that have targets. */
   readonly #pending = new Set<number>();
-  /** Streams with sealed batches in the store. */
+  /** The ids of the streams with sealed batches in the store. */
   readonly #sealed = new Set<number>();
-  /** By stream: the segments that end at or below `toSeq`. Like `Retained.targets`, the oldest pending one and the newest. */
+  /**
+   * For each stream, the segments that end at or below `toSeq`. As in `Retained.targets`, only the oldest pending
+   * target and the newest are kept.
+   */
   readonly #retired = new Map<number, { lsn: number; toSeq: number }[]>();
   readonly #deleted = new Map<number, { lsn: number; fromSeq: number }>();
-  /** By producer LSN. */
+  /** The dropped checkpoints, keyed by producer LSN. */
   readonly #dropped = new Map<number, { lsn: number; streamId: number }>();
 
-  /** Streams whose last step failed. They are skipped until there is no other work. */
+  /** The streams whose last step failed. They are skipped until there is no other work. */
   readonly #postponed = new Set<number>();
 
   /** Counts loads. A report from before a load is ignored, because reopening the store may have undone its deletion. */
@@ -68,12 +71,12 @@ export class ClearingWork {
     this.retentionCleared({ generation: this.#generation, streamId }, seq);
   }
 
-  /** The store has the stream's batches from this seq on. */
+  /** Returns the seq from which the store has the stream's batches. */
   storedFrom(streamId: number): number {
     return this.#retained.get(streamId)?.storedFrom ?? 0;
   }
 
-  /** Call it before batches below `seq` are deleted, so that readers turn to the segments first. */
+  /** Call it before batches below `seq` are deleted, so that readers switch to the segments first. */
   clearsBelow({ generation, streamId }: Pick<ClearingTask, 'generation' | 'streamId'>, seq: number): void {
     const retained = generation === this.#generation ? this.#retained.get(streamId) : undefined;
     if (retained !== undefined) retained.storedFrom = Math.max(retained.storedFrom, seq);
@@ -108,7 +111,10 @@ export class ClearingWork {
     this.#dropped.set(producerLsn, { lsn, streamId });
   }
 
-  /** Notes the work that is pending now. The answer names a stream for which some of it is left, until the next load. */
+  /**
+   * Notes the work that is pending now. The returned function names a stream for which some of it is left, until the
+   * next load.
+   */
   watch(): () => number | undefined {
     const left: { readonly streamId: number; readonly isLeft: () => boolean }[] = [];
     for (const streamId of new Set([...this.#pending, ...this.#sealed, ...this.#deleted.keys()])) {
@@ -128,7 +134,10 @@ export class ClearingWork {
     this.#postponed.add(streamId);
   }
 
-  /** A task for data that became garbage at or below `persistedLsn`; undefined if there are none but postponed ones. */
+  /**
+   * Returns a task for data that became garbage at or below `persistedLsn`; undefined if there are none but postponed
+   * ones.
+   */
   next(persistedLsn: number, releasable: Releasable): ClearingTask | undefined {
     const task = this.#find(persistedLsn) ?? this.#findSealed(persistedLsn, releasable);
     if (task === undefined) this.#postponed.clear();
@@ -171,7 +180,7 @@ export class ClearingWork {
     return undefined;
   }
 
-  /** The descriptors of the segments that end at or below `toSeq` are physically gone. */
+  /** Records that the descriptors of the segments that end at or below `toSeq` are physically gone. */
   segmentsCleared({ generation, streamId, toSeq }: Extract<ClearingTask, { type: 'retired-segments' }>): void {
     if (generation !== this.#generation) return;
     const left = this.#retired.get(streamId)?.filter((target) => target.toSeq > toSeq) ?? [];
@@ -179,12 +188,12 @@ export class ClearingWork {
     else this.#retired.set(streamId, left);
   }
 
-  /** The whole checkpoint is physically gone. */
+  /** Records that the whole checkpoint is physically gone. */
   checkpointCleared({ generation, producerLsn }: { readonly generation: number; readonly producerLsn: number }): void {
     if (generation === this.#generation) this.#dropped.delete(producerLsn);
   }
 
-  /** Batches below `seq` are physically gone. */
+  /** Records that the batches below `seq` are physically gone. */
   retentionCleared({ generation, streamId }: Pick<ClearingTask, 'generation' | 'streamId'>, seq: number): void {
     const retained = this.#retained.get(streamId);
     // The stream was deleted, or the store reloaded, meanwhile.
@@ -196,7 +205,7 @@ export class ClearingWork {
     if (retained.targets.length === 0) this.#pending.delete(streamId);
   }
 
-  /** Batches below `seq` of a deleted stream are physically gone; undefined: all of the stream is. */
+  /** Records that a deleted stream's batches below `seq` are physically gone. An undefined `seq` means the whole stream. */
   deletedStreamCleared(
     { generation, streamId }: Pick<ClearingTask, 'generation' | 'streamId'>,
     seq: number | undefined,

@@ -23,7 +23,7 @@ import type { SegmentTable } from './segment-table.js';
 import type { StreamState, StreamTable } from './stream-table.js';
 
 const scanLimit = 1000;
-/** Streams whose newest batch is looked up at the same time. */
+/** The number of streams whose newest batch is looked up at the same time. */
 const concurrency = 64;
 
 /** Fills the tables and returns the time of the latest append. */
@@ -58,7 +58,7 @@ export async function loadStreams(reader: StateReader, streams: StreamTable, cle
   return lastAppendMs;
 }
 
-/** By stream id. */
+/** Returns the erasures, keyed by stream id. */
 async function loadErasures(reader: StateReader): Promise<Map<number, Erasures>> {
   const erasures = new Map<number, { lastLsn: number; marks: ErasureMark[] }>();
   await forEachEntry(reader, Keyspace.lastErasure, async (entries) => {
@@ -72,7 +72,7 @@ async function loadErasures(reader: StateReader): Promise<Map<number, Erasures>>
   return erasures;
 }
 
-/** After the streams. */
+/** The streams must be loaded first. */
 export async function loadSegments(
   reader: StateReader,
   streams: StreamTable,
@@ -100,7 +100,7 @@ export async function loadSegments(
   }
 }
 
-/** The stored stream, brought up to its newest batch. */
+/** Returns the stored stream, brought up to its newest batch. */
 async function loadStream(
   reader: StateReader,
   entry: IndexEntry,

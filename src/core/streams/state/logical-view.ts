@@ -9,7 +9,7 @@ import { decodeSegmentValue } from '../format/segment-values.js';
 import { decodeStoredRecords, storedRecordsBytes } from '../format/stored-records.js';
 import { forEachEntry } from './load.js';
 
-/** Holds two seqs of every stream, about 100 bytes each. */
+/** The view holds two seqs of every stream, about 100 bytes each. */
 export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
   const firstSeqs = new Map<number, number>();
   const tiered = new Set<number>();
@@ -29,9 +29,9 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
   await forEachEntry(state, Keyspace.droppedCheckpoint, async (entries) => {
     for (const { key } of entries) dropped.add(keyProducerLsn(key));
   });
-  /** Undefined: there is no such stream, or none any more. */
+  /** Returns undefined if the stream does not exist, or no longer does. */
   const firstSeqOf = (key: Uint8Array): number | undefined => firstSeqs.get(keyStreamId(key));
-  /** Batches below it are deleted, or sealed. */
+  /** Batches below this seq are deleted, or sealed. */
   const tailSeqOf = (key: Uint8Array): number =>
     Math.max(firstSeqOf(key) ?? Infinity, sealedSeqs.get(keyStreamId(key)) ?? 0);
   return {

@@ -1,9 +1,12 @@
-/** Where the logical state still has the bytes of marked records: in a stream's tail, or in segments that are older than the mark. */
+/**
+ * Finds where the logical state still has the bytes of marked records: in a stream's tail, or in segments that are
+ * older than the mark.
+ */
 import { markedFrom, type ErasureMark } from '../common/erasures.js';
 import type { SealedSegment, StreamView } from '../common/types.js';
 import { indexAbove, type PublishedSegments } from './segment-table.js';
 
-/** The first segment that must be written anew for the mark. */
+/** Returns the first segment that must be rewritten for the mark. */
 export function markedSegment(mark: ErasureMark, segments: readonly SealedSegment[]): SealedSegment | undefined {
   for (let seq = markedFrom(mark, segments[0]?.fromSeq ?? Infinity); ;) {
     const segment = segments[indexAbove(segments, seq)];
@@ -21,7 +24,10 @@ export function hasBytes(
   return markedFrom(mark, tailSeq) < Infinity || markedSegment(mark, segments) !== undefined;
 }
 
-/** Whether the partition's logical state has no bytes left of what was marked at or below `lsn`. The caller waits until that is applied. */
+/**
+ * Returns whether the partition's logical state has no bytes left of the records that were marked at or below `lsn`.
+ * The caller must wait until that LSN is applied.
+ */
 export function isRewritten(
   machine: { streams(): Iterable<StreamView>; readonly segments: PublishedSegments },
   lsn: number,

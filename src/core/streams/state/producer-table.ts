@@ -13,7 +13,7 @@ import type { ProducerView, StreamView } from '../common/types.js';
  */
 export class ProducerTable {
   readonly #cachedMax: number;
-  /** In order of use, the least recent first. */
+  /** The entries are in order of use, the least recent first. */
   readonly #cached = new Map<string, ProducerValue>();
 
   constructor(cachedMax: number) {
@@ -64,7 +64,10 @@ export class ProducerTable {
 
 const cacheName = (streamId: number, producerId: string): string => `${streamId}/${producerId}`;
 
-/** A producer's state; undefined if the stream does not know it. A restarted producer asks for it before it resumes. */
+/**
+ * Returns a producer's state; undefined if the stream does not know it. A restarted producer asks for it before it
+ * resumes.
+ */
 export function getProducer(reader: StateReader, stream: StreamView, producerId: string): ProducerView | undefined {
   const bytes = reader.getIndex(producerKey(stream.id, producerId));
   if (bytes === undefined) return undefined;

@@ -6,9 +6,9 @@
  */
 import type { SealedSegment } from '../common/types.js';
 
-/** What has been published since the last look. */
+/** The changes that have been published since they were last taken. */
 export interface SegmentNews {
-  /** The state was loaded anew, so anything may have changed. */
+  /** Whether the state was reloaded, in which case anything may have changed. */
   readonly isReloaded: boolean;
   readonly sealed: readonly SealedSegment[];
   readonly retired: readonly SealedSegment[];
@@ -17,7 +17,10 @@ export interface SegmentNews {
 const none: readonly SealedSegment[] = [];
 
 export class SegmentTable {
-  /** By stream id. The lists are replaced, never changed: readers hold them. */
+  /**
+   * The segments of each stream, keyed by stream id. The lists are replaced and never modified, because readers hold
+   * them.
+   */
   readonly #applying = new Map<number, readonly SealedSegment[]>();
   readonly #applyingBegun = new Set<number>();
   readonly #changedStreams = new Set<number>();
@@ -25,19 +28,19 @@ export class SegmentTable {
   #hasChangedBegun = false;
   readonly #published = new Map<number, readonly SealedSegment[]>();
   readonly #publishedById = new Map<number, SealedSegment>();
-  /** By stream id. */
+  /** The total size of each stream's files, keyed by stream id. */
   readonly #fileBytes = new Map<number, number>();
   #allFileBytes = 0;
   #publishedBegun: ReadonlySet<number> = new Set();
   #news = { isReloaded: true, sealed: [] as SealedSegment[], retired: [] as SealedSegment[] };
 
-  // Apply's side.
+  // Apply uses the following methods.
 
   applying(streamId: number): readonly SealedSegment[] {
     return this.#applying.get(streamId) ?? none;
   }
 
-  /** The seq from which the stream's retained batches are in the store of every replica. */
+  /** Returns the seq from which the stream's retained batches are in the store of every replica. */
   tailSeq(stream: { readonly id: number; readonly firstSeq: number }): number {
     return this.applying(stream.id).at(-1)?.toSeq ?? stream.firstSeq;
   }
@@ -48,14 +51,14 @@ export class SegmentTable {
     this.#changedStreams.add(streamId);
   }
 
-  /** Puts it in the place of the segment with the same range. */
+  /** Replaces the segment that has the same range. */
   replace(segment: SealedSegment): void {
     const segments = this.applying(segment.streamId);
     this.set(segment.streamId, segments.with(indexAbove(segments, segment.fromSeq), segment));
     this.#rewrittenStreams.add(segment.streamId);
   }
 
-  /** Forgets the segments that end at or below `seq`, and answers whether there were any. */
+  /** Forgets the segments that end at or below `seq`, and returns whether there were any. */
   retire(streamId: number, seq: number): boolean {
     const segments = this.applying(streamId);
     const count = indexAbove(segments, seq);
@@ -135,7 +138,7 @@ export class SegmentTable {
     this.#allFileBytes += bytes;
   }
 
-  // Readers' side.
+  // Readers use the following methods.
 
   get fileBytes(): number {
     return this.#allFileBytes;
@@ -145,12 +148,12 @@ export class SegmentTable {
     return this.#fileBytes.get(streamId) ?? 0;
   }
 
-  /** Ascending. */
+  /** Returns the stream's segments in ascending order. */
   of(streamId: number): readonly SealedSegment[] {
     return this.#published.get(streamId) ?? none;
   }
 
-  /** Of the streams that have any. */
+  /** Returns the ids of the streams that have segments. */
   streamIds(): Iterable<number> {
     return this.#published.keys();
   }
@@ -172,7 +175,7 @@ export class SegmentTable {
     return this.#publishedBegun;
   }
 
-  /** For the one task that keeps the replica's files. */
+  /** Returns and resets the changes. Only the task that maintains the replica's files may call this. */
   takeNews(): SegmentNews {
     const news = this.#news;
     this.#news = { isReloaded: false, sealed: [], retired: [] };
@@ -185,12 +188,15 @@ export type PublishedSegments = Pick<
   'of' | 'streamIds' | 'byId' | 'all' | 'count' | 'fileBytes' | 'fileBytesOf' | 'begun' | 'takeNews'
 >;
 
-/** The index of the first segment that ends above `seq`; their number if there is none. */
+/** Returns the index of the first segment that ends above `seq`, or the number of segments if there is none. */
 export function indexAbove(segments: readonly { readonly toSeq: number }[], seq: number): number {
   return firstIndexWhere(segments.length, (index) => (segments[index]?.toSeq as number) > seq);
 }
 
-/** A binary search below `count`, which it answers if there is no such index. `holds` must stay true from its first true on. */
+/**
+ * Returns the first index below `count` for which `holds` is true, or else `count`. The search is binary, so `holds`
+ * must be true for all later indexes.
+ */
 export function firstIndexWhere(count: number, holds: (index: number) => boolean): number {
   let [low, high] = [0, count];
   while (low < high) {

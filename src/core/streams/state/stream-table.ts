@@ -24,10 +24,10 @@ export class StreamTable {
   readonly #changed = new Set<number>();
   readonly #publishedById = new Map<number, StreamView>();
   readonly #publishedByName = new Map<string, StreamView>();
-  /** Published names, ascending by UTF-16 code units; undefined if they must be sorted again. */
+  /** The published names, ascending by UTF-16 code units; undefined if they must be sorted again. */
   #sortedNames: string[] | undefined = [];
 
-  // Apply's side.
+  // Apply uses the following methods.
 
   get applyingCount(): number {
     return this.#applyingById.size;
@@ -64,7 +64,7 @@ export class StreamTable {
     transaction.putIndex(streamKey(state.id), encodeStreamValue(state));
   }
 
-  // Readers' side.
+  // Readers use the following methods.
 
   /** Makes applied changes visible to readers, and returns the ids of the changed streams. */
   publish(): number[] {
@@ -104,7 +104,10 @@ export class StreamTable {
     return this.#publishedById.values();
   }
 
-  /** Ascending by UTF-16 code units, the order of `<`. Sorted lazily after streams were added or removed. */
+  /**
+   * Returns the names, sorted by UTF-16 code units, the order of `<`. They are sorted lazily after streams were added
+   * or removed.
+   */
   sortedNames(): readonly string[] {
     this.#sortedNames ??= [...this.#publishedByName.keys()].sort();
     return this.#sortedNames;
@@ -162,7 +165,10 @@ export interface StreamLookup {
   streamById(id: number): StreamView | undefined;
 }
 
-/** The error for the first shard of a topic that is being deleted. It accepts no more records, which would be lost. */
+/**
+ * Returns the error for the first shard of a topic that is being deleted. The shard accepts no more records, which
+ * would be lost.
+ */
 export function beingDeleted({ name, epoch }: StreamView): LogboomError {
   return new LogboomError(
     'STREAM_NOT_FOUND',
@@ -187,7 +193,7 @@ export function requireEpoch(stream: StreamBounds, expectedEpoch: number | undef
   throw otherEpoch(stream, `not the expected ${expectedEpoch}`, expectedEpoch);
 }
 
-/** The error for a caller that saw another stream of this name, or this one before it was restored. */
+/** Returns the error for a caller that saw another stream of this name, or this one before it was restored. */
 export function otherEpoch(stream: StreamBounds, problem: string, epoch: number): LogboomError {
   const forkSeq = forkSeqOf(stream, epoch);
   const restored =
