@@ -1,4 +1,4 @@
-/** `logboom stream reset-time`: the way back for streams that were appended to under a clock that was ahead. */
+/** `logboom stream reset-time` repairs the append times of streams that were written while a clock was ahead. */
 import type { Command } from 'commander';
 import type { LogboomClient, StreamInfo } from '../../client/index.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
@@ -12,7 +12,7 @@ interface ResetOptions extends CommonOptions {
   readonly dryRun?: boolean;
 }
 
-/** Less is a difference between this machine's clock and the server's, and passes by itself. */
+/** A smaller lead is skew between this machine's clock and the server's, and needs no reset. */
 const aheadMsMax = 60_000;
 
 const isAhead = ({ lastAppendMs = 0 }: StreamInfo): boolean => lastAppendMs > Date.now() + aheadMsMax;

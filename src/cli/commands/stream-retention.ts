@@ -9,21 +9,27 @@ export const changesRetention = (change: TopicSettings): boolean =>
 export interface RetentionForecast {
   readonly deletes: {
     readonly records: number;
-    /** A limit of size decides, and the API does not tell the stored size of each batch. */
+    /**
+     * Whether the count depends on the size limit. Such a count is inexact, because the API does not report each
+     * batch's stored size.
+     */
     readonly isEstimate: boolean;
   };
-  /** `12 of 40 records of web: those appended before ...` */
+  /** The forecast in words, such as `12 of 40 records of web: those appended before ...`. */
   readonly text: string;
 }
 
-/** Whoever may change a stream but not read it must still get the change. */
+/**
+ * Tolerates a failed forecast, because a user who may change a stream but not read it must still be able to make the
+ * change.
+ */
 export function orUnknown(forecast: Promise<RetentionForecast>): Promise<Partial<RetentionForecast>> {
   return forecast.catch((error: unknown) => ({
     text: `an unknown number of records; they could not be counted: ${error instanceof Error ? error.message : String(error)}`,
   }));
 }
 
-/** With the stream as it is before the change. */
+/** Returns the forecast, and the stream as it is before the change. */
 export async function forecastRetention(
   client: LogboomClient,
   name: string,
@@ -34,7 +40,7 @@ export async function forecastRetention(
   return { stream, ...(await forecastOf(client, stream, change, signal)) };
 }
 
-/** With the topic as it is before the change. */
+/** Returns the forecast, and the topic as it is before the change. */
 export async function forecastTopicRetention(
   client: LogboomClient,
   name: string,
@@ -100,7 +106,7 @@ async function forecastOf(
   return { deletes, text: forecastText(deletes, total, name, `: ${causes.join(', and ')}`) };
 }
 
-/** By the average size of a record, and on to the end of that batch, because batches go whole. */
+/** Estimates from the average record size, and rounds up to the end of a batch, because retention deletes whole batches. */
 async function estimateBySize(
   client: LogboomClient,
   { name, firstSeq, nextSeq, storedBytes }: StreamInfo,

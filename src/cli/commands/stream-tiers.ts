@@ -8,7 +8,7 @@ type Config = LocalLimits & Pick<StreamInfo, 'name' | 'retentionAgeMs' | 'retent
 
 export const changesLocalLimits = (change: TopicSettings): boolean => hasAnySetting(change, localLimitNames);
 
-/** What a user must know of a new topic's limits. They may be the server's default, which the user has not seen. */
+/** Returns notes on a new topic's limits, which may come from a server default that the user has not seen. */
 export function creationNotes(info: Config & { readonly created: boolean }): string[] {
   return info.created && isTiered(info) ? [onlyCopyNote(info), ...idleLimitNotes(info)] : [];
 }
@@ -42,7 +42,7 @@ function onlyCopyNote({ name, localAgeMs, localBytes }: Config): string {
   );
 }
 
-/** Such a limit is harmless, but probably not what was meant. */
+/** Returns notes on local limits that retention makes ineffective. Such a limit is harmless, but probably a mistake. */
 function idleLimitNotes({ localAgeMs = 0, localBytes = 0, retentionAgeMs, retentionBytes }: Config): string[] {
   const notes: string[] = [];
   if (retentionAgeMs > 0 && localAgeMs >= retentionAgeMs)

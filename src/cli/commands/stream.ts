@@ -128,7 +128,7 @@ Examples:
   withCommonOptions(command, io, ['text', 'json']);
 }
 
-/** A token is shown only what it has a right on. */
+/** Returns the note for an empty list. A token sees only the names on which it has a permission. */
 export function noneText(
   noun: 'stream' | 'topic',
   prefix: string | undefined,
@@ -146,7 +146,7 @@ export function lastAppendText(timeMs: number | undefined, columns: number | und
   return `${formatDuration(Math.max(0, Date.now() - timeMs))} ago`;
 }
 
-/** Positions and sizes of streams, for `stream list` and `status`. */
+/** Formats the positions and sizes of streams, for `stream list` and `status`. */
 export function streamTable(streams: readonly StreamInfo[], columns: number | undefined): string {
   const rows = streams.map((info) => [
     info.name,
@@ -183,7 +183,7 @@ Examples:
   withCommonOptions(command, io, ['text', 'json']);
 }
 
-/** None while nothing is sealed. */
+/** Returns no rows while nothing is sealed. */
 export function sealedRows(shards: readonly StreamInfo[]): [string, string][] {
   const records = shards.reduce((sum, { sealedRecords = 0 }) => sum + sealedRecords, 0);
   if (records === 0) return [];

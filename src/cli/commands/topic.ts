@@ -36,7 +36,7 @@ type Action<Name> = (
   options: TopicOptions,
 ) => Promise<void>;
 
-/** Where the usual ones speak of `logboom stream`. */
+/** These hints replace the default ones, which refer to `logboom stream`. */
 const hints: Partial<Record<Reason, string>> = {
   STREAM_NOT_FOUND: 'See `logboom topic list`, or create it with `logboom topic create NAME`.',
   STREAM_ALREADY_EXISTS: 'Use --if-not-exists to accept the existing topic, or `logboom topic update` to change it.',

@@ -1,4 +1,7 @@
-/** The controller of LogPipeline resources: a round at every change, and now and then for what the agents report. */
+/**
+ * The controller of LogPipeline resources. It reconciles after every change, and periodically to pick up the agents'
+ * reports.
+ */
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf, Problem } from '../../lib/base/problem.js';
 import type { ApiAccess } from '../../lib/kubernetes/api-server.js';
@@ -15,7 +18,7 @@ import { reasons, statusOf, unknownStatus } from './status.js';
 
 export interface OperatorOptions extends RoundOptions {
   readonly apiServer: ApiAccess;
-  /** Between rounds while nothing changes. A tenth of it passes after every round. */
+  /** The interval between reconciliations while nothing changes. At least a tenth of it passes after each one. */
   readonly intervalMs: number;
 }
 
@@ -28,7 +31,7 @@ export class Operator {
   readonly #metrics = new PromMetrics();
   #changed = new AbortController();
   #roundEndedMs = performance.now();
-  /** Undefined before the first round. */
+  /** The statuses are undefined before the first reconciliation. */
   #statuses: ReadonlyMap<Resource, Status> | undefined;
 
   constructor(options: OperatorOptions) {
@@ -60,7 +63,7 @@ export class Operator {
     return metrics.text();
   }
 
-  /** Resolves when the signal has aborted. What is applied stays. */
+  /** Resolves when the signal has aborted. The applied topics and pipelines remain. */
   async run(): Promise<void> {
     const { signal, intervalMs } = this.#options;
     // The clock's timers do not keep a process alive, and while the API server is away nothing else does.
@@ -71,7 +74,7 @@ export class Operator {
       const resources = this.#resources.all;
       if (resources !== undefined) await this.#writeStatuses(await this.#apply(resources));
       this.#roundEndedMs = performance.now();
-      // Many changes in a row make one round. Agents report a new version within moments.
+      // The pause merges a burst of changes into one reconciliation. Agents report a new version within moments.
       await sleep(nodeClock, intervalMs / 10, signal);
       if (resources === undefined || this.#countOf('Starting') > 0) continue;
       await withAnySignal([signal, this.#changed.signal], (over) => sleep(nodeClock, intervalMs * 0.9, over));

@@ -17,7 +17,7 @@ export interface Resource {
     readonly creationTimestamp: string;
     readonly deletionTimestamp?: string | undefined;
   };
-  /** Null if it has more than `specBytesMax`. */
+  /** The spec is null if it has more than `specBytesMax`. */
   readonly spec?: unknown;
   readonly status?: Status | undefined;
 }
@@ -53,7 +53,7 @@ type WatchEvent =
 
 export const specBytesMax = 15 * 1024;
 const resourcesMax = 5000;
-/** A page of objects as large as etcd takes them still fits into one answer. */
+/** Even a page of the largest objects that etcd accepts fits into one response. */
 const pageSize = 16;
 /** A watch that has silently died is replaced after this time. */
 const watchMs = 5 * 60_000;
@@ -69,7 +69,7 @@ export class Resources {
   readonly #url: string;
   readonly #api: JsonApi;
   readonly #onChange: () => void;
-  /** Undefined until a list is complete, and after a failure. */
+  /** The map is undefined until a list is complete, and after a failure. */
   #known: Map<string, Resource> | undefined;
 
   /** @param onChange not called for a change of the status alone */
@@ -80,7 +80,10 @@ export class Resources {
     this.problem = new Problem(logger, { begins: 'the API server cannot be queried', ends: 'the API server answers' });
   }
 
-  /** The oldest first. Undefined while they are not known, which must never be taken for "there are none". */
+  /**
+   * All resources, oldest first, or undefined while they are not known. Callers must never treat undefined as an empty
+   * list.
+   */
   get all(): Resource[] | undefined {
     if (this.#known === undefined) return undefined;
     const order = (resource: Resource): string => `${resource.metadata.creationTimestamp} ${keyOf(resource)}`;
@@ -151,7 +154,7 @@ export class Resources {
   }
 }
 
-/** Keeps only what is needed: annotations and managed fields can be large. */
+/** Keeps only the fields in use, because annotations and managed fields can be large. */
 function put(known: Map<string, Resource>, object: Resource): void {
   const { namespace, name, generation, resourceVersion, creationTimestamp, deletionTimestamp } = object.metadata;
   const { spec = {}, status } = object;

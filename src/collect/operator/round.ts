@@ -1,6 +1,7 @@
 /**
- * One round: brings Logboom in line with all resources. It compares whole states, so it needs no finalizer, which would keep a
- * namespace from being deleted while Logboom is down, and it makes up for whatever happened while the operator was away.
+ * One reconciliation brings Logboom in line with all resources. It compares whole states, so it needs no finalizer,
+ * which would keep a namespace from being deleted while Logboom is down, and it makes up for whatever happened while
+ * the operator was away.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { messageOf } from '../../lib/base/problem.js';
@@ -20,7 +21,7 @@ export interface RoundOptions {
   readonly signal: AbortSignal;
   /** The group of agents that runs the pipelines. */
   readonly group: string;
-  /** For the containers that no resource selects. */
+  /** The topic for the containers that no resource selects. */
   readonly restTopic?: string | undefined;
   /** The retention of a new topic whose resource names none. */
   readonly retentionAgeMs: number;
@@ -35,7 +36,7 @@ export class Round {
   readonly #options: RoundOptions;
   readonly #pipelines = new Map<string, PipelineInfo>();
   readonly #topics = new Map<string, TopicInfo>();
-  /** By topic: the resources of this round that are in force, and what they set. */
+  /** The resources that are in force for each topic, and the settings that they give. */
   readonly #claims = new Map<string, { readonly name: string; readonly settings: TopicSpec }[]>();
   readonly #counts = new Map<string, number>();
 
@@ -71,7 +72,7 @@ export class Round {
     return outcomes;
   }
 
-  /** After `apply`, so that it takes no container from a resource that is there already. */
+  /** Call this after `apply`, so that the catch-all pipeline takes no container from an existing resource. */
   async applyRest(): Promise<void> {
     const { group, restTopic } = this.#options;
     if (restTopic !== undefined) await this.#store(restPipeline(group, restTopic));
@@ -82,7 +83,7 @@ export class Round {
     const { namespace, name } = resource.metadata;
     const count = (this.#counts.get(namespace) ?? 0) + 1;
     this.#counts.set(namespace, count);
-    // One that runs already stays in force, although the limit is lowered or creation times are equal.
+    // A pipeline that already runs stays in force, even if the limit is lowered or creation times are equal.
     if (count > perNamespaceMax && !this.#pipelines.has(pipelineName(group, keyOf(resource)))) {
       const message = `a namespace has at most ${perNamespaceMax} LogPipelines; delete or merge some`;
       return { reason: 'LimitReached', message };
@@ -124,7 +125,7 @@ export class Round {
     let topic =
       this.#topics.get(name) ??
       (await client.topics.create(name, { ...settings, retentionAgeMs, ifNotExists: true, signal }));
-    // Shards cannot be taken away, so the number is a least one.
+    // Shards cannot be removed, so the spec's number is a minimum.
     const next = { ...settings, shards: Math.max(settings.shards ?? 1, topic.shardCount) };
     const present = { ...topic, shards: topic.shardCount };
     if (settingNames.some((key) => next[key] !== undefined && next[key] !== (present[key] ?? 0))) {

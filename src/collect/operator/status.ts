@@ -1,4 +1,7 @@
-/** The status of a LogPipeline, from what became of its spec and from the agents' heartbeats. Pure. */
+/**
+ * Derives the status of a LogPipeline from the outcome of applying its spec and from the agents' heartbeats, without
+ * I/O.
+ */
 import type { AgentInfo, PipelineInfo } from '../../client/index.js';
 import type { Condition, Resource, Status } from './resources.js';
 
@@ -30,7 +33,7 @@ export const reasons = [
 const errorsMax = 10;
 const messageLengthMax = 1000;
 
-/** It has no times but that of the last transition, so an unchanged state writes nothing. */
+/** The status has no times but that of the last transition, so an unchanged state writes nothing. */
 export function statusOf(resource: Resource, outcome: Outcome, agents: readonly AgentInfo[], now: Date): Status {
   const { failure, pipeline } = outcome;
   const heard = agents.filter(({ silent }) => !silent);
@@ -65,7 +68,7 @@ export function statusOf(resource: Resource, outcome: Outcome, agents: readonly 
   };
 }
 
-/** While Logboom cannot be asked, names stay and the agents are not known. */
+/** Returns the status while Logboom is unreachable, which keeps the names and drops the agents' reports. */
 export function unknownStatus(resource: Resource, message: string, now: Date): Status {
   const { agents: _agents, errors: _errors, ...names } = resource.status ?? {};
   return { ...names, ...withVerdict(resource, { status: 'Unknown', reason: 'ServerError', message }, now) };

@@ -1,6 +1,7 @@
 /**
- * What a LogPipeline asks of Logboom. Namespaces are kept apart here: every name and the selector are made from the resource's
- * namespace, which has no dot, underscore or wildcard, and only the fields named here are passed on.
+ * Derives the desired state in Logboom from a LogPipeline. Namespaces are kept apart here: every name and the selector
+ * are made from the resource's namespace, which has no dot, underscore or wildcard, and only the fields named here are
+ * passed on.
  */
 import { createHash } from 'node:crypto';
 import { mapSettings, topicSettingNames, topicSettings } from '../../lib/base/topic-settings.js';
@@ -40,7 +41,7 @@ const ownerLabel = 'log_pipeline';
 const reservedLabels = [ownerLabel, 'host', 'namespace', 'pod', 'image'];
 const shardsMax = 16;
 const pipelineNameLengthMax = 100;
-/** Leaves room in a pipeline's name for what tells resources apart. */
+/** The limit leaves space in a pipeline's name for the part that distinguishes resources. */
 export const groupLengthMax = 63;
 
 const onlyContainers = 'a LogPipeline collects only the containers of its namespace';
@@ -59,7 +60,7 @@ const specKeys = [
   'mask',
 ] as const;
 
-/** Whole names are shorter than cut ones, so that no resource can be named to take another's. */
+/** Full names are shorter than truncated ones, so no resource can be named to collide with another's pipeline. */
 export function pipelineName(group: string, key: string): string {
   const name = `${group}.${key.replace('/', '_')}`;
   if (name.length < pipelineNameLengthMax) return name;
@@ -74,7 +75,7 @@ export function restPipeline(group: string, topic: string): Wanted {
 
 const restName = (group: string): string => `${group}_rest`;
 
-/** Whether the operator of this group made it. A renamed copy is its maker's. */
+/** Returns whether the operator of this group created the pipeline. A renamed copy belongs to the user who made it. */
 export function isOwn(group: string, { name, definition }: PipelineInfo): boolean {
   const key = (definition?.['labels'] as Readonly<Record<string, unknown>> | null | undefined)?.[ownerLabel];
   return name === restName(group) || (typeof key === 'string' && name === pipelineName(group, key));

@@ -1,4 +1,4 @@
-/** The settings of alerts. Part of the table in settings.ts. */
+/** The settings of alerts. */
 import { durationMs, file, labelPairs, locations, text } from './setting-kinds.js';
 
 const secretFile = (urls: string): ReturnType<typeof file> =>

@@ -1,4 +1,4 @@
-/** The settings of reading history that only the snapshot repository has. Part of the table in settings.ts. */
+/** The settings for reading history that only the snapshot repository has. */
 import { bytes, integer } from './setting-kinds.js';
 import { mib } from './setting-units.js';
 

@@ -1,4 +1,4 @@
-/** The settings of exports. Part of the table in settings.ts. */
+/** The settings of exports. */
 import { integer, locations } from './setting-kinds.js';
 
 export const exportSettings = {

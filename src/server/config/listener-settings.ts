@@ -1,9 +1,9 @@
-/** The settings of the listeners for senders, and of what they share. Part of the table in settings.ts. */
+/** The settings of the protocol listeners, and of the ingest path and the worker threads that they share. */
 import { bytes, durationMs, file, flag, flagOrAuto, integer, optionalInteger, text } from './setting-kinds.js';
 import type { Setting } from './setting-kinds.js';
 import { gib, kib, mib, minuteMs, secondMs } from './setting-units.js';
 
-/** Where each listens unless told otherwise: so far above the port of gRPC. */
+/** The default port of each listener, as an offset from the gRPC port. */
 export const listenerPortOffsets = { api: 3, kafka: 4, postgres: 5, syslog: 6, lumberjack: 7 } as const;
 export type ListenerName = keyof typeof listenerPortOffsets;
 

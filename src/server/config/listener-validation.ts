@@ -1,4 +1,4 @@
-/** Where the listeners for senders listen, and what is wrong with their settings taken together. */
+/** Derives the addresses of the protocol listeners, and validates their settings against each other. */
 import { isLoopback } from '../../lib/base/address.js';
 import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 import { validateStreamName } from '../../core/streams/index.js';
@@ -8,7 +8,7 @@ import type { ListenerName } from './listener-settings.js';
 import type { Configuration } from './settings.js';
 
 export interface Violation {
-  /** Keys of the settings, all of which the message names. */
+  /** The keys of the settings, all of which the message names. */
   readonly keys: readonly string[];
   readonly message: string;
 }
@@ -72,7 +72,7 @@ function kafkaViolations({ kafka: { advertisedAddress } }: Configuration): Viola
   return [{ keys: ['kafka.advertisedAddress'], message }];
 }
 
-/** Why the listener would not be secured. */
+/** Returns the reasons why the listener would not be secured. */
 export function exposureViolations(configuration: Configuration, name: ListenerName): Violation[] {
   return [
     ...certificateViolations(configuration, name),
@@ -108,7 +108,10 @@ function tokenlessViolations(configuration: Configuration, name: 'syslog' | 'lum
   return found;
 }
 
-/** Beyond loopback a listener is encrypted and knows its senders. Those of syslog and Lumberjack can show a certificate only. */
+/**
+ * A listener beyond loopback must encrypt, and authenticate its senders. Senders of syslog and Lumberjack can present
+ * only a certificate.
+ */
 function certificateViolations(configuration: Configuration, name: ListenerName): Violation[] {
   const { security, tls } = configuration;
   const { host } = listenerAddress(configuration, name);

@@ -12,11 +12,11 @@ import type { Configuration } from './settings.js';
 export interface ConfigurationSources {
   /** A configuration file, YAML or JSON; `path` is for messages. */
   readonly file?: { readonly path: string; readonly text: string } | undefined;
-  /** Environment variables; those that do not begin with `LOGBOOM_` are not looked at. */
+  /** The environment variables. Those that do not begin with `LOGBOOM_` are ignored. */
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
-  /** Arguments, `--port=1` or `--port 1`. */
+  /** The command-line arguments, such as `--port=1` or `--port 1`. */
   readonly flags?: readonly string[] | undefined;
-  /** Applied to every path that is given, for `~`. */
+  /** Expands `~` in each path. */
   readonly expandPath?: ((path: string) => string) | undefined;
 }
 
@@ -83,7 +83,10 @@ export function loadConfiguration(sources: ConfigurationSources = {}): LoadedCon
   return { configuration, origins: new Map([...given].map(([key, { origin }]) => [key, origin])) };
 }
 
-/** The only node of a list that others join by is a node alone: it trims without snapshots, and gets replicas when others come. */
+/**
+ * A node that is alone in a list for auto-join runs as a single node. It trims without snapshots, and gets replicas
+ * when others join.
+ */
 function withoutListOfItself(configuration: Configuration): Configuration {
   const { cluster, nodeId } = configuration;
   const isAlone = cluster.autoJoin && cluster.nodes.every(({ id }) => id === nodeId) && cluster.nodes.length === 1;
@@ -122,7 +125,7 @@ function show(value: unknown): string {
 }
 
 function unknownName(kind: string, written: string, known: Iterable<string>): string {
-  // What all variables begin with is no likeness.
+  // The prefix that all variables share must not count as similarity.
   const prefix = kind === 'variable' ? 'LOGBOOM_' : '';
   const likely = nearestName(
     written.slice(prefix.length),
@@ -215,7 +218,7 @@ function readFlags(flags: readonly string[], given: Map<string, Given>, problems
       problems.push(
         name.startsWith('--') ? unknownName('flag', name, byFlag.keys()) : `argument ${show(name)} is not a flag`,
       );
-      // What follows without dashes is the value of the flag that nobody knows.
+      // A following argument without dashes is the unknown flag's value.
       if (equals < 0 && name.startsWith('--') && !(flags[index + 1] ?? '--').startsWith('--')) index++;
       continue;
     }

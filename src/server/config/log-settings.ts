@@ -1,4 +1,4 @@
-/** The settings of the node's own log. Part of the table in settings.ts. */
+/** The settings of the node's own log. */
 import { logFileLimits, rotationInterval, rotationIntervalRule } from '../../lib/own-logs/limits.js';
 import { bytes, durationMs, file, flag, oneOf } from './setting-kinds.js';
 

@@ -1,13 +1,13 @@
 /** The defaults of budgets and heaps on a node whose memory is limited (`memoryBytes`). */
 const mib = 2 ** 20;
 
-/** Below it, a budget would be less than what the default limits of a batch and a session need. */
+/** With less memory, a budget would be too small for the default limits of a batch and a session. */
 export const memoryBytesMin = 1024 * mib;
 
 /**
- * The most that each setting may be by default. With two threads of each kind, and all the budgets that `read.inFlightBytes` and
- * `coldReads.memoryBytes` set, they add up to three quarters of the memory at most. The rest is for the main thread, the segments that
- * are being built, native libraries and the process that writes log.file.
+ * Returns the cap on each setting's default. With two threads of each kind, and all the budgets that
+ * `read.inFlightBytes` and `coldReads.memoryBytes` set, they add up to three quarters of the memory at most. The rest
+ * is for the main thread, the segments that are being built, native libraries and the process that writes log.file.
  */
 export function memoryBudgets(memoryBytes: number): ReadonlyMap<string, number> {
   const part = (divisor: number): number => Math.floor(memoryBytes / divisor / mib) * mib;
@@ -22,7 +22,7 @@ export function memoryBudgets(memoryBytes: number): ReadonlyMap<string, number> 
     // A build holds a few times as much.
     ['sealing.segmentBytes', part(64)],
     ['query.concurrent', Math.floor(memoryBytes / (512 * mib))],
-    // One statement gets the whole quarter, until that has room for two of the default size.
+    // One statement gets the whole quarter, until that is enough for two of the default size.
     ['sql.memoryBytes', part(4)],
     ['sql.concurrent', Math.max(1, Math.floor(part(4) / (1024 * mib)))],
   ]);

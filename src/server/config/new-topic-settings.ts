@@ -1,4 +1,4 @@
-/** The settings of topics that are created without their own. Part of the table in settings.ts. */
+/** The defaults for topics that are created without settings of their own. */
 import { topicShardsMax } from '../../lib/base/shards.js';
 import { bytes, durationMs, integer, oneOf } from './setting-kinds.js';
 import { dayMs } from './setting-units.js';

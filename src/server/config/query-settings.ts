@@ -1,4 +1,4 @@
-/** The settings of search. Part of the table in settings.ts. */
+/** The settings of search. */
 import { bytes, durationMs, integer } from './setting-kinds.js';
 import { gib, kib, mib, minuteMs } from './setting-units.js';
 

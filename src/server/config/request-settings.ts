@@ -2,7 +2,7 @@
 import { bytes, durationMs, integer } from './setting-kinds.js';
 import { gib, kib, mib, minuteMs, secondMs } from './setting-units.js';
 
-/** Between nodes an entry of the log travels in one frame, which has 64 MiB at most, with all that is around the batch. */
+/** A log entry travels between nodes in one frame of at most 64 MiB, which includes the overhead around the batch. */
 const largestBatchBytes = 63 * mib;
 
 export const requestSettings = {

@@ -1,4 +1,4 @@
-/** The settings of sealing. Part of the table in settings.ts. */
+/** The settings of sealing. */
 import { bytes, durationMs, flag, integer } from './setting-kinds.js';
 import { dayMs, kib, mib } from './setting-units.js';
 

@@ -4,7 +4,7 @@ const serviceLink = /_(SERVICE_HOST|SERVICE_PORT(_[A-Z0-9_]+)?|PORT_\d+_(TCP|UDP
 
 /**
  * A Service named `logboom` or `logboom-http` brings `LOGBOOM_PORT` or `LOGBOOM_HTTP_PORT`, which are settings as well.
- * There the value, `tcp://10.0.0.1:7400`, and the Service's other variables tell that no user has set it.
+ * There the value, `tcp://10.0.0.1:7400`, and the Service's other variables show that no user has set it.
  */
 export function isServiceLink(name: string, environment: Readonly<Record<string, string | undefined>>): boolean {
   if (serviceLink.test(name)) return true;

@@ -4,13 +4,13 @@ import { settings, type SettingTree } from './settings.js';
 
 /** A setting with its names in all sources. */
 export interface SettingEntry {
-  /** `wal.segmentBytes` */
+  /** The key in the configuration file, such as `wal.segmentBytes`. */
   readonly key: string;
-  /** `--wal-segment-bytes` */
+  /** The flag, such as `--wal-segment-bytes`. */
   readonly flag: string;
   /** A shorter flag that means the same. */
   readonly shortFlag?: string;
-  /** `LOGBOOM_WAL_SEGMENT_BYTES` */
+  /** The environment variable, such as `LOGBOOM_WAL_SEGMENT_BYTES`. */
   readonly variable: string;
   readonly setting: Setting<unknown>;
 }

@@ -1,10 +1,10 @@
-/** What one setting is made of, and the kinds of values there are. */
+/** The definition of a setting, and a constructor for each kind of value. */
 import { z } from 'zod';
 import { formatBytes, formatDurationMs, parseBoolean, parseBytes, parseDurationMs } from '../../lib/base/units.js';
 import type { Quantity } from '../../lib/base/units.js';
 
 export interface Setting<Value> {
-  /** Takes what a file, a flag or a variable gives; answers the value or issues that say what is wrong with it. */
+  /** Parses the input from a file, a flag or a variable into the value, or into issues that describe the problem. */
   readonly schema: z.ZodType<Value>;
   readonly description: string;
   readonly default: Value;
@@ -14,9 +14,9 @@ export interface Setting<Value> {
   readonly defaultText: string;
   /** A flag without a value means true. */
   readonly isSwitch: boolean;
-  /** `~` at its beginning is the home directory. */
+  /** Whether the value is a path, in which a leading `~` is the home directory. */
   readonly isPath?: boolean;
-  /** No message quotes its value. */
+  /** Whether messages must not quote the value. */
   readonly isSecret?: boolean;
 }
 
@@ -88,12 +88,12 @@ function parseInteger(raw: string): Quantity {
   return isWhole ? Number(raw) : { problem: 'is not a whole number' };
 }
 
-/** A count or an id. */
+/** Defines a count or an id. */
 export function integer(options: Common<number> & { min: number; max: number }): Setting<number> {
   return quantity('number', parseInteger, String, options);
 }
 
-/** A count or a port that is worked out from other settings while it is not set. */
+/** Defines a count or a port that is derived from other settings while it is not set. */
 export function optionalInteger(
   options: Common<number | undefined> & { min: number; max: number; defaultText: string },
 ): Setting<number | undefined> {
@@ -133,7 +133,7 @@ export function flagOrAuto(options: Common<boolean | 'auto'>): Setting<boolean |
   return make(form, parsed(parse, form), options, String(options.default), true);
 }
 
-/** A word, in any case; `synonyms` are what other programs call the same. */
+/** Defines a case-insensitive choice of one word. `synonyms` has the words that other programs use for the same values. */
 export function oneOf<const Value extends string>(
   values: readonly Value[],
   options: Common<Value> & { synonyms?: Readonly<Record<string, NoInfer<Value>>> },
@@ -144,7 +144,7 @@ export function oneOf<const Value extends string>(
   return make(form, parsed(parse, `one of ${form}`), options, options.default);
 }
 
-/** Text without control characters; `lengthMax` in characters. */
+/** Defines a text without control characters. `lengthMax` counts characters. */
 export function text(
   options: Common<string> & { min?: number; lengthMax?: number; isPath?: boolean },
 ): Setting<string> {
@@ -159,13 +159,16 @@ export function text(
   return { ...make('text', parsed(parse, expected), options, defaultText), isPath };
 }
 
-/** A path; relative ones start at the working directory. Empty: none. */
+/** Defines a path. A relative path starts at the working directory, and an empty one means no file. */
 export function file(options: { readonly description: string; readonly defaultText?: string }): Setting<string> {
   const setting = text({ default: '', lengthMax: 1024, defaultText: 'none', isPath: true, ...options });
   return { ...setting, form: 'file' };
 }
 
-/** Some of a few words: a list in a file, comma-separated elsewhere; `true` stands for all of them and `false` for none. */
+/**
+ * Defines a subset of a few words: a list in a file, comma-separated elsewhere; `true` stands for all of them and
+ * `false` for none.
+ */
 export function someOf<const Value extends string>(
   values: readonly Value[],
   options: Common<readonly Value[]>,
@@ -183,7 +186,7 @@ export function someOf<const Value extends string>(
   return make(`some of ${values.join(' ')}`, schema, options, 'none', true);
 }
 
-/** `HOST:PORT` items: a list in a file, comma-separated elsewhere. */
+/** Defines `HOST:PORT` items: a list in a file, comma-separated elsewhere. */
 export function addresses(options: Common<readonly string[]> & { defaultText: string }): Setting<readonly string[]> {
   const schema = z.union([scalar, z.array(scalar).max(64)]).transform((raw, context): readonly string[] => {
     const items = (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim());
@@ -195,7 +198,7 @@ export function addresses(options: Common<readonly string[]> & { defaultText: st
   return make('HOST:PORT, ...', schema, options, options.defaultText);
 }
 
-/** URLs: a list in a file, comma-separated elsewhere. Their form is checked with the whole configuration. */
+/** Defines URLs: a list in a file, comma-separated elsewhere. Their form is checked with the whole configuration. */
 export function locations(options: Common<readonly string[]>): Setting<readonly string[]> {
   const schema = z
     .union([scalar, z.array(scalar).max(64)])
@@ -204,7 +207,7 @@ export function locations(options: Common<readonly string[]>): Setting<readonly 
   return make('URL, ...', schema, options, 'none');
 }
 
-/** A map in a file, comma-separated `NAME=VALUE` elsewhere. */
+/** Defines labels: a map in a file, comma-separated `NAME=VALUE` elsewhere. */
 export function labelPairs(
   options: Common<Readonly<Record<string, string>>>,
 ): Setting<Readonly<Record<string, string>>> {
@@ -228,11 +231,11 @@ export function labelPairs(
 /** A node as `cluster.nodes` names it. */
 export interface ListedNode {
   readonly id: number;
-  /** `HOST:PORT` of its links. */
+  /** The `HOST:PORT` of the node's peer port. */
   readonly linkAddress: string;
 }
 
-/** `ID@HOST:PORT` items, answered by id: a list in a file, comma-separated elsewhere. */
+/** Defines `ID@HOST:PORT` items, sorted by id: a list in a file, comma-separated elsewhere. */
 export function listedNodes(options: Common<readonly ListedNode[]>): Setting<readonly ListedNode[]> {
   const schema = z.union([scalar, z.array(scalar).max(64)]).transform((raw, context): readonly ListedNode[] => {
     const items = (Array.isArray(raw) ? raw : String(raw).split(',')).map((item) => String(item).trim());

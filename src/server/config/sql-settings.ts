@@ -1,4 +1,4 @@
-/** The settings of SQL. Part of the table in settings.ts. */
+/** The settings of SQL. */
 import { bytes, durationMs, integer } from './setting-kinds.js';
 import { gib, mib, minuteMs } from './setting-units.js';
 

@@ -1,4 +1,4 @@
-/** Settings that are right by themselves and wrong together. */
+/** Finds settings that are valid individually, but contradict each other. */
 import path from 'node:path';
 import { formatAddress, isEverywhere, isLoopback, withoutBrackets } from '../../lib/base/address.js';
 import { formatBytes } from '../../lib/base/units.js';
@@ -9,7 +9,10 @@ import { listenerViolations } from './listener-validation.js';
 import type { Violation } from './listener-validation.js';
 import { settings, type Configuration } from './settings.js';
 
-/** What an entry of the log takes besides the batch's own bytes: command header, frame header, padding, commit group. */
+/**
+ * The space that an entry of the log takes besides the batch's own bytes: command header, frame header, padding, commit
+ * group.
+ */
 export const entryOverheadBytes = 64 * 1024;
 
 const quantityRules: readonly {
@@ -70,7 +73,7 @@ const quantityRules: readonly {
   },
 ];
 
-/** Everything that contradicts; empty when the configuration holds together. */
+/** Returns all contradictions, which are none for a consistent configuration. */
 export function findViolations(configuration: Configuration): Violation[] {
   const found: Violation[] = [];
   for (const { smaller, larger, slackBytes = 0, share = 1, because } of quantityRules) {
@@ -137,7 +140,7 @@ function logViolations({ log, security, dataDir }: Configuration): Violation[] {
         'log.topic and security.tokensFile are set: put a token that may append to logboom.server into a file and set log.tokenFile',
     });
   }
-  // A new data directory must be empty, and the log is there first.
+  // A new data directory must be empty, and the log file would be created first.
   if (log.file !== '' && path.resolve(log.file).startsWith(path.join(path.resolve(dataDir), path.sep))) {
     found.push({
       keys: ['log.file', 'dataDir'],
@@ -199,14 +202,14 @@ function diskViolations({ disk, stateStore }: Configuration): Violation[] {
 }
 
 /**
- * The value of `snapshots.keepHourly`. By default `snapshots.keep` spans as many hours as it did when snapshots were
- * hourly. Whoever sets their frequency has chosen the span too.
+ * Returns the value of `snapshots.keepHourly`. By default `snapshots.keep` spans as many hours as it did when snapshots
+ * were hourly. A user who sets their frequency has chosen the span too.
  */
 export function hoursKeptOf({ snapshots }: Pick<Configuration, 'snapshots'>): number {
   return snapshots.keepHourly ?? (snapshots.maxAgeMs === settings.snapshots.maxAgeMs.default ? snapshots.keep : 0);
 }
 
-/** What `trim.mode` auto stands for. */
+/** Returns `trim.mode`, with `auto` resolved. */
 export function trimModeOf({ trim, cluster, snapshots }: Configuration): 'archived' | 'persisted' | 'none' {
   if (trim.mode !== 'auto') return trim.mode;
   return isListed({ cluster }) || snapshots.repository !== '' ? 'archived' : 'persisted';
@@ -256,7 +259,7 @@ function exportViolations(configuration: Configuration): Violation[] {
   });
 }
 
-/** A listener that other machines can reach is secured, or the configuration says that it need not be. */
+/** A listener that other machines can reach must be secured, unless the configuration says that it need not be. */
 function securityViolations(configuration: Configuration): Violation[] {
   return [
     ...incompleteFiles(configuration),
@@ -266,7 +269,7 @@ function securityViolations(configuration: Configuration): Violation[] {
   ];
 }
 
-/** Whether links are mutual TLS. */
+/** Returns whether peer connections use mutual TLS. */
 export const hasLinkTls = ({ cluster }: Configuration): boolean => cluster.linkCertificateFile !== '';
 
 function incompleteFiles({ tls, cluster }: Configuration): Violation[] {
@@ -349,24 +352,24 @@ function linkViolations(configuration: Configuration): Violation[] {
   ];
 }
 
-/** All founders vote in the metadata group, and a group of more voters is slower without being safer. */
+/** All initial members vote in the metadata group, and a group of more voters is slower without being safer. */
 const nodesMax = 7;
-/** Fewer heartbeats an election timeout, and one that is late starts an election. */
+/** With fewer heartbeats per election timeout, one late heartbeat would start an election. */
 const heartbeatsPerElectionMin = 3;
 
-/** Any one of them can be lost; each more costs every append another copy. */
+/** Three replicas survive the loss of any one, and each further replica costs every append another copy. */
 const replicationFactorDefault = 3;
 
 const linkPortOffset = 2;
 const portMax = 65_535;
 
-/** One of several nodes, or to become one of them. */
+/** Returns whether the node is configured to form or join a cluster of several nodes. */
 export const isListed = ({ cluster }: Pick<Configuration, 'cluster'>): boolean =>
   cluster.nodes.length > 0 || cluster.join.length > 0;
 
 /**
- * Where links listen; undefined: nowhere, and no other node can join. A node that was started alone listens for them unasked
- * where that gives nobody more than its gRPC port does. Port 0: any free one.
+ * Returns the listen address for peer connections, or undefined if there is none, in which case no other node can join.
+ * A single node listens by default only where that exposes no more than its gRPC port does. Port 0 means any free port.
  */
 export function linkListenAddress(
   configuration: Configuration,
@@ -383,7 +386,10 @@ export function linkListenAddress(
   return isAskedFor || isSecured || isOpenAnyway ? address : undefined;
 }
 
-/** Where other nodes find the links of this one: as the list says, else where it says itself; empty: not known before it listens. */
+/**
+ * Returns the address at which other nodes reach this node's peer port: its entry in `cluster.nodes`, or else one
+ * derived from its own settings. The result is empty if the address is not known before the node listens.
+ */
 export function advertisedLinkAddress(configuration: Configuration, advertised: readonly string[] = []): string {
   const { cluster, nodeId } = configuration;
   const listed = cluster.nodes.find(({ id }) => id === nodeId);
@@ -395,7 +401,10 @@ export function advertisedLinkAddress(configuration: Configuration, advertised: 
   return formatAddress(isEverywhere(host) && first !== '' ? first.slice(0, first.lastIndexOf(':')) : host, port);
 }
 
-/** What a cluster is formed with; of a node alone, what it is to have when others have joined it. */
+/**
+ * Returns the replication factor with which a cluster is formed, or which a single node will have when others have
+ * joined it.
+ */
 export function replicationFactorOf({ cluster }: Configuration): number {
   const { nodes, replicationFactor } = cluster;
   return replicationFactor ?? Math.min(replicationFactorDefault, nodes.length === 0 ? Infinity : nodes.length);
@@ -421,7 +430,7 @@ function listViolations({ cluster, nodeId }: Configuration): Violation[] {
     const twice = values.find((value, index) => values.indexOf(value) !== index);
     if (twice !== undefined) complain(`cluster.nodes has ${property === 'id' ? 'node' : 'address'} ${twice} twice`);
   }
-  // It forms no cluster, so the list only tells it whom to ask.
+  // This node forms no cluster, so the list only names the nodes to join through.
   if (cluster.autoJoin && !nodes.some(({ id }) => id === nodeId)) return found;
   if (nodes.length === 1) complain('cluster.nodes has one node: leave it out for a single node, or list three or more');
   if (nodes.length > nodesMax) complain(`cluster.nodes has ${nodes.length} nodes; the maximum is ${nodesMax}`);

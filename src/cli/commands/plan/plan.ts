@@ -140,7 +140,7 @@ ${localText(workload, isTiered)}${plural(nodes, 'node')}, replication factor ${r
 `;
 }
 
-/** Bytes per second, of `5MB/s` or `200GB/day`. */
+/** Parses a rate such as `5MB/s` or `200GB/day` into bytes per second. */
 function rateArgument(text: string): number {
   const [, size, time] = /^([^/]+)\/\s*(\d*\s*[a-z]+)\s*$/i.exec(text) ?? [];
   if (size === undefined || time === undefined)

@@ -1,40 +1,40 @@
-/** How large the volumes of a cluster must be. docs/operate/plan.md explains each term. */
+/** Calculates how large the volumes of a cluster must be. docs/operate/plan.md explains each term. */
 import { hoursKeptOf, type Configuration } from '../../../server/config/index.js';
 import { segmentWeightOf } from '../../../services/query/common/segments.js';
 
 export interface Workload {
-  /** Before compression, to the whole cluster. */
+  /** The rate at which the whole cluster receives logs, before compression. */
   readonly bytesPerSecond: number;
   readonly retentionMs: number;
   /** The local limits of all topics; 0 sets none. */
   readonly localAgeMs?: number;
   readonly localBytes?: number;
-  /** Bytes that are sent for each byte that is stored. */
+  /** The number of bytes that are sent for each byte that is stored. */
   readonly compression: number;
   readonly nodes: number;
   readonly replicationFactor: number;
-  /** That share the rate evenly. */
+  /** The number of shards that share the rate evenly. */
   readonly shards: number;
   /** How long the repository may be down. */
   readonly outageMs: number;
 }
 
 export interface Volume<Part extends string> {
-  /** Bytes. */
+  /** The size of each part, in bytes. */
   readonly parts: Readonly<Record<Part, number>>;
   readonly neededBytes: number;
-  /** With a tenth for the file system, in whole GiB. */
+  /** The size to provision. It leaves a tenth for the file system, and is rounded up to whole GiB. */
   readonly volumeBytes: number;
 }
 
 export interface Volumes {
-  /** Of each node. */
+  /** The data volume of each node. */
   readonly data: Volume<
     'records' | 'searchIndex' | 'deleted' | 'wal' | 'outage' | 'unarchived' | 'cache' | 'install' | 'lowWaterMark'
   >;
-  /** Of each node. */
+  /** The log volume of each node. */
   readonly logs: Volume<'files'>;
-  /** In place of those, one for all nodes. */
+  /** A single log volume for all nodes, as an alternative to `logs`. */
   readonly sharedLogs: Volume<'files'>;
   readonly snapshots: Volume<'records' | 'obsolete'>;
   /** Whether any history leaves the disks before retention deletes it. */
@@ -48,9 +48,12 @@ const minuteMs = 60_000;
 const searchIndexShare = 1.5;
 /** Sealed segments replace the records in the state store. Records that are kept no longer than this are not sealed. */
 const unsealedRetentionMs = 10 * minuteMs;
-/** From the append that fills a segment until its batches have given back their space. */
+/** The time from the append that fills a segment until the space of its batches is freed. */
 const releaseMs = minuteMs;
-/** Of each shard: the oldest segment stays until its last record is deleted, and merged ones stay for searches that read them. */
+/**
+ * Each shard has this many extra segments: the oldest segment stays until its last record is deleted, and merged ones
+ * stay for searches that read them.
+ */
 const spareSegments = 2;
 /** Blob files are compacted when a quarter of them is garbage. */
 const garbageShare = 1 / 3;
@@ -61,7 +64,7 @@ const quietFlushIntervals = 36;
 const scheduleJitter = 1.2;
 /** Snapshots that are due by age follow each other at about this share of `snapshots.maxAgeMs`. */
 const ageShare = 0.8;
-/** Of one snapshot, with the wait for its turn. */
+/** The time that one snapshot takes, including its wait in the queue. */
 const snapshotMs = minuteMs;
 /** A snapshot uploads chunks below 4 MiB again: the newest, which has half of that on average, and those thinned by retention. */
 const rewrittenBytes = 3 * mib;
@@ -125,7 +128,10 @@ export function planVolumes(workload: Workload, configuration: Configuration): V
   };
 }
 
-/** How long local limits let a record stay on a disk. Its segment must fill, and a snapshot must name it, before it can leave. */
+/**
+ * Returns how long local limits let a record stay on a disk. Its segment must fill, and a snapshot must name it, before
+ * it can leave.
+ */
 function onDiskMs(workload: Workload, { sealing }: Configuration, snapshotEveryMs: number): number {
   const { localAgeMs = 0, localBytes = 0, bytesPerSecond, compression, shards } = workload;
   const shardRate = bytesPerSecond / compression / shards / 1000;

@@ -1,4 +1,4 @@
-/** ListStreams over all partitions of the cluster: of those that have no replica here, nodes that lead them are asked. */
+/** Serves ListStreams for the whole cluster. Partitions without a replica here are listed by the nodes that lead them. */
 import { readLimits } from '../../../core/streams/index.js';
 import { isListed, streamsPageToken } from './list-streams.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
@@ -17,7 +17,7 @@ export interface AllStreamsParts {
   readonly remote: RemoteCalls;
   /** The partitions of streams that have no replica here. */
   readonly elsewhere: () => readonly PartitionId[];
-  /** Those of the replicas here. */
+  /** Lists the streams of the replicas on this node. */
   readonly local: ListStreams;
 }
 
@@ -37,7 +37,7 @@ interface Question {
   readonly id: PartitionId;
   readonly request: ListStreamsRequest;
   readonly context: CallContext;
-  /** By node: it answers for all that it has. */
+  /** The request to each node, keyed by node id. One response covers all of that node's partitions. */
   readonly asked: Map<number, Promise<ListStreamsResponse>>;
 }
 
@@ -52,7 +52,7 @@ function askLeader(parts: AllStreamsParts, { id, request, context, asked }: Ques
       remote: (node) => {
         const answer = asked.get(node.nodeId) ?? askNode(parts, node, id, { request, context });
         asked.set(node.nodeId, answer);
-        // Asked again, it shall be asked anew.
+        // A failed request is forgotten, so that a retry sends a new one.
         answer.catch(() => asked.delete(node.nodeId));
         return answer;
       },
@@ -68,7 +68,7 @@ async function askNode(
 ): Promise<ListStreamsResponse> {
   const { path, request: requestCodec, response } = methods.ListStreams;
   const { signal, deadlineUnixMs, authorization } = context;
-  // The node answers for all of its partitions, whoever leads this one meanwhile.
+  // The node responds for all of its partitions, whoever leads this one meanwhile.
   const call = {
     path,
     partitionId,

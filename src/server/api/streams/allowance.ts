@@ -1,18 +1,24 @@
-/** What one rate limit still allows: a token bucket that may be in debt, so that a batch of any size gets through. */
+/**
+ * The remaining allowance of one rate limit: a token bucket that may be in debt, so that a batch of any size gets
+ * through.
+ */
 import type { Clock } from '../../../lib/base/ports/clock.js';
 
-/** An idle sender saves up the bytes of so long. */
+/** An idle sender accumulates at most this much time's worth of bytes. */
 const burstMs = 1000;
-/** A sender whose turn is forgotten only waits once more. */
+/** A sender whose queue position is forgotten only waits once more. */
 const turnsMax = 10_000;
 const sweepSizeMin = 1024;
 
 export class Allowance {
   readonly bytesPerSecond: number;
   readonly #clock: Clock;
-  /** When all that was taken is paid for. */
+  /** The time at which all bytes taken so far are paid for. */
   #paidAtMs = -Infinity;
-  /** By sender: when the debt is paid that it has met. Others may have added to it by then, and must not starve it. */
+  /**
+   * Each sender's queue position, as the time at which the debt that it met is paid. Others may add to the debt by
+   * then, and must not starve it.
+   */
   readonly #turns = new Map<string, number>();
 
   constructor(clock: Clock, bytesPerSecond: number) {
@@ -20,7 +26,7 @@ export class Allowance {
     this.bytesPerSecond = bytesPerSecond;
   }
 
-  /** It is as good as a new one. */
+  /** Whether the bucket is full, and therefore equivalent to a new one. */
   get isRested(): boolean {
     return this.#paidAtMs + burstMs <= this.#clock.monotonicMs();
   }
@@ -33,7 +39,7 @@ export class Allowance {
     return (this.debtMs() * this.bytesPerSecond) / 1000;
   }
 
-  /** Gives the sender a turn, if it has none. */
+  /** Returns how long the sender must wait, and gives it a queue position if it has none. */
   waitMsOf(sender: string): number {
     const debtMs = this.debtMs();
     if (this.#turns.size >= (debtMs === 0 ? 1 : turnsMax)) this.#turns.clear();

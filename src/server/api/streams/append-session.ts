@@ -1,12 +1,12 @@
 /**
- * One AppendSession: appends pipelined on a stream of messages.
+ * Serves one AppendSession, which pipelines appends on a stream of messages.
  *
- * - Answers go out in the order of the requests, one each; a refused append is answered and does not end the session.
- *   Appends that came in one message are answered in one.
- * - In flight is an append from its arrival until its answer has left for the network, so that a client that sends and
- *   does not read is held back as well. At the limits the session is not read from, and the adapter's flow control holds back
- *   the client.
- * - Batches are verified side by side and proposed in the order received.
+ * - Each request gets one response, in the order of the requests. A refusal does not end the session. Appends that came
+ *   in one message get their responses in one message.
+ * - An append counts as in flight from its arrival until its response has left for the network, so a client that sends
+ *   without reading is held back too. At the limits the session stops reading, and the adapter's flow control holds the
+ *   client back.
+ * - Batches are verified concurrently, and proposed in the order received.
  */
 import { setMaxListeners } from 'node:events';
 import { decodeAppendSessionRequest, decodeSessionAppend, messageAppendsMax } from '../wire/requests.js';
@@ -17,7 +17,10 @@ import type { CallContext, MessageWriter } from '../common/context.js';
 export interface AppendSessionOptions {
   readonly inFlightBytesMax: number;
   readonly inFlightItemsMax: number;
-  /** Aborts when the node drains: nothing more is read, what is in flight is answered, and the session ends. */
+  /**
+   * The signal aborts when the node drains. The session then stops reading, responds to the appends in flight, and
+   * ends.
+   */
   readonly drain: AbortSignal;
 }
 
@@ -57,7 +60,7 @@ class AppendSession {
   readonly #appendsMax: number;
   /** Settles when the newest append, and all before it, were proposed or refused. */
   #proposed: Promise<void> = Promise.resolve();
-  /** Settles when the newest answer was written. */
+  /** Settles when the newest response was written. */
   #answered: Promise<void> = Promise.resolve();
   #owesAppendsMax: boolean;
   #bytes = 0;
@@ -73,13 +76,14 @@ class AppendSession {
     this.#appends = appends;
     this.#options = options;
     this.#appendsMax = Math.min(messageAppendsMax, options.inFlightItemsMax);
-    // A node that forwards relays answers as they are: an older one would promise its client what it cannot take.
+    // A forwarding node relays responses unchanged, so an older one would announce a limit to its client that it cannot
+    // handle.
     this.#owesAppendsMax = !context.isForwarded;
   }
 
   run(): Promise<void> {
     const { signal } = this.#context;
-    // Each append that looks up a sealed batch listens to it, and Node would take more than ten for a leak.
+    // Each append that looks up a sealed batch listens to the signal, and Node warns of a leak above ten listeners.
     setMaxListeners(0, signal);
     const { drain } = this.#options;
     const onDrain = (): void => this.#end(drain.reason);
@@ -106,7 +110,7 @@ class AppendSession {
     try {
       requests = requestsOf(message, this.#appendsMax);
     } catch (error) {
-      // Without a request id there is nothing to answer to.
+      // Without a request id, the error cannot be sent as a response.
       return this.#end(error);
     }
     this.#bytes += message.length;
@@ -119,7 +123,7 @@ class AppendSession {
       .then(() => this.#release(message.length, requests.length));
   }
 
-  /** Begins with all of them at once. */
+  /** Starts all appends of the message at once. */
   #answer(message: Buffer, requests: readonly SessionRequest[]): Promise<Buffer> {
     const [first] = requests;
     if (first?.message === message) return this.#append(first);
@@ -130,12 +134,16 @@ class AppendSession {
     const previous = this.#proposed;
     let done = (): void => {};
     const own = new Promise<void>((resolve) => (done = resolve));
-    // Both: a refusal may come before the turn of an append, and must not let the next one overtake those before it.
+    // The chain waits for both, because an append may be refused before its predecessors are proposed, and the next
+    // append must not overtake them.
     this.#proposed = previous.then(() => own);
     return this.#appends.answer(request, this.#context.signal, { previous, done });
   }
 
-  /** Resolves when the message left for the network; never when the call ends before, and nothing waits for it then. */
+  /**
+   * Resolves when the message has left for the network. If the call ends first, the promise never resolves, but nothing
+   * waits for it then.
+   */
   #write(answer: Buffer): Promise<void> {
     const message = this.#owesAppendsMax ? withAppendsMax(answer, this.#appendsMax) : answer;
     this.#owesAppendsMax = false;
@@ -174,7 +182,7 @@ class AppendSession {
 }
 
 /**
- * The message itself, unless it has several.
+ * Splits a message into its requests. A message without `appends` is a single request.
  *
  * @throws LogboomError INVALID_ARGUMENT
  */

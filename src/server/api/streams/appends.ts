@@ -59,9 +59,9 @@ export interface AppenderParts {
   readonly rateLimits?: RateLimits;
   readonly requireSpace?: (partitionId: PartitionId) => void;
   readonly limits: StreamsLimits;
-  /** The records in a batch of a Kafka client. Without it, such a batch has the limit of all others. */
+  /** The maximum number of records in a Kafka client's batch. The default is the limit for all other batches. */
   readonly kafkaBatchRecordsMax?: number;
-  /** The cluster's: what may be written to the log. */
+  /** Returns the cluster's feature level, which limits the commands that may be written to the log. */
   readonly featureLevel: () => number;
 }
 
@@ -125,10 +125,10 @@ export class Appender {
   }
 
   /**
-   * Appends what an encoded AppendRequest says. Answers when the batch is durable on a quorum and applied here; a caller
+   * Carries out an encoded AppendRequest. Resolves when the batch is durable on a quorum and applied here; a caller
    * that gives up before the proposal keeps it from being made.
    *
-   * @param bytes not changed as long as the append is in flight
+   * @param bytes must not change as long as the append is in flight
    * @throws LogboomError
    */
   async append(bytes: Uint8Array, signal: AbortSignal, origin: AppendOrigin = {}): Promise<AppendAnswer> {
@@ -160,7 +160,10 @@ export class Appender {
     }
   }
 
-  /** The same as a unary call. The append goes on when its caller is gone, and gives back its share when it ends. */
+  /**
+   * Serves the unary Append. An append continues after its caller is gone, and releases its share of the budget when it
+   * ends.
+   */
   async appendUnary(bytes: Uint8Array, { signal, caller, ownBatch }: CallContext): Promise<Buffer> {
     return encodeAppendResponse(await orAborted(this.append(bytes, signal, { caller, ownBatch }), signal));
   }
@@ -178,7 +181,10 @@ export class Appender {
     return { streamEpoch };
   }
 
-  /** Before the batch is verified, so that a refusal costs little. Verifying refuses a batch whose declared size is wrong. */
+  /**
+   * Charges the rate limits before the batch is verified, so that a refusal costs little. Verifying refuses a batch
+   * whose declared size is wrong.
+   */
   #charge(request: AppendRequest, batch: RecordBatch, sender: Sender | undefined): Charge | undefined {
     const replica = this.#router.replicaOfStream(request.stream);
     const stream = replica.machine.streamByName(request.stream);
@@ -234,7 +240,10 @@ export class Appender {
       : verifyBatch(batch, { compressor, crc32, limits });
   }
 
-  /** A session delivers hundreds of changes at once, and to verify them in one go would keep the leader from its heartbeats. */
+  /**
+   * A session delivers hundreds of changes at once. They are verified in time slices, so that the leader can still send
+   * its heartbeats.
+   */
   #turnToVerify(bytes: number): Promise<void> {
     const last = this.#changeTurn;
     if (last.bytes >= turnChangeBytes) {
@@ -253,10 +262,11 @@ export class Appender {
     const replica = this.#router.replicaOfStream(name);
     const known = replica.machine.streamByName(name);
     requireUnprotected(name, known, this.#featureLevel(), 'written to');
-    // Asked for before its turn, so that all appends of a session to a stream that is gone share a round.
+    // The confirmation is requested before waiting for earlier appends, so that all of a session's appends to a missing
+    // stream share one round trip.
     const confirmed = known ? undefined : replica.awaitLinearizable(signal);
     confirmed?.catch(() => {});
-    // Verified side by side, proposed one after another: the order of a session is the order of its messages.
+    // Appends are verified concurrently, but proposed in the order of the session's messages.
     if (turn) await turn.previous;
     if (signal.aborted) throw signal.reason;
     if (!isSystemStream(name)) {
@@ -283,8 +293,8 @@ export class Appender {
   }
 
   /**
-   * Looks up a repeated batch in the segments, and proposes the append again with what it has found, because a repeat may also
-   * fence. It cannot store records, so it may overtake the later appends of its session.
+   * Looks up a repeated batch in the segments, and proposes the append again with the result, because a repeat may also
+   * fence. A repeat cannot store records, so it may overtake the later appends of its session.
    */
   async #proposeRepeat(
     replica: StreamsReplica,
@@ -310,7 +320,7 @@ export class Appender {
   }
 
   #encode(command: ProducerCommand): Uint8Array {
-    // A log with segments has that level, also if this node has not heard of it yet.
+    // A log with segments is at feature level 3, even if this node has not learned that yet.
     const isSealed = command.type === 'append' && command.repeat !== undefined;
     const featureLevel = Math.max(this.#featureLevel(), isSealed ? thirdFeatureLevel : 0);
     return encodeCommand(command, { timeMs: this.#environment.clock.wallMs(), featureLevel });
@@ -322,7 +332,7 @@ function withoutRecords(result: StreamsResult): AppendedResult {
   return { type: 'appended', streamEpoch, firstSeq: asSeq(0), lastSeq: asSeq(0), lsn, appendTimeMs: timeMs, repeated };
 }
 
-/** Appends of sessions, carried out on this node. */
+/** Carries out the appends of a session on this node. */
 export class LocalAppends implements SessionAppends {
   readonly #appender: Appender;
   readonly #publicError: (error: unknown) => LogboomError;

@@ -10,8 +10,9 @@ export const sessionRequirement: Requirement = { on: 'each-message', anyOf: ['ap
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
 /**
- * Lets through, of the appends of a session, those on streams on which its caller may append; others are answered, and do
- * not end the session. A name is decoded and looked up only when it differs from that of the message before it.
+ * Passes on only those appends of a session for whose stream the caller has the append permission. Any other gets an
+ * error response, which does not end the session. A name is decoded only when it differs from that of the previous
+ * message.
  */
 export function authorizedAppends(
   caller: Caller,
@@ -48,17 +49,18 @@ class AuthorizedAppends implements SessionAppends {
     this.#appends.close();
   }
 
-  /** As the one who carries it out will read it: the last field 1 counts. */
+  /** Reads the name as the code that carries out the append will: the last occurrence of field 1 counts. */
   #streamOf(append: Uint8Array): string {
     try {
       const name = nameBytesOf(append);
       if (this.#lastName !== undefined && Buffer.compare(name, this.#lastName) === 0) return this.#lastStream;
       this.#lastStream = utf8.decode(name);
-      // A copy, which `slice` of a Buffer is not: the bytes of a message are not to be held for as long as a session lasts.
+      // The name is copied, which a Buffer's `slice` would not do, so that the session does not keep the whole message
+      // in memory.
       this.#lastName = Uint8Array.from(name);
       return this.#lastStream;
     } catch (error) {
-      // A TypeError is that of the decoder, for what is no UTF-8.
+      // The decoder throws a TypeError for invalid UTF-8.
       if (!(error instanceof ProtobufError) && !(error instanceof TypeError)) throw error;
       throw new LogboomError('INVALID_ARGUMENT', 'the AppendRequest is malformed or names no stream', {
         cause: error,

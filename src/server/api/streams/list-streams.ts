@@ -1,4 +1,4 @@
-/** ListStreams over all partitions of the node: the pages of each, merged by name. */
+/** Serves ListStreams for the partitions of this node, by merging their pages by name. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { auditTopic, isUnlisted, systemStreams } from '../../../lib/base/shards.js';
 import { listStreams, readLimits } from '../../../core/streams/index.js';
@@ -9,14 +9,14 @@ import type { ListStreamsRequest } from '../../../lib/proto/generated/logboom/v1
 
 export interface ListedStreams {
   readonly streams: readonly { readonly replica: StreamsReplica; readonly stream: StreamView }[];
-  /** Empty after the last page. */
+  /** The token is empty on the last page. */
   readonly nextPageToken: string;
 }
 
 export const isListed = (partitionId: number, { partition = partitionId }: ListStreamsRequest): boolean =>
   partition === partitionId;
 
-/** Without system streams and the audit topic. */
+/** Counts the streams, except system streams and the audit topic. */
 export const userStreamCount = (machine: StreamsReplica['machine']): number =>
   machine.streamCount -
   Object.values(systemStreams).filter((name) => machine.streamByName(name)).length -
@@ -53,8 +53,8 @@ export function requireListLimit(limit: number): void {
 }
 
 /**
- * Those of one partition that may be seen. On and on until the page is full: a token of a page names its last stream, which
- * must not be one that may not be seen.
+ * Lists the visible streams of one partition. The scan continues until the page is full, because a page token names the
+ * last stream, which must be a visible one.
  */
 function listVisible(
   machine: StreamsReplica['machine'],
@@ -75,7 +75,7 @@ function listVisible(
   }
 }
 
-/** Base64url of version (1), CRC-32 of the name (4, big-endian), the name. */
+/** A token is the base64url of the version (1 byte), the CRC-32 of the name (4 bytes, big-endian) and the name. */
 const version = 1;
 
 export function streamsPageToken(name: string, crc32: Crc32): string {

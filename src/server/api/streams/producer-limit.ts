@@ -18,9 +18,9 @@ const pauseMsMin = 1000;
 
 interface IdleCount {
   readonly idle: Promise<number>;
-  /** Monotonic. */
+  /** The start of the count, by the monotonic clock. */
   readonly startedMs: number;
-  /** Monotonic; not before the count has ended. */
+  /** The earliest monotonic time for the next count, which is infinite until this one ends. */
   repeatAtMs: number;
 }
 
@@ -36,12 +36,12 @@ export class ProducerLimit {
     this.#limits = limits;
   }
 
-  /** Whether so many producers are close enough to the limit for the idle ones to matter. */
+  /** Returns whether so many producers are close enough to the limit for the idle ones to matter. */
   isNear(producers: number): boolean {
     return producers >= Math.floor(nearShare * this.#limits.producersPerStreamMax);
   }
 
-  /** How many producers the stream may have, the idle ones included. */
+  /** Returns how many producers the stream may have, the idle ones included. */
   async producersMax(replica: CountedReplica, stream: StreamView): Promise<number> {
     const counts = this.#validCounts(replica);
     const known = counts.get(stream.id);

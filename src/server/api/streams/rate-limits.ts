@@ -1,6 +1,6 @@
 /**
- * The bytes a second of topics and tokens. The leader of a shard applies them to every append, so each is charged once, whichever
- * protocol and node it came through.
+ * The rate limits of topics and tokens. The leader of a shard applies them to every append, so each is charged once,
+ * whichever protocol and node it came through.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -17,18 +17,18 @@ export interface LimitedAppend {
   readonly stream: StreamView;
   readonly sender: Sender | undefined;
   readonly producerId: string | undefined;
-  /** Before compression. */
+  /** The size of the batch before compression. */
   readonly bytes: number;
-  /** As in AppendRequest. */
+  /** The `paced` field of the AppendRequest. */
   readonly isPaced: boolean;
-  /** Whether the producer has stored its first record before. */
+  /** Returns whether the producer has already stored the batch's first record. */
   readonly isRepeat: () => boolean;
 }
 
 export interface Charge {
-  /** For an append that has stored nothing. */
+  /** Undoes the charge for an append that stored nothing. */
   refund(): void;
-  /** How long the sender is to wait before its next append. */
+  /** Returns how long the sender must wait before its next append. */
   throttleMs(): number;
 }
 
@@ -37,12 +37,12 @@ export interface Limit {
   readonly allowance: Allowance;
 }
 
-/** Fits the fields that carry it, also Kafka's. */
+/** The longest wait that fits the fields that carry it, including Kafka's. */
 const waitMsMax = 2 ** 31 - 1;
 
 export class RateLimits {
   readonly #creditBytes: number;
-  /** By the stream's epoch, because a topic that is created again owes nothing. */
+  /** The allowances are keyed by the stream's epoch, because a topic that is created again owes nothing. */
   readonly #shards: Allowances<number>;
   readonly #tokens: Allowances<string>;
   readonly #slowed: Counter;
@@ -58,7 +58,7 @@ export class RateLimits {
     );
   }
 
-  /** Undefined, and nearly free, without a limit. */
+  /** Returns undefined, at almost no cost, if no limit applies. */
   limitsOf({ epoch, config, sharding }: StreamView, sender: Sender | undefined): readonly Limit[] | undefined {
     const shares = config.rateShares ?? (sharding?.plannedShards || 1);
     const ofTopic = this.#shards.of(epoch, (config.rateLimit ?? 0) / shares);

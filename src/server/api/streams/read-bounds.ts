@@ -1,10 +1,10 @@
 /**
- * How new the state must be that answers a read: everything that was acknowledged before, up to an LSN that the caller names,
- * or whatever the replica has.
+ * Enforces how fresh the state behind a read must be: it has everything that was acknowledged before, or everything up
+ * to an LSN that the caller names, or it may be stale.
  *
- * A replica that may lag never has the last word on what is not there. That a stream, an epoch or a record is missing may only
- * mean that it has not heard of it yet, and the caller would give up: so such a refusal is told once the replica is known to
- * be up to date.
+ * A replica that may lag cannot decide that something does not exist. It may just not have applied the stream, epoch or
+ * record yet, and the caller would give up. So such a refusal is reported only once the replica is known to be up to
+ * date.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asLsn } from '../../../lib/base/ids.js';
@@ -31,7 +31,8 @@ export class ReadBounds {
   }
 
   /**
-   * Resolves when the replica shows what a read with this bound must see. Half of the caller's time is left for another replica.
+   * Resolves when the replica has the state that a read with this bound must see. Half of the caller's time is left for
+   * another replica.
    *
    * @throws LogboomError REPLICA_LAGGING when it does not get there in time
    */
@@ -45,7 +46,7 @@ export class ReadBounds {
   }
 
   /**
-   * For who has read from the replica for a while, and is told of nothing new: that may be so because the replica is cut off.
+   * Checks, for a reader that has seen no new records for a while, that the replica is not cut off from its leader.
    *
    * @throws LogboomError NOT_LEADER when there is no leader to be found from here
    */
@@ -54,10 +55,10 @@ export class ReadBounds {
   }
 
   /**
-   * What the replica shows; what it lacks is looked for once more when it is known to be up to date. Half of the caller's time is left
-   * for another replica here, too: this one may be far behind.
+   * Runs `read`, and if that finds something missing, runs it again once the replica is known to be up to date. Half of
+   * the caller's time is left for another replica, because this one may be far behind.
    *
-   * @throws LogboomError REPLICA_LAGGING when it is not known in time
+   * @throws LogboomError REPLICA_LAGGING if the replica is not confirmed in time
    */
   async look<Answer>(
     replica: StreamsReplica,

@@ -1,4 +1,4 @@
-/** Read, GetContext and ReadCheckpoint: one page each, from the applied state. */
+/** Serves Read, GetContext and ReadCheckpoint: one page each, from the applied state. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Init } from '../../../lib/proto/codec.js';
@@ -34,12 +34,12 @@ export interface ReaderParts {
   readonly environment: Environment;
   readonly router: Router;
   readonly budget: Semaphore;
-  /** For pages with records that only the repository has. */
+  /** The budget for pages with records that only the repository has. */
   readonly remoteBudget: Semaphore;
   readonly bounds: ReadBounds;
-  /** Records of a page, at most what the API allows. */
+  /** The maximum number of records in a page, which is at most the API's limit. */
   readonly pageRecordsMax: number;
-  /** What one record may have: a page holds one at least. */
+  /** The maximum size of a record. A page always has space for one. */
   readonly recordBytesMax: number;
 }
 
@@ -59,7 +59,7 @@ export function sizeOf(slices: readonly PageSlice[]): PageSize {
   return { records, bytes };
 }
 
-/** A page that waits for the repository has turns and memory of its own, so that it delays no local one. */
+/** A page that waits for the repository has permits and memory of its own, so that it delays no local one. */
 export interface Lane {
   readonly isRemote: boolean;
   readonly gate?: RemoteGate;
@@ -77,19 +77,19 @@ export async function inItsLane<Message>(read: (lane: Lane) => Promise<Message>)
   }
 }
 
-/** Pages of a node: one reader a replica, and the counters that reads and tails share. */
+/** Loads the pages of a node. It has one reader per replica, and the counters that reads and tails share. */
 export class Pages {
   readonly #environment: Environment;
-  /** Weak, so that a replica that was removed can be freed, with its table of streams. */
+  /** The map is weak, so that a replica that was removed can be freed, with its table of streams. */
   readonly #readers = new WeakMap<StreamsReplica, PageReader>();
   readonly #records: Counter;
   readonly #bytes: Counter;
   readonly #loads: Semaphore;
   readonly #remoteLoads: Semaphore;
 
-  /** @param loadsMax pages that are read from stores at a time */
+  /** @param loadsMax the number of pages that are read from stores at a time */
   constructor(environment: Environment, loadsMax: number) {
-    // Whoever waits here has a share of the read budget or is a tail, and both are limited.
+    // The queue needs no limit, because each waiter has a share of the read budget or is a tail, and both are limited.
     this.#loads = new Semaphore(loadsMax);
     this.#remoteLoads = new Semaphore(Math.ceil(loadsMax / 2));
     this.#environment = environment;
@@ -99,8 +99,8 @@ export class Pages {
   }
 
   /**
-   * Runs `load` when it is its turn. However small a page is, it holds whole stored batches until it is encoded, so `load` must
-   * answer the encoded message and keep no page. It must not wait for a client: turns are few.
+   * Runs `load` under a permit. However small a page is, it holds whole stored batches until it is encoded, so `load`
+   * must return the encoded message and keep no page. It must not wait for a client, because there are few permits.
    */
   async load<Message>({ isRemote }: Lane, signal: AbortSignal, load: () => Promise<Message>): Promise<Message> {
     const release = await (isRemote ? this.#remoteLoads : this.#loads).acquire(1, signal);
@@ -129,17 +129,18 @@ export class Pages {
 }
 
 /**
- * The bytes that a page may take, for the budget; the reader refuses what is out of range.
+ * Returns a page's share of the read budget. The reader refuses a size that is out of range.
  *
- * @param recordBytesMax what a page may have in any case, since it holds one record at least
+ * @param recordBytesMax the minimum share, because a page holds at least one record
  */
 export function pageBytes(maxBytes: number | undefined, recordBytesMax: number): number {
   return Math.min(Math.max(maxBytes ?? readLimits.bytesDefault, recordBytesMax), readLimits.bytesMax);
 }
 
 /**
- * Whether sealed batches are worth compressing for this reader. One in this node decompresses them at once. But a batch that is
- * larger than its page would be cut on the main thread, and a page of a stated size would hold far fewer records than before sealing.
+ * Returns whether sealed batches are worth compressing for this reader. A reader in this node decompresses them at
+ * once. But a batch that is larger than its page would be cut on the main thread, and a page of a stated size would
+ * hold far fewer records than before sealing.
  */
 export function wantsCompact(
   request: { acceptCodecs: readonly number[]; wholeBatches?: boolean | undefined; maxBytes: number | undefined },
@@ -184,7 +185,8 @@ export class Reads {
     const replica = await this.#replicaFor(request, context);
     const wanted = {
       ...request,
-      // What no node would take is refused as such; what this one is set not to give comes in more pages.
+      // A limit beyond the API's range is passed on to be refused. A limit beyond this node's setting only results in
+      // more pages.
       limit: limit > readLimits.recordsMax ? limit : Math.min(limit, pageRecordsMax),
       mayLag: request.minLsn !== undefined,
     };
@@ -248,24 +250,24 @@ export class Reads {
     return result;
   }
 
-  /** The replica of a stream once it shows what the read must see. */
+  /** Returns the stream's replica once it satisfies the read's bound. */
   async #replicaFor({ stream, minLsn }: Bounded, context: CallContext): Promise<StreamsReplica> {
     const { router, bounds } = this.#parts;
     const replica = router.replicaOfStream(stream);
     await bounds.reached(replica, minLsn, context);
-    // Before the budget: a stream that is not there must not wait for pages of others.
+    // The check comes before the budget, so that a read of a missing stream does not wait for other readers' pages.
     await bounds.look(replica, minLsn, context, () => requireStream(replica.machine, stream));
     return replica;
   }
 
-  /** @param read gets an LSN that is applied before it begins: what it finds is at least as new */
+  /** @param read gets an LSN that is applied before it begins, so its result is at least as new */
   #answer(
     replica: StreamsReplica,
     { minLsn, maxBytes, isCompact }: Bounded & { readonly isCompact: boolean },
     context: CallContext,
     read: (history: HistoryReader, appliedLsn: number) => Promise<Buffer>,
   ): Promise<Buffer> {
-    // A page that is not there holds no share while others are asked whether it is.
+    // The budget is taken inside the retry, so a failed read holds no share while the replica is being confirmed.
     return this.#parts.bounds.look(replica, minLsn, context, () =>
       inItsLane((lane) =>
         this.#withBudget(lane, maxBytes, context, () =>

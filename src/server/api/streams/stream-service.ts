@@ -52,9 +52,9 @@ export interface StreamServiceParts {
   readonly admission: AppendAdmission;
   readonly limits: StreamsLimits;
   readonly sealing: TierSizes;
-  /** The cluster's: what may be written to the log. */
+  /** Returns the cluster's feature level, which limits the commands that may be written to the log. */
   readonly featureLevel: () => number;
-  /** Streams of the whole node. */
+  /** The maximum number of streams on the whole node. */
   readonly streamsMax: number;
   readonly bounds: ReadBounds;
   /** Resolves when a replica here shows everything that was acknowledged before the call. */
@@ -102,7 +102,7 @@ export class StreamMethods {
     });
   }
 
-  /** Those of the partitions that have a replica here. */
+  /** Lists the streams of the partitions that have a replica here. */
   async listStreams(
     request: messages.ListStreamsRequest,
     { signal, caller }: CallContext,
@@ -141,7 +141,7 @@ export class StreamMethods {
     const { deleteBeforeSeq } = request;
     const cut = deleteBeforeSeq === undefined ? undefined : await this.#cutAt(request.name, deleteBeforeSeq, signal);
     let stream = await this.update(request.name, command);
-    // After the update, which checks the fencing token.
+    // The reset and the deletion come after the update, which checks the fencing token.
     if (reset) stream = await this.update(request.name, reset);
     if (cut) {
       expectResult(await this.#proposeFor(request.name, cut), 'first-seq-set');
@@ -176,9 +176,9 @@ export class StreamMethods {
     return { epoch, nextRecordNumber, streamEpoch: stream.epoch, known: true, lastSeq };
   }
 
-  // What api/topics makes its changes of. Each runs where the stream is led.
+  // api/topics builds its changes from the following methods. Each runs on the stream's leader.
 
-  /** With everything that was acknowledged before the call; also a stream that is being deleted. */
+  /** Returns the stream with all changes that were acknowledged before the call, even if it is being deleted. */
   async newest(name: string, signal: AbortSignal): Promise<StreamView | undefined> {
     signal.throwIfAborted();
     const replica = this.#parts.router.replicaOfStream(name);
@@ -187,9 +187,9 @@ export class StreamMethods {
   }
 
   /**
-   * Answers the stream of this name as it is, if there is one.
+   * Returns an existing stream of this name unchanged.
    *
-   * @param shardingOf by the epoch of the stream to be; undefined for a topic of one shard
+   * @param shardingOf takes the new stream's epoch, and returns undefined for a topic of one shard
    */
   createShard(
     name: string,
@@ -221,7 +221,7 @@ export class StreamMethods {
     return streamMessage(stream, this.#parts.router.replicaOfStream(stream.name), this.#parts.sealing);
   }
 
-  /** Undefined if no whole batch is before `seq`. */
+  /** Returns undefined if no whole batch is before `seq`. */
   async #cutAt(name: string, seq: number, signal: AbortSignal): Promise<StreamsCommand | undefined> {
     const replica = this.#parts.router.replicaOfStream(name);
     await replica.awaitLinearizable(signal);
@@ -263,9 +263,9 @@ export class StreamMethods {
 
   async #create(name: string, command: Extract<StreamsCommand, { streamsMax: number }>): Promise<Created> {
     const stream = this.#parts.router.replicaOfStream(name).machine.streamByName(name);
-    // Whoever created it would choose its retention.
+    // A user who created a protected topic could choose its retention.
     requireUnprotected(name, stream, this.#parts.featureLevel(), 'created or written to');
-    // Advisory: streams that other partitions create at this moment are not counted.
+    // The check is advisory: streams that other partitions create at this moment are not counted.
     if (stream === undefined) this.#requireRoomForStream();
     // Apply counts all streams of the partition, and those that nodes make for themselves must not take a user's place.
     const { machine } = this.#parts.router.replicaOfStream(name);
@@ -278,7 +278,8 @@ export class StreamMethods {
     if ('sharding' in command) requireShardsLevel(featureLevel());
     const replica = router.replicaOfStream(name);
     const stamp = { timeMs: Math.floor(environment.clock.wallMs()), featureLevel: featureLevel() };
-    // All else here is a step of a deletion or of a change of settings, which are the ways out of a full disk.
+    // Every other command here is a step of a deletion or of a change of settings, which are the ways out of a full
+    // disk.
     const freesSpace = command.type !== 'create-stream' && command.type !== 'create-shard';
     return (await replica.propose(encodeCommand(command, stamp), { freesSpace })).result;
   }

@@ -21,7 +21,10 @@ export interface SystemStreamParts {
 /** Undefined removes the key. */
 export type Edit<Value> = readonly [key: string, value: Value | undefined];
 
-/** Read or rewritten at a time, so that no turn of the event loop is long. It fits a log entry whatever limits.batchBytes is. */
+/**
+ * The number of bytes that are read or rewritten at a time, so that no turn of the event loop is long. It fits a log
+ * entry whatever limits.batchBytes is.
+ */
 export const chunkBytes = 60 * 1024;
 
 export class SystemRecords<Value> {
@@ -46,7 +49,7 @@ export class SystemRecords<Value> {
     return Math.max(chunkBytes, this.#parts.limits.batchBytesMax);
   }
 
-  /** Visits the records from `seq` on, and answers the end. @throws LogboomError RECORD_TRIMMED */
+  /** Visits the records from `seq` on, and returns the stream's next seq. @throws LogboomError RECORD_TRIMMED */
   async read(seq: number, visit: (edit: Edit<Value>) => void): Promise<number> {
     const { replica } = this;
     const pages = new PageReader({ ...this.#parts.environment, machine: replica.machine });
@@ -93,7 +96,7 @@ export class SystemRecords<Value> {
     expectResult(await this.#propose(command), 'first-seq-set');
   }
 
-  /** For a caller that has seen the stream. It is never deleted. */
+  /** The caller must have seen the stream before. A system stream is never deleted. */
   requireStream(): StreamView {
     const { stream } = this;
     if (stream === undefined) throw new LogboomError('NOT_LEADER', `the replica of ${this.#name} is being rebuilt`);
@@ -108,12 +111,15 @@ export class SystemRecords<Value> {
   }
 }
 
-/** A RecordSet of one Record, which has only a value. Joined, they are a RecordSet of several. */
+/**
+ * Encodes a RecordSet of one Record, which has only a value. Concatenating such sets gives a RecordSet of several
+ * records.
+ */
 export function encodeRecord([key, value]: Edit<unknown>): Uint8Array {
   return new ProtobufWriter().message(1, new ProtobufWriter().string(1, JSON.stringify({ key, value }))).finish();
 }
 
-/** @param payload of a batch of a system stream, which is never compressed */
+/** @param payload the payload of a batch of a system stream, which is never compressed */
 export function* editsOf<Value>(payload: Uint8Array): Iterable<Edit<Value>> {
   for (const records = new ProtobufReader(payload); records.next();) yield decodeRecord(records.message());
 }

@@ -23,9 +23,12 @@ export interface TableEntries<Value> {
 export interface TableState<Entries> {
   /** The stream's epoch; 0 while there is no stream. A restore changes it. */
   readonly epoch: number;
-  /** Grows with every change. */
+  /** The revision grows with every change. */
   readonly revision: number;
-  /** Later changes modify it in place, never in the middle of a turn of the caller. Only the table writes to it. */
+  /**
+   * Later changes modify the entries in place, but never during the caller's synchronous code. Only the table writes to
+   * them.
+   */
   readonly entries: Entries;
 }
 
@@ -49,20 +52,23 @@ interface Change<Value, Entries> {
 interface Batch<Value> {
   readonly edits: Edit<Value>[];
   readonly records: Uint8Array[];
-  /** One for each change. Even a refusal waits for the append, because it may rest on the changes before it. */
+  /** Each change has one outcome. Even a refusal waits for the append, because it may depend on the changes before it. */
   readonly outcomes: (() => void)[];
 }
 
-/** All entries are appended again, and only then is dropped what is before them: to stop at any step changes nothing. */
+/**
+ * A compaction appends all entries again, and only then drops the records before them, so it can stop safely at any
+ * step.
+ */
 interface Compaction {
   readonly fromSeq: number;
-  /** Those that the table had at `fromSeq`, and that are not yet appended again. */
+  /** The keys that the table had at `fromSeq`, and that are not yet appended again. */
   readonly keys: string[];
 }
 
-/** The stream is compacted when it has more than twice the records or bytes that the table needs, and these. */
+/** The stream is compacted when it has more than twice the records or bytes that the table needs, plus this margin. */
 const spare = { records: 100, bytes: 64 * 1024 * 1024 };
-/** A batch that has so much takes no further change. */
+/** A batch of this size takes no further change. */
 const batchBytesEnough = 256 * 1024;
 
 export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string, Value>> {
@@ -94,13 +100,16 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
     return this.#records.appendBytesMax;
   }
 
-  /** With every change that was acknowledged before the call. @throws LogboomError NOT_LEADER and others of a replica */
+  /**
+   * Returns the state with every change that was acknowledged before the call. @throws LogboomError NOT_LEADER and
+   * others of a replica
+   */
   async read(signal?: AbortSignal): Promise<TableState<Entries>> {
     await orAborted(this.#confirm(), signal);
     return this.readApplied();
   }
 
-  /** As far as the replica here has applied, whoever leads. It sends no message. */
+  /** Returns the state that the local replica has applied, whichever node leads. The call sends no message. */
   async readApplied(): Promise<TableState<Entries>> {
     const { stream } = this.#records;
     if (stream === undefined) return this.#empty;
@@ -112,8 +121,8 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   }
 
   /**
-   * Stores what `plan` makes of the newest state. `plan` is called again if another writer comes between, and never after
-   * `signal` has aborted.
+   * Stores the edits that `plan` derives from the newest state. `plan` is called again if another writer comes between,
+   * and never after `signal` has aborted.
    *
    * @throws LogboomError of `plan`; FEATURE_LEVEL_UNSUPPORTED, BATCH_TOO_LARGE, QUEUE_FULL, and as an append
    */
@@ -149,13 +158,13 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
     return confirmations.next;
   }
 
-  /** Batches and steps of a compaction take turns, so that a large table holds up no change for long. */
+  /** Batches and steps of a compaction alternate, so that a large table holds up no change for long. */
   async #write(): Promise<void> {
     this.#isWriting = true;
     while (this.#queue.length > 0 || this.#compaction !== undefined) {
       if (this.#queue.length > 0) await this.#writeBatch();
       await this.#compactSome().catch((error: unknown) => {
-        // After any other failure a later change begins again.
+        // After any other failure a later change restarts the compaction.
         if (!isLogboomError(error, 'SEQ_MISMATCH')) this.#compaction = undefined;
       });
     }
@@ -171,7 +180,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
       const { edits, records, outcomes } = this.#plan(state, this.#queue.slice(0, count));
       count = outcomes.length;
       if (edits.length > 0) {
-        // They are planned again, with the stream's epoch.
+        // The changes stay queued, and are planned again with the new stream's epoch.
         if (!isStored) return await this.#records.create();
         await this.#records.append(state.revision, records);
         this.#advance(state, edits);
@@ -183,7 +192,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
     }
   }
 
-  /** Each plan sees the edits of those before it. They are taken back before anybody else can look. */
+  /** Each plan sees the edits of those before it. The edits are undone before any other code can see them. */
   #plan(state: TableState<Entries>, changes: readonly Change<Value, Entries>[]): Batch<Value> {
     const batch: Batch<Value> = { edits: [], records: [], outcomes: [] };
     const undo: Edit<Value>[] = [];

@@ -1,12 +1,13 @@
 /**
- * Tail: pages from a position on, and then what is appended, as it is appended.
+ * Serves Tail, which sends pages from a position on, and then new records as they are appended.
  *
- * A reader costs one encoded message of memory: the next page is read when the one before has left for the network, so that
- * HTTP/2 flow control paces a slow reader. What it misses meanwhile waits in the store, not in a queue; when retention
- * overtakes it, the read answers RECORD_TRIMMED, and when the stream is deleted, STREAM_NOT_FOUND.
+ * A reader costs the memory of one encoded message. The next page is read only when the previous one has left for the
+ * network, so HTTP/2 flow control throttles a slow reader. Its backlog waits in the store, not in a queue. The tail
+ * fails with RECORD_TRIMMED if retention overtakes it, and with STREAM_NOT_FOUND if the stream is deleted.
  *
- * Messages up to `messageBytesMax` are limited by the number of tails and take nothing from other readers, so a tail may stall for
- * as long as it likes. A larger one, of a single record or batch, takes a share of the read budget under the rules of a page.
+ * Messages up to `messageBytesMax` are limited by the number of tails and take nothing from other readers, so a tail
+ * may stall indefinitely. A larger message, of a single record or batch, takes a share of the read budget as a page
+ * does.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
@@ -33,7 +34,7 @@ export interface TailsParts {
   readonly tailsMax: number;
   readonly messageBytesMax: number;
   readonly keepaliveMs: number;
-  /** Aborts when the node drains; the reason ends the tails. */
+  /** The signal aborts when the node drains; the reason ends the tails. */
   readonly drain: AbortSignal;
 }
 
@@ -88,7 +89,8 @@ export class Tails {
       maxBytes: checkedBytes(request.maxBytes, maxBytes),
       mayLag: minLsn !== undefined,
     };
-    // The start is looked up with the first page: when retention is faster, a time or a count stands for what is left.
+    // The start is resolved with the first page, so that a time or a count applies to the remaining records if
+    // retention gets there first.
     const first = { ...options, start, expectedEpoch, direction: 'forward' } as const;
     const isCompact = wantsCompact(options, context);
     const load = (readPage: ReadPage): Promise<TailMessage> => this.#load(replica, { signal, isCompact }, readPage);
@@ -96,9 +98,9 @@ export class Tails {
       bounds.look(replica, minLsn, context, () => load((history) => reader.readPage(history, request.stream, first)));
     let news: News | undefined;
     let writtenMs = Number.NEGATIVE_INFINITY;
-    /** Gives back the share of the read budget. */
+    /** Releases the share of the read budget. */
     let release: (() => void) | undefined;
-    // A function of its own, so that no message is held while the loop below waits.
+    // This is a separate function, so that no message is held while the loop below waits.
     const sendNext = async (): Promise<Page['end'] | { readonly lacksBytes: number }> => {
       const { stream, next, end, size, encoded } = await read();
       const isLarge = size.bytes > messageBytesMax;
@@ -156,7 +158,7 @@ function checkedBytes(asked: number | undefined, capped: number): number {
 /** Remembers a change from `clear` on, so that none between a read and the wait after it is missed. */
 class News {
   readonly #unwatch: () => void;
-  /** Before it was watched there may have been one. */
+  /** The stream may have changed before the watch began. */
   #changed = true;
   #wake: (() => void) | undefined;
 

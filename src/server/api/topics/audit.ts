@@ -33,7 +33,7 @@ export interface AuditEvent {
 
 export type Update = Pick<UpdateStreamRequest, 'name'> & Partial<UpdateStreamRequest & UpdateTopicRequest>;
 
-/** The caller waits so long for its record. After that it is tried in the background. */
+/** The caller waits this long for its record to be stored. After that, the attempts continue in the background. */
 const patienceMs = 1000;
 const attemptMs = 10_000;
 const retryMs = 1000;
@@ -90,7 +90,7 @@ export class Audit {
     void this.record({ action: 'limit-token', topics: [], node, of_token: after.name, changes }, { caller: anyone });
   }
 
-  /** It never fails, so that a topic can be deleted on a full disk, or while the audit topic has no leader. */
+  /** Recording never fails, so that a topic can be deleted on a full disk, or while the audit topic has no leader. */
   async record({ action, ...details }: AuditEvent, { caller }: Pick<CallContext, 'caller'>): Promise<void> {
     const { environment, featureLevel } = this.#parts;
     const { clock, logger } = environment;
@@ -134,7 +134,10 @@ export class Audit {
     }
   }
 
-  /** A leader has applied all that was acknowledged. What keeps it from answering is for the change itself to report. */
+  /**
+   * A leader has applied everything that was acknowledged. Errors are ignored here, because the change itself reports
+   * them.
+   */
   #streamOf(name: string): StreamView | undefined {
     try {
       return isSystemStream(name) ? undefined : this.#parts.router.replicaOfStream(name).machine.streamByName(name);
@@ -174,7 +177,7 @@ export class Audit {
   }
 }
 
-/** Field by field, with the names of proto/. Whatever an update can set is covered without being named here. */
+/** Returns the changed fields, with the names of proto/. Whatever an update can set is covered without being named here. */
 function changesOf(request: Update, stream: StreamView | undefined): Record<string, { from: unknown; to: unknown }> {
   const before: Readonly<Record<string, unknown>> = { ...stream?.config, shards: stream?.sharding?.shardCount ?? 1 };
   return Object.fromEntries(

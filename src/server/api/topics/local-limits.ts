@@ -1,4 +1,4 @@
-/** The limits beyond which a topic's history leaves the disks: who may set them, and their default. */
+/** Validates and defaults the limits beyond which a topic's history leaves the disks. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import {
@@ -39,7 +39,7 @@ export class LocalLimits {
     );
   }
 
-  /** There is none during an upgrade, because a default must not keep a topic from being created. */
+  /** There is no default during an upgrade, because a default must not keep a topic from being created. */
   defaultOf(topic: string): LocalLimitSettings {
     if (systemTopics.has(topic) || this.#featureLevel() < thirdFeatureLevel) return {};
     return pickSettings(this.#configuration.newTopics, localLimitNames);

@@ -1,4 +1,4 @@
-/** EnsureTopic: topics that come into being because a sender names them. Ingest and the agent both use it. */
+/** Serves EnsureTopic, which creates a topic when a sender names it. Ingest and the agent both use it. */
 import type { StreamPermission } from '../../auth/permissions.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Configuration } from '../../config/index.js';
@@ -44,7 +44,8 @@ export class NewTopics {
       try {
         return await topics.create({ name, shards: count, config, ifNotExists: true }, context);
       } catch (error) {
-        // During an upgrade. The topic can grow later, whereas senders discard what is refused.
+        // During an upgrade, one shard is better than a refusal: the topic can grow later, whereas senders discard
+        // refused records.
         if (count > 1 && isLogboomError(error, 'FEATURE_LEVEL_UNSUPPORTED')) return create(1);
         const isDenied = isLogboomError(error, 'PERMISSION_DENIED') && 'token' in error.facts;
         throw isDenied ? mayNotCreate(name, 'on another node') : error;

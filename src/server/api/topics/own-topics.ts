@@ -1,4 +1,7 @@
-/** Appends to the topics that only nodes write. It goes over the links between nodes, so no call of the API is a way to them. */
+/**
+ * Appends to the topics that only nodes write. The appends use the peer connections, so no API call can write to these
+ * topics.
+ */
 import { z } from 'zod';
 import { appendCommand, createStreamCommand, encodeCommand, expectResult } from '../../../core/streams/index.js';
 import type { StreamsCommand, StreamsLimits, StreamsResult } from '../../../core/streams/index.js';
@@ -52,7 +55,7 @@ export class OwnTopics {
     });
   }
 
-  /** It creates a topic that is missing. After a failure, some of the records may be stored. */
+  /** Creates the topic if it is missing. After a failure, some of the records may be stored. */
   async append({ topic, records }: OwnRecords, signal: AbortSignal): Promise<void> {
     const batches: OwnRecord[][] = [];
     let bytes = Infinity;
@@ -73,7 +76,7 @@ export class OwnTopics {
     const { environment, router, admission, limits, featureLevel, leaders } = this.#parts;
     const partitionId = router.partitionOf(topic);
     if (leaders.routeOf(partitionId)?.type !== 'local') throw leaders.notLeader(partitionId);
-    // The audit's few records may use the disk's reserve, as the deletions do that they tell of.
+    // The audit's few records may use the disk's reserve, like the deletions that they report.
     if (topic !== auditTopic) admission.assertDiskHasRoom();
     const replica = router.replica(partitionId);
     const propose = async (command: StreamsCommand): Promise<StreamsResult> => {
@@ -101,7 +104,7 @@ export class OwnTopics {
   }
 }
 
-/** A RecordSet of one Record. */
+/** Encodes a RecordSet of one Record. */
 function encodeRecord({ line, attributes }: OwnRecord): Uint8Array {
   const record = new ProtobufWriter().string(1, line);
   for (const [key, value] of Object.entries(attributes))

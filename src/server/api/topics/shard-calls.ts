@@ -11,7 +11,7 @@ type ShardMethodName = 'CreateStream' | 'GetStream' | 'UpdateStream' | 'DeleteSt
 const idempotent: ReadonlySet<ShardMethodName> = new Set(['GetStream', 'GetShardPlan', 'SyncShard']);
 
 /**
- * The caller's token goes along. Its right on the topic was checked here, and another node checks it again.
+ * The caller's token is forwarded. Its permission on the topic was checked here, and another node checks it again.
  *
  * @param local carries the call out when this node leads
  */
@@ -23,11 +23,11 @@ export async function callLeaderOf<Name extends ShardMethodName>(
   const { request, response } = methods[call.method] as Method<unknown, ResponseOf<Name>>;
   const method = { name: call.method, isIdempotent: idempotent.has(call.method) };
   const send = forwarding.bytes(method, async () => response.encode(await local()));
-  // A call of its own, for another partition: it may be forwarded although the one that it serves was.
+  // This is a new call for another partition, so it may be forwarded even if the call that it serves was forwarded.
   return response.decode(await send(request.encode(call.request), { ...call.context, isForwarded: false }));
 }
 
-/** Bounds what one topic asks of the cluster at a time. */
+/** The maximum number of concurrent calls for one topic. */
 const shardsAtOnce = 32;
 
 /** Calls `visit` for shards 1 to `count` - 1. After a failure no call is in progress any more. */
@@ -36,7 +36,7 @@ export function eachFurtherShard<Result>(
   { signal }: CallContext,
   visit: (index: number) => Promise<Result>,
 ): Promise<Result[]> {
-  // Node takes more than ten listeners for a leak.
+  // Node warns of a leak above ten listeners.
   if (count > 1) setMaxListeners(0, signal);
   const further = Array.from({ length: count - 1 }, (_, index) => index + 1);
   // The calls are not aborted: a change that was sent would go on without anybody waiting for it.

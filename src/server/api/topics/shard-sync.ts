@@ -23,7 +23,10 @@ import { callLeaderOf } from './shard-calls.js';
 
 export const defaultConfig: StreamConfig = configMessage({});
 
-/** The stream was not as the proposer had seen it, and nothing was changed: look again. */
+/**
+ * Returns whether a command changed nothing because the stream had changed since the proposer read it. The proposer
+ * should read again.
+ */
 export const isOvertaken = (error: unknown): boolean =>
   isLogboomError(error, 'TOPIC_CHANGE_INTERRUPTED') ||
   isLogboomError(error, 'STREAM_NOT_FOUND') ||
@@ -34,7 +37,7 @@ export const topicIdsOf = ({ epoch, forks, sharding }: StreamView): number[] => 
   ...new Set([...forks.map((fork) => fork.epoch), epoch, sharding?.topicId ?? epoch]),
 ];
 
-/** Whether a shard whose topic id is not the plan's has restored records that nobody has asked to delete. */
+/** Returns whether a shard whose topic id is not the plan's has restored records that nobody has asked to delete. */
 function isSpared({ forks, firstSeq, nextSeq, sharding }: StreamView, plan: GetShardPlanResponse): boolean {
   if (forks.length === 0 || firstSeq === nextSeq) return false;
   if (plan.plannedShards > 0) return true;
@@ -82,9 +85,9 @@ export class ShardSync {
    * cannot undo a newer plan. Both are read again after every change, which removes a shard that was created while its
    * topic was being deleted.
    *
-   * A restore breaks that order, because each partition goes back to another moment. So a restored shard that has records is
-   * never replaced: the topic that plans a shard of its name takes it in. It goes only with its own topic, or with one whose deletion
-   * began after the restore.
+   * A restore breaks that order, because each partition goes back to another moment. So a restored shard that has
+   * records is never replaced: the topic that plans a shard of its name adopts it. It is deleted only with its own
+   * topic, or with one whose deletion began after the restore.
    */
   async sync(name: string, context: CallContext): Promise<void> {
     if (shardIndexOf(name) === 0) {
@@ -103,7 +106,7 @@ export class ShardSync {
     }
   }
 
-  /** DeleteStream. Of further shards it deletes only one that its topic has left behind, as a restore may. */
+  /** Serves DeleteStream. A further shard is deleted only if its topic has left it behind, which a restore may cause. */
   async deleteStream(request: DeleteStreamRequest, context: CallContext): Promise<DeleteStreamResponse> {
     const { name, expectedEpoch } = request;
     const shard = shardIndexOf(name) === 0 ? undefined : await this.#streams.newest(name, context.signal);
@@ -123,7 +126,7 @@ export class ShardSync {
     return callLeaderOf(this.#forwarding, call, () => this.plan(topic, context));
   }
 
-  /** Answers whether there was something to change. */
+  /** Returns whether there was something to change. */
   async #step(name: string, shard: StreamView | undefined, plan: GetShardPlanResponse): Promise<boolean> {
     const { topicId, revision, plannedShards } = plan;
     const config = configOfShard(plan);

@@ -1,7 +1,7 @@
 /** The topics in which Logboom records its own logs, losses, alerts and audit, with the settings that they are created with. */
 import { agentLogTopic, alertTopic, auditTopic, ledgerTopic, serverLogTopic } from '../../../lib/base/shards.js';
 
-/** Losses are looked into long after the logs themselves, and a flood of parse failures must not fill the disk. */
+/** Losses are investigated long after the logs were written, and a flood of parse failures must not fill the disk. */
 const ledger = { shards: 1, retentionAgeMs: 90 * 86_400_000, retentionBytes: 2 ** 30 };
 const ownLog = { shards: 1, retentionAgeMs: 14 * 86_400_000, retentionBytes: 2 ** 28 };
 export const systemTopics = new Map([

@@ -1,4 +1,4 @@
-/** GetTopic and ListTopics: topics as they are put together from their shards. */
+/** Serves GetTopic and ListTopics, by assembling topics from their shards. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
@@ -40,7 +40,7 @@ export class TopicCatalog {
     const { name } = first;
     const topic = await this.#topicOf(streams.messageOf(first), new Map(), context).catch(asOfAnotherPartition);
     if (topic.shardCount === 1) return topic;
-    // Otherwise the shards may be missing, or be those of a new topic of the same name.
+    // The topic must still exist, or else the shards may be missing, or belong to a new topic of the same name.
     const newest = await streams.newest(name, context.signal);
     if (newest?.id !== first.id || newest.sharding?.isDeleting === true) throw topicNotFound(name, newest);
     if (topic.shards.length === topic.shardCount) return topic;
@@ -75,7 +75,7 @@ export class TopicCatalog {
     }
   }
 
-  /** With the shards that exist. Those that are not `listed` are asked for. */
+  /** Returns the topic with the shards that exist. Shards that are not in `listed` are fetched from their leaders. */
   async #topicOf(first: Stream, listed: ReadonlyMap<string, Stream>, context: CallContext): Promise<messages.Topic> {
     const { name, config, deleting } = first;
     // A node of release 0.1.0 sends no count.
@@ -100,7 +100,7 @@ export class TopicCatalog {
   }
 }
 
-/** Without the address of a leader, which a client would take for that of the first shard. */
+/** Rethrows NOT_LEADER without the leader's address, which a client would mistake for that of the first shard's leader. */
 function asOfAnotherPartition(error: unknown): never {
   if (!isLogboomError(error, 'NOT_LEADER')) throw error;
   throw new LogboomError('NOT_LEADER', `a shard of the topic cannot be reached: ${error.message}`);
@@ -111,7 +111,7 @@ export function requireTopicName(name: string): void {
   if (topicOfStream(name) !== name) validateTopicName(name, 1);
 }
 
-/** @param first what has the name now, if anything */
+/** @param first the stream that has the name now, if any */
 export function topicNotFound(name: string, first?: StreamView): LogboomError {
   if (first?.sharding?.isDeleting === true) return beingDeleted(first);
   return new LogboomError('STREAM_NOT_FOUND', `There is no topic ${JSON.stringify(name)}; create it first.`, {

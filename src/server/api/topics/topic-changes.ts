@@ -187,7 +187,7 @@ export class TopicChanges {
   }
 }
 
-/** What holds for a stream that stores no sharding. */
+/** Returns the implied sharding of a stream that stores none. */
 function shardingOfOne(epoch: number): Sharding {
   return { topicId: epoch, revision: 0, shardCount: 1, plannedShards: 1, isDeleting: false };
 }

@@ -4,14 +4,14 @@ import { formatAddress, reachableAddress } from '../../../../lib/platform/listen
 import type { Configuration } from '../../../../server/config/index.js';
 import type { Broker, Brokers } from '../wire/handler.js';
 
-/** What this node knows of its cluster. Any of it may be out of date. */
+/** This node's view of its cluster, any part of which may be stale. */
 export interface KafkaCluster {
   id(): string;
-  /** Of the Kafka listeners, as `HOST:PORT`. */
+  /** The addresses of the Kafka listeners, as `HOST:PORT`. */
   readonly addresses: { own: string; others(): Promise<ReadonlyMap<number, string>> };
-  /** The nodes that this one is not connected to. */
+  /** Returns the nodes that this one is not connected to. */
   silentNodes(): readonly number[];
-  /** The nodes that hold a stream, whether it exists or not. */
+  /** Returns the nodes that hold a stream, whether it exists or not. */
   placementOf(stream: string): { readonly leader: number | undefined; readonly replicas: readonly number[] };
 }
 
@@ -33,7 +33,7 @@ export class BrokerDirectory implements Brokers {
     this.#self = brokerAt(this.#self.id, address);
   }
 
-  /** Other nodes cease to send clients here. */
+  /** Makes other nodes stop sending clients here. */
   withdraw(): void {
     this.#cluster.addresses.own = '';
   }
@@ -46,7 +46,7 @@ export class BrokerDirectory implements Brokers {
     return (await this.live()).find(({ id }) => id === Number(nodeId));
   }
 
-  /** Ascending by id. This node is always one of them. */
+  /** Returns the live brokers, sorted by id. This node is always one of them. */
   async live(): Promise<Broker[]> {
     const others = [...(await this.#cluster.addresses.others())].map(([id, address]) => brokerAt(id, address));
     return [this.#self, ...others].sort((one, other) => one.id - other.id);

@@ -1,4 +1,4 @@
-/** DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. */
+/** Serves DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. */
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
@@ -60,7 +60,8 @@ async function describe(
   { resourceType, resourceName }: Resource,
   context: RequestContext,
 ): Promise<ConfigEntry[]> {
-  // The broker without a name has what was set at run time for all brokers.
+  // In Kafka, the empty broker name stands for the configs that were set at run time for all brokers. There are none
+  // here.
   if (resourceType === resourceTypes.broker) return resourceName === '' ? [] : brokerConfigsOf(parts.configuration);
   if (resourceType !== resourceTypes.topic) {
     throw new Refusal(ErrorCode.invalidRequest, 'only topics and brokers have configs');

@@ -1,16 +1,16 @@
 /**
- * Kafka's clients learn from a partition's leader epoch that its log may have been truncated. An election loses no record that a
- * reader has seen, so here the epoch changes only when the shard is restored or created again.
+ * Kafka's clients learn from a partition's leader epoch that its log may have been truncated. An election loses no
+ * record that a reader has seen, so here the epoch changes only when the shard is restored or created again.
  *
- * Clients ignore an epoch that is lower than one they know. A count of restores would not do: it is the same after two restores
- * from one snapshot, and starts anew with the topic. So an epoch is the second at which it began.
+ * Clients ignore an epoch that is lower than one they know. A count of restores would not do: it is the same after two
+ * restores from one snapshot, and restarts with the topic. So an epoch is the second at which it began.
  */
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import type { StreamEpoch } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 
 export interface LeaderEpoch {
   readonly leaderEpoch: number;
-  /** What a client has read in this epoch is still valid below this offset. */
+  /** The records that a client has read in this epoch are still valid below this offset. */
   readonly endOffset: number;
 }
 
@@ -18,10 +18,10 @@ export const noEpoch = -1;
 
 /** Epochs have 31 bits, which last until 2088. */
 const epochClock = { fromUnixMs: Date.UTC(2020, 0), secondsMax: 2 ** 31 - 100 };
-/** More than a partition of Kafka sees, and fewer than the seconds of any clock that is set. */
+/** This number exceeds the elections of any Kafka partition, and is below the seconds of any clock that is set. */
 const electionsMax = 10_000_000;
 
-/** Ascending, and above 0. Empty if a node of an earlier release has answered. */
+/** Returns ascending epochs above 0. The result is empty if a node of an earlier release has responded. */
 export function leaderEpochsOf(epochs: readonly StreamEpoch[]): LeaderEpoch[] {
   let leaderEpoch = 0;
   return epochs.map(({ beganUnixMs, endSeq }) => {
@@ -50,15 +50,16 @@ export function requireCurrentEpoch(epochs: readonly LeaderEpoch[], ofClient: nu
 }
 
 /**
- * Where the shard's records cease to be those that a client has read in its epoch. An epoch that the shard does not have counts as
- * the one before it, and nothing is left of an earlier topic of the same name. Undefined if the client has no epoch.
+ * Returns where the shard's records cease to be those that a client has read in its epoch. An epoch that the shard does
+ * not have counts as the one before it, and nothing is left of an earlier topic of the same name. Returns undefined if
+ * the client has no epoch.
  */
 export function endOfEpoch(epochs: readonly LeaderEpoch[], ofClient: number): LeaderEpoch | undefined {
   if (!isEpoch(ofClient)) return undefined;
   return epochs.findLast(({ leaderEpoch }) => leaderEpoch <= ofClient) ?? { leaderEpoch: ofClient, endOffset: 0 };
 }
 
-/** As `endOfEpoch`, but only if a restore or a deletion has cut off records before the client's offset. */
+/** Works like `endOfEpoch`, but only if a restore or a deletion has cut off records before the client's offset. */
 export function truncationOf(
   epochs: readonly LeaderEpoch[],
   ofClient: number,

@@ -1,4 +1,4 @@
-/** DescribeLogDirs: the stored bytes of the shards that have a replica on this node. */
+/** Serves DescribeLogDirs, with the stored bytes of the shards that have a replica on this node. */
 import { shardIndexOf } from '../../../../lib/base/shards.js';
 import { errorCodeOf } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
@@ -8,10 +8,10 @@ import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.
 import type { Handler } from '../wire/handler.js';
 import type { ClusterParts } from './topics.js';
 
-/** Not the path of the data directory, which a token for topics is not to learn. */
+/** This name replaces the path of the data directory, which a token for topics must not learn. */
 const logDir = 'logboom';
 
-/** As in Kafka, what is only in remote storage does not count. */
+/** As in Kafka, data that is only in remote storage does not count. */
 const sizeOf = ({ storedBytes, diskBytes, remoteBytes }: Stream): number => (remoteBytes > 0 ? diskBytes : storedBytes);
 
 export function logDirsHandler(parts: ClusterParts): Handler {

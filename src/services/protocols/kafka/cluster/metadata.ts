@@ -1,4 +1,7 @@
-/** Metadata and DescribeCluster: the brokers, the topics, and where clients are to send the requests for each partition. */
+/**
+ * Serves Metadata and DescribeCluster: the brokers, the topics, and where clients are to send the requests for each
+ * partition.
+ */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { inParallel } from '../../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
@@ -20,11 +23,14 @@ interface Found {
   readonly name: string;
   readonly shardCount: number;
   readonly errorCode?: ErrorCode;
-  /** By shard, for the versions that have them. Undefined for a shard that did not answer. */
+  /**
+   * The epoch of each shard, in the protocol versions that have epochs. An item is undefined if its shard did not
+   * respond.
+   */
   leaderEpochs?: (number | undefined)[];
 }
 
-/** Clients ask most urgently during an election. After this long they get what a replica knows. */
+/** Clients ask most urgently during an election. After this long they get a replica's possibly stale state. */
 const leaderWaitMs = 500;
 const epochsFromVersion = 7;
 const looksAtOnce = 128;
@@ -104,7 +110,10 @@ function namedTopics(
   );
 }
 
-/** Any replica may answer, so that the epochs are known during an election too. A restore changes them before any replica runs. */
+/**
+ * Any replica may respond, so that the epochs are known during an election too. A restore changes them before any
+ * replica runs.
+ */
 async function addLeaderEpochs(
   { api, environment }: ClusterParts,
   topics: readonly Found[],
@@ -128,8 +137,9 @@ async function addLeaderEpochs(
 }
 
 /**
- * Any broker serves any partition, and forwards to the leader. So if the leader is unknown or no live broker, another broker is
- * named. But a partition whose epoch is unknown has no leader: a client that is told no epoch ceases to check its position.
+ * Any broker serves any partition, and forwards to the leader. So if the leader is unknown or no live broker, another
+ * broker is named. But a partition whose epoch is unknown has no leader: a client that gets no epoch stops checking its
+ * position.
  */
 export function describeTopic(
   { name, shardCount, errorCode, leaderEpochs }: Found,

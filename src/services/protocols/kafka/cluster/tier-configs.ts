@@ -13,20 +13,20 @@ export const switchName = 'remote.storage.enable';
 /** Kafka's value for a local limit that equals the retention. */
 export const asRetention = -2;
 
-/** Stands for the switch without a limit, because a topic stores only limits. No history gets this old. */
+/** This age stands for the switch without a limit, because a topic stores only limits. No history gets this old. */
 const centuryMs = 36_500 * 86_400_000;
 
 export const noLimits: LocalLimitSettings = mapSettings(localLimitNames, () => 0);
 
-/** 0 for none. */
+/** Returns 0 if there is no limit. */
 export function shownLimit(limits: LocalLimitSettings, field: keyof LocalLimitSettings): number {
   return field === 'localAgeMs' && limits[field] === centuryMs ? 0 : (limits[field] ?? 0);
 }
 
 /**
- * The change of a topic's limits that the switch makes of those that a request names.
+ * Applies `remote.storage.enable` to the limits that a request names, and returns the resulting change.
  *
- * @param value of the switch; null if the request deletes it, and undefined if it does not name it
+ * @param value the switch's value; null if the request deletes it, and undefined if it does not name it
  * @param present the limits that hold where the request names none
  * @throws Refusal
  */

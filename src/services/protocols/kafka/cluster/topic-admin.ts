@@ -1,4 +1,4 @@
-/** CreateTopics, CreatePartitions and DeleteTopics. Each is answered when it is done, whatever its timeout. */
+/** Serves CreateTopics, CreatePartitions and DeleteTopics. Each is answered when it is done, whatever its timeout. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
 import { localLimitNames, pickSettings } from '../../../../lib/base/topic-settings.js';

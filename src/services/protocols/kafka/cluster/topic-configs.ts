@@ -1,4 +1,4 @@
-/** Kafka's configs, and the retention and the settings that they stand for. */
+/** Translates between Kafka's configs and the settings of topics and nodes. */
 import {
   isTiered,
   localLimitNames,
@@ -23,7 +23,7 @@ const kafkaSettingNames = topicSettingNames.filter(
 const isLocalLimit = (setting: KafkaSettingName): setting is keyof LocalLimitSettings =>
   localLimitNames.some((name) => name === setting);
 
-/** They tune how Kafka stores and replicates, and tools set them out of habit. */
+/** These configs tune how Kafka stores and replicates, and tools set them out of habit. */
 const ignored = new Set([
   'compression.type',
   'delete.retention.ms',
@@ -41,7 +41,7 @@ const ignored = new Set([
   'unclean.leader.election.enable',
 ]);
 
-/** Each has this value and no other. */
+/** Each of these configs can have only the given value. */
 const fixed = new Map([
   ['cleanup.policy', 'delete'],
   ['message.timestamp.type', 'CreateTime'],
@@ -53,22 +53,22 @@ export interface ConfigChange {
   readonly name: string;
   /** Null stands for the default. */
   readonly value: string | null;
-  /** The default is to set it. */
+  /** The default operation is `set`. */
   readonly configOperation?: number;
 }
 
-/** What the configs leave out has no limit. @throws Refusal */
+/** Returns all settings, for AlterConfigs. A setting that the configs omit has no limit. @throws Refusal */
 export function retentionOf(configs: readonly ConfigChange[]): KafkaSettings {
   return { ...noLimits, ...newRetentionOf(configs, noLimits) };
 }
 
-/** The same for a new topic, whose local limits are left to the server's `defaults`. @throws Refusal */
+/** Returns the settings of a new topic, whose local limits are left to the server's `defaults`. @throws Refusal */
 export function newRetentionOf(configs: readonly ConfigChange[], defaults: LocalLimitSettings): KafkaSettings {
   const others = kafkaSettingNames.filter((name) => !isLocalLimit(name));
   return { ...mapSettings(others, () => 0), ...retentionChangeOf(configs, defaults) };
 }
 
-/** Only what the configs name. @throws Refusal */
+/** Returns only the settings that the configs name. @throws Refusal */
 export function retentionChangeOf(configs: readonly ConfigChange[], present: LocalLimitSettings): KafkaSettings {
   const change: Partial<Record<KafkaSettingName, number>> = {};
   let switchValue: string | null | undefined;
@@ -138,7 +138,7 @@ function entry(name: string, value: string | number | boolean, configSource: num
   };
 }
 
-/** None is read-only: tools send back what they were told, and that is accepted. */
+/** No config is marked read-only, because tools send back the configs that they received, and that is accepted. */
 export function configsOf({ limits }: Configuration, settings: KafkaSettings = {}): ConfigEntry[] {
   const variable = [
     ...kafkaSettingNames.map((name) => settingEntry(name, settings)),
@@ -154,7 +154,7 @@ function settingEntry(name: KafkaSettingName, settings: KafkaSettings): ConfigEn
   return limit ? entry(kafkaConfig, limit, sources.topic) : entry(kafkaConfig, unlimited, sources.default);
 }
 
-/** The settings that a Kafka client meets, under Kafka's names. */
+/** Returns the node settings that affect a Kafka client, under Kafka's names. */
 export function brokerConfigsOf({ limits, newTopics, snapshots }: Configuration): ConfigEntry[] {
   return Object.entries({
     'auto.create.topics.enable': 'true',

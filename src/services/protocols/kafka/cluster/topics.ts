@@ -1,4 +1,4 @@
-/** What the requests about topics share. A Kafka topic has the name of ours, and partition N is shard N. */
+/** The helpers that the requests about topics share. A Kafka topic has the name of ours, and partition N is shard N. */
 import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { LogboomError } from '../../../../lib/base/errors.js';
@@ -16,8 +16,8 @@ export interface ClusterParts extends KafkaParts {
 }
 
 /**
- * Whether both Kafka and Logboom allow the name. A topic with another name, such as `app/web`, is served to a client that asks
- * for it. It is not listed, because tools rely on Kafka's rule, and not created.
+ * Returns whether both Kafka and Logboom allow the name. A topic with another name, such as `app/web`, is served to a
+ * client that asks for it. It is not listed, because tools rely on Kafka's rule, and not created.
  */
 const isKafkaName = (name: string): boolean => /^[A-Za-z0-9][\w.-]{0,248}$/.test(name);
 
@@ -34,9 +34,9 @@ function invalidName(): LogboomError {
 }
 
 /**
- * The topic's first shard, which has its number of shards and its retention.
+ * Returns the topic's first shard, which has its number of shards and its retention.
  *
- * @param isStale whether any replica may answer, which needs no leader
+ * @param isStale whether any replica may respond, which needs no leader
  * @throws LogboomError STREAM_NOT_FOUND, STREAM_NAME_INVALID, PERMISSION_DENIED and others
  */
 export async function findTopic(
@@ -51,7 +51,7 @@ export async function findTopic(
   return stream;
 }
 
-/** Those on which the token has a right. */
+/** Lists the topics on which the token has a permission. */
 export async function listTopics({ api }: KafkaParts, context: RequestContext): Promise<Topic[]> {
   const found: Topic[] = [];
   let pageToken = '';
@@ -72,7 +72,7 @@ export const shardCountOf = ({ shardCount }: Stream): number => Math.max(1, shar
  */
 export const topicIdOf = (name: string): string => createHash('sha256').update(name).digest('hex').slice(0, 32);
 
-/** Finds the names of the topics that a request gives only an id of. Ids of no listed topic get their answers here. */
+/** Resolves the topics that a request gives only by id. An id that matches no listed topic gets its error response here. */
 export async function byName(
   parts: KafkaParts,
   topics: readonly { readonly name: string | null; readonly topicId: string }[],
