@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { format, resolveConfig } from 'prettier';
 import { withTables } from '../bench/peers/report/published.js';
 import type { Results } from '../bench/peers/report/results.js';
-import { configurationPage } from '../src/server/config/documentation.js';
+import { configurationPage } from './configuration-page.js';
 import { errorsPage } from './errors-page.js';
 import { metricsPage } from './metrics-page.js';
 import { topicSettingsPage } from './topic-settings-page.js';

@@ -151,11 +151,6 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     return this.#streams.sortedNames();
   }
 
-  /** Producer states in memory, for metrics. */
-  get producersCached(): number {
-    return this.#producers.cachedCount;
-  }
-
   /**
    * Returns the longest gap between appends, from the last one before the load until `nowMs`. It can reveal a wrong
    * clock.

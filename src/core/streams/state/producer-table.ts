@@ -20,10 +20,6 @@ export class ProducerTable {
     this.#cachedMax = cachedMax;
   }
 
-  get cachedCount(): number {
-    return this.#cached.size;
-  }
-
   get(streamId: number, producerId: string, transaction: StateTransaction): ProducerValue | undefined {
     const name = cacheName(streamId, producerId);
     let value = this.#cached.get(name);

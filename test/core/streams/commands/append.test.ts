@@ -139,7 +139,6 @@ describe('producers', () => {
     for (const [index, original] of originals.entries()) {
       expect(await send(index * 3, 3)).toEqual({ ...original, repeated: true });
     }
-    expect(partition.machine.producersCached).toBe(1);
   });
 
   test('a repeat under another codec is a repeat', async () => {

@@ -1,6 +1,6 @@
-/** docs/reference/configuration.md, from the table of settings. */
-import { settingEntries } from './setting-entries.js';
-import type { SettingEntry } from './setting-entries.js';
+// Generates docs/reference/configuration.md from the table of a node's settings.
+import { settingEntries } from '../src/server/config/setting-entries.js';
+import type { SettingEntry } from '../src/server/config/setting-entries.js';
 
 const introduction = `# Configuration
 
@@ -33,7 +33,7 @@ function row({ key, flag, shortFlag, variable, setting }: SettingEntry): string 
   return `| ${cells.map((cell) => cell.replaceAll('|', '\\|')).join(' | ')} |`;
 }
 
-/** The whole page, ending with a line feed. */
+/** Returns the whole page, ending with a line feed. */
 export function configurationPage(): string {
   const sections = new Map<string, SettingEntry[]>();
   for (const entry of settingEntries) {
