@@ -1,0 +1,80 @@
+/** Checks each entry of the table of a topic's settings against the hand-written places that the compiler cannot fully check. */
+import { readFileSync } from 'node:fs';
+import { describe, expect, test } from 'vitest';
+import { parse } from 'yaml';
+import { decodeCommand, encodeCommand } from '../../../src/core/streams/commands/codec.js';
+import { changedConfig, isSameConfig } from '../../../src/core/streams/commands/stream-config.js';
+import { decodeStreamValue, encodeStreamValue } from '../../../src/core/streams/format/index-values.js';
+import type { StreamsCommand } from '../../../src/core/streams/index.js';
+import { firstFeatureLevel } from '../../../src/lib/base/feature-level.js';
+import {
+  mapSettings,
+  protoFieldOf,
+  topicSettingNames,
+  topicSettings,
+  unsetValueOf,
+} from '../../../src/lib/base/topic-settings.js';
+
+const samples = { duration: 60_000, size: 2 ** 40, rate: 5000, boolean: true, text: 'auto' };
+const unset = { retentionAgeMs: 0, retentionBytes: 0 };
+
+describe.each(topicSettingNames)('%s', (name) => {
+  const { kind, feature } = topicSettings[name];
+  const change = mapSettings([name], () => samples[kind]);
+  const removal = mapSettings([name], unsetValueOf);
+  const config = changedConfig(unset, change);
+
+  test('is set, kept by other changes, and removed', () => {
+    expect(config).toStrictEqual({ ...unset, [name]: samples[kind] });
+    expect(isSameConfig(config, unset)).toBe(false);
+    expect(changedConfig(config, {})).toStrictEqual(config);
+    expect(changedConfig(config, removal)).toStrictEqual(unset);
+  });
+
+  test('is stored in the log from its feature level on', () => {
+    const featureLevel = feature?.level ?? firstFeatureLevel;
+    const update = {
+      type: 'update-stream',
+      streamId: 1,
+      fencingToken: undefined,
+      expectedFencingToken: undefined,
+    } as const;
+    const commands: StreamsCommand[] = [
+      { type: 'create-stream', name: 'web', epoch: 1, config, fencingToken: '', ifNotExists: false, streamsMax: 1 },
+      { ...update, ...change },
+      { ...update, ...removal },
+    ];
+    for (const command of commands) {
+      expect(decodeCommand(encodeCommand(command, { timeMs: 1, featureLevel })).command).toEqual(command);
+      expect(() => encodeCommand(command, { timeMs: 1, featureLevel: featureLevel - 1 })).toThrow(
+        `needs feature level ${featureLevel}`,
+      );
+    }
+  });
+
+  test("is stored in the stream's value", () => {
+    const positions = { firstSeq: 0, nextSeq: 0, bytesBefore: 0, bytesThrough: 0, lastAppendMs: 0, producerCount: 0 };
+    const value = { name: 'web', epoch: 1, createdMs: 1, config, fencingToken: '', forks: [], ...positions };
+    expect(decodeStreamValue(encodeStreamValue(value))).toStrictEqual(value);
+  });
+});
+
+/** Returns the keys of every map in a YAML file that has the key `marker`. */
+function keysBeside(file: string, marker: string): string[][] {
+  const found: string[][] = [];
+  parse(readFileSync(new URL(`../../../${file}`, import.meta.url), 'utf8'), (_key, value) => {
+    if (typeof value === 'object' && value !== null && marker in value) found.push(Object.keys(value));
+    return value;
+  });
+  return found;
+}
+
+test('the OpenAPI document has every setting in the bodies that create, update and describe a topic', () => {
+  const all: unknown = expect.arrayContaining(topicSettingNames.map(protoFieldOf));
+  expect(keysBeside('proto/openapi.yaml', 'index_disabled')).toEqual([all, all, all]);
+});
+
+test("the LogPipeline's definition has the settings that the operator takes", () => {
+  const keys = topicSettingNames.flatMap((name) => topicSettings[name].operatorKey ?? []);
+  expect(keysBeside('deploy/helm/logboom/crds/logpipelines.yaml', 'localAge')).toEqual([keys]);
+});
