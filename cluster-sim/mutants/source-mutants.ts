@@ -200,7 +200,7 @@ export const sourceMutants = {
   'position-before-producer': {
     description: 'the expected position is judged before the producer, so a conditional append is no repeat',
     patches: [
-      after(append, "verdict.type === 'answered'", '&& (command.expectedNextSeq ?? stream.nextSeq) === stream.nextSeq'),
+      after(append, "verdict.type === 'decided'", '&& (command.expectedNextSeq ?? stream.nextSeq) === stream.nextSeq'),
     ],
   },
   'time-spreads-over-the-partition': {

@@ -6,7 +6,7 @@ import type * as messages from '../../lib/proto/generated/logboom/v1/alerts.js';
 import { methods, type Method } from '../../lib/proto/methods.js';
 import { isUnknownMethod } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { wholeAnswer } from '../search/calls.js';
+import { collectResponses } from '../search/calls.js';
 import { bounds } from './streams.js';
 
 /** proto/logboom/v1/alerts.proto explains the fields. */
@@ -77,7 +77,7 @@ export class Alerts {
   async test(group: RuleGroup, options: TestRuleOptions): Promise<RuleTest> {
     const { namespace, startUnixMs, endUnixMs } = options;
     const request = { namespace, group, startUnixMs, endUnixMs };
-    return wholeAnswer(this.#connection, methods.TestRule, request, options, async (answers) => {
+    return collectResponses(this.#connection, methods.TestRule, request, options, async (answers) => {
       let test: RuleTest = { firings: [], total: 0, stepMs: 0, kind: '', warnings: [] };
       for await (const answer of answers) test = answer;
       return test;

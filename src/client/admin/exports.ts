@@ -6,7 +6,7 @@ import type * as messages from '../../lib/proto/generated/logboom/v1/exports.js'
 import { methods, type Method } from '../../lib/proto/methods.js';
 import { ClientError, isUnknownMethod } from '../common/errors.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { wholeAnswer } from '../search/calls.js';
+import { collectResponses } from '../search/calls.js';
 import { bounds } from './streams.js';
 
 /** docs/read/export.md explains the fields. */
@@ -72,7 +72,7 @@ export class Exports {
    * @throws LogboomError EXPORT_FAILED as soon as an attempt to write fails; the export goes on trying
    */
   async flush(name: string, options: CallOptions = {}): Promise<ExportInfo> {
-    return wholeAnswer(this.#connection, methods.FlushExport, { name }, options, async (answers) => {
+    return collectResponses(this.#connection, methods.FlushExport, { name }, options, async (answers) => {
       let flushed: messages.Export | undefined;
       for await (const answer of answers) flushed = answer.export;
       return infoOf(flushed);

@@ -5,8 +5,8 @@ import type { AppendResponseMessage, SessionAnswer } from '../../lib/proto/hot-m
 import type { Timer } from '../../lib/base/ports/clock.js';
 import type { ClientClock } from '../common/ports.js';
 import { retryDelayMs } from '../common/retry.js';
-import type { GatheringLimits } from './gathering.js';
-import type { SessionCalls, SessionMember, SessionSeat } from './session-calls.js';
+import type { BatchingLimits } from './adaptive-batching.js';
+import type { SessionCalls, SessionMember, CallHandle } from './session-calls.js';
 import { errorOfAppend } from '../wire/status.js';
 
 export interface OutgoingBatch {
@@ -18,7 +18,7 @@ export interface OutgoingBatch {
 }
 
 /** The events that a session reports to its owner. Each batch gets exactly one of `stored` and `failed`. */
-export interface SessionEvents<Batch> {
+export interface AppendSessionEvents<Batch> {
   stored(batch: Batch, response: AppendResponseMessage): void;
   /** @param fatal whether all later batches fail with this one */
   failed(batch: Batch, error: Error, fatal: boolean): void;
@@ -29,7 +29,7 @@ export interface SessionEvents<Batch> {
   mayGo(): void;
 }
 
-export interface SessionOptions extends GatheringLimits {
+export interface SessionOptions extends BatchingLimits {
   readonly stream: string;
   /** Whether a batch may be sent again when it is not known whether it was stored. */
   readonly idempotent: boolean;
@@ -90,14 +90,14 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   readonly #connection: Connection;
   readonly #clock: ClientClock;
   readonly #options: SessionOptions;
-  readonly #events: SessionEvents<Batch>;
+  readonly #events: AppendSessionEvents<Batch>;
   readonly #queue: Batch[] = [];
   #sentCount = 0;
   #refusedCount = 0;
   /** How many batches may be in flight now. */
   #window: number;
   /** The session's handle on the call that carries its batches. */
-  #seat: SessionSeat | undefined;
+  #handle: CallHandle | undefined;
   /** Whether the session needs a call of its own. */
   #isAlone = false;
   #retryTimer: Timer | undefined;
@@ -112,11 +112,11 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   /** The time of the first failure since there was progress. */
   #failingSinceMs: number | undefined;
   #lastRefusal: Error | undefined;
-  #toldInterruption = false;
+  #hasReportedInterruption = false;
   #ended = false;
   #failure: Error | undefined;
 
-  constructor(calls: SessionCalls, options: SessionOptions, events: SessionEvents<Batch>) {
+  constructor(calls: SessionCalls, options: SessionOptions, events: AppendSessionEvents<Batch>) {
     const { connection } = calls;
     this.#calls = calls;
     this.#connection = connection;
@@ -137,7 +137,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
    */
   hasRoom(batchBytes: number): boolean {
     const unsettled = this.#queue.length;
-    return this.#seat?.hasRoom(batchBytes, unsettled, this.#options) ?? unsettled === 0;
+    return this.#handle?.hasRoom(batchBytes, unsettled, this.#options) ?? unsettled === 0;
   }
 
   /** Queues a batch, which is sent in order once its request is encoded. */
@@ -151,7 +151,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   /** Sends all batches that are ready. The owner must call this after it has encoded a batch's request. */
   pump(): void {
     if (this.#ended || this.#retryTimer || this.#refusedCount > 0) return;
-    if (this.#seat && this.#shouldMove(this.#seat)) {
+    if (this.#handle && this.#shouldMove(this.#handle)) {
       if (this.#sentCount > 0) return;
       this.#leaveCall();
     }
@@ -163,10 +163,10 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
         this.#isAlone = true;
         return this.pump();
       }
-      this.#seat ??= this.#joinCall();
+      this.#handle ??= this.#joinCall();
       this.#sentCount += 1;
       this.#watchStall();
-      this.#seat.send({ requestId, request, isLarge: payloadBytes >= this.#options.gatherBytes });
+      this.#handle.send({ requestId, request, isLarge: payloadBytes >= this.#options.gatherBytes });
     }
   }
 
@@ -181,18 +181,18 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   }
 
   #leaveCall(): void {
-    this.#seat?.leave();
-    this.#seat = undefined;
+    this.#handle?.leave();
+    this.#handle = undefined;
     this.mayGo();
   }
 
-  #shouldMove({ route: present, isShared }: SessionSeat): boolean {
+  #shouldMove({ route: present, isShared }: CallHandle): boolean {
     if (this.#isAlone && isShared) return true;
     const route = this.#connection.route(this.#options.stream);
     return route.address !== present.address && this.#connection.isDirect(route);
   }
 
-  #joinCall(): SessionSeat {
+  #joinCall(): CallHandle {
     const { stream, idempotent } = this.#options;
     return this.#calls.join(this.#connection.route(stream), this, { idempotent, alone: this.#isAlone });
   }
@@ -219,12 +219,12 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   #stored(batch: Batch, response: AppendResponseMessage): void {
     this.#queue.splice(this.#refusedCount, 1);
     this.#sentCount -= 1;
-    if (this.#failures > 0 && this.#seat) this.#connection.answered(this.#seat.route);
+    if (this.#failures > 0 && this.#handle) this.#connection.answered(this.#handle.route);
     this.#failures = 0;
     this.#progressed();
     if (this.#queue.length === 0) this.#watchIdleness(this.#options.idleMsMax);
-    if (this.#toldInterruption) this.#events.resumed();
-    this.#toldInterruption = false;
+    if (this.#hasReportedInterruption) this.#events.resumed();
+    this.#hasReportedInterruption = false;
     if (response.throttleMs) this.#throttle(response.throttleMs);
     else this.#window = Math.min(2 * this.#window, this.#options.inFlightBatchesMax);
     this.#events.stored(batch, response);
@@ -243,8 +243,8 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   }
 
   #refused(batch: Batch, refusal: Error): void {
-    const error = this.#seat?.errorOf(refusal) ?? refusal;
-    if (isClientError(error, 'CONNECTION_LOST')) return this.#seat?.fail(error);
+    const error = this.#handle?.errorOf(refusal) ?? refusal;
+    if (isClientError(error, 'CONNECTION_LOST')) return this.#handle?.fail(error);
     const followsFrom = this.#refusedCount > 0 && isLogboomError(error) && followsFromRefusal.has(error.reason);
     if (followsFrom) {
       this.#refusedCount += 1;
@@ -274,7 +274,7 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
   }
 
   broken(error: Error): void {
-    this.#seat = undefined;
+    this.#handle = undefined;
     this.mayGo();
     if (this.#connection.closed) return this.#fatal(closed());
     // No batch is pending, and the next batch will open a new call.
@@ -312,8 +312,8 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
     this.#failingSinceMs ??= nowMs;
     if (nowMs + delayMs - this.#failingSinceMs > this.#options.giveUpAfterMs)
       return this.#fatal(cause ?? new ClientError('CONNECTION_LOST', 'the session ended'));
-    if (cause && !this.#toldInterruption && nowMs + delayMs - this.#progressAtMs > interruptionMs) {
-      this.#toldInterruption = true;
+    if (cause && !this.#hasReportedInterruption && nowMs + delayMs - this.#progressAtMs > interruptionMs) {
+      this.#hasReportedInterruption = true;
       this.#events.interrupted(cause);
     }
     options.logger.debug('append session interrupted, sending again', { delayMs, error: cause });
@@ -325,8 +325,8 @@ export class AppendSession<Batch extends OutgoingBatch> implements SessionMember
 
   /** Leaves the call if the refusal shows that another node must take the batches. */
   #learnFrom(refusal: Error | undefined): void {
-    if (!isLogboomError(refusal) || !this.#seat) return;
-    this.#connection.failed(this.#seat.route, refusal);
+    if (!isLogboomError(refusal) || !this.#handle) return;
+    this.#connection.failed(this.#handle.route, refusal);
     if (refusal.reason === 'NOT_LEADER' || refusal.reason === 'SHUTTING_DOWN') this.#leaveCall();
   }
 

@@ -5,10 +5,10 @@ import { BatchBuffer } from './batch-buffer.js';
 import type { RecordInput } from './batch-buffer.js';
 import type { Labelling } from './labels.js';
 import { checkRecord } from './record-limits.js';
-import type { RecordLimits } from './record-limits.js';
+import type { ServerRecordLimits } from './record-limits.js';
 import { ClientError } from '../common/errors.js';
 import { HeaderWriter } from '../wire/request-header.js';
-import type { AppendTarget, BatchHeader } from '../wire/request-header.js';
+import type { AppendTarget, AppendRequestHeader } from '../wire/request-header.js';
 import { abortError } from '../common/retry.js';
 import type { AppendResponseMessage } from '../../lib/proto/hot-messages.js';
 import type { ClientClock, ClientCompressor } from '../common/ports.js';
@@ -57,7 +57,7 @@ export interface AppenderSetup {
   readonly calls: SessionCalls;
   readonly target: AppendTarget;
   readonly limits: AppenderLimits;
-  readonly recordLimits: RecordLimits;
+  readonly recordLimits: ServerRecordLimits;
   readonly labelling: Labelling;
   readonly codec: Codec;
   readonly compressor: ClientCompressor;
@@ -185,8 +185,8 @@ export class Appender {
       {
         stored: (batch, response) => this.#stored(batch, response),
         failed: (batch, error, fatal) => this.#batchFailed(batch, error, fatal),
-        interrupted: (cause) => this.#tell(() => setup.onInterruption?.(cause)),
-        resumed: () => this.#tell(() => setup.onResumption?.()),
+        interrupted: (cause) => this.#notify(() => setup.onInterruption?.(cause)),
+        resumed: () => this.#notify(() => setup.onResumption?.()),
         mayGo: () => this.#sendLater(),
       },
     );
@@ -246,7 +246,7 @@ export class Appender {
     const refusal = this.#refusal();
     if (refusal) return Promise.reject(refusal);
     try {
-      this.#makeRoom(this.#open.measure(record)).add(record);
+      this.#batchWithSpace(this.#open.measure(record)).add(record);
     } catch (error) {
       return Promise.reject(asError(error));
     }
@@ -265,7 +265,7 @@ export class Appender {
   enqueue(record: RecordInput): void {
     const refusal = this.#refusal();
     if (refusal) throw refusal;
-    this.#makeRoom(this.#open.measure(record)).add(record);
+    this.#batchWithSpace(this.#open.measure(record)).add(record);
     this.#accepted();
   }
 
@@ -273,7 +273,7 @@ export class Appender {
   enqueueBytes(source: Buffer, start: number, end: number): void {
     const refusal = this.#refusal();
     if (refusal) throw refusal;
-    this.#makeRoom(this.#open.measureBytes(end - start)).addBytes(source, start, end);
+    this.#batchWithSpace(this.#open.measureBytes(end - start)).addBytes(source, start, end);
     this.#accepted();
   }
 
@@ -298,7 +298,7 @@ export class Appender {
       await new Promise<void>((resolve) => this.#flushWaiters.push({ acceptedRecords, resolve }));
     const error = this.#failure ?? this.#unreported;
     this.#unreported = undefined;
-    this.#failureTold();
+    this.#failureReported();
     if (error) throw error;
   }
 
@@ -324,7 +324,7 @@ export class Appender {
 
   #refusal(): Error | undefined {
     if (this.#failure) {
-      this.#failureTold();
+      this.#failureReported();
       return this.#failure;
     }
     if (this.#closing || this.#closed) return new ClientError('CLOSED', 'the appender is closed');
@@ -334,7 +334,7 @@ export class Appender {
   }
 
   /** Closes the open batch when a record of that many bytes does not fit, and returns the batch to add the record to. */
-  #makeRoom(encodedBytes: number): BatchBuffer {
+  #batchWithSpace(encodedBytes: number): BatchBuffer {
     const { limits, recordLimits } = this.#setup;
     const open = this.#open;
     checkRecord(open, recordLimits);
@@ -370,10 +370,10 @@ export class Appender {
    */
   #scheduleFlush(): void {
     this.#flushScheduled = true;
-    this.#setup.calls.connection.options.ports.endTurn(this.#flushTurn);
+    this.#setup.calls.connection.options.ports.endTurn(this.#flushOpenBatch);
   }
 
-  readonly #flushTurn = (): void => {
+  readonly #flushOpenBatch = (): void => {
     this.#flushScheduled = false;
     if (this.#open.recordCount === 0 || this.#failure) return;
     if (this.#session.hasRoom(this.#open.payloadBytes)) this.#seal();
@@ -421,7 +421,7 @@ export class Appender {
     firstRecordNumber: number,
     expectedNextSeq: number | undefined,
   ): void {
-    const header = (codec: Codec, payloadBytes: number): BatchHeader => ({
+    const header = (codec: Codec, payloadBytes: number): AppendRequestHeader => ({
       requestId: batch.requestId,
       firstRecordNumber,
       expectedNextSeq,
@@ -521,14 +521,14 @@ export class Appender {
   #batchFailed(batch: PendingBatch, error: Error, fatal: boolean): void {
     if (fatal) this.#fail(error);
     // Without a producer, record numbers do not matter; positions of a conditional append are checked by the server.
-    let toldCount = 0;
+    let reportedCount = 0;
     // forEach skips the holes.
     batch.rejects.forEach((reject) => {
       reject(error);
-      toldCount += 1;
+      reportedCount += 1;
     });
-    if (toldCount < batch.recordCount) this.#unreported ??= error;
-    if (toldCount > 0) this.#failureTold();
+    if (reportedCount < batch.recordCount) this.#unreported ??= error;
+    if (reportedCount > 0) this.#failureReported();
     this.#settled(batch);
     this.#sendLater();
   }
@@ -565,7 +565,7 @@ export class Appender {
     this.#resolves = [];
     this.#rejects = [];
     for (const reject of rejects) reject?.(error);
-    if (rejects.length > 0) this.#failureTold();
+    if (rejects.length > 0) this.#failureReported();
     this.#session.fail(error);
     this.#release(recordCount, payloadBytes);
     this.#wake(this.#readyWaiters.splice(0));
@@ -575,7 +575,7 @@ export class Appender {
    * A caller that has seen the failure need not close this appender. A failure that nobody has seen is reported when
    * the client closes.
    */
-  #failureTold(): void {
+  #failureReported(): void {
     if (this.#failure) this.#setup.onRelease();
   }
 
@@ -592,7 +592,7 @@ export class Appender {
    * Callbacks run while the responses of a shared call are dispatched. A callback that throws must not make other
    * appenders lose their responses.
    */
-  #tell(callback: () => void): void {
+  #notify(callback: () => void): void {
     try {
       callback();
     } catch (error) {

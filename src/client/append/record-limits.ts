@@ -3,10 +3,13 @@ import { LogboomError } from '../../lib/base/errors.js';
 import type { Limits } from '../admin/cluster.js';
 import type { BatchBuffer } from './batch-buffer.js';
 
-export type RecordLimits = Pick<Limits, 'recordBytes' | 'attributesPerRecord' | 'attributeBytesPerRecord' | 'labels'>;
+export type ServerRecordLimits = Pick<
+  Limits,
+  'recordBytes' | 'attributesPerRecord' | 'attributeBytesPerRecord' | 'labels'
+>;
 
 /** @throws LogboomError RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE about the record measured last */
-export function checkRecord(measured: BatchBuffer, limits: RecordLimits): void {
+export function checkRecord(measured: BatchBuffer, limits: ServerRecordLimits): void {
   const { measuredRecordBytes: bytes, measuredAttributeCount, measuredAttributeBytes, measuredLabelSet } = measured;
   if (bytes > limits.recordBytes) {
     const message = `the record has ${bytes} bytes encoded, the limit is ${limits.recordBytes}; split it or raise the server's limit`;

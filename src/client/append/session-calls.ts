@@ -11,10 +11,10 @@ import type { Timer } from '../../lib/base/ports/clock.js';
 import { varintBytes, writeVarint } from '../../lib/base/varint.js';
 import type { Connection, Duplex } from '../routing/connection.js';
 import { ClientError, decodeResponse } from '../common/errors.js';
-import { Gathering } from './gathering.js';
-import type { GatheringLimits } from './gathering.js';
-import { NodeTurns } from './node-turns.js';
-import type { Crowd } from './node-turns.js';
+import { AdaptiveBatching } from './adaptive-batching.js';
+import type { BatchingLimits } from './adaptive-batching.js';
+import { NodeSendQueue } from './node-send-queue.js';
+import type { BusyCall } from './node-send-queue.js';
 import { appendSessionResponse } from '../../lib/proto/hot-messages.js';
 import type { SessionAnswer } from '../../lib/proto/hot-messages.js';
 import type { Route } from '../routing/routes.js';
@@ -31,9 +31,9 @@ export interface SessionMember {
   mayGo(): void;
 }
 
-export interface SessionRequest {
+export interface OutgoingRequest {
   readonly requestId: number;
-  /** Whether its batch was too large to gather; see {@link Gathering}. */
+  /** Whether its batch was too large to gather; see {@link AdaptiveBatching}. */
   readonly isLarge: boolean;
   /** An encoded AppendSessionRequest, which must not change before its response arrives. */
   readonly request: Buffer;
@@ -56,19 +56,19 @@ const gatherMsMax = 1000;
  * A call with this many appends in one flight, or waiting for one, queues with other busy calls in {@link
  * NodeSendQueue}. A call with few streams never waits for others.
  */
-const crowdAppendsMin = 16;
+const busyAppendsMin = 16;
 /** A call that the peer does not end in return must not keep the process alive. */
 const endMsMax = 1000;
 
 /** A member's handle on a call. */
-export class SessionSeat {
+export class CallHandle {
   readonly #call: SessionCall;
   readonly member: SessionMember;
   /** Whether the call is one for several members, however many it has now. */
   readonly isShared: boolean;
-  isTaken = true;
+  isJoined = true;
   /** Whether the member has waited and received `mayGo`. The permit holds even if another member sends first. */
-  hasPass = false;
+  hasPermit = false;
 
   constructor(call: SessionCall, member: SessionMember, isShared: boolean) {
     this.#call = call;
@@ -80,7 +80,7 @@ export class SessionSeat {
     return this.#call.route;
   }
 
-  send(request: SessionRequest): void {
+  send(request: OutgoingRequest): void {
     this.#call.send(this, request);
   }
 
@@ -89,7 +89,7 @@ export class SessionSeat {
    *
    * @param unsettled the number of the member's batches without a response, sent or not
    */
-  hasRoom(batchBytes: number, unsettled: number, limits: GatheringLimits): boolean {
+  hasRoom(batchBytes: number, unsettled: number, limits: BatchingLimits): boolean {
     return this.#call.hasRoom(this, batchBytes, unsettled, limits);
   }
 
@@ -114,23 +114,23 @@ export class SessionCalls {
   /** The shared calls, keyed by partition and address. */
   readonly #shared = new Map<string, SessionCall>();
   /** The send queue of each node, keyed by address. */
-  readonly #turns = new Map<string, NodeTurns>();
+  readonly #sendQueues = new Map<string, NodeSendQueue>();
 
   constructor(connection: Connection) {
     this.connection = connection;
   }
 
   /** Opens a call, unless there is one to share. @throws ClientError CLOSED */
-  join(route: Route, member: SessionMember, { idempotent, alone }: Sharing): SessionSeat {
-    const turns = this.#turnsAt(route.address);
+  join(route: Route, member: SessionMember, { idempotent, alone }: Sharing): CallHandle {
+    const sendQueue = this.#sendQueueAt(route.address);
     // Streams of several partitions would wait for one that has no leader.
     if (alone || !idempotent || route.partition === undefined)
-      return new SessionCall(this.connection, route, turns, idempotent, () => {}).join(member, false);
+      return new SessionCall(this.connection, route, sendQueue, idempotent, () => {}).join(member, false);
     const key = `${route.partition} ${route.address}`;
     let call = this.#shared.get(key);
     // A call has the permissions of the token that it was opened with, which may not cover the newcomer's stream.
     if (call === undefined || call.hasOldToken()) {
-      call = new SessionCall(this.connection, route, turns, idempotent, () => {
+      call = new SessionCall(this.connection, route, sendQueue, idempotent, () => {
         if (this.#shared.get(key) === call) this.#shared.delete(key);
       });
       this.#shared.set(key, call);
@@ -138,38 +138,38 @@ export class SessionCalls {
     return call.join(member, true);
   }
 
-  #turnsAt(address: string): NodeTurns {
+  #sendQueueAt(address: string): NodeSendQueue {
     const { clock, options } = this.connection;
-    const turns = this.#turns.get(address) ?? new NodeTurns(clock, (work) => options.ports.endTurn(work));
-    this.#turns.set(address, turns);
-    return turns;
+    const sendQueue = this.#sendQueues.get(address) ?? new NodeSendQueue(clock, (work) => options.ports.endTurn(work));
+    this.#sendQueues.set(address, sendQueue);
+    return sendQueue;
   }
 }
 
 /** The requests that were sent in one turn of the event loop. */
 interface Flight {
   unanswered: number;
-  readonly isCrowd: boolean;
+  readonly isBusy: boolean;
   readonly hasLarge: boolean;
   readonly leftAtMs: number;
 }
 
-class SessionCall implements Crowd {
+class SessionCall implements BusyCall {
   readonly route: Route;
   readonly #connection: Connection;
-  readonly #turns: NodeTurns;
+  readonly #sendQueue: NodeSendQueue;
   readonly #isWatched: boolean;
   readonly #onOver: () => void;
   readonly #call: Duplex;
-  readonly #seats = new Set<SessionSeat>();
+  readonly #handles = new Set<CallHandle>();
   /** The outstanding requests. Responses arrive in this order. */
-  readonly #unanswered: { readonly seat: SessionSeat; readonly requestId: number }[] = [];
+  readonly #unanswered: { readonly handle: CallHandle; readonly requestId: number }[] = [];
   /** The requests to send at the end of this turn of the event loop. */
-  #outgoing: SessionRequest[] = [];
+  #outgoing: OutgoingRequest[] = [];
   readonly #flights: Flight[] = [];
-  readonly #gathering = new Gathering();
+  readonly #batching = new AdaptiveBatching();
   /** The members whose batches are held back to gather records. */
-  #waiting = new Set<SessionSeat>();
+  #waiting = new Set<CallHandle>();
   #waitingTimer: Timer | undefined;
   #silenceWatch: SilenceWatch | undefined;
   #isOver = false;
@@ -177,10 +177,10 @@ class SessionCall implements Crowd {
   #appendsMax: number | undefined;
 
   /** @param onOver runs when the call takes no further members */
-  constructor(connection: Connection, route: Route, turns: NodeTurns, isWatched: boolean, onOver: () => void) {
+  constructor(connection: Connection, route: Route, sendQueue: NodeSendQueue, isWatched: boolean, onOver: () => void) {
     this.#connection = connection;
     this.route = route;
-    this.#turns = turns;
+    this.#sendQueue = sendQueue;
     this.#isWatched = isWatched;
     this.#onOver = onOver;
     const call = connection.duplex(methods.AppendSession, route);
@@ -195,40 +195,40 @@ class SessionCall implements Crowd {
     );
   }
 
-  join(member: SessionMember, isShared: boolean): SessionSeat {
-    const seat = new SessionSeat(this, member, isShared);
-    this.#seats.add(seat);
-    return seat;
+  join(member: SessionMember, isShared: boolean): CallHandle {
+    const handle = new CallHandle(this, member, isShared);
+    this.#handles.add(handle);
+    return handle;
   }
 
   hasOldToken(): boolean {
     return this.#connection.hasOldToken(this.#call);
   }
 
-  send(seat: SessionSeat, request: SessionRequest): void {
+  send(handle: CallHandle, request: OutgoingRequest): void {
     // From now on, the response wakes this member. If the member stayed in the set, it could win a slot that nobody
     // uses.
-    this.#waiting.delete(seat);
-    this.#unanswered.push({ seat, requestId: request.requestId });
+    this.#waiting.delete(handle);
+    this.#unanswered.push({ handle, requestId: request.requestId });
     if (this.#isWatched)
       this.#silenceWatch ??= new SilenceWatch(this.#connection, this.route, (error) => this.fail(error));
     this.#outgoing.push(request);
-    if (this.#seats.size === 1) this.#sendOutgoing();
+    if (this.#handles.size === 1) this.#sendOutgoing();
     else if (this.#outgoing.length === 1) this.#connection.options.ports.endTurn(this.#sendOutgoing);
   }
 
-  hasRoom(seat: SessionSeat, batchBytes: number, unsettled: number, limits: GatheringLimits): boolean {
-    const { hasPass } = seat;
-    seat.hasPass = false;
-    if (hasPass && unsettled === 0) return true;
+  hasRoom(handle: CallHandle, batchBytes: number, unsettled: number, limits: BatchingLimits): boolean {
+    const { hasPermit } = handle;
+    handle.hasPermit = false;
+    if (hasPermit && unsettled === 0) return true;
     // A request that joins a message that is about to be sent adds no flight.
     const inFlight = this.#outgoing.length > 0 ? unsettled : Math.max(unsettled, this.#recentFlights());
-    const waitsForTurn = batchBytes < limits.gatherBytes && this.#turns.isWaiting(this);
-    if (!waitsForTurn && this.#gathering.mayGo(batchBytes, inFlight, limits)) return true;
+    const waitsForSlot = batchBytes < limits.gatherBytes && this.#sendQueue.isWaiting(this);
+    if (!waitsForSlot && this.#batching.mayGo(batchBytes, inFlight, limits)) return true;
     // A member with unsettled batches is woken by its own next response instead.
     if (unsettled === 0) {
-      this.#waiting.add(seat);
-      this.#waitingTimer ??= this.#connection.clock.setAwaitedTimer(gatherMsMax, () => this.#goOutOfTurn());
+      this.#waiting.add(handle);
+      this.#waitingTimer ??= this.#connection.clock.setAwaitedTimer(gatherMsMax, () => this.#sendWithoutQueue());
     }
     return false;
   }
@@ -245,8 +245,8 @@ class SessionCall implements Crowd {
     return hasWaiting;
   }
 
-  #goOutOfTurn(): void {
-    this.#turns.leave(this);
+  #sendWithoutQueue(): void {
+    this.#sendQueue.leave(this);
     this.#endWaiting();
   }
 
@@ -255,17 +255,17 @@ class SessionCall implements Crowd {
     this.#waitingTimer = undefined;
     const waiting = this.#waiting;
     this.#waiting = new Set();
-    for (const seat of waiting) {
-      seat.hasPass = true;
-      seat.member.mayGo();
+    for (const handle of waiting) {
+      handle.hasPermit = true;
+      handle.member.mayGo();
     }
   }
 
-  leave(seat: SessionSeat): void {
-    seat.isTaken = false;
-    this.#seats.delete(seat);
-    this.#waiting.delete(seat);
-    if (this.#seats.size > 0 || this.#isOver) return;
+  leave(handle: CallHandle): void {
+    handle.isJoined = false;
+    this.#handles.delete(handle);
+    this.#waiting.delete(handle);
+    if (this.#handles.size > 0 || this.#isOver) return;
     const isAwaited = this.#unanswered.length > 0;
     this.#close();
     if (isAwaited) return this.#call.cancel();
@@ -282,13 +282,13 @@ class SessionCall implements Crowd {
     this.#close();
     this.#call.cancel();
     this.#connection.failed(this.route, error);
-    const seats = [...this.#seats];
-    this.#seats.clear();
-    for (const seat of seats) {
+    const handles = [...this.#handles];
+    this.#handles.clear();
+    for (const handle of handles) {
       // Notifying one member may have made another leave.
-      if (!seat.isTaken) continue;
-      seat.isTaken = false;
-      seat.member.broken(error);
+      if (!handle.isJoined) continue;
+      handle.isJoined = false;
+      handle.member.broken(error);
     }
   }
 
@@ -296,7 +296,7 @@ class SessionCall implements Crowd {
     this.#isOver = true;
     this.#outgoing = [];
     this.#waiting.clear();
-    this.#turns.leave(this);
+    this.#sendQueue.leave(this);
     this.#waitingTimer?.cancel();
     this.#restSilenceWatch();
     this.#onOver();
@@ -309,7 +309,7 @@ class SessionCall implements Crowd {
     this.#outgoing = [];
     this.#flights.push({
       unanswered: outgoing.length,
-      isCrowd: outgoing.length >= crowdAppendsMin,
+      isBusy: outgoing.length >= busyAppendsMin,
       hasLarge: outgoing.some(({ isLarge }) => isLarge),
       leftAtMs: this.#connection.clock.monotonicMs(),
     });
@@ -341,21 +341,21 @@ class SessionCall implements Crowd {
       const expected = sent ? String(sent.requestId) : 'none';
       throw new ClientError('PROTOCOL', `answer to request ${answer.requestId} of the session, expected ${expected}`);
     }
-    if (sent.seat.isTaken) sent.seat.member.answered(answer);
+    if (sent.handle.isJoined) sent.handle.member.answered(answer);
     const flight = this.#flights[0] as Flight;
     flight.unanswered -= 1;
     if (flight.unanswered === 0) this.#landed(flight);
   }
 
-  #landed({ isCrowd, hasLarge, leftAtMs }: Flight): void {
+  #landed({ isBusy, hasLarge, leftAtMs }: Flight): void {
     this.#flights.shift();
     const nowMs = this.#connection.clock.monotonicMs();
     if (!hasLarge) {
-      this.#gathering.answered(nowMs - leftAtMs, nowMs);
-      this.#turns.answered(nowMs - leftAtMs, nowMs);
+      this.#batching.answered(nowMs - leftAtMs, nowMs);
+      this.#sendQueue.answered(nowMs - leftAtMs, nowMs);
     }
-    if (isCrowd || this.#waiting.size >= crowdAppendsMin) this.#turns.queue(this);
-    else this.#goOutOfTurn();
+    if (isBusy || this.#waiting.size >= busyAppendsMin) this.#sendQueue.queue(this);
+    else this.#sendWithoutQueue();
   }
 
   #restSilenceWatch(): void {

@@ -8,7 +8,7 @@ import type { ReaderSetup } from '../read/reader.js';
 import type { LogRecord } from '../wire/records.js';
 import { fencedError } from './committer.js';
 import { Lease } from './lease.js';
-import { Membership } from './membership.js';
+import { GroupMembership } from './membership.js';
 import type { ConsumedPage, ConsumerSettings, OwnedShard, RecordLoss } from './options.js';
 import { ShardReader } from './shard-reader.js';
 import { TopicEnds } from './topic-ends.js';
@@ -24,7 +24,7 @@ export interface ConsumerParts {
 }
 
 /** The time slice after which the loop moves on to the next shard. */
-const turnMs = 20;
+const timeSliceMs = 20;
 /**
  * The minimum interval at which the consumer yields to the event loop between time slices. A loop that awaits nothing
  * would otherwise starve heartbeats and reads.
@@ -49,8 +49,8 @@ export class Consumer implements AsyncIterable<LogRecord> {
   readonly #parts: ConsumerParts;
   readonly #settings: ConsumerSettings;
   readonly #ports: ClientPorts;
-  readonly #membership: Membership;
-  readonly #news = new Wakeup();
+  readonly #membership: GroupMembership;
+  readonly #wakeup = new Wakeup();
   /** This controller aborts when the loop is to end at its next pass. */
   readonly #stopped = new AbortController();
   /** The leases, and the membership, whose calls fail. */
@@ -59,12 +59,12 @@ export class Consumer implements AsyncIterable<LogRecord> {
   /** The topics of the leases that were revoked since the loop last checked. */
   readonly #revokedTopics = new Set<string>();
   /** The lease of the record or page that the loop is processing. */
-  #inHand: Lease | undefined;
+  #currentLease: Lease | undefined;
   /** The time since which the caller's code has been running; undefined while the loop waits for records. */
   #busySinceMs: number | undefined;
   /** Until this time, the current lease delivers records without any other checks. */
-  #turnEndsMs = 0;
-  #turn = 0;
+  #timeSliceEndsMs = 0;
+  #leaseIndex = 0;
   #yieldAtMs = 0;
   /** The revoked leases that wait for the loop to come back. */
   #revoked: Lease[] = [];
@@ -80,10 +80,10 @@ export class Consumer implements AsyncIterable<LogRecord> {
     this.#parts = parts;
     this.#settings = settings;
     this.#ports = parts.reader.connection.options.ports;
-    this.#membership = new Membership(parts.reader.connection, settings, {
+    this.#membership = new GroupMembership(parts.reader.connection, settings, {
       isHung: () => this.#nowMs() - (this.#busySinceMs ?? Infinity) > settings.processingTimeoutMs,
-      onHeartbeat: (added) => this.#takeUp(added),
-      onRevoked: (lease) => this.#giveUp(lease),
+      onHeartbeat: (added) => this.#startReading(added),
+      onRevoked: (lease) => this.#revoke(lease),
       onHealth: (error) => this.#noteHealth(this.#membership, error),
       onFailure: (error) => this.#fail(error),
     });
@@ -164,15 +164,15 @@ export class Consumer implements AsyncIterable<LogRecord> {
       next: async () => {
         if (this.#isAsking) throw new TypeError('a consumer hands out one record at a time: await the last one first');
         try {
-          const lease = this.#inHand;
+          const lease = this.#currentLease;
           if (lease !== undefined) {
             if (isAuto) lease.processedSeq = lease.deliveredSeq;
             this.#busySinceMs = this.#nowMs();
-            const value = this.#busySinceMs < this.#turnEndsMs ? take(lease) : undefined;
+            const value = this.#busySinceMs < this.#timeSliceEndsMs ? take(lease) : undefined;
             if (value !== undefined) return { done: false, value };
           }
           this.#isAsking = true;
-          const value = await this.#nextTurn(take);
+          const value = await this.#nextTimeSlice(take);
           if (value !== undefined) return { done: false, value };
           await this.close();
           if (this.#settings.signal?.aborted) throw abortError(this.#settings.signal);
@@ -194,8 +194,8 @@ export class Consumer implements AsyncIterable<LogRecord> {
   }
 
   /** Waits for the next shard that has records. Returns undefined when the loop is to end. */
-  async #nextTurn<Item>(take: (lease: Lease) => Item | undefined): Promise<Item | undefined> {
-    this.#inHand = undefined;
+  async #nextTimeSlice<Item>(take: (lease: Lease) => Item | undefined): Promise<Item | undefined> {
+    this.#currentLease = undefined;
     this.#busySinceMs = undefined;
     this.#membership.resume();
     if (!this.#isStarted) await this.#start();
@@ -208,7 +208,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
       if (this.#revoked.length > 0) await this.#releaseRevoked();
       else if (this.#stopped.signal.aborted) return this.#lastCall();
       else if (this.#revokedTopics.size > 0) this.#failIfDeleted();
-      else if (this.#nowMs() >= this.#membership.validUntilMs) await this.#news.wait();
+      else if (this.#nowMs() >= this.#membership.validUntilMs) await this.#wakeup.wait();
       else if (this.#isAtEnd()) this.stop();
       else {
         const lease = this.#nextLease();
@@ -216,9 +216,9 @@ export class Consumer implements AsyncIterable<LogRecord> {
         if (lease === undefined) await this.#idle();
         else if (item === undefined) await this.#advance(lease);
         else {
-          this.#inHand = lease;
+          this.#currentLease = lease;
           this.#busySinceMs = this.#nowMs();
-          this.#turnEndsMs = Math.min(this.#busySinceMs + turnMs, this.#membership.validUntilMs);
+          this.#timeSliceEndsMs = Math.min(this.#busySinceMs + timeSliceMs, this.#membership.validUntilMs);
           return item;
         }
       }
@@ -249,8 +249,8 @@ export class Consumer implements AsyncIterable<LogRecord> {
   #nextLease(): Lease | undefined {
     const { leases } = this.#membership;
     for (let step = 0; step < leases.length; step += 1) {
-      this.#turn = (this.#turn + 1) % leases.length;
-      if (leases[this.#turn]?.hasQueued) return leases[this.#turn];
+      this.#leaseIndex = (this.#leaseIndex + 1) % leases.length;
+      if (leases[this.#leaseIndex]?.hasQueued) return leases[this.#leaseIndex];
     }
     return undefined;
   }
@@ -261,16 +261,16 @@ export class Consumer implements AsyncIterable<LogRecord> {
   }
 
   async #idle(): Promise<void> {
-    if (!this.#ends?.areOwnReached(this.#membership.leases)) return this.#news.wait();
+    if (!this.#ends?.areOwnReached(this.#membership.leases)) return this.#wakeup.wait();
     const restMs = this.#endsRefreshAtMs - this.#nowMs();
-    if (restMs > 0) return this.#news.waitAtMost(this.#ports.clock, restMs);
+    if (restMs > 0) return this.#wakeup.waitAtMost(this.#ports.clock, restMs);
     await this.#unlessStopped(this.#ends.refresh(this.#parts.groups, this.#stopped.signal));
     this.#endsRefreshAtMs = this.#nowMs() + endsRefreshMs;
   }
 
   /** Unpacks the lease's next records, or handles its notice. The lease keeps its position in the round-robin. */
   async #advance(lease: Lease): Promise<void> {
-    this.#turn -= 1;
+    this.#leaseIndex -= 1;
     const notice = await lease.advance(this.#parts.reader.compressor);
     if (notice === undefined || lease.state !== 'owned') return;
     if (notice instanceof Error) throw notice;
@@ -280,7 +280,7 @@ export class Consumer implements AsyncIterable<LogRecord> {
     lease.skip(notice);
   }
 
-  #takeUp(added: readonly Lease[]): void {
+  #startReading(added: readonly Lease[]): void {
     const { group, bufferBytes, onAssign } = this.#settings;
     if (added.length > 0) this.#notify(() => onAssign?.(added.map((lease) => lease.describe())));
     const share = (): number => Math.floor(bufferBytes / pagesPerShard / this.#membership.leases.length);
@@ -291,18 +291,18 @@ export class Consumer implements AsyncIterable<LogRecord> {
           group,
           lastRead: this.#lastRead,
           pageBytes: () => Math.max(pageBytesMin, Math.min(pageBytesMax, share())),
-          onQueued: () => this.#news.notify(),
+          onQueued: () => this.#wakeup.notify(),
           onHealth: (source, error) => this.#noteHealth(source, error),
         },
         lease,
       ).run();
-    this.#news.notify();
+    this.#wakeup.notify();
   }
 
   /** The current record is finished first, so that the next owner does not repeat it. */
-  #giveUp(lease: Lease): void {
+  #revoke(lease: Lease): void {
     this.#revokedTopics.add(lease.topic);
-    if (lease === this.#inHand || this.#settings.onRevoke) this.#revoked.push(lease);
+    if (lease === this.#currentLease || this.#settings.onRevoke) this.#revoked.push(lease);
     else void this.#membership.release([lease]);
     this.#wake();
   }
@@ -319,17 +319,17 @@ export class Consumer implements AsyncIterable<LogRecord> {
 
   async #releaseRevoked(): Promise<void> {
     const leases = [...this.#revoked];
-    await this.#tellRevoked(leases);
+    await this.#notifyRevoked(leases);
     this.#revoked = this.#revoked.slice(leases.length);
     void this.#membership.release(leases);
   }
 
   async #lastCall(): Promise<undefined> {
-    await this.#tellRevoked(this.#membership.leases.filter(({ state }) => state === 'owned'));
+    await this.#notifyRevoked(this.#membership.leases.filter(({ state }) => state === 'owned'));
     return undefined;
   }
 
-  async #tellRevoked(leases: readonly Lease[]): Promise<void> {
+  async #notifyRevoked(leases: readonly Lease[]): Promise<void> {
     const { onRevoke } = this.#settings;
     if (onRevoke && leases.length > 0) await this.#callBack(() => onRevoke(leases.map((lease) => lease.describe())));
   }
@@ -366,8 +366,8 @@ export class Consumer implements AsyncIterable<LogRecord> {
   }
 
   #wake(): void {
-    this.#turnEndsMs = Number.NEGATIVE_INFINITY;
-    this.#news.notify();
+    this.#timeSliceEndsMs = Number.NEGATIVE_INFINITY;
+    this.#wakeup.notify();
   }
 
   async #unlessStopped(call: Promise<void>): Promise<void> {

@@ -34,7 +34,7 @@ const leaveMs = 2000;
 const keyOf = (lease: ShardLease | undefined): string => `${lease?.generation} ${lease?.shard} ${lease?.topic}`;
 
 /** One consumer's side of the group protocol: heartbeats, leases and commits. */
-export class Membership {
+export class GroupMembership {
   memberId: string;
   /** The leases that are owned or revoked. The array is replaced at every change, and never modified. */
   leases: readonly Lease[] = [];
@@ -114,7 +114,7 @@ export class Membership {
     let failures = 0;
     while (!this.#isClosed) {
       if (this.#listener.isHung()) {
-        await this.#sitOut();
+        await this.#leaveWhileHung();
         continue;
       }
       const owned = this.leases;
@@ -173,7 +173,7 @@ export class Membership {
   }
 
   /** Leaves the group until the loop goes on. */
-  async #sitOut(): Promise<void> {
+  async #leaveWhileHung(): Promise<void> {
     const { logger, ports } = this.#connection.options;
     const { group, processingTimeoutMs } = this.#settings;
     logger.warn('the consumer took too long over one record; it leaves its group until it asks for the next', {

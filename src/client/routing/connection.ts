@@ -245,7 +245,7 @@ export class Connection {
         if (call.idempotent && previous !== undefined && isLogboomError(error, 'DEADLINE_EXCEEDED')) throw previous;
         if (!isRetryable(error, call.idempotent))
           throw ofAllAttempts(error, previous, this.clock.monotonicMs() - startedMs);
-        previous = moreTelling(previous, error as Error);
+        previous = moreInformative(previous, error as Error);
         if (failures >= retry.attemptsMax) throw previous;
         // Every address gets one attempt before any delay.
         const delayMs =
@@ -423,7 +423,7 @@ export class Connection {
 }
 
 /** Prefers a server's error to the less informative failure to reach another node. */
-function moreTelling(previous: Error | undefined, error: Error): Error {
+function moreInformative(previous: Error | undefined, error: Error): Error {
   return isLogboomError(previous) && isClientError(error, 'UNREACHABLE') ? previous : error;
 }
 

@@ -29,11 +29,11 @@ export class Routes {
    * The last home that the round-robin chose. Hints do not change it, so that stale hints cannot keep a node from being
    * tried.
    */
-  #turn: string;
+  #roundRobinHome: string;
 
   constructor(given: readonly string[], suspects: Suspects) {
     this.#given = given;
-    this.#home = this.#turn = given[0] as string;
+    this.#home = this.#roundRobinHome = given[0] as string;
     this.#suspects = suspects;
   }
 
@@ -89,9 +89,9 @@ export class Routes {
   candidates(): readonly string[] {
     const { addresses } = this;
     const home = addresses.indexOf(this.#home);
-    const inTurn = [...addresses.slice(home), ...addresses.slice(0, home)];
+    const rotated = [...addresses.slice(home), ...addresses.slice(0, home)];
     const isSuspect = (address: string): boolean => this.#suspects.has(address);
-    return [...inTurn.filter((address) => !isSuspect(address)), ...inTurn.filter(isSuspect)];
+    return [...rotated.filter((address) => !isSuspect(address)), ...rotated.filter(isSuspect)];
   }
 
   learn(description: ClusterDescription): void {
@@ -141,7 +141,7 @@ export class Routes {
     if (address !== this.#home) return;
     // Without a table of partitions the hint still says where to go. Only one hint is followed per step of the
     // round-robin.
-    if (isKnown && address === this.#turn && this.addresses.includes(hint)) this.#home = hint;
+    if (isKnown && address === this.#roundRobinHome && this.addresses.includes(hint)) this.#home = hint;
     else this.#moveHome();
   }
 
@@ -153,9 +153,10 @@ export class Routes {
 
   #moveHome(isEligible: (address: string) => boolean = () => true): void {
     const { addresses } = this;
-    const index = addresses.indexOf(this.#turn);
-    const inTurn = [...addresses.slice(index + 1), ...addresses.slice(0, index + 1)];
-    const others = inTurn.filter((address) => address !== this.#home && isEligible(address));
-    this.#home = this.#turn = others.find((address) => !this.#suspects.has(address)) ?? others[0] ?? this.#home;
+    const index = addresses.indexOf(this.#roundRobinHome);
+    const rotated = [...addresses.slice(index + 1), ...addresses.slice(0, index + 1)];
+    const others = rotated.filter((address) => address !== this.#home && isEligible(address));
+    this.#home = this.#roundRobinHome =
+      others.find((address) => !this.#suspects.has(address)) ?? others[0] ?? this.#home;
   }
 }

@@ -46,10 +46,10 @@ export class SilenceWatch {
 
   #arm(delayMs: number): void {
     // This timer need not keep the process alive, because the request does.
-    this.#timer = this.#examiner.clock.setTimer(delayMs, () => void this.#look());
+    this.#timer = this.#examiner.clock.setTimer(delayMs, () => void this.#check());
   }
 
-  async #look(): Promise<void> {
+  async #check(): Promise<void> {
     const heardAtMs = this.#heardAtMs;
     const leftMs = heardAtMs + this.#silenceMs - this.#examiner.clock.monotonicMs();
     if (leftMs > 0) return this.#arm(leftMs);

@@ -57,7 +57,7 @@ export async function* responses<Request, Response>(
  *
  * @param collect reads the responses of one attempt
  */
-export function wholeAnswer<Request, Response, Answer>(
+export function collectResponses<Request, Response, Answer>(
   connection: Connection,
   method: Method<Request, Response>,
   request: Init<Request>,

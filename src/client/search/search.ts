@@ -8,7 +8,7 @@ import { ClientError } from '../common/errors.js';
 import { resuming, tailSilenceMs } from '../read/resuming.js';
 import type { ResumeOptions } from '../read/resuming.js';
 import type { CallOptions, Connection } from '../routing/connection.js';
-import { responses, wholeAnswer } from './calls.js';
+import { responses, collectResponses } from './calls.js';
 import { fieldsOf, hitsOf, reportGaps } from './results.js';
 import type {
   GapOptions,
@@ -177,7 +177,7 @@ export class Search {
   async patterns(query: string, options: PatternOptions = {}): Promise<PatternList> {
     const { stepMs, compareMs, byLevel, each } = options;
     const request = { query, stepMs, compareMs, byLevel, each, ...scopeOf(options) };
-    const parts = await wholeAnswer(this.#connection, methods.FindPatterns, request, options, (answers) =>
+    const parts = await collectResponses(this.#connection, methods.FindPatterns, request, options, (answers) =>
       untilDone(answers, options),
     );
     const last = parts.at(-1) as wire.FindPatternsResponse;
@@ -256,7 +256,7 @@ export class Search {
     const size = Math.max(1, Math.min(contextSeqsMax, Math.floor(contextHitsMax / (before + after + 1))));
     for (let at = 0; at < seqs.length; at += size) {
       const request = { topic, shard, seqs: seqs.slice(at, at + size), before, after };
-      yield* await wholeAnswer(this.#connection, methods.GetSourceContext, request, options, collectContexts);
+      yield* await collectResponses(this.#connection, methods.GetSourceContext, request, options, collectContexts);
     }
   }
 
@@ -272,7 +272,7 @@ export class Search {
   /** Returns the last message of the response, with the hits and series of all messages. */
   #query(request: Init<wire.QueryRequest>, options: QueryOptions): Promise<wire.QueryResponse> {
     const whole = { ...request, ...scopeOf(options) };
-    return wholeAnswer(this.#connection, methods.Query, whole, options, async (answers) => {
+    return collectResponses(this.#connection, methods.Query, whole, options, async (answers) => {
       const parts = await untilDone(answers, options);
       const last = parts.at(-1) as wire.QueryResponse;
       return {
@@ -289,7 +289,7 @@ export class Search {
     options: SourceOptions,
   ): Promise<wire.ListSourcesResponse> {
     const whole = { ...request, selector: options.selector, limit: options.limit, ...scopeOf(options) };
-    const answer = await wholeAnswer(this.#connection, methods.ListSources, whole, options, async (answers) => {
+    const answer = await collectResponses(this.#connection, methods.ListSources, whole, options, async (answers) => {
       let only: wire.ListSourcesResponse | undefined;
       for await (const response of answers) only = response;
       if (!only) throw endedEarly();

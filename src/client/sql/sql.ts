@@ -65,9 +65,9 @@ export class Sql {
   /** Returns the whole result, in memory. */
   async query(statement: string, options: SqlOptions = {}): Promise<SqlResult> {
     let stats = StatsMessage.create();
-    const onStats = (told: SqlStats): void => {
-      stats = told;
-      options.onStats?.(told);
+    const onStats = (reported: SqlStats): void => {
+      stats = reported;
+      options.onStats?.(reported);
     };
     let columns: readonly SqlColumn[] = [];
     const rows: SqlRow[] = [];

@@ -12,7 +12,7 @@ export interface AppendTarget {
 }
 
 /** The fields that differ from request to request. */
-export interface BatchHeader {
+export interface AppendRequestHeader {
   /** The id is 0 for a unary Append, which has none. */
   readonly requestId: number;
   readonly firstRecordNumber: number;
@@ -54,7 +54,7 @@ export class HeaderWriter {
   }
 
   /** Writes the header so that it ends at `end`, and returns where it begins. */
-  writeBefore(target: Buffer, end: number, header: BatchHeader): number {
+  writeBefore(target: Buffer, end: number, header: AppendRequestHeader): number {
     const batchHeaderBytes =
       (header.codec === 0 ? 0 : 2) +
       (1 + varintBytes(header.recordCount)) +

@@ -10,13 +10,13 @@ import { sleep } from '../../lib/base/ports/clock.js';
 import type { AgentInfo } from '../../client/index.js';
 import { nodeClock } from '../../lib/platform/node-clock.js';
 import { PromMetrics } from '../../lib/platform/prom-metrics.js';
-import { keyOf, Resources } from './resources.js';
+import { resourceKeyOf, Resources } from './resources.js';
 import type { Resource, Status } from './resources.js';
-import { Round } from './round.js';
-import type { RoundOptions } from './round.js';
-import { reasons, statusOf, unknownStatus } from './status.js';
+import { Reconciliation } from './reconciliation.js';
+import type { ReconciliationOptions } from './reconciliation.js';
+import { reasons, resourceStatusOf, unknownStatus } from './status.js';
 
-export interface OperatorOptions extends RoundOptions {
+export interface OperatorOptions extends ReconciliationOptions {
   readonly apiServer: ApiAccess;
   /** The interval between reconciliations while nothing changes. At least a tenth of it passes after each one. */
   readonly intervalMs: number;
@@ -30,7 +30,7 @@ export class Operator {
   readonly #problems: Readonly<Record<'server' | 'status', Problem>>;
   readonly #metrics = new PromMetrics();
   #changed = new AbortController();
-  #roundEndedMs = performance.now();
+  #reconciledAtMs = performance.now();
   /** The statuses are undefined before the first reconciliation. */
   #statuses: ReadonlyMap<Resource, Status> | undefined;
 
@@ -45,7 +45,7 @@ export class Operator {
   }
 
   get isAlive(): boolean {
-    return performance.now() - this.#roundEndedMs < stuckAfterMs + this.#options.intervalMs;
+    return performance.now() - this.#reconciledAtMs < stuckAfterMs + this.#options.intervalMs;
   }
 
   get isReady(): boolean {
@@ -73,7 +73,7 @@ export class Operator {
       this.#changed = new AbortController();
       const resources = this.#resources.all;
       if (resources !== undefined) await this.#writeStatuses(await this.#apply(resources));
-      this.#roundEndedMs = performance.now();
+      this.#reconciledAtMs = performance.now();
       // The pause merges a burst of changes into one reconciliation. Agents report a new version within moments.
       await sleep(nodeClock, intervalMs / 10, signal);
       if (resources === undefined || this.#countOf('Starting') > 0) continue;
@@ -90,14 +90,16 @@ export class Operator {
 
   async #apply(resources: readonly Resource[]): Promise<Map<Resource, Status>> {
     const { client, group, signal } = this.#options;
-    const round = new Round(this.#options);
+    const reconciliation = new Reconciliation(this.#options);
     let statuses: Map<Resource, Status> | undefined;
     try {
-      const outcomes = [...(await round.apply(resources))];
+      const outcomes = [...(await reconciliation.apply(resources))];
       const agents: AgentInfo[] = [];
       for await (const agent of client.agents.list({ group, signal })) agents.push(agent);
-      statuses = new Map(outcomes.map(([each, outcome]) => [each, statusOf(each, outcome, agents, new Date())]));
-      await round.applyRest();
+      statuses = new Map(
+        outcomes.map(([each, outcome]) => [each, resourceStatusOf(each, outcome, agents, new Date())]),
+      );
+      await reconciliation.applyRest();
       this.#problems.server.clear();
     } catch (error) {
       const message = messageOf(error);
@@ -113,7 +115,7 @@ export class Operator {
     for (const [resource, status] of statuses) {
       if (isDeepStrictEqual(resource.status, status)) continue;
       await this.#resources.writeStatus(resource, status, signal).catch((error: unknown) => {
-        problem = `${keyOf(resource)}: ${messageOf(error)}; the operator's service account must patch logpipelines/status`;
+        problem = `${resourceKeyOf(resource)}: ${messageOf(error)}; the operator's service account must patch logpipelines/status`;
       });
     }
     if (signal.aborted) return;

@@ -62,7 +62,7 @@ const collection = `${base}/logpipelines`;
 const statuses = { notFound: 404, conflict: 409, gone: 410 };
 const statusKeys = ['topic', 'pipeline', 'version', 'group', 'agents', 'errors'] as const;
 
-export const keyOf = ({ metadata }: Resource): string => `${metadata.namespace}/${metadata.name}`;
+export const resourceKeyOf = ({ metadata }: Resource): string => `${metadata.namespace}/${metadata.name}`;
 
 export class Resources {
   readonly problem: Problem;
@@ -86,7 +86,7 @@ export class Resources {
    */
   get all(): Resource[] | undefined {
     if (this.#known === undefined) return undefined;
-    const order = (resource: Resource): string => `${resource.metadata.creationTimestamp} ${keyOf(resource)}`;
+    const order = (resource: Resource): string => `${resource.metadata.creationTimestamp} ${resourceKeyOf(resource)}`;
     return [...this.#known.values()]
       .filter(({ metadata }) => metadata.deletionTimestamp === undefined)
       .sort((one, other) => (order(one) < order(other) ? -1 : 1));
@@ -133,8 +133,8 @@ export class Resources {
   async #watch(known: Map<string, Resource>, events: AsyncIterable<WatchEvent>): Promise<void> {
     for await (const { type, object } of events) {
       if (type === 'ERROR') throw new HttpStatusError(object.code, collection);
-      const before = known.get(keyOf(object));
-      if (type === 'DELETED') known.delete(keyOf(object));
+      const before = known.get(resourceKeyOf(object));
+      if (type === 'DELETED') known.delete(resourceKeyOf(object));
       else put(known, object);
       if (type !== 'MODIFIED' || before?.metadata.generation !== object.metadata.generation) this.#onChange();
     }
@@ -158,7 +158,7 @@ export class Resources {
 function put(known: Map<string, Resource>, object: Resource): void {
   const { namespace, name, generation, resourceVersion, creationTimestamp, deletionTimestamp } = object.metadata;
   const { spec = {}, status } = object;
-  known.set(keyOf(object), {
+  known.set(resourceKeyOf(object), {
     metadata: { namespace, name, generation, resourceVersion, creationTimestamp, deletionTimestamp },
     spec: Buffer.byteLength(JSON.stringify(spec)) > specBytesMax ? null : spec,
     status,

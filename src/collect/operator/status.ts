@@ -6,13 +6,13 @@ import type { AgentInfo, PipelineInfo } from '../../client/index.js';
 import type { Condition, Resource, Status } from './resources.js';
 
 /** Why the spec is not in force. */
-export interface Failure {
+export interface SpecFailure {
   readonly reason: 'Invalid' | 'TopicConflict' | 'LimitReached' | 'ServerError';
   readonly message: string;
 }
 
-export interface Outcome {
-  readonly failure?: Failure | undefined;
+export interface SpecOutcome {
+  readonly failure?: SpecFailure | undefined;
   /** The version that agents are to run; after a failure, that of an earlier spec. */
   readonly pipeline?: PipelineInfo | undefined;
 }
@@ -34,7 +34,12 @@ const errorsMax = 10;
 const messageLengthMax = 1000;
 
 /** The status has no times but that of the last transition, so an unchanged state writes nothing. */
-export function statusOf(resource: Resource, outcome: Outcome, agents: readonly AgentInfo[], now: Date): Status {
+export function resourceStatusOf(
+  resource: Resource,
+  outcome: SpecOutcome,
+  agents: readonly AgentInfo[],
+  now: Date,
+): Status {
   const { failure, pipeline } = outcome;
   const heard = agents.filter(({ silent }) => !silent);
   const reports = heard.flatMap(({ host, pipelines }) =>

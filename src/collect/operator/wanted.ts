@@ -8,7 +8,7 @@ import { mapSettings, topicSettingNames, topicSettings } from '../../lib/base/to
 import type { TopicSettings, TopicSettingsWith } from '../../lib/base/topic-settings.js';
 import type { PipelineDefinition, PipelineInfo } from '../../client/index.js';
 import { Field } from '../../server/pipelines/field.js';
-import { keyOf, specBytesMax } from './resources.js';
+import { resourceKeyOf, specBytesMax } from './resources.js';
 import type { Resource } from './resources.js';
 
 type SpecSettingName = TopicSettingsWith<{ operatorKey: string }>;
@@ -28,7 +28,7 @@ const readerOfKind = {
   size: (field: Field): number => field.bytes(0, Number.MAX_SAFE_INTEGER),
 };
 
-export interface Wanted {
+export interface DesiredState {
   readonly topic: string;
   readonly settings: TopicSpec;
   readonly consumerGroup?: string | undefined;
@@ -69,20 +69,20 @@ export function pipelineName(group: string, key: string): string {
 }
 
 /** A container belongs to the first pipeline by name that selects it, and `_` comes after the `.` of all resources. */
-export function restPipeline(group: string, topic: string): Wanted {
+export function restPipeline(group: string, topic: string): DesiredState {
   return { topic, settings: {}, definition: { name: restName(group), groups: [group], topic, containers: 'all' } };
 }
 
 const restName = (group: string): string => `${group}_rest`;
 
 /** Returns whether the operator of this group created the pipeline. A renamed copy belongs to the user who made it. */
-export function isOwn(group: string, { name, definition }: PipelineInfo): boolean {
+export function isOperatorPipeline(group: string, { name, definition }: PipelineInfo): boolean {
   const key = (definition?.['labels'] as Readonly<Record<string, unknown>> | null | undefined)?.[ownerLabel];
   return name === restName(group) || (typeof key === 'string' && name === pipelineName(group, key));
 }
 
 /** The server checks selectors, paths and parsing, when the pipeline is applied. @throws FieldError */
-export function wantedBy(resource: Resource, group: string): Wanted {
+export function desiredStateOf(resource: Resource, group: string): DesiredState {
   const { namespace, name } = resource.metadata;
   const root = new Field(resource.spec, ['spec']);
   if (resource.spec === null) root.refuse(`has more than ${specBytesMax} bytes as JSON; split it`);
@@ -117,7 +117,7 @@ export function wantedBy(resource: Resource, group: string): Wanted {
     },
     consumerGroup: spec.consumerGroup && inNamespace(spec.consumerGroup),
     definition: {
-      name: pipelineName(group, keyOf(resource)),
+      name: pipelineName(group, resourceKeyOf(resource)),
       groups: [group],
       topic,
       containers: {
@@ -125,7 +125,7 @@ export function wantedBy(resource: Resource, group: string): Wanted {
         ...(exclude && { exclude: selector(exclude) }),
         ...valuesOf(files),
       },
-      labels: { ...valuesOf(labels), [ownerLabel]: keyOf(resource) },
+      labels: { ...valuesOf(labels), [ownerLabel]: resourceKeyOf(resource) },
       ...valuesOf({
         multiline: spec.multiline,
         parser: spec.parser,

@@ -7,9 +7,9 @@ import { selects } from '../../../src/collect/agent/containers/selection.js';
 import type { ContainerFacts } from '../../../src/collect/agent/containers/container.js';
 import type { AgentInfo, PipelineInfo } from '../../../src/client/index.js';
 import type { Resource } from '../../../src/collect/operator/resources.js';
-import { statusOf } from '../../../src/collect/operator/status.js';
-import { pipelineName, restPipeline, wantedBy } from '../../../src/collect/operator/wanted.js';
-import type { Wanted } from '../../../src/collect/operator/wanted.js';
+import { resourceStatusOf } from '../../../src/collect/operator/status.js';
+import { pipelineName, restPipeline, desiredStateOf } from '../../../src/collect/operator/wanted.js';
+import type { DesiredState } from '../../../src/collect/operator/wanted.js';
 import type { ContainersSource, PipelineSpec } from '../../../src/server/pipelines/pipeline.js';
 import { parsePipeline } from '../../../src/server/pipelines/schema.js';
 import { rounds } from '../../support/rounds.js';
@@ -19,7 +19,7 @@ const resourceOf = (namespace: string, name: string, spec: object): Resource => 
   spec,
 });
 
-function pipelineOf({ definition }: Wanted): PipelineSpec {
+function pipelineOf({ definition }: DesiredState): PipelineSpec {
   return parsePipeline({ ...definition, groups: undefined });
 }
 
@@ -41,7 +41,7 @@ test("no spec selects another namespace's containers, or shares a name with one 
   const property = fc.property(resources, resources, (own, other) => {
     const { namespace } = other.metadata;
     fc.pre(own.metadata.namespace !== namespace);
-    const [mine, theirs] = [pipelineOf(wantedBy(own, 'g')), pipelineOf(wantedBy(other, 'g'))];
+    const [mine, theirs] = [pipelineOf(desiredStateOf(own, 'g')), pipelineOf(desiredStateOf(other, 'g'))];
     const container = { name: 'a', namespace, labels: new Map([['app', 'a']]) } as unknown as ContainerFacts;
     expect(selects(mine.source as ContainersSource, container)).toBe(false);
     expect(mine.topic.startsWith(`k8s.${namespace}.`)).toBe(false);
@@ -52,14 +52,14 @@ test("no spec selects another namespace's containers, or shares a name with one 
 });
 
 test('the retention of a resource may name local limits', () => {
-  const { settings } = wantedBy(resourceOf('shop', 'web', { retention: { localAge: '2d', localBytes: 0 } }), 'g');
+  const { settings } = desiredStateOf(resourceOf('shop', 'web', { retention: { localAge: '2d', localBytes: 0 } }), 'g');
   expect(settings).toEqual({ localAgeMs: 2 * 86_400_000, localBytes: 0 });
 });
 
 test('the longest names of Kubernetes give valid and different pipelines', () => {
   const [group, namespace] = ['g'.repeat(63), 'n'.repeat(63)];
   const [one, other] = ['a', 'b'].map(
-    (last) => pipelineOf(wantedBy(resourceOf(namespace, 'x'.repeat(252) + last, { topic: 't' }), group)).name,
+    (last) => pipelineOf(desiredStateOf(resourceOf(namespace, 'x'.repeat(252) + last, { topic: 't' }), group)).name,
   );
   expect(one).not.toBe(other);
   // A resource that is named like a cut name does not get that pipeline.
@@ -72,7 +72,7 @@ test('the resources in the docs are valid', () => {
   const examples = [...page.matchAll(/```yaml\n(apiVersion: logboom[^`]*)```/g)].map(
     ([, text]) => parse(text!) as Resource,
   );
-  expect(examples.map((example) => pipelineOf(wantedBy(example, 'g')).topic)).toEqual(['k8s.shop.web']);
+  expect(examples.map((example) => pipelineOf(desiredStateOf(example, 'g')).topic)).toEqual(['k8s.shop.web']);
 });
 
 test('a status leaves silent agents out, has ten errors at most, and keeps the time of its transition', () => {
@@ -80,12 +80,13 @@ test('a status leaves silent agents out, has ten errors at most, and keeps the t
   const agent = (silent: boolean, version: number, failedVersion = 0): AgentInfo =>
     ({ host: 'h', silent, pipelines: [{ name: 'p', version, failedVersion, error: 'e' }] }) as unknown as AgentInfo;
   const resource = resourceOf('shop', 'web', {});
-  const well = statusOf(resource, { pipeline }, [agent(false, 2), agent(true, 1, 2)], new Date(0));
+  const well = resourceStatusOf(resource, { pipeline }, [agent(false, 2), agent(true, 1, 2)], new Date(0));
   expect(well).toMatchObject({
     agents: { total: 1, running: 1, failed: 0, silent: 1 },
     conditions: [{ status: 'True' }],
   });
-  const later = (agents: AgentInfo[]) => statusOf({ ...resource, status: well }, { pipeline }, agents, new Date(9000));
+  const later = (agents: AgentInfo[]) =>
+    resourceStatusOf({ ...resource, status: well }, { pipeline }, agents, new Date(9000));
   expect(later([agent(false, 2)]).conditions).toMatchObject([{ lastTransitionTime: '1970-01-01T00:00:00Z' }]);
   const failing = later(Array.from({ length: 12 }, () => agent(false, 1, 2)));
   expect(failing).toMatchObject({

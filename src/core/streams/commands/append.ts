@@ -106,7 +106,7 @@ export function applyAppend(command: AppendCommand, context: ApplyContext): Stre
   const unmet = unmetCondition(stream, command);
   if (unmet !== undefined) return unmet;
   const verdict = judgeProducer(stream, command, context);
-  if (verdict.type === 'answered') return verdict.result;
+  if (verdict.type === 'decided') return verdict.result;
   if (command.expectedNextSeq !== undefined && command.expectedNextSeq !== stream.nextSeq) {
     return refused(
       'SEQ_MISMATCH',

@@ -3,7 +3,7 @@ import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.
 import type { RefusedResult } from '../common/types.js';
 import { parseCheckpointChange } from '../format/checkpoint-change.js';
 import type { CheckpointHead, ProducerValue } from '../format/index-values.js';
-import { storedValueBytes, writeEntry, writtenBytes } from '../state/checkpoint-entries.js';
+import { storedValueBytes, writeCheckpointEntry, writtenBytes } from '../state/checkpoint-entries.js';
 import { refused } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { CheckpointChange } from './commands.js';
@@ -85,7 +85,7 @@ export function changeCheckpoint(
   if (entryCount > Math.max(before.entryCount, change.entriesMax))
     return full('entries', entryCount, change.entriesMax);
   if (bytes > Math.max(before.bytes, change.bytesMax)) return full('bytes', bytes, change.bytesMax);
-  for (const [index, entry] of entries.entries()) writeEntry(owner, entry, sizesBefore[index], transaction);
+  for (const [index, entry] of entries.entries()) writeCheckpointEntry(owner, entry, sizesBefore[index], transaction);
   return { version: change.version, changeCrc: change.crc, entryCount, bytes, activeMs: timeMs };
 }
 

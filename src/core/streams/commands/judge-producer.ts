@@ -16,7 +16,7 @@ export type ProducerVerdict =
   | { readonly type: 'no-producer' }
   | { readonly type: 'new-producer' }
   | { readonly type: 'next-batch'; readonly producer: ProducerValue }
-  | { readonly type: 'answered'; readonly result: StreamsResult };
+  | { readonly type: 'decided'; readonly result: StreamsResult };
 
 /**
  * `next` is the producer's next expected record number, or 0 for an unknown producer:
@@ -37,15 +37,18 @@ export function judgeProducer(stream: StreamState, command: AppendCommand, conte
   const position = command.producer;
   if (position === undefined) return { type: 'no-producer' };
   const producer = context.producers.get(stream.id, position.id, context.transaction);
-  const refusal = outOfTurn(position, producer);
-  if (refusal !== undefined) return answered(refusal);
+  const refusal = fencedOrGap(position, producer);
+  if (refusal !== undefined) return decided(refusal);
   if (producer === undefined) return { type: 'new-producer' };
   if (position.firstRecordNumber === producer.nextNumber) return { type: 'next-batch', producer };
-  return answered(judgeStored(stream, command, position, producer, context));
+  return decided(judgeStored(stream, command, position, producer, context));
 }
 
 /** Returns PRODUCER_FENCED or PRODUCER_GAP if the position calls for either. */
-export function outOfTurn(position: ProducerPosition, producer: ProducerValue | undefined): RefusedResult | undefined {
+export function fencedOrGap(
+  position: ProducerPosition,
+  producer: ProducerValue | undefined,
+): RefusedResult | undefined {
   const nextNumber = producer?.nextNumber ?? 0;
   if (producer !== undefined && position.epoch < producer.epoch) return fenced(position, producer);
   return position.firstRecordNumber > nextNumber ? gap(position, nextNumber) : undefined;
@@ -169,4 +172,4 @@ const facts = (producer: ProducerValue): Record<string, number> => ({
   producer_epoch: producer.epoch,
 });
 
-const answered = (result: StreamsResult): ProducerVerdict => ({ type: 'answered', result });
+const decided = (result: StreamsResult): ProducerVerdict => ({ type: 'decided', result });

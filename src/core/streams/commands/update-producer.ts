@@ -10,7 +10,7 @@ import {
   isRepeatedChange,
 } from './change-checkpoint.js';
 import type { UpdateProducerCommand } from './commands.js';
-import { outOfTurn } from './judge-producer.js';
+import { fencedOrGap } from './judge-producer.js';
 
 export const updateProducerType = 19;
 export const updateProducerVersion = 1;
@@ -51,7 +51,7 @@ export function applyUpdateProducer(command: UpdateProducerCommand, context: App
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   const producer = producers.get(stream.id, position.id, transaction);
-  const refusal = unmetCondition(stream, command) ?? outOfTurn(position, producer);
+  const refusal = unmetCondition(stream, command) ?? fencedOrGap(position, producer);
   if (refusal !== undefined) return refusal;
   const done = { type: 'producer-updated', streamEpoch: stream.epoch, lsn, timeMs } as const;
   // A change from a higher epoch cannot be a duplicate, because nothing from that epoch was applied yet.

@@ -37,7 +37,7 @@ function pairAbove(ranges: readonly number[], seq: number): number {
 export const markedFrom = ({ ranges }: ErasureMark, seq: number): number =>
   Math.max(seq, ranges[pairAbove(ranges, seq)] ?? Infinity);
 
-export const touches = (mark: ErasureMark, fromSeq: number, toSeq: number): boolean =>
+export const markOverlaps = (mark: ErasureMark, fromSeq: number, toSeq: number): boolean =>
   markedFrom(mark, fromSeq) < toSeq;
 
 /** Returns whether a mark with an LSN above `afterLsn` covers a seq in `[fromSeq, toSeq)`. */
@@ -46,7 +46,7 @@ export const isMarked = (
   fromSeq: number,
   toSeq: number,
   afterLsn = 0,
-): boolean => erasures.marks.some((mark) => mark.lsn > afterLsn && touches(mark, fromSeq, toSeq));
+): boolean => erasures.marks.some((mark) => mark.lsn > afterLsn && markOverlaps(mark, fromSeq, toSeq));
 
 /** Returns a 1 for each record of the batch that is marked; undefined if none is. */
 export function erasedIn(marks: readonly ErasureMark[], firstSeq: number, recordCount: number): Uint8Array | undefined {

@@ -133,17 +133,17 @@ function decodeCheckpointHead(reader: LayoutReader): CheckpointHead {
 }
 
 /** A piece of the value of a checkpoint's entry. */
-export interface PieceValue {
+export interface CheckpointPieceValue {
   /** The size of the whole value. */
   readonly valueBytes: number;
   readonly piece: Uint8Array;
 }
 
-export function encodePieceValue({ valueBytes, piece }: PieceValue): Uint8Array {
+export function encodeCheckpointPiece({ valueBytes, piece }: CheckpointPieceValue): Uint8Array {
   return new LayoutWriter(version, 5 + piece.length).uint32(valueBytes).raw(piece).finish();
 }
 
-export function decodePieceValue(bytes: Uint8Array): PieceValue {
+export function decodeCheckpointPiece(bytes: Uint8Array): CheckpointPieceValue {
   const reader = new LayoutReader("piece of a checkpoint's entry", bytes, version);
   return { valueBytes: reader.uint32(), piece: reader.rest() };
 }

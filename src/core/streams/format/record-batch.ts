@@ -98,7 +98,7 @@ function readFields(bytes: Uint8Array): BatchFields {
 }
 
 /** The dependencies of batch verification. */
-export interface BatchTools {
+export interface VerificationTools {
   readonly compressor: Compressor;
   readonly crc32: Crc32;
   readonly limits: StreamsLimits;
@@ -111,7 +111,7 @@ export interface BatchTools {
  *
  * @throws LogboomError BATCH_MALFORMED, BATCH_EMPTY, BATCH_TOO_LARGE, RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE
  */
-export async function verifyBatch(batch: RecordBatch, tools: BatchTools): Promise<VerifiedBatch> {
+export async function verifyBatch(batch: RecordBatch, tools: VerificationTools): Promise<VerifiedBatch> {
   const { limits } = tools;
   requireBytes(batch.payload.length, limits);
   if (batch.codec === Codec.none) return verifyRecordSet(batch, batch.payload, tools);
@@ -137,7 +137,11 @@ export function acceptOwnBatch(batch: RecordBatch, contentCrc: number, limits: S
   return { codec, recordCount, uncompressedBytes, contentCrc, payload };
 }
 
-function verifyRecordSet(batch: RecordBatch, recordSet: Uint8Array, { limits, crc32 }: BatchTools): VerifiedBatch {
+function verifyRecordSet(
+  batch: RecordBatch,
+  recordSet: Uint8Array,
+  { limits, crc32 }: VerificationTools,
+): VerifiedBatch {
   if (batch.uncompressedBytes !== 0 && batch.uncompressedBytes !== recordSet.length) {
     throw malformed(`uncompressed_bytes says ${batch.uncompressedBytes}, there are ${recordSet.length}`);
   }

@@ -31,7 +31,7 @@ export async function loadBatches(
 /** The most batches read at a time. Decoding this many headers blocks the thread for a few milliseconds. */
 const batchesMax = 2048;
 
-interface BatchesWanted {
+interface BatchesRequest {
   readonly fromSeq: number;
   readonly toSeq: number;
   readonly storedBytesMax: number;
@@ -47,7 +47,7 @@ export async function readBatches(
   streams: StreamLookup,
   reader: HistoryReader,
   streamId: number,
-  { fromSeq, toSeq, storedBytesMax }: BatchesWanted,
+  { fromSeq, toSeq, storedBytesMax }: BatchesRequest,
 ): Promise<StoredRecords[]> {
   const stream = requireStreamById(streams, streamId);
   if (fromSeq < stream.firstSeq) throw trimmed(fromSeq, stream);
@@ -74,7 +74,7 @@ export async function readBatchesBackward(
   streams: StreamLookup,
   reader: HistoryReader,
   streamId: number,
-  { fromSeq, toSeq, storedBytesMax }: BatchesWanted,
+  { fromSeq, toSeq, storedBytesMax }: BatchesRequest,
 ): Promise<LoadedBatch[]> {
   const stream = requireStreamById(streams, streamId);
   if (fromSeq < stream.firstSeq) throw trimmed(fromSeq, stream);

@@ -2,7 +2,7 @@
 import { headerAt } from '../../../lib/base/ports/segment-codec.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn } from '../../../lib/base/ids.js';
-import { touches } from '../common/erasures.js';
+import { markOverlaps } from '../common/erasures.js';
 import type { SealedSegment } from '../common/types.js';
 import { decodeStoredRecords, type StoredRecords } from '../format/stored-records.js';
 import { scanStoredBatches, scanStoredBatchesBackward, type BatchEntry } from '../state/batch-index.js';
@@ -25,7 +25,7 @@ export function scanBatches(
     for (let at = indexAbove(segments, from); from < sealedTo && found.length < limit; at += 1) {
       const segment = segments[at];
       if (segment === undefined || segment.fromSeq >= sealedTo) break;
-      const table = await tableOf(reader, segment);
+      const table = await batchTableOf(reader, segment);
       const first = indexFrom(table, from);
       const end = Math.min(indexFrom(table, sealedTo), first + limit - found.length);
       for (let index = first; index < end; index += 1) found.push(entryAt(segment, table, index));
@@ -52,7 +52,7 @@ export function scanBatchesBackward(
     for (let at = indexAbove(segments, sealedTo - 1); from < sealedTo && found.length < limit; at -= 1) {
       const segment = segments[at];
       if (segment === undefined || segment.toSeq <= from || segment.fromSeq >= sealedTo) break;
-      const table = await tableOf(reader, segment);
+      const table = await batchTableOf(reader, segment);
       const end = indexFrom(table, sealedTo);
       const first = Math.max(indexFrom(table, from), end - (limit - found.length));
       for (let index = end - 1; index >= first; index -= 1) found.push(entryAt(segment, table, index));
@@ -84,7 +84,7 @@ export function getBatches(
     const batches = found.filter((batch) => batch !== undefined);
     const fromSeq = batches.reduce((seq, { firstSeq }) => Math.min(seq, firstSeq), Infinity);
     const toSeq = batches.reduce((seq, { firstSeq, recordCount }) => Math.max(seq, firstSeq + recordCount), 0);
-    const near = marks.filter((mark) => touches(mark, fromSeq, toSeq));
+    const near = marks.filter((mark) => markOverlaps(mark, fromSeq, toSeq));
     // One batch at a time is decompressed, which bounds the memory.
     for (const [at, batch] of found.entries()) {
       const erased = batch && erasedContent(batch, near, sealed.batchTools);
@@ -131,7 +131,7 @@ async function getSealed(
   const { files, isCompact, signal, usage } = reader.sealed as SealedHistory;
   const found = new Map<number, StoredRecords>();
   for (const [segment, seqs] of seqsBySegment) {
-    const table = await tableOf(reader, segment);
+    const table = await batchTableOf(reader, segment);
     const indexes = seqs.map((seq) => indexFrom(table, seq));
     const place = indexAbove(segments, segment.fromSeq);
     const neighbour = (distance: number): SealedSegment | undefined => {
@@ -161,7 +161,10 @@ async function getSealed(
 }
 
 /** @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT */
-export function tableOf(reader: HistoryReader, segment: SealedSegment): ReturnType<SealedHistory['files']['table']> {
+export function batchTableOf(
+  reader: HistoryReader,
+  segment: SealedSegment,
+): ReturnType<SealedHistory['files']['table']> {
   const { files, signal } = reader.sealed as SealedHistory;
   return files.table(segment, signal);
 }

@@ -17,7 +17,7 @@ import { loadBatches } from './batch-loader.js';
 import { readLimits } from '../common/limits.js';
 import { inRange, pageBytes } from './read-options.js';
 import { storedSlice, fit, isWholeRecordSet, sliceBytes, sliceOverheadBytes } from './slice-cutter.js';
-import type { LoadedBatch, SliceCutter, Window } from './slice-cutter.js';
+import type { LoadedBatch, SliceCutter, RecordWindow } from './slice-cutter.js';
 import type { ContextPage, ContextRequest, PageSlice, StreamView } from '../common/types.js';
 import { asLsn } from '../../../lib/base/ids.js';
 
@@ -30,7 +30,7 @@ export interface ContextSource {
 /** The batches on one side of the record's batch. */
 interface Side {
   /** The batches are ordered outward from the record. */
-  readonly batches: readonly { readonly batch: LoadedBatch; readonly window: Window }[];
+  readonly batches: readonly { readonly batch: LoadedBatch; readonly window: RecordWindow }[];
   /**
    * The size of the batches. It must be exact, so that a side gets no more than it needs while the other could use the
    * rest.
@@ -131,7 +131,7 @@ async function gather(
   bytesMax: number,
   isDown: boolean,
 ): Promise<Side> {
-  const batches: { batch: LoadedBatch; window: Window }[] = [];
+  const batches: { batch: LoadedBatch; window: RecordWindow }[] = [];
   let recordsLeft = count;
   let bytes = 0;
   while (recordsLeft > 0 && bytes < bytesMax) {
@@ -153,7 +153,12 @@ async function gather(
   return { batches, bytes, hasMore: isInside || (await cursor.hasMore()) };
 }
 
-async function neededBytes(cutter: SliceCutter, batch: LoadedBatch, window: Window, bytesMax: number): Promise<number> {
+async function neededBytes(
+  cutter: SliceCutter,
+  batch: LoadedBatch,
+  window: RecordWindow,
+  bytesMax: number,
+): Promise<number> {
   const { payload, uncompressedBytes } = batch.records;
   const overhead = sliceOverheadBytes(batch);
   if (cutter.staysCompressed(batch) && overhead + payload.length <= bytesMax) return overhead + payload.length;
@@ -164,7 +169,7 @@ async function neededBytes(cutter: SliceCutter, batch: LoadedBatch, window: Wind
 
 interface OwnSlice {
   readonly slice: PageSlice;
-  readonly window: Window;
+  readonly window: RecordWindow;
   /** The bytes left for the batches on either side. */
   readonly bytesBefore: number;
   readonly bytesAfter: number;
@@ -175,7 +180,7 @@ async function cutTarget(
   cutter: SliceCutter,
   batch: LoadedBatch,
   at: number,
-  window: Window,
+  window: RecordWindow,
   bytesMax: number,
   wanted: { readonly before: number; readonly after: number },
 ): Promise<OwnSlice> {
@@ -186,7 +191,7 @@ async function cutTarget(
     if (bytesLeft >= 0) return { slice, window, bytesBefore, bytesAfter };
   }
   const open = await cutter.open(batch);
-  const bytesOf = (part: Window): number => open.bytesOf(part);
+  const bytesOf = (part: RecordWindow): number => open.bytesOf(part);
   const down = { from: window.from, to: at };
   const up = { from: at + 1, to: window.to };
   const bytesLeft = Math.max(0, bytesMax - sliceOverheadBytes(batch) - bytesOf({ from: at, to: at + 1 }));

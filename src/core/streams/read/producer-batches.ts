@@ -5,7 +5,7 @@ import type { AppendCommand, RepeatedBatch, SealedRepeat } from '../commands/com
 import type { SealedSegment } from '../common/types.js';
 import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
 import { batchKey, keyFirstNumber, producerBatchKey, producerBatchRange } from '../format/keys.js';
-import { getBatches, tableOf } from './batch-source.js';
+import { getBatches, batchTableOf } from './batch-source.js';
 import { hasErased } from './erased-batches.js';
 import { atOneBoundary, type Boundary, type HistoryReader } from './history.js';
 import { segmentsWith, type ProducerSpan } from './producer-spans.js';
@@ -159,7 +159,7 @@ async function sealedRepeat(
 }
 
 async function headersIn(reader: HistoryReader, segment: SealedSegment, producerLsn: number): Promise<BatchHeader[]> {
-  const table = await tableOf(reader, segment);
+  const table = await batchTableOf(reader, segment);
   const isOwn = [false, ...table.producers.map(({ lsn }) => lsn === producerLsn)];
   const headers: BatchHeader[] = [];
   for (let index = 0; index < batchCountOf(table); index += 1) {

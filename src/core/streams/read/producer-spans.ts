@@ -11,7 +11,7 @@ export interface ProducerSpan {
   readonly to: number;
 }
 
-const looksAtOnceMax = 32;
+const prefetchMax = 32;
 
 /**
  * Yields the segments whose span is wanted, in their order.
@@ -37,7 +37,7 @@ export async function* segmentsWith(
     if (span !== undefined && isWanted(span)) yield segment;
     else if (!files.isRemote(segment)) continue;
     else if (span === undefined) {
-      const end = Math.min(segments.length, at + 1 + Math.min(looksAtOnceMax, 2 ** (gaps += 1)));
+      const end = Math.min(segments.length, at + 1 + Math.min(prefetchMax, 2 ** (gaps += 1)));
       for (peekedTo = Math.max(peekedTo, at + 1); peekedTo < end; peekedTo += 1) void peek(peekedTo);
     } else {
       for (let stride = 2; at + stride < segments.length; stride *= 2) {

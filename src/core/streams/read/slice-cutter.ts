@@ -16,7 +16,7 @@ export interface LoadedBatch {
 }
 
 /** Records `[from, to)` of a batch, counted from its first. */
-export interface Window {
+export interface RecordWindow {
   readonly from: number;
   readonly to: number;
 }
@@ -24,8 +24,8 @@ export interface Window {
 /** A batch whose records can be cut apart. */
 export interface OpenBatch {
   /** The payload size of a window's slice: exact, or an upper bound if the slice is recompressed. */
-  bytesOf(window: Window): number;
-  slice(window: Window): PageSlice | Promise<PageSlice>;
+  bytesOf(window: RecordWindow): number;
+  slice(window: RecordWindow): PageSlice | Promise<PageSlice>;
 }
 
 /** The bytes that a page has left. */
@@ -71,7 +71,7 @@ export class SliceCutter {
    */
   cut(
     batch: LoadedBatch,
-    window: Window,
+    window: RecordWindow,
     budget: PageBudget,
     isWhole = false,
   ): PageSlice | undefined | Promise<PageSlice | undefined> {
@@ -96,7 +96,7 @@ export class SliceCutter {
   #cutRecordSet(
     batch: LoadedBatch,
     recordSet: Uint8Array,
-    window: Window,
+    window: RecordWindow,
     { bytesLeft, bytesMax, fromEnd }: PageBudget,
   ): PageSlice | undefined | Promise<PageSlice> {
     const payloadBytesMax = bytesLeft - sliceOverheadBytes(batch);
@@ -138,12 +138,12 @@ export class SliceCutter {
 }
 
 /** Returns whether the stored RecordSet, unchanged, is the plain slice of the window. */
-export function isWholeRecordSet({ records }: LoadedBatch, { from, to }: Window): boolean {
+export function isWholeRecordSet({ records }: LoadedBatch, { from, to }: RecordWindow): boolean {
   return records.codec !== Codec.zstdLabels && to - from === records.recordCount;
 }
 
 /** Returns a batch as it is stored, with a window. */
-export function storedSlice({ lsn, records }: LoadedBatch, window: Window): PageSlice {
+export function storedSlice({ lsn, records }: LoadedBatch, window: RecordWindow): PageSlice {
   return {
     firstSeq: asSeq(records.firstSeq),
     appendTimeMs: records.appendTimeMs,
@@ -160,7 +160,7 @@ export function storedSlice({ lsn, records }: LoadedBatch, window: Window): Page
 }
 
 /** Returns the slice whose payload is the RecordSet of just this window. */
-function windowSlice({ lsn, records }: LoadedBatch, payload: Uint8Array, window: Window): PageSlice {
+function windowSlice({ lsn, records }: LoadedBatch, payload: Uint8Array, window: RecordWindow): PageSlice {
   const { producer } = records;
   return {
     firstSeq: asSeq(records.firstSeq + window.from),
@@ -180,8 +180,14 @@ function windowSlice({ lsn, records }: LoadedBatch, payload: Uint8Array, window:
  * Returns the part of the window that has at most `bytesMax` bytes, from its beginning or from its end; at least
  * `recordsMin` records of it.
  */
-export function fit(batch: OpenBatch, window: Window, bytesMax: number, fromEnd: boolean, recordsMin: number): Window {
-  const partOf = (count: number): Window =>
+export function fit(
+  batch: OpenBatch,
+  window: RecordWindow,
+  bytesMax: number,
+  fromEnd: boolean,
+  recordsMin: number,
+): RecordWindow {
+  const partOf = (count: number): RecordWindow =>
     fromEnd ? { from: window.to - count, to: window.to } : { from: window.from, to: window.from + count };
   let low = Math.min(recordsMin, window.to - window.from);
   let high = window.to - window.from;

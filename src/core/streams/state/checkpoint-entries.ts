@@ -8,7 +8,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { IndexEntry, StateReader, StateTransaction } from '../../../lib/base/state-machine.js';
 import type { CheckpointPage, StreamView } from '../common/types.js';
 import type { EntryChange } from '../format/checkpoint-change.js';
-import { decodePieceValue, decodeProducerValue, encodePieceValue } from '../format/index-values.js';
+import { decodeCheckpointPiece, decodeProducerValue, encodeCheckpointPiece } from '../format/index-values.js';
 import { checkpointPieceKey, checkpointRange, keyCheckpointEntry, producerKey } from '../format/keys.js';
 
 /** This size is part of the stored format. */
@@ -36,17 +36,17 @@ export function storedValueBytes(
   transaction: StateTransaction,
 ): number | undefined {
   const first = transaction.getIndex(checkpointPieceKey(streamId, producerLsn, key, 0));
-  return first && decodePieceValue(first).valueBytes;
+  return first && decodeCheckpointPiece(first).valueBytes;
 }
 
-/** Returns an upper bound on the bytes that {@link writeEntry} adds to a write of the index. */
+/** Returns an upper bound on the bytes that {@link writeCheckpointEntry} adds to a write of the index. */
 export function writtenBytes({ key, value }: EntryChange, bytesBefore: number | undefined): number {
   const pieces = Math.max(pieceCount(value?.length), pieceCount(bytesBefore));
   return pieces * (key.length + pieceOverheadBytes) + (value?.length ?? 0);
 }
 
 /** @param bytesBefore the result of {@link storedValueBytes} */
-export function writeEntry(
+export function writeCheckpointEntry(
   { streamId, producerLsn }: CheckpointOwner,
   { key, value }: EntryChange,
   bytesBefore: number | undefined,
@@ -58,7 +58,7 @@ export function writeEntry(
     if (value === undefined || index >= count) transaction.deleteIndex(pieceKey);
     else {
       const piece = value.subarray(index * pieceBytes, (index + 1) * pieceBytes);
-      transaction.putIndex(pieceKey, encodePieceValue({ valueBytes: value.length, piece }));
+      transaction.putIndex(pieceKey, encodeCheckpointPiece({ valueBytes: value.length, piece }));
     }
   }
 }
@@ -91,7 +91,7 @@ function pageOf(pieces: readonly IndexEntry[]): Pick<CheckpointPage, 'entries' |
   let at = 0;
   for (let first = pieces[0]; first !== undefined; first = pieces[at]) {
     const key = keyCheckpointEntry(first.key);
-    const { valueBytes } = decodePieceValue(first.value);
+    const { valueBytes } = decodeCheckpointPiece(first.value);
     const end = at + pieceCount(valueBytes);
     bytes += key.length + valueBytes;
     // The last entry of a full scan may be cut off. It begins the next page.
@@ -106,7 +106,7 @@ function joined(pieces: readonly IndexEntry[], valueBytes: number): Uint8Array {
   const value = allocateBytes(valueBytes);
   let filled = 0;
   for (const stored of pieces) {
-    const { piece } = decodePieceValue(stored.value);
+    const { piece } = decodeCheckpointPiece(stored.value);
     value.set(piece, filled);
     filled += piece.length;
   }

@@ -7,7 +7,7 @@
 import type { SealedSegment } from '../common/types.js';
 
 /** The changes that have been published since they were last taken. */
-export interface SegmentNews {
+export interface SegmentChanges {
   /** Whether the state was reloaded, in which case anything may have changed. */
   readonly isReloaded: boolean;
   readonly sealed: readonly SealedSegment[];
@@ -32,7 +32,7 @@ export class SegmentTable {
   readonly #fileBytes = new Map<number, number>();
   #allFileBytes = 0;
   #publishedBegun: ReadonlySet<number> = new Set();
-  #news = { isReloaded: true, sealed: [] as SealedSegment[], retired: [] as SealedSegment[] };
+  #changes = { isReloaded: true, sealed: [] as SealedSegment[], retired: [] as SealedSegment[] };
 
   // Apply uses the following methods.
 
@@ -93,7 +93,7 @@ export class SegmentTable {
     this.#fileBytes.clear();
     this.#allFileBytes = 0;
     this.publish();
-    this.#news = { isReloaded: true, sealed: [], retired: [] };
+    this.#changes = { isReloaded: true, sealed: [], retired: [] };
   }
 
   publish(): void {
@@ -119,12 +119,12 @@ export class SegmentTable {
     }
     for (const segment of retired) {
       this.#publishedById.delete(segment.id);
-      this.#news.retired.push(segment);
+      this.#changes.retired.push(segment);
       this.#addFileBytes(streamId, -segment.fileBytes);
     }
     for (const segment of sealed) {
       this.#publishedById.set(segment.id, segment);
-      this.#news.sealed.push(segment);
+      this.#changes.sealed.push(segment);
       this.#addFileBytes(streamId, segment.fileBytes);
     }
     if (now.length === 0) this.#published.delete(streamId);
@@ -176,10 +176,10 @@ export class SegmentTable {
   }
 
   /** Returns and resets the changes. Only the task that maintains the replica's files may call this. */
-  takeNews(): SegmentNews {
-    const news = this.#news;
-    this.#news = { isReloaded: false, sealed: [], retired: [] };
-    return news;
+  takeNews(): SegmentChanges {
+    const changes = this.#changes;
+    this.#changes = { isReloaded: false, sealed: [], retired: [] };
+    return changes;
   }
 }
 

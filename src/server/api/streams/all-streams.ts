@@ -1,6 +1,6 @@
 /** Serves ListStreams for the whole cluster. Partitions without a replica here are listed by the nodes that lead them. */
 import { readLimits } from '../../../core/streams/index.js';
-import { isListed, streamsPageToken } from './list-streams.js';
+import { isPartitionRequested, streamsPageToken } from './list-streams.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
@@ -25,7 +25,7 @@ export interface AllStreamsParts {
 export function allStreams(parts: AllStreamsParts): ListStreams {
   return async (request, context) => {
     const own = await parts.local(request, context);
-    const elsewhere = context.isForwarded ? [] : parts.elsewhere().filter((id) => isListed(id, request));
+    const elsewhere = context.isForwarded ? [] : parts.elsewhere().filter((id) => isPartitionRequested(id, request));
     if (elsewhere.length === 0) return own;
     const asked = new Map<number, Promise<ListStreamsResponse>>();
     const others = await Promise.all(elsewhere.map((id) => askLeader(parts, { id, request, context, asked })));

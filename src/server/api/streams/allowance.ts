@@ -7,7 +7,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 /** An idle sender accumulates at most this much time's worth of bytes. */
 const burstMs = 1000;
 /** A sender whose queue position is forgotten only waits once more. */
-const turnsMax = 10_000;
+const queuePositionsMax = 10_000;
 const sweepSizeMin = 1024;
 
 export class Allowance {
@@ -19,7 +19,7 @@ export class Allowance {
    * Each sender's queue position, as the time at which the debt that it met is paid. Others may add to the debt by
    * then, and must not starve it.
    */
-  readonly #turns = new Map<string, number>();
+  readonly #queuePositions = new Map<string, number>();
 
   constructor(clock: Clock, bytesPerSecond: number) {
     this.#clock = clock;
@@ -27,7 +27,7 @@ export class Allowance {
   }
 
   /** Whether the bucket is full, and therefore equivalent to a new one. */
-  get isRested(): boolean {
+  get isFull(): boolean {
     return this.#paidAtMs + burstMs <= this.#clock.monotonicMs();
   }
 
@@ -42,16 +42,16 @@ export class Allowance {
   /** Returns how long the sender must wait, and gives it a queue position if it has none. */
   waitMsOf(sender: string): number {
     const debtMs = this.debtMs();
-    if (this.#turns.size >= (debtMs === 0 ? 1 : turnsMax)) this.#turns.clear();
+    if (this.#queuePositions.size >= (debtMs === 0 ? 1 : queuePositionsMax)) this.#queuePositions.clear();
     if (debtMs === 0) return 0;
-    const turnMs = Math.min(this.#turns.get(sender) ?? Infinity, this.#paidAtMs);
-    this.#turns.set(sender, turnMs);
-    return Math.max(0, turnMs - this.#clock.monotonicMs());
+    const readyAtMs = Math.min(this.#queuePositions.get(sender) ?? Infinity, this.#paidAtMs);
+    this.#queuePositions.set(sender, readyAtMs);
+    return Math.max(0, readyAtMs - this.#clock.monotonicMs());
   }
 
   take(bytes: number, sender: string): void {
     this.#paidAtMs = Math.max(this.#paidAtMs, this.#clock.monotonicMs() - burstMs) + this.#msOf(bytes);
-    this.#turns.delete(sender);
+    this.#queuePositions.delete(sender);
   }
 
   giveBack(bytes: number): void {
@@ -87,7 +87,7 @@ export class Allowances<Key> {
   }
 
   #sweep(): void {
-    for (const [key, allowance] of this.#all) if (allowance.isRested) this.#all.delete(key);
+    for (const [key, allowance] of this.#all) if (allowance.isFull) this.#all.delete(key);
     this.#sweepSize = Math.max(sweepSizeMin, 2 * this.#all.size);
   }
 }

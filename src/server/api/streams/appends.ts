@@ -28,7 +28,7 @@ import { fromNewestState } from './newest-state.js';
 import { ProducerLimit } from './producer-limit.js';
 import { encodeAppendResponse, encodeAppendSessionError, encodeAppendSessionOk } from '../wire/responses.js';
 import type { AppendAnswer } from '../wire/responses.js';
-import type { Charge, RateLimits, Sender } from './rate-limits.js';
+import type { Charge, RateLimits, RateLimitedSender } from './rate-limits.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Counter, Histogram } from '../../../lib/base/ports/metrics.js';
@@ -67,7 +67,7 @@ export interface AppenderParts {
 
 /** Where an append comes from. */
 export interface AppendOrigin {
-  readonly caller?: Sender;
+  readonly caller?: RateLimitedSender;
   readonly turn?: AppendTurn;
   readonly ownBatch?: OwnBatch | undefined;
 }
@@ -75,7 +75,7 @@ export interface AppendOrigin {
 type ProducerCommand = AppendCommand | UpdateProducerCommand;
 
 /** The bytes of checkpoint changes that one turn of the event loop verifies. They take a few milliseconds if all keys are short. */
-const turnChangeBytes = 64 * 1024;
+const timeSliceChangeBytes = 64 * 1024;
 /** A lookup is out of date only if another segment was sealed meanwhile. */
 const repeatLookupsMax = 5;
 
@@ -94,7 +94,7 @@ export class Appender {
   readonly #bytes: Counter;
   readonly #refused: Counter;
   readonly #seconds: Histogram;
-  #changeTurn = { begun: Promise.resolve(), bytes: 0 };
+  #timeSlice = { begun: Promise.resolve(), bytes: 0 };
 
   constructor(parts: AppenderParts) {
     this.#environment = parts.environment;
@@ -185,7 +185,7 @@ export class Appender {
    * Charges the rate limits before the batch is verified, so that a refusal costs little. Verifying refuses a batch
    * whose declared size is wrong.
    */
-  #charge(request: AppendRequest, batch: RecordBatch, sender: Sender | undefined): Charge | undefined {
+  #charge(request: AppendRequest, batch: RecordBatch, sender: RateLimitedSender | undefined): Charge | undefined {
     const replica = this.#router.replicaOfStream(request.stream);
     const stream = replica.machine.streamByName(request.stream);
     const limits = stream && this.#rateLimits?.limitsOf(stream, sender);
@@ -215,7 +215,7 @@ export class Appender {
     const limits = request.fromKafka ? this.#kafkaLimits : this.#limits;
     const batch = parsed && (await this.#verify(parsed, limits, ownBatch));
     const payloadBytes = batch?.payload.length ?? 0;
-    if (request.checkpoint !== undefined) await this.#turnToVerify(request.checkpoint.length);
+    if (request.checkpoint !== undefined) await this.#awaitTimeSlice(request.checkpoint.length);
     const change = request.checkpoint && verifyCheckpointChange(request.checkpoint, payloadBytes, { crc32, limits });
     const commandOf = (stream: StreamView): ProducerCommand =>
       batch
@@ -244,13 +244,13 @@ export class Appender {
    * A session delivers hundreds of changes at once. They are verified in time slices, so that the leader can still send
    * its heartbeats.
    */
-  #turnToVerify(bytes: number): Promise<void> {
-    const last = this.#changeTurn;
-    if (last.bytes >= turnChangeBytes) {
-      this.#changeTurn = { begun: last.begun.then(() => sleep(this.#environment.clock, 0)), bytes: 0 };
+  #awaitTimeSlice(bytes: number): Promise<void> {
+    const last = this.#timeSlice;
+    if (last.bytes >= timeSliceChangeBytes) {
+      this.#timeSlice = { begun: last.begun.then(() => sleep(this.#environment.clock, 0)), bytes: 0 };
     }
-    this.#changeTurn.bytes += bytes;
-    return this.#changeTurn.begun;
+    this.#timeSlice.bytes += bytes;
+    return this.#timeSlice.begun;
   }
 
   async #propose(
@@ -336,10 +336,10 @@ function withoutRecords(result: StreamsResult): AppendedResult {
 export class LocalAppends implements SessionAppends {
   readonly #appender: Appender;
   readonly #publicError: (error: unknown) => LogboomError;
-  readonly #caller: Sender;
+  readonly #caller: RateLimitedSender;
 
   /** @param publicError the error as the client may see it */
-  constructor(appender: Appender, publicError: (error: unknown) => LogboomError, caller: Sender) {
+  constructor(appender: Appender, publicError: (error: unknown) => LogboomError, caller: RateLimitedSender) {
     this.#appender = appender;
     this.#caller = caller;
     this.#publicError = publicError;

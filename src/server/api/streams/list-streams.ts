@@ -13,7 +13,7 @@ export interface ListedStreams {
   readonly nextPageToken: string;
 }
 
-export const isListed = (partitionId: number, { partition = partitionId }: ListStreamsRequest): boolean =>
+export const isPartitionRequested = (partitionId: number, { partition = partitionId }: ListStreamsRequest): boolean =>
   partition === partitionId;
 
 /** Counts the streams, except system streams and the audit topic. */
@@ -66,9 +66,9 @@ function listVisible(
   for (;;) {
     const page = listStreams(machine, { ...request, after });
     const visible = page.streams.filter(({ name }) => isVisible(name));
-    const room = request.limit - streams.length;
-    streams.push(...visible.slice(0, room));
-    if (visible.length > room) return { streams, more: true };
+    const capacity = request.limit - streams.length;
+    streams.push(...visible.slice(0, capacity));
+    if (visible.length > capacity) return { streams, more: true };
     const last = page.streams.at(-1);
     if (!page.more || last === undefined) return { streams, more: false };
     after = last.name;

@@ -3,14 +3,15 @@ import { isLogboomError, type Reason } from '../../../lib/base/errors.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
 /** Errors that clients do not retry, but that stale state can cause. */
-const liftedByNews: ReadonlySet<Reason> = new Set([
+const staleStateReasons: ReadonlySet<Reason> = new Set([
   'STREAM_NOT_FOUND',
   'STREAM_EPOCH_MISMATCH',
   'SEQ_BEYOND_END',
   'RECORD_TRIMMED',
 ]);
 
-export const mayBeLiftedByNews = (error: unknown): boolean => isLogboomError(error) && liftedByNews.has(error.reason);
+export const mayComeFromStaleState = (error: unknown): boolean =>
+  isLogboomError(error) && staleStateReasons.has(error.reason);
 
 /**
  * Runs `make` on the leader's state. A deposed leader that does not know it yet lacks the records that its successor
@@ -20,15 +21,15 @@ export const mayBeLiftedByNews = (error: unknown): boolean => isLogboomError(err
  *
  * @throws LogboomError as `make` does; NOT_LEADER and others of a replica that cannot be confirmed
  */
-export function fromNewestState<Answer>(
+export function fromNewestState<Result>(
   replica: Pick<StreamsReplica, 'awaitLinearizable'>,
-  make: () => Answer,
+  make: () => Result,
   signal?: AbortSignal,
-): Answer | Promise<Answer> {
+): Result | Promise<Result> {
   try {
     return make();
   } catch (error) {
-    if (!mayBeLiftedByNews(error)) throw error;
+    if (!mayComeFromStaleState(error)) throw error;
     return replica.awaitLinearizable(signal).then(make);
   }
 }

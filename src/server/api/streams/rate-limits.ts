@@ -11,11 +11,11 @@ import type { StreamView } from '../../../core/streams/index.js';
 import type { Caller } from '../../auth/authenticator.js';
 import { Allowances, type Allowance } from './allowance.js';
 
-export type Sender = Pick<Caller, 'name' | 'rateLimit'>;
+export type RateLimitedSender = Pick<Caller, 'name' | 'rateLimit'>;
 
 export interface LimitedAppend {
   readonly stream: StreamView;
-  readonly sender: Sender | undefined;
+  readonly sender: RateLimitedSender | undefined;
   readonly producerId: string | undefined;
   /** The size of the batch before compression. */
   readonly bytes: number;
@@ -59,7 +59,10 @@ export class RateLimits {
   }
 
   /** Returns undefined, at almost no cost, if no limit applies. */
-  limitsOf({ epoch, config, sharding }: StreamView, sender: Sender | undefined): readonly Limit[] | undefined {
+  limitsOf(
+    { epoch, config, sharding }: StreamView,
+    sender: RateLimitedSender | undefined,
+  ): readonly Limit[] | undefined {
     const shares = config.rateShares ?? (sharding?.plannedShards || 1);
     const ofTopic = this.#shards.of(epoch, (config.rateLimit ?? 0) / shares);
     const ofToken = this.#tokens.of(sender?.name ?? '', sender?.rateLimit ?? 0);

@@ -11,7 +11,7 @@ import { asLsn } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { withTimeout } from '../common/timeout.js';
 import type { MinLsn } from '../wire/read-bound.js';
-import { mayBeLiftedByNews } from './newest-state.js';
+import { mayComeFromStaleState } from './newest-state.js';
 import type { CallContext } from '../common/context.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
@@ -60,17 +60,17 @@ export class ReadBounds {
    *
    * @throws LogboomError REPLICA_LAGGING if the replica is not confirmed in time
    */
-  async look<Answer>(
+  async readConfirmingAbsence<Result>(
     replica: StreamsReplica,
     minLsn: MinLsn,
     context: Waiting,
-    read: () => Answer | Promise<Answer>,
-  ): Promise<Answer> {
+    read: () => Result | Promise<Result>,
+  ): Promise<Result> {
     if (minLsn === undefined) return read();
     try {
       return await read();
     } catch (error) {
-      if (!mayBeLiftedByNews(error)) throw error;
+      if (!mayComeFromStaleState(error)) throw error;
       const { clock, confirm } = this.#parts;
       const onOver = (waitedMs: number): LogboomError => unconfirmed(replica, error, waitedMs);
       await withTimeout(clock, context, onOver, (limited) => confirm(replica, limited));

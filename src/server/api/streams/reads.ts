@@ -60,7 +60,7 @@ export function sizeOf(slices: readonly PageSlice[]): PageSize {
 }
 
 /** A page that waits for the repository has permits and memory of its own, so that it delays no local one. */
-export interface Lane {
+export interface ReadLane {
   readonly isRemote: boolean;
   readonly gate?: RemoteGate;
 }
@@ -68,7 +68,7 @@ export interface Lane {
 const lanes = { local: { isRemote: false, gate: refusesRemote }, remote: { isRemote: true } } as const;
 
 /** Whether a page needs the repository shows only when it is read. */
-export async function inItsLane<Message>(read: (lane: Lane) => Promise<Message>): Promise<Message> {
+export async function inItsLane<Message>(read: (lane: ReadLane) => Promise<Message>): Promise<Message> {
   try {
     return await read(lanes.local);
   } catch (error) {
@@ -102,7 +102,7 @@ export class Pages {
    * Runs `load` under a permit. However small a page is, it holds whole stored batches until it is encoded, so `load`
    * must return the encoded message and keep no page. It must not wait for a client, because there are few permits.
    */
-  async load<Message>({ isRemote }: Lane, signal: AbortSignal, load: () => Promise<Message>): Promise<Message> {
+  async load<Message>({ isRemote }: ReadLane, signal: AbortSignal, load: () => Promise<Message>): Promise<Message> {
     const release = await (isRemote ? this.#remoteLoads : this.#loads).acquire(1, signal);
     try {
       return await load();
@@ -147,8 +147,8 @@ export function wantsCompact(
   { isLocal }: Pick<CallContext, 'isLocal'>,
 ): boolean {
   if (request.acceptCodecs.every((codec) => codec === Codec.none)) return false;
-  const hasRoom = request.wholeBatches === true || request.maxBytes === undefined;
-  return !(isLocal === true && hasRoom);
+  const fitsPage = request.wholeBatches === true || request.maxBytes === undefined;
+  return !(isLocal === true && fitsPage);
 }
 
 interface Bounded {
@@ -256,7 +256,7 @@ export class Reads {
     const replica = router.replicaOfStream(stream);
     await bounds.reached(replica, minLsn, context);
     // The check comes before the budget, so that a read of a missing stream does not wait for other readers' pages.
-    await bounds.look(replica, minLsn, context, () => requireStream(replica.machine, stream));
+    await bounds.readConfirmingAbsence(replica, minLsn, context, () => requireStream(replica.machine, stream));
     return replica;
   }
 
@@ -268,7 +268,7 @@ export class Reads {
     read: (history: HistoryReader, appliedLsn: number) => Promise<Buffer>,
   ): Promise<Buffer> {
     // The budget is taken inside the retry, so a failed read holds no share while the replica is being confirmed.
-    return this.#parts.bounds.look(replica, minLsn, context, () =>
+    return this.#parts.bounds.readConfirmingAbsence(replica, minLsn, context, () =>
       inItsLane((lane) =>
         this.#withBudget(lane, maxBytes, context, () =>
           read(historyReader(replica, { signal: context.signal, isCompact, gate: lane.gate }), replica.lsns.applied),
@@ -279,7 +279,7 @@ export class Reads {
 
   /** The page counts until it has left the node, not only until it was read: clients may be slow. */
   async #withBudget<Page>(
-    lane: Lane,
+    lane: ReadLane,
     maxBytes: number | undefined,
     { signal, onFinished }: CallContext,
     read: () => Promise<Page>,

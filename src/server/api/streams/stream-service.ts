@@ -35,7 +35,7 @@ import type {
   StreamsResult,
 } from '../../../core/streams/index.js';
 import type { AppendAdmission } from '../common/admission.js';
-import { isListed, listAllStreams, userStreamCount } from './list-streams.js';
+import { isPartitionRequested, listAllStreams, userStreamCount } from './list-streams.js';
 import { streamPermissions } from '../../auth/permissions.js';
 import { fromNewestState } from './newest-state.js';
 import type { ReadBounds } from './read-bounds.js';
@@ -92,7 +92,7 @@ export class StreamMethods {
     const replica = router.replicaOfStream(name);
     const minLsn = bound?.stale ? 0 : bound?.atLeastLsn;
     await bounds.reached(replica, minLsn, context);
-    return bounds.look(replica, minLsn, context, () => {
+    return bounds.readConfirmingAbsence(replica, minLsn, context, () => {
       const stream = requireStream(replica.machine, name);
       return {
         stream: streamMessage(stream, replica, this.#parts.sealing),
@@ -107,7 +107,9 @@ export class StreamMethods {
     request: messages.ListStreamsRequest,
     { signal, caller }: CallContext,
   ): Promise<messages.ListStreamsResponse> {
-    const replicas = [...this.#parts.router.replicas()].filter(({ partitionId }) => isListed(partitionId, request));
+    const replicas = [...this.#parts.router.replicas()].filter(({ partitionId }) =>
+      isPartitionRequested(partitionId, request),
+    );
     await Promise.all(replicas.map((replica) => this.#parts.confirm(replica, signal)));
     const hidesAudit =
       !request.prefix.startsWith(auditTopic) &&
@@ -207,7 +209,7 @@ export class StreamMethods {
 
   async update(name: string, command: StreamsCommand): Promise<StreamView> {
     return expectResult(
-      await this.#proposeFor(name, this.#atThisLevel(name, this.#withoutNoLimits(command))),
+      await this.#proposeFor(name, this.#atThisLevel(name, this.#withoutUnsupportedRemovals(command))),
       'stream-updated',
     ).stream;
   }
@@ -245,7 +247,7 @@ export class StreamMethods {
   }
 
   /** Drops the removal of limits that the cluster's feature level cannot encode. No stream can have such a limit yet. */
-  #withoutNoLimits(command: StreamsCommand): StreamsCommand {
+  #withoutUnsupportedRemovals(command: StreamsCommand): StreamsCommand {
     if (command.type !== 'update-stream' && command.type !== 'update-shard') return command;
     const level = this.#parts.featureLevel();
     const unsupported = numericSettingNames.filter((name) => (topicSettings[name].feature?.level ?? 0) > level);
@@ -266,7 +268,7 @@ export class StreamMethods {
     // A user who created a protected topic could choose its retention.
     requireUnprotected(name, stream, this.#parts.featureLevel(), 'created or written to');
     // The check is advisory: streams that other partitions create at this moment are not counted.
-    if (stream === undefined) this.#requireRoomForStream();
+    if (stream === undefined) this.#requireBelowStreamLimit();
     // Apply counts all streams of the partition, and those that nodes make for themselves must not take a user's place.
     const { machine } = this.#parts.router.replicaOfStream(name);
     const streamsMax = command.streamsMax + machine.streamCount - userStreamCount(machine);
@@ -284,7 +286,7 @@ export class StreamMethods {
     return (await replica.propose(encodeCommand(command, stamp), { freesSpace })).result;
   }
 
-  #requireRoomForStream(): void {
+  #requireBelowStreamLimit(): void {
     const { router, streamsMax } = this.#parts;
     let streams = 0;
     for (const { machine } of router.replicas()) streams += userStreamCount(machine);

@@ -95,19 +95,21 @@ export class Tails {
     const isCompact = wantsCompact(options, context);
     const load = (readPage: ReadPage): Promise<TailMessage> => this.#load(replica, { signal, isCompact }, readPage);
     let read = (): Promise<TailMessage> =>
-      bounds.look(replica, minLsn, context, () => load((history) => reader.readPage(history, request.stream, first)));
-    let news: News | undefined;
+      bounds.readConfirmingAbsence(replica, minLsn, context, () =>
+        load((history) => reader.readPage(history, request.stream, first)),
+      );
+    let watch: StreamWatch | undefined;
     let writtenMs = Number.NEGATIVE_INFINITY;
     /** Releases the share of the read budget. */
     let release: (() => void) | undefined;
     // This is a separate function, so that no message is held while the loop below waits.
-    const sendNext = async (): Promise<Page['end'] | { readonly lacksBytes: number }> => {
+    const sendNext = async (): Promise<Page['end'] | { readonly missingBytes: number }> => {
       const { stream, next, end, size, encoded } = await read();
       const isLarge = size.bytes > messageBytesMax;
       if (isLarge) release ??= budget.tryAcquire(size.bytes);
-      if (isLarge && release === undefined) return { lacksBytes: size.bytes };
+      if (isLarge && release === undefined) return { missingBytes: size.bytes };
       read = readerAt(stream.id, next);
-      news ??= new News(replica, stream.id);
+      watch ??= new StreamWatch(replica, stream.id);
       if (size.records === 0 && clock.monotonicMs() - writtenMs < keepaliveMs) return end;
       if (size.records === 0) await bounds.stillFollows(replica, signal);
       pages.count(replica, size);
@@ -121,16 +123,17 @@ export class Tails {
     try {
       for (;;) {
         if (signal.aborted) throw signal.reason;
-        news?.clear();
+        watch?.clear();
         const outcome = await sendNext();
         release?.();
         release = undefined;
-        if (outcome === 'stream') await news?.wait(clock, writtenMs + keepaliveMs, signal);
-        else if (outcome !== 'limit') release = await budget.acquire(outcome.lacksBytes, signal, { alwaysWaits: true });
+        if (outcome === 'stream') await watch?.wait(clock, writtenMs + keepaliveMs, signal);
+        else if (outcome !== 'limit')
+          release = await budget.acquire(outcome.missingBytes, signal, { alwaysWaits: true });
       }
     } finally {
       release?.();
-      news?.close();
+      watch?.close();
     }
   }
 
@@ -156,7 +159,7 @@ function checkedBytes(asked: number | undefined, capped: number): number {
 }
 
 /** Remembers a change from `clear` on, so that none between a read and the wait after it is missed. */
-class News {
+class StreamWatch {
   readonly #unwatch: () => void;
   /** The stream may have changed before the watch began. */
   #changed = true;

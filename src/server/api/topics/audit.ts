@@ -34,7 +34,7 @@ export interface AuditEvent {
 export type Update = Pick<UpdateStreamRequest, 'name'> & Partial<UpdateStreamRequest & UpdateTopicRequest>;
 
 /** The caller waits this long for its record to be stored. After that, the attempts continue in the background. */
-const patienceMs = 1000;
+const callerTimeoutMs = 1000;
 const attemptMs = 10_000;
 const retryMs = 1000;
 const waitingMax = 10_000;
@@ -103,7 +103,7 @@ export class Audit {
     this.#waiting.push({ line, attributes: { action, ...(caller.name !== undefined && { token: caller.name }) } });
     const storing = (this.#storing ??= this.#store());
     if (!this.#isFailing)
-      await ifInTime(clock, { ms: patienceMs, signal: this.#stopping.signal }, () => storing).catch(() => {});
+      await ifInTime(clock, { ms: callerTimeoutMs, signal: this.#stopping.signal }, () => storing).catch(() => {});
   }
 
   async stop(): Promise<void> {

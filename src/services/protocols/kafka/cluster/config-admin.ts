@@ -3,11 +3,11 @@ import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
 import { requireRepository } from './tier-configs.js';
-import { brokerConfigsOf, configsOf, retentionChangeOf, retentionOf } from './topic-configs.js';
+import { brokerConfigsOf, configsOf, changedSettingsOf, allSettingsOf } from './topic-configs.js';
 import { eachTopic, failureOf, findTopic, requireAdmin } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
-import type { ConfigChange, ConfigEntry, KafkaSettings } from './topic-configs.js';
+import type { KafkaConfigChange, ConfigEntry, KafkaSettings } from './topic-configs.js';
 import type { ClusterParts } from './topics.js';
 
 const resourceTypes = { topic: 2, broker: 4 };
@@ -18,7 +18,7 @@ interface Resource {
 }
 
 interface Alteration {
-  readonly resources: readonly (Resource & { readonly configs: readonly ConfigChange[] })[];
+  readonly resources: readonly (Resource & { readonly configs: readonly KafkaConfigChange[] })[];
   readonly validateOnly: boolean;
 }
 
@@ -32,8 +32,8 @@ export function configHandlers(parts: ClusterParts): Handler[] {
         return { configs: includeSynonyms ? configs.map(withSynonym) : configs };
       }),
     })),
-    handler(alterConfigs, (request, call) => alter(parts, request, call, retentionOf)),
-    handler(incrementalAlterConfigs, (request, call) => alter(parts, request, call, retentionChangeOf)),
+    handler(alterConfigs, (request, call) => alter(parts, request, call, allSettingsOf)),
+    handler(incrementalAlterConfigs, (request, call) => alter(parts, request, call, changedSettingsOf)),
   ];
 }
 
@@ -73,7 +73,7 @@ async function alter(
   parts: ClusterParts,
   { resources, validateOnly }: Alteration,
   call: KafkaCall,
-  changeOf: (configs: readonly ConfigChange[], present: KafkaSettings) => KafkaSettings,
+  changeOf: (configs: readonly KafkaConfigChange[], present: KafkaSettings) => KafkaSettings,
 ): Promise<{ responses: Resource[] }> {
   const counts = new Map<string, number>();
   for (const key of resources.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1);

@@ -17,7 +17,7 @@ import type { ResponseInit } from '../wire/schema.js';
 import type { KafkaCluster } from './brokers.js';
 import type { ClusterParts } from './topics.js';
 
-type TopicAnswer = NonNullable<ResponseInit<typeof metadata>['topics']>[number];
+type TopicResponse = NonNullable<ResponseInit<typeof metadata>['topics']>[number];
 
 interface Found {
   readonly name: string;
@@ -33,7 +33,7 @@ interface Found {
 /** Clients ask most urgently during an election. After this long they get a replica's possibly stale state. */
 const leaderWaitMs = 500;
 const epochsFromVersion = 7;
-const looksAtOnce = 128;
+const concurrentLookups = 128;
 
 const brokerEndpoints = 1;
 
@@ -127,10 +127,13 @@ async function addLeaderEpochs(
   const streams = topics.flatMap(({ name, shardCount }) =>
     Array.from({ length: shardCount }, (_, index) => shardName(name, index)),
   );
-  const epochs = await inParallel(streams, { width: looksAtOnce, signal: context.signal, pause: nextTurn }, (name) =>
-    epochOf(name, { stale: true })
-      .catch((error: unknown) => (isLogboomError(error, 'STREAM_NOT_FOUND') ? epochOf(name) : undefined))
-      .catch(() => undefined),
+  const epochs = await inParallel(
+    streams,
+    { width: concurrentLookups, signal: context.signal, pause: nextTurn },
+    (name) =>
+      epochOf(name, { stale: true })
+        .catch((error: unknown) => (isLogboomError(error, 'STREAM_NOT_FOUND') ? epochOf(name) : undefined))
+        .catch(() => undefined),
   );
   let next = 0;
   for (const topic of topics) topic.leaderEpochs = epochs.slice(next, (next += topic.shardCount));
@@ -145,7 +148,7 @@ export function describeTopic(
   { name, shardCount, errorCode, leaderEpochs }: Found,
   cluster: Pick<KafkaCluster, 'placementOf' | 'silentNodes'>,
   live: readonly Broker[],
-): TopicAnswer {
+): TopicResponse {
   const silent = cluster.silentNodes();
   const partitions = Array.from({ length: shardCount }, (_, partitionIndex) => {
     const { leader, replicas } = cluster.placementOf(shardName(name, partitionIndex));

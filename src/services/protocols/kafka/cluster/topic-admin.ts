@@ -6,7 +6,7 @@ import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
 import { requireRepository } from './tier-configs.js';
-import { configsOf, newRetentionOf } from './topic-configs.js';
+import { configsOf, newTopicSettingsOf } from './topic-configs.js';
 import {
   byName,
   eachTopic,
@@ -68,7 +68,7 @@ async function create(
     throw new Refusal(ErrorCode.invalidReplicationFactor, 'the replication factor is at least 1, or -1');
   }
   const defaults = pickSettings(parts.configuration.newTopics, localLimitNames);
-  const config = newRetentionOf(configs, defaults);
+  const config = newTopicSettingsOf(configs, defaults);
   requireRepository(parts.configuration, config);
   const answer = validateOnly ? undefined : await parts.api.call('CreateTopic', { name, shards, config }, context);
   const isNew = answer?.created ?? (await isMissing(parts, name, context));

@@ -49,7 +49,7 @@ const fixed = new Map([
 
 const operations = { set: 0, delete: 1, append: 2, subtract: 3 };
 
-export interface ConfigChange {
+export interface KafkaConfigChange {
   readonly name: string;
   /** Null stands for the default. */
   readonly value: string | null;
@@ -58,18 +58,18 @@ export interface ConfigChange {
 }
 
 /** Returns all settings, for AlterConfigs. A setting that the configs omit has no limit. @throws Refusal */
-export function retentionOf(configs: readonly ConfigChange[]): KafkaSettings {
-  return { ...noLimits, ...newRetentionOf(configs, noLimits) };
+export function allSettingsOf(configs: readonly KafkaConfigChange[]): KafkaSettings {
+  return { ...noLimits, ...newTopicSettingsOf(configs, noLimits) };
 }
 
 /** Returns the settings of a new topic, whose local limits are left to the server's `defaults`. @throws Refusal */
-export function newRetentionOf(configs: readonly ConfigChange[], defaults: LocalLimitSettings): KafkaSettings {
+export function newTopicSettingsOf(configs: readonly KafkaConfigChange[], defaults: LocalLimitSettings): KafkaSettings {
   const others = kafkaSettingNames.filter((name) => !isLocalLimit(name));
-  return { ...mapSettings(others, () => 0), ...retentionChangeOf(configs, defaults) };
+  return { ...mapSettings(others, () => 0), ...changedSettingsOf(configs, defaults) };
 }
 
 /** Returns only the settings that the configs name. @throws Refusal */
-export function retentionChangeOf(configs: readonly ConfigChange[], present: LocalLimitSettings): KafkaSettings {
+export function changedSettingsOf(configs: readonly KafkaConfigChange[], present: LocalLimitSettings): KafkaSettings {
   const change: Partial<Record<KafkaSettingName, number>> = {};
   let switchValue: string | null | undefined;
   for (const config of configs) {
@@ -85,7 +85,7 @@ export function retentionChangeOf(configs: readonly ConfigChange[], present: Loc
 }
 
 /** The only list is `cleanup.policy`, which stays `delete`. */
-function valueAfter({ name, value, configOperation = operations.set }: ConfigChange): string | null {
+function valueAfter({ name, value, configOperation = operations.set }: KafkaConfigChange): string | null {
   if (configOperation === operations.set) return value;
   if (configOperation === operations.delete) return null;
   if (configOperation !== operations.append && configOperation !== operations.subtract) {

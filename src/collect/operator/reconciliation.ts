@@ -9,13 +9,20 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
 import { topicSettings } from '../../lib/base/topic-settings.js';
 import type { LogboomClient, PipelineInfo, TopicInfo } from '../../client/index.js';
-import { keyOf } from './resources.js';
+import { resourceKeyOf } from './resources.js';
 import type { Resource } from './resources.js';
-import type { Failure, Outcome } from './status.js';
-import { isOwn, pipelineName, restPipeline, specSettingNames, topicPrefix, wantedBy } from './wanted.js';
-import type { TopicSpec, Wanted } from './wanted.js';
+import type { SpecFailure, SpecOutcome } from './status.js';
+import {
+  isOperatorPipeline,
+  pipelineName,
+  restPipeline,
+  specSettingNames,
+  topicPrefix,
+  desiredStateOf,
+} from './wanted.js';
+import type { TopicSpec, DesiredState } from './wanted.js';
 
-export interface RoundOptions {
+export interface ReconciliationOptions {
   readonly client: LogboomClient;
   readonly logger: Logger;
   readonly signal: AbortSignal;
@@ -32,15 +39,15 @@ const settingNames = ['shards', ...specSettingNames] as const;
 const specFieldOf = (name: keyof TopicSpec): string =>
   name === 'shards' ? name : `retention.${topicSettings[name].operatorKey}`;
 
-export class Round {
-  readonly #options: RoundOptions;
+export class Reconciliation {
+  readonly #options: ReconciliationOptions;
   readonly #pipelines = new Map<string, PipelineInfo>();
   readonly #topics = new Map<string, TopicInfo>();
   /** The resources that are in force for each topic, and the settings that they give. */
   readonly #claims = new Map<string, { readonly name: string; readonly settings: TopicSpec }[]>();
   readonly #counts = new Map<string, number>();
 
-  constructor(options: RoundOptions) {
+  constructor(options: ReconciliationOptions) {
     this.#options = options;
   }
 
@@ -50,24 +57,24 @@ export class Round {
    * @param resources all of them, the oldest first, which wins a conflict
    * @throws when Logboom cannot be asked
    */
-  async apply(resources: readonly Resource[]): Promise<Map<Resource, Outcome>> {
+  async apply(resources: readonly Resource[]): Promise<Map<Resource, SpecOutcome>> {
     const { client, logger, signal, group, restTopic } = this.#options;
     for (const pipeline of await client.pipelines.list({ signal })) this.#pipelines.set(pipeline.name, pipeline);
-    const kept = new Set(resources.map((resource) => pipelineName(group, keyOf(resource))));
+    const kept = new Set(resources.map((resource) => pipelineName(group, resourceKeyOf(resource))));
     if (restTopic !== undefined) kept.add(restPipeline(group, restTopic).definition.name);
     for (const [name, pipeline] of this.#pipelines) {
-      if (kept.has(name) || !isOwn(group, pipeline)) continue;
+      if (kept.has(name) || !isOperatorPipeline(group, pipeline)) continue;
       await client.pipelines.delete(name, { signal });
       logger.info('pipeline deleted; its topic is kept', { pipeline: name });
     }
     for await (const topic of client.topics.list({ prefix: topicPrefix, signal }))
       if (!topic.deleting) this.#topics.set(topic.name, topic);
 
-    const outcomes = new Map<Resource, Outcome>();
+    const outcomes = new Map<Resource, SpecOutcome>();
     for (const resource of resources) {
       const failure = await this.#applyOne(resource).catch(failureOf);
       signal.throwIfAborted();
-      outcomes.set(resource, { failure, pipeline: this.#pipelines.get(pipelineName(group, keyOf(resource))) });
+      outcomes.set(resource, { failure, pipeline: this.#pipelines.get(pipelineName(group, resourceKeyOf(resource))) });
     }
     return outcomes;
   }
@@ -78,17 +85,17 @@ export class Round {
     if (restTopic !== undefined) await this.#store(restPipeline(group, restTopic));
   }
 
-  async #applyOne(resource: Resource): Promise<Failure | undefined> {
+  async #applyOne(resource: Resource): Promise<SpecFailure | undefined> {
     const { group, perNamespaceMax } = this.#options;
     const { namespace, name } = resource.metadata;
     const count = (this.#counts.get(namespace) ?? 0) + 1;
     this.#counts.set(namespace, count);
     // A pipeline that already runs stays in force, even if the limit is lowered or creation times are equal.
-    if (count > perNamespaceMax && !this.#pipelines.has(pipelineName(group, keyOf(resource)))) {
+    if (count > perNamespaceMax && !this.#pipelines.has(pipelineName(group, resourceKeyOf(resource)))) {
       const message = `a namespace has at most ${perNamespaceMax} LogPipelines; delete or merge some`;
       return { reason: 'LimitReached', message };
     }
-    const wanted = wantedBy(resource, group);
+    const wanted = desiredStateOf(resource, group);
     const { topic, settings } = wanted;
     const claims = this.#claims.get(topic) ?? [];
     for (const other of claims) {
@@ -104,7 +111,7 @@ export class Round {
     return undefined;
   }
 
-  async #store(wanted: Wanted): Promise<void> {
+  async #store(wanted: DesiredState): Promise<void> {
     const { client, logger, signal } = this.#options;
     const { definition } = wanted;
     const isChanged = !isDeepStrictEqual(this.#pipelines.get(definition.name)?.definition, definition);
@@ -119,7 +126,7 @@ export class Round {
     }
   }
 
-  async #storeTopic({ topic: name, settings }: Wanted): Promise<void> {
+  async #storeTopic({ topic: name, settings }: DesiredState): Promise<void> {
     const { client, logger, signal } = this.#options;
     const retentionAgeMs = settings.retentionAgeMs ?? this.#options.retentionAgeMs;
     let topic =
@@ -135,7 +142,7 @@ export class Round {
     this.#topics.set(name, topic);
   }
 
-  async #storeConsumerGroup({ topic, consumerGroup }: Wanted): Promise<void> {
+  async #storeConsumerGroup({ topic, consumerGroup }: DesiredState): Promise<void> {
     const { client, signal } = this.#options;
     if (consumerGroup === undefined) return;
     // A group that has the topic, by a checkpoint or a member, is never moved.
@@ -144,7 +151,7 @@ export class Round {
   }
 }
 
-function failureOf(error: unknown): Failure {
+function failureOf(error: unknown): SpecFailure {
   const message = messageOf(error);
   if (isLogboomError(error, 'CONFIGURATION_INVALID'))
     return { reason: 'Invalid', message: message.replace(/^pipelines\[0\]/, 'spec') };

@@ -1,15 +1,15 @@
 import type { Timer } from '../../lib/base/ports/clock.js';
 import type { ClientClock } from '../common/ports.js';
-import { Gathering } from './gathering.js';
+import { AdaptiveBatching } from './adaptive-batching.js';
 
 /** A call that many streams append through. */
-export interface Crowd {
+export interface BusyCall {
   /** Gives the call a slot to send in. Returns false if the call has nothing to send. */
   go(): boolean;
 }
 
 /** A call that has no response after this time loses its slot, because its partition may have no quorum. */
-const turnMsMax = 500;
+const slotMsMax = 500;
 
 /**
  * Limits how many busy calls send to one node at a time while that node is loaded. A node runs all its partitions on
@@ -19,13 +19,13 @@ const turnMsMax = 500;
  * All calls may send while round trips are at their shortest, and fewer as round trips grow, down to one. See {@link
  * AdaptiveBatching}.
  */
-export class NodeTurns {
+export class NodeSendQueue {
   readonly #clock: ClientClock;
   readonly #endTurn: (work: () => void) => void;
-  readonly #gathering = new Gathering();
+  readonly #batching = new AdaptiveBatching();
   /** The calls that wait for a slot, in order of arrival. */
-  readonly #waiting = new Set<Crowd>();
-  readonly #going = new Map<Crowd, Timer>();
+  readonly #waiting = new Set<BusyCall>();
+  readonly #sending = new Map<BusyCall, Timer>();
 
   /** @param endTurn runs work at the end of the current turn of the event loop */
   constructor(clock: ClientClock, endTurn: (work: () => void) => void) {
@@ -34,39 +34,39 @@ export class NodeTurns {
   }
 
   answered(roundTripMs: number, nowMs: number): void {
-    this.#gathering.answered(roundTripMs, nowMs);
+    this.#batching.answered(roundTripMs, nowMs);
   }
 
-  isWaiting(crowd: Crowd): boolean {
-    return this.#waiting.has(crowd);
+  isWaiting(call: BusyCall): boolean {
+    return this.#waiting.has(call);
   }
 
   /** Releases the call's slot, if it has one, and queues the call for another. */
-  queue(crowd: Crowd): void {
-    if (this.#waiting.has(crowd)) return;
-    this.leave(crowd);
-    this.#waiting.add(crowd);
-    this.#endTurn(this.#letGo);
+  queue(call: BusyCall): void {
+    if (this.#waiting.has(call)) return;
+    this.leave(call);
+    this.#waiting.add(call);
+    this.#endTurn(this.#grantSlots);
   }
 
-  leave(crowd: Crowd): void {
-    this.#waiting.delete(crowd);
-    this.#going.get(crowd)?.cancel();
-    if (this.#going.delete(crowd) && this.#waiting.size > 0) this.#endTurn(this.#letGo);
+  leave(call: BusyCall): void {
+    this.#waiting.delete(call);
+    this.#sending.get(call)?.cancel();
+    if (this.#sending.delete(call) && this.#waiting.size > 0) this.#endTurn(this.#grantSlots);
   }
 
   /**
    * Runs at the end of a turn of the event loop, by when the members that just got responses have asked to send their
    * gathered records.
    */
-  readonly #letGo = (): void => {
-    const limits = { gatherBytes: Infinity, inFlightBatchesMax: this.#waiting.size + this.#going.size };
-    for (const crowd of this.#waiting) {
-      if (!this.#gathering.mayGo(0, this.#going.size, limits)) return;
-      this.#waiting.delete(crowd);
-      if (!crowd.go()) continue;
-      const timer = this.#clock.setTimer(turnMsMax, () => this.leave(crowd));
-      this.#going.set(crowd, timer);
+  readonly #grantSlots = (): void => {
+    const limits = { gatherBytes: Infinity, inFlightBatchesMax: this.#waiting.size + this.#sending.size };
+    for (const call of this.#waiting) {
+      if (!this.#batching.mayGo(0, this.#sending.size, limits)) return;
+      this.#waiting.delete(call);
+      if (!call.go()) continue;
+      const timer = this.#clock.setTimer(slotMsMax, () => this.leave(call));
+      this.#sending.set(call, timer);
     }
   };
 }

@@ -4,7 +4,7 @@ const windowMs = 60_000;
 const gain = 1 / 8;
 
 /** The limits of the appender that a batch comes from. */
-export interface GatheringLimits {
+export interface BatchingLimits {
   /** A batch of at least this size need not wait for more records. */
   readonly gatherBytes: number;
   readonly inFlightBatchesMax: number;
@@ -22,13 +22,13 @@ export interface GatheringLimits {
  *
  * Small batches of several streams that are sent together count as one.
  */
-export class Gathering {
+export class AdaptiveBatching {
   #averageMs = 0;
   #shortestMs = Number.POSITIVE_INFINITY;
   #shortestBeforeMs = Number.POSITIVE_INFINITY;
   #windowEndsMs = Number.NEGATIVE_INFINITY;
 
-  mayGo(batchBytes: number, inFlight: number, { gatherBytes, inFlightBatchesMax }: GatheringLimits): boolean {
+  mayGo(batchBytes: number, inFlight: number, { gatherBytes, inFlightBatchesMax }: BatchingLimits): boolean {
     if (inFlight === 0) return true;
     if (inFlight >= inFlightBatchesMax) return false;
     return batchBytes >= gatherBytes || inFlight < this.#smallOnesMax(inFlightBatchesMax);
