@@ -80,7 +80,7 @@ export const slow = [
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
   'server/restore/{after-restore,tiered-history}',
   'services/alerts/{access,cluster,node}',
-  'services/erasure/{access,node}',
+  'services/erasure/{access,invariants,node}',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,exporter,methods}',
   'services/groups/{expiry,lag-metrics,members,node}',
   'services/ingest/{groups,rate-limits,sink}',

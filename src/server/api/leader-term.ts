@@ -2,6 +2,7 @@
  * Holds the work that a service does while its node leads a system stream. Each Raft term gets a new `Work`: another node may have
  * led in between, so nothing in memory may outlive a term.
  */
+import { InvariantViolation } from '../../lib/base/assert.js';
 import type { LogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import type { SystemStream } from '../../lib/base/shards.js';
@@ -61,6 +62,18 @@ export class LeaderTerm<Work extends { end(reason: LogboomError): void }> {
 
   notLeader(): LogboomError {
     return this.#parts.cluster.leaders.notLeader(this.partitionId);
+  }
+
+  /**
+   * Stops this node's replica of the stream, and with it the term, if `error` is a broken invariant. Every `catch` that leads to a
+   * retry must call this first, or a bug would pass for an operating error.
+   */
+  stopIfBroken(error: unknown): void {
+    if (!(error instanceof InvariantViolation)) return;
+    const { services, environment } = this.#parts;
+    if (services.hasReplica(this.partitionId)) services.router.replica(this.partitionId).fail(error);
+    else environment.logger.error(`an assertion of ${this.#stream} failed`, { error });
+    this.#end();
   }
 
   stop(): void {

@@ -66,6 +66,7 @@ export class Alerts implements NodeService<'AlertService'> {
       ...{ environment, table: this.#table, language: ports.language, receivers: ports.receivers },
       metrics: alertMetrics(environment.metrics),
       queries: ports.queries({ ...parts, authorization: () => pass.authorization }),
+      stopIfBroken: (error) => this.#term.stopIfBroken(error),
       rightsOf: (author) => rightsOf(parts.authenticator, author),
       record: (changes, signal) => appendChanges(services.ownTopics, changes, signal),
     };
@@ -129,6 +130,7 @@ export class Alerts implements NodeService<'AlertService'> {
       await this.#parts.pass.share(signal);
       this.#evaluating = term.run();
     } catch (error) {
+      this.#term.stopIfBroken(error);
       if (!signal.aborted) this.#parts.environment.logger.debug('the rules cannot be read', { error });
     }
   }

@@ -20,7 +20,9 @@ import { erase, listErasures, type MethodParts } from './methods.js';
 import { Coordinator, type CoordinatorParts } from './removal/coordinator.js';
 import { serveSteps } from './removal/steps.js';
 
-export type ErasuresParts = NodeServiceParts & Omit<CoordinatorParts, 'table' | 'steps'> & Pick<MethodParts, 'search'>;
+export type ErasuresParts = NodeServiceParts &
+  Omit<CoordinatorParts, 'table' | 'steps' | 'stopIfBroken'> &
+  Pick<MethodParts, 'search'>;
 
 const roundMs = 500;
 const stuckMs = 10 * 60_000;
@@ -41,7 +43,12 @@ export class Erasures implements NodeService<'ErasureService'> {
       newEntries: () => new Map(),
       waitingMax: 1000,
     });
-    this.#parts = { ...parts, table, steps: serveSteps(parts) };
+    this.#parts = {
+      ...parts,
+      table,
+      steps: serveSteps(parts),
+      stopIfBroken: (error) => this.#term.stopIfBroken(error),
+    };
     this.#term = new LeaderTerm(systemStreams.erasures, parts, { begin: () => new Coordinator(this.#parts) });
     const methodParts: MethodParts = {
       ...{ environment, table, search, clusterId: parts.clusterId },
@@ -103,6 +110,7 @@ export class Erasures implements NodeService<'ErasureService'> {
       this.#oldestSeconds.set(open[0] === undefined ? 0 : this.#ageMsOf(open[0]) / 1000);
       if (open.length > 0) await orAborted(this.#term.current()?.round() ?? Promise.resolve(), signal);
     } catch (error) {
+      this.#term.stopIfBroken(error);
       if (!signal.aborted) this.#parts.environment.logger.debug('a round of the erasures failed', { error });
     }
   }

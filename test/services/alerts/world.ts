@@ -1,6 +1,7 @@
 /** The engine on a clock that a test moves, with a table, logs and receivers in memory. */
 import { setImmediate } from 'node:timers/promises';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
+import { InvariantViolation } from '../../../src/lib/base/assert.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { sleep } from '../../../src/lib/base/ports/clock.js';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
@@ -98,6 +99,9 @@ export class AlertWorld {
   author = '';
   readonly evaluatedMs: number[] = [];
   scans = 0;
+  readonly queries = this.#queries();
+  /** A test fails unless it has removed these messages. */
+  readonly brokenInvariants: string[] = [];
   readonly #parts: EngineParts;
   #term: Term;
 
@@ -108,7 +112,12 @@ export class AlertWorld {
       metrics: alertMetrics(noMetrics),
       table: this.table,
       receivers: this.receivers,
-      queries: this.#queries(),
+      queries: this.queries,
+      stopIfBroken: (error) => {
+        if (!(error instanceof InvariantViolation)) return;
+        this.brokenInvariants.push(error.message);
+        this.#term.end(error);
+      },
       language: {
         check: async (groups) => checkRulesTask.run(groups),
         expand: async (templates, data) => expandTask.run({ templates, data, ...surroundings }),
@@ -118,6 +127,7 @@ export class AlertWorld {
     };
     this.#term = this.#lead();
     onTestFinished(() => this.#term.end(new Error('the test has ended')));
+    onTestFinished(() => expect(this.brokenInvariants).toEqual([]));
   }
 
   async pass(seconds: number): Promise<void> {

@@ -58,6 +58,7 @@ export class LogRules {
     const { clock } = this.#parts.environment;
     const [atMs, startedMs] = [nowMsOf(this.#parts), clock.monotonicMs()];
     const { ends, gaps } = await this.#list().catch((error: unknown): ShardEnds => {
+      this.#parts.stopIfBroken(error);
       this.#parts.signal.throwIfAborted();
       return { ends: new Map(), gaps: [{ topic: '', error: error as Error }] };
     });

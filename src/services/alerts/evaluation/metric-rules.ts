@@ -123,7 +123,13 @@ export class MetricRules {
     if (isTick && atMs > schedule.dueMs)
       metrics.evaluations.add(Math.round((atMs - schedule.dueMs) / rule.intervalMs), { outcome: 'skipped' });
     if (atMs - schedule.lastMs > rule.intervalMs) schedule.watchedSinceMs = atMs;
-    const problem = await this.#evaluate(rule, atMs, schedule.watchedSinceMs).then(() => undefined, problemOf);
+    const problem = await this.#evaluate(rule, atMs, schedule.watchedSinceMs).then(
+      () => undefined,
+      (error: unknown) => {
+        this.#parts.stopIfBroken(error);
+        return problemOf(error);
+      },
+    );
     if (signal.aborted) return;
     const tookMs = environment.clock.monotonicMs() - startedMs;
     schedule.isSlow = tookMs > slowMs;

@@ -20,6 +20,8 @@ export interface EngineParts {
   readonly rightsOf: (author: string) => (topic: string) => boolean;
   /** Appends to the topic of changes. */
   readonly record: (changes: readonly StateChange[], signal: AbortSignal) => Promise<void>;
+  /** See `LeaderTerm.stopIfBroken`. */
+  readonly stopIfBroken: (error: unknown) => void;
 }
 
 export interface TermParts extends EngineParts {

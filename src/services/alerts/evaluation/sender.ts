@@ -1,4 +1,5 @@
 /** Sends the alerts to one receiver, at least once. It hears that an alert fired before it hears that it resolved, however late. */
+import { assert } from '../../../lib/base/assert.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
 import type { Notice, Receiver } from '../common/ports.js';
@@ -25,6 +26,17 @@ interface Due extends RuleAlert {
 
 function outlasts(other: StoredAlert, { ruleId, resolvedMs = 0 }: StoredAlert): boolean {
   return other.ruleId !== ruleId && isActive(other) && (other.firedMs ?? Infinity) <= resolvedMs;
+}
+
+function assertSendable(due: readonly Due[], receiver: string): void {
+  const { size } = new Set(due.map(({ alert }) => alert.fingerprint));
+  assert(size === due.length, () => `${due.length} alerts for ${receiver} have only ${size} fingerprints`);
+  for (const { alert, state } of due) {
+    assert(
+      state === 'firing' || takenBy(alert, receiver) === 'firing',
+      () => `${keys.alert(alert)} is sent to ${receiver} as resolved after ${takenBy(alert, receiver) ?? 'nothing'}`,
+    );
+  }
 }
 
 export class Sender {
@@ -112,6 +124,7 @@ export class Sender {
   async #send(due: readonly Due[]): Promise<boolean> {
     const { environment, metrics, signal } = this.#parts;
     const { name, resendMs } = this.receiver;
+    assertSendable(due, name);
     const alerts = await this.#presenter.present(due, due.length, signal);
     const nowMs = nowMsOf(this.#parts);
     const notices = alerts.map((alert, index): Notice => {

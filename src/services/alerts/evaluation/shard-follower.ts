@@ -1,4 +1,5 @@
 /** Reads one shard for all rules with a log query. Positions are stored together with the alerts that the records before them cause. */
+import { assert, InvariantViolation } from '../../../lib/base/assert.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
@@ -113,6 +114,7 @@ export class ShardFollower {
       this.#reached = isBehind ? undefined : target;
       if (!isBehind) this.readUpToMs = target.listedMs;
     } catch (error) {
+      this.#parts.stopIfBroken(error);
       const count = (this.failure?.count ?? 0) + 1;
       const retryMs = clock.monotonicMs() + backoffMs(shardRetry, count);
       this.failure = { problem: this.#unreadable(error), count, retryMs };
@@ -178,6 +180,7 @@ export class ShardFollower {
     try {
       scan = await queries.scan({ stream: this.#stream, from, end, rules: rules.map(scannedOf) }, signal);
     } catch (error) {
+      if (error instanceof InvariantViolation) throw error;
       if (!isLogboomError(error, 'WORKER_FAILED') && !isLogboomError(error, 'QUERY_LIMIT_EXCEEDED')) {
         // Old records may be out of reach, as in a repository that is away, while the rules that are further on can read.
         if (![...this.#positions.values()].some(({ epoch, seq }) => epoch === from.epoch && seq > from.seq))
@@ -189,6 +192,7 @@ export class ShardFollower {
       for (const half of halves(rules)) await this.#scan(half, from, end);
       return;
     }
+    if (scan.results.length > 0) assertScanned(scan, rules.length, from, end);
     const advances: Advance[] = [];
     for (const [index, rule] of rules.entries()) {
       const result = scan.results[index] ?? [];
@@ -283,6 +287,12 @@ export class ShardFollower {
     this.#positions = positions;
     this.#unstoredSinceMs = Infinity;
   }
+}
+
+/** A rule without a result would miss matches, and a position that moved back would count them twice. */
+function assertScanned({ results, position: { seq } }: Scan, ruleCount: number, from: Position, end: Position): void {
+  assert(results.length === ruleCount, () => `a scan for ${ruleCount} rules has ${results.length} results`);
+  assert(from.seq <= seq && seq <= end.seq, () => `a scan of the seqs ${from.seq} to ${end.seq} ends at ${seq}`);
 }
 
 const halves = <Item>(items: readonly Item[]): Item[][] => [

@@ -79,6 +79,7 @@ export class Term {
         signal.throwIfAborted();
         await orAborted(Promise.resolve(work(entries)), signal);
       } catch (error) {
+        this.parts.stopIfBroken(error);
         leastMs = upkeepMs;
         const isExpected = signal.aborted || (isLogboomError(error) && error.retryable);
         const heldBack = isExpected ? undefined : this.#logRate.take(environment.clock.monotonicMs());

@@ -1,4 +1,5 @@
 /** Applying and deleting groups of rules. */
+import { assert } from '../../../lib/base/assert.js';
 import { isDeepStrictEqual } from 'node:util';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { AlertRule, RuleGroup, RuleGroupChange } from '../../../lib/proto/generated/logboom/v1/alerts.js';
@@ -84,6 +85,7 @@ function storeGroups(draft: Draft, next: ReadonlyMap<string, StoredGroup>): Set<
   const { groups } = draft.entries;
   const rules = [...next.values()].flatMap((stored) => stored.rules);
   const [ids, starts] = [new Set(rules.map(({ id }) => id)), new Set(rules.map((rule) => rule.starts))];
+  assert(ids.size === rules.length, () => `${rules.length} rules have only ${ids.size} ids`);
   for (const key of new Set([...groups.keys(), ...next.keys()])) {
     const before = groups.get(key);
     if (before === next.get(key)) continue;

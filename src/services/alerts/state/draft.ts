@@ -1,4 +1,5 @@
 /** One change of `@alerts` while it is planned. Every change of an alert goes through it, so that each is recorded and cleaned up. */
+import { assert } from '../../../lib/base/assert.js';
 import { fixedLabels } from '../common/labels.js';
 import { isActive, isOwed, keys, stateOf } from './entries.js';
 import type { AlertEntries, AlertsState, RuleState, StateChange, StoredAlert, Value } from './entries.js';
@@ -8,6 +9,7 @@ import { readsChanges, type Rule } from './rule.js';
 const changesMax = 10_000;
 /** Of one alert that fires and resolves again and again while a receiver is away. */
 const waitingTimesMax = 5;
+const stateOrder = { pending: 0, firing: 1, resolved: 2 } as const;
 
 export type NewAlert = Omit<StoredAlert, 'ruleId' | 'serial' | 'taken'>;
 
@@ -50,20 +52,22 @@ export class Draft {
 
   add(rule: Rule, alert: NewAlert): StoredAlert {
     const added = { ...alert, ruleId: rule.id, serial: this.revision, taken: {} };
-    this.update(rule, added);
+    this.#put(rule, added);
     return added;
   }
 
   /** An alert that has resolved is removed once every receiver knows. */
   update(rule: Rule, alert: StoredAlert): void {
-    const before = this.#alertsOf(rule.id).get(keys.alert(alert));
-    if (before === undefined || stateOf(before) !== stateOf(alert)) this.#record(rule, alert, stateOf(alert));
-    const isDone = !isActive(alert) && !this.#receivers.some((receiver) => isOwed(alert, receiver));
-    this.#store(alert, isDone ? undefined : alert);
+    const key = keys.alert(alert);
+    assert(alert.ruleId === rule.id, () => `${key} is changed by rule ${rule.id}`);
+    const [from, to] = [stateOf(this.#alertsOf(rule.id).get(key) ?? alert), stateOf(alert)];
+    assert(stateOrder[from] <= stateOrder[to], () => `${key} goes back from ${from} to ${to}`);
+    this.#put(rule, alert);
   }
 
   /** A firing alert resolves, and a pending one is forgotten. */
   end(rule: Rule, alert: StoredAlert, atMs = this.nowMs): void {
+    assert(isActive(alert), () => `${keys.alert(alert)} ends at ${atMs}, but has resolved at ${alert.resolvedMs}`);
     if (alert.firedMs === undefined) {
       this.#record(rule, alert, 'inactive');
       return this.remove(alert);
@@ -106,6 +110,7 @@ export class Draft {
   }
 
   finish(): ReadonlyMap<string, Value | undefined> {
+    assert(this.#activeCount >= 0, () => `revision ${this.revision} leaves ${this.#activeCount} active alerts`);
     for (const [ruleId, alerts] of this.#alerts) {
       if (alerts.size === 0 && this.#stateOf(ruleId) !== undefined) this.set(keys.rule(ruleId), undefined);
     }
@@ -123,6 +128,13 @@ export class Draft {
     const alerts = this.#alerts.get(ruleId) ?? new Map(this.entries.alertsOf(ruleId));
     this.#alerts.set(ruleId, alerts);
     return alerts;
+  }
+
+  #put(rule: Rule, alert: StoredAlert): void {
+    const before = this.#alertsOf(rule.id).get(keys.alert(alert));
+    if (before === undefined || stateOf(before) !== stateOf(alert)) this.#record(rule, alert, stateOf(alert));
+    const isDone = !isActive(alert) && !this.#receivers.some((receiver) => isOwed(alert, receiver));
+    this.#store(alert, isDone ? undefined : alert);
   }
 
   #store(which: StoredAlert, alert: StoredAlert | undefined): void {

@@ -1,4 +1,5 @@
 /** Drives the open erasures for one term of this node as the leader of `@erasures`: it stores them, hides their records, and removes those. */
+import { assert } from '../../../lib/base/assert.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { LogboomError, outcomeUnknown } from '../../../lib/base/errors.js';
@@ -15,6 +16,8 @@ export interface CoordinatorParts extends StepParts {
   readonly steps: Steps;
   readonly clusterId: () => string;
   readonly exportedFiles: ExportedFiles;
+  /** See `LeaderTerm.stopIfBroken`. */
+  readonly stopIfBroken: (error: unknown) => void;
 }
 
 interface Hiding {
@@ -103,6 +106,7 @@ export class Coordinator {
       for (const id of removal.ids) await this.#finish(id);
       this.#removal = undefined;
     } catch (error) {
+      this.#parts.stopIfBroken(error);
       removal.waitsFor = `The bytes are removed, but the result cannot be stored yet: ${problemOf(error)}`;
     }
   }
@@ -112,6 +116,10 @@ export class Coordinator {
     const { signal } = this.#ending;
     let problem: string | undefined;
     try {
+      assert(
+        chunks.length === erasure.chunks,
+        () => `erasure ${erasure.id} has ${chunks.length} of ${erasure.chunks} chunks`,
+      );
       for (const [index, key] of chunkKeys(erasure).entries()) {
         await table.change(signal, ({ entries }) => {
           // Another node may have led meanwhile.
@@ -126,6 +134,7 @@ export class Coordinator {
         if (problem === undefined) return;
       }
     } catch (error) {
+      this.#parts.stopIfBroken(error);
       problem = problemOf(error);
     }
     const message = `Erasure ${erasure.id} has begun, but some matches may still be readable. Ask again. Cause: ${problem ?? problemOf(signal.reason)}`;
@@ -139,6 +148,7 @@ export class Coordinator {
     hiding.running ??= this.#markAll(id, hiding).then(
       () => void this.#hidings.delete(id),
       (error: unknown) => {
+        this.#parts.stopIfBroken(error);
         hiding.problem = problemOf(error);
         hiding.running = undefined;
       },
@@ -155,7 +165,8 @@ export class Coordinator {
     const isInterrupted = chunkKeys(erasure).some((key) => !entries.has(key));
     // A partition that fails is not asked again in this attempt, and keeps no other from hiding its records.
     const failures = new Map<number, string>();
-    await inParallel(positionsOf(entries, erasure), { width: marksAtOnce, signal }, async (positions, lane, index) => {
+    const all = positionsOf(entries, erasure);
+    await inParallel(all, { width: marksAtOnce, signal }, async (positions, lane, index) => {
       const partition = this.#parts.services.router.partitionOf(positions.stream);
       if (marked.has(index) || failures.has(partition)) return;
       const failure = await failureOf(this.#parts, lane, async (limited) => {
@@ -166,6 +177,7 @@ export class Coordinator {
       else failures.set(partition, `${positions.stream}: ${failure}`);
     });
     for (const failure of failures.values()) throw new Error(failure);
+    assert(marked.size === all.length, () => `erasure ${id} has marked ${marked.size} of ${all.length} positions`);
     // Followers serve tails, stale reads and later pages. One that does not get there in time must not keep the caller for good.
     const nodes = [this.#parts.node, ...this.#parts.cluster.nodes.known];
     await Promise.all(
@@ -184,9 +196,16 @@ export class Coordinator {
     const { entries } = await table.read(signal);
     const erasure = erasureOf(entries, id);
     if (erasure === undefined || !isOpen(erasure)) return;
+    assert(
+      erasure.hiddenIn !== undefined,
+      () => `erasure ${id} finishes before its ${erasure.records} records are hidden`,
+    );
     // By now, a file that was being written when the records were hidden is in the index.
     const matches = positionsOf(entries, erasure).filter(({ ranges }: ShardPositions) => ranges.length > 0);
-    const exports = await exportedFiles(matches, limits.listedFilesMax, signal);
+    const exports = await exportedFiles(matches, limits.listedFilesMax, signal).catch((cause: unknown) => {
+      // Others can write to the files of an export, so no failure to read them may stop the partition.
+      throw new Error(problemOf(cause), { cause });
+    });
     await table.change(signal, (state) => {
       const finished = erasuresOf(state.entries)
         .filter((each) => !isOpen(each))

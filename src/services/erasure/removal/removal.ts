@@ -2,6 +2,7 @@
  * Removes the bytes of all that was hidden before it began. It keeps nothing durable: the next coordinator begins another one, with the
  * LSNs of its own time, so a restore needs no care either.
  */
+import { assert } from '../../../lib/base/assert.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -70,11 +71,18 @@ export class Removal {
     // A replica may have moved to a node after that node had answered.
     if (this.#waits([nodes.tableVersion === tableVersion ? '' : 'Replicas are moving.'])) return false;
     const ofMarks = await inParallel(partitions, { width: callsAtOnce, signal }, async (id, lane) => {
-      const lsn = this.#lsns.get(id)?.markLsn ?? 0;
+      const lsn = this.#finalLsn(id, 'markLsn');
       const failure = await failureOf(this.#parts, lane, (limited) => this.#steps.forget(id, lsn, limited));
       return failure === undefined ? '' : `Partition ${id} cannot drop its marks: ${failure}.`;
     });
     return !this.#waits(ofMarks);
+  }
+
+  /** A partition that is done has reported both LSNs. Without them a later step would succeed and remove nothing. */
+  #finalLsn(id: PartitionId, name: keyof PartitionLsns): number {
+    const lsn = this.#lsns.get(id)?.[name];
+    assert(lsn !== undefined, () => `partition ${id} is done without a ${name}: ${JSON.stringify(this.#lsns.get(id))}`);
+    return lsn;
   }
 
   /** @param sentences empty for those that are done */
@@ -98,7 +106,7 @@ export class Removal {
 
   /** The absent nodes come first, because only they need an operator. */
   async #purgeNodes(signal: AbortSignal): Promise<string[]> {
-    const lsns = [...this.#lsns].map(([id, { purgeLsn = 0 }]) => [id, purgeLsn] as const);
+    const lsns = [...this.#lsns.keys()].map((id) => [id, this.#finalLsn(id, 'purgeLsn')] as const);
     const nodes = [this.#parts.node, ...this.#parts.cluster.nodes.known];
     const answers = await inParallel(nodes, { width: callsAtOnce, signal }, async ({ id, name }, lane) => {
       const node = `Node ${id} (${name})`;

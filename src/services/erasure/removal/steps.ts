@@ -1,4 +1,5 @@
 /** The steps that the coordinator asks of partitions' leaders and of nodes. Each may be repeated. */
+import { InvariantViolation } from '../../../lib/base/assert.js';
 import { z } from 'zod';
 import type { Sealing } from '../../../core/sealing/sealing.js';
 import { encodeCommand, expectResult, forkSeqOf, isRewritten } from '../../../core/streams/index.js';
@@ -64,33 +65,34 @@ export function serveSteps(parts: StepParts): Steps {
     name: 'erasure-mark',
     request: z.object({ stream: z.string(), epoch: z.int(), ranges: z.array(z.int()) }),
     answer: z.int(),
-    handle: async (positions, signal) => {
-      const replica = await newest(parts, services.router.partitionOf(positions.stream), signal);
-      await markHere(parts, replica, positions);
-      return replica.lsns.applied;
-    },
+    handle: (positions, signal) =>
+      onLeader(parts, services.router.partitionOf(positions.stream), signal, async (replica) => {
+        await markHere(parts, replica, positions);
+        return replica.lsns.applied;
+      }),
   });
   const advance = serveLeaderCall(cluster, {
     name: 'erasure-advance',
     request: lsnsSchema.extend({ partition }),
     answer: lsnsSchema.extend(progressSchema.shape),
-    handle: async (request, signal) => advanceHere(parts, await newest(parts, request.partition, signal), request),
+    handle: (request, signal) =>
+      onLeader(parts, request.partition, signal, (replica) => advanceHere(parts, replica, request)),
   });
   const forget = serveLeaderCall(cluster, {
     name: 'erasure-forget',
     request: z.object({ partition, lsn: z.int() }),
     answer: z.null(),
-    handle: async (request, signal) => {
-      const replica = await newest(parts, request.partition, signal);
-      const { lsn } = request;
-      const marked = [...replica.machine.streams()].filter(({ erasures }) =>
-        erasures.marks.some((each) => each.lsn <= lsn),
-      );
-      await inParallel(marked, { width: commandsAtOnce, signal }, ({ id }) =>
-        propose(parts, replica, { type: 'forget-erased', streamId: id, lsn }, 'erased-forgotten'),
-      );
-      return null;
-    },
+    handle: (request, signal) =>
+      onLeader(parts, request.partition, signal, async (replica) => {
+        const { lsn } = request;
+        const marked = [...replica.machine.streams()].filter(({ erasures }) =>
+          erasures.marks.some((each) => each.lsn <= lsn),
+        );
+        await inParallel(marked, { width: commandsAtOnce, signal }, ({ id }) =>
+          propose(parts, replica, { type: 'forget-erased', streamId: id, lsn }, 'erased-forgotten'),
+        );
+        return null;
+      }),
   });
   return {
     mark: (positions, signal) => mark(services.router.partitionOf(positions.stream), positions, signal),
@@ -126,12 +128,23 @@ function serveNodeSteps(parts: StepParts): Pick<Steps, 'catchUp' | 'purge'> {
   };
 }
 
-/** The leading replica, with everything that was acknowledged before the call. */
-async function newest({ services, cluster }: StepParts, id: PartitionId, signal: AbortSignal): Promise<StreamsReplica> {
+/** Runs `step` on the leading replica, once that has applied everything that was acknowledged before the call. */
+async function onLeader<Result>(
+  { services, cluster }: StepParts,
+  id: PartitionId,
+  signal: AbortSignal,
+  step: (replica: StreamsReplica) => Promise<Result> | Result,
+): Promise<Result> {
   if (cluster.leaders.routeOf(id)?.type !== 'local') throw cluster.leaders.notLeader(id);
   const replica = services.router.replica(id);
   await replica.awaitLinearizable(signal);
-  return replica;
+  try {
+    return await step(replica);
+  } catch (error) {
+    // The coordinator retries every failed step.
+    if (error instanceof InvariantViolation) replica.fail(error);
+    throw error;
+  }
 }
 
 async function markHere(parts: StepParts, replica: StreamsReplica, positions: ShardPositions): Promise<void> {

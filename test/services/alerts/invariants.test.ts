@@ -1,0 +1,52 @@
+import { expect, test } from 'vitest';
+import { InvariantViolation } from '../../../src/lib/base/assert.js';
+import { Draft } from '../../../src/services/alerts/state/draft.js';
+import { AlertWorld } from './world.js';
+
+const logRule = { alert: 'L', expr: '{topic="t"} |= "boom"' };
+const metricRule = { alert: 'M', expr: 'count_over_time({topic="t"}[1m])' };
+
+async function worldWithMatch(): Promise<AlertWorld> {
+  const world = new AlertWorld();
+  await world.apply([logRule, metricRule]);
+  world.append('t', 'boom');
+  return world;
+}
+
+test.each([
+  ['queries', 'scan'],
+  ['queries', 'listShards'],
+  ['queries', 'evaluate'],
+  ['table', 'read'],
+  ['table', 'change'],
+] as const)('a broken invariant in %s.%s is reported, and not retried', async (part, method) => {
+  const world = await worldWithMatch();
+  Object.assign(world[part], { [method]: () => Promise.reject(new InvariantViolation('broken')) });
+  await world.pass(2);
+  expect(world.brokenInvariants.splice(0)).toContain('broken');
+  await world.pass(15);
+  expect(world.brokenInvariants).toEqual([]);
+});
+
+test.each([
+  [2, [[]], 'a scan of the seqs 0 to 1 ends at 2'],
+  [1, [[], []], 'a scan for 1 rules has 2 results'],
+])('a scan to seq %i with the results %j breaks an invariant', async (seq, results, message) => {
+  const world = await worldWithMatch();
+  world.queries.scan = async () => ({ position: { epoch: 1, seq }, missed: 0, results });
+  await world.pass(2);
+  expect(world.brokenInvariants.splice(0)).toEqual([message]);
+});
+
+test('an alert only moves forward, ends once, and belongs to one rule', async () => {
+  const world = await worldWithMatch();
+  await world.pass(2);
+  const draft = new Draft(world.table.state, 9, ['a']);
+  const alert = [...draft.entries.alerts.values()][0]!;
+  const rule = draft.entries.ruleOf(alert)!;
+  expect(() => draft.update({ ...rule, id: 7 }, alert)).toThrow('is changed by rule 7');
+  expect(() => draft.update(rule, { ...alert, firedMs: undefined })).toThrow('from firing to pending');
+  expect(() => draft.end(rule, { ...alert, resolvedMs: 5 })).toThrow('ends at 9, but has resolved at 5');
+  draft.end(rule, alert);
+  expect(() => draft.update(rule, alert)).toThrow('from resolved to firing');
+});
