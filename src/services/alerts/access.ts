@@ -1,7 +1,10 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Authenticator } from '../../server/auth/authenticator.js';
 
-/** A rule reads what its author's token may read now. @throws LogboomError TOKEN_INVALID */
+/**
+ * Returns the current read permissions of a rule's author. The rule may read no more than that.
+ * @throws LogboomError TOKEN_INVALID
+ */
 export function rightsOf(authenticator: Authenticator, author: string): (topic: string) => boolean {
   if (authenticator.isOpen) return () => true;
   const mayRead = authenticator.readRightsOf?.(author);

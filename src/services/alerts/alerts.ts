@@ -1,4 +1,4 @@
-/** Puts alerts together on one node, and evaluates them while it leads `@alerts`. docs/decisions/0047-alerts.md */
+/** Assembles alerting on one node, and evaluates the rules while that node leads `@alerts`. See docs/decisions/0047-alerts.md. */
 import { orAborted } from '../../lib/async/abort.js';
 import { Rounds } from '../../lib/async/rounds.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
@@ -119,7 +119,7 @@ export class Alerts implements NodeService<'AlertService'> {
     };
   }
 
-  /** Until there is a rule, this sends nothing and begins nothing. */
+  /** Starts the evaluation once there is a rule. Until then it sends no messages. */
   async #round(): Promise<void> {
     const { signal } = this.#stopping;
     try {

@@ -1,4 +1,4 @@
-/** The topic in which the changes of alerts' states can be searched. */
+/** Writes the state changes of alerts to the change topic, where users can search them. */
 import { alertTopic } from '../../lib/base/shards.js';
 import type { OwnRecord, OwnTopics } from '../../server/api/topics/own-topics.js';
 import type { StateChange } from './state/entries.js';

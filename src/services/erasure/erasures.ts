@@ -1,4 +1,4 @@
-/** Puts erasure together on one node, and coordinates it while the node leads `@erasures`. docs/operate/erasure.md */
+/** Assembles erasure on one node, and coordinates it while that node leads `@erasures`. See docs/operate/erasure.md. */
 import { orAborted } from '../../lib/async/abort.js';
 import { Rounds } from '../../lib/async/rounds.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
@@ -102,7 +102,7 @@ export class Erasures implements NodeService<'ErasureService'> {
     return [finding({ code: 'ERASURE_STUCK', severity: 'degraded', what, action, nodes, details })];
   }
 
-  /** Until there is an erasure, this sends nothing. */
+  /** A round sends no messages unless an erasure is open. */
   async #round(signal: AbortSignal): Promise<void> {
     try {
       const open = await orAborted(this.#openErasures(), signal);
@@ -115,7 +115,7 @@ export class Erasures implements NodeService<'ErasureService'> {
     }
   }
 
-  /** None unless this node coordinates them. */
+  /** Returns an empty list unless this node is the coordinator. */
   async #openErasures(): Promise<StoredErasure[]> {
     if (this.#term.current() === undefined) return [];
     return erasuresOf((await this.#parts.table.readApplied()).entries).filter(isOpen);

@@ -1,4 +1,4 @@
-/** Erase and ListErasures: who may erase what, and who is told what. */
+/** Implements Erase and ListErasures, and checks which records and counts the caller may erase or see. */
 import { LogboomError } from '../../lib/base/errors.js';
 import { nextIdentity } from '../../lib/base/ports/random.js';
 import { auditTopic, isSystemStream, topicOfStream } from '../../lib/base/shards.js';
@@ -38,13 +38,13 @@ export async function erase(
   for (const topic of named) requireErasable(caller, topic);
   const found = await search.find(request, context);
   const topics = countsOf(named, found.shards);
-  // To pass over matches that the caller can see would leave it believing that they are gone.
+  // Skipping matches that the caller can see would leave it believing that they are gone.
   for (const { topic } of topics) caller.require(eraseRight, topic);
   const shards = found.shards.filter(({ stream }) => caller.mayOn(stream, eraseRight.anyOf));
-  // Even without a match, it makes the whole cluster work.
+  // An erasure without a match still needs the permission, because it causes work on every node.
   if (named.length + shards.length === 0) caller.require(eraseRight, topicOfStream(found.shards[0]?.stream ?? '*'));
   const records = topics.reduce((sum, topic) => sum + topic.records, 0);
-  // Even which topics have a match, or that none has, tells what they hold.
+  // Even the list of topics with a match, or a count of zero, reveals something of their content.
   const isBlind = shards.some(({ stream }) => !caller.mayOn(stream, ['read']));
   const shown = topics.filter(({ topic }) => named.includes(topic) || caller.mayOn(topic, ['read']));
   const counts = { ...shownCounts(caller, { records, topics: shown }), ...(isBlind && { records: undefined }) };
@@ -70,7 +70,8 @@ export async function erase(
     records,
   } as const;
   await coordinator.begin(erasure, chunks, () => parts.audit.record(event, context));
-  // A failure would make the caller erase again, so a replica that has stopped or moved away only costs the newest state.
+  // An error here would make the caller erase again. So if the replica has stopped or moved, the response has an older
+  // state.
   const newest = await table.readApplied().catch(() => undefined);
   const stored = (newest && erasureOf(newest.entries, erasure.id)) ?? { ...erasure, hiddenIn: parts.clusterId() };
   return { ...counts, erasure: { ...messageOf(coordinator, caller, stored), records: counts.records } };
@@ -97,7 +98,7 @@ function requireErasable(caller: Caller, topic: string): void {
   caller.require(eraseRight, topic);
 }
 
-/** Of the topics that are named or have a match. */
+/** Counts the matches in each topic that is named or has a match. */
 function countsOf(named: readonly string[], shards: readonly ShardPositions[]): TopicCount[] {
   const counts = new Map(named.map((topic) => [topic.slice(0, 255), 0]));
   for (const { stream, ranges } of shards) {
@@ -107,7 +108,7 @@ function countsOf(named: readonly string[], shards: readonly ShardPositions[]): 
   return [...counts].map(([topic, records]) => ({ topic, records }));
 }
 
-/** Counts tell what a topic holds, so they take the right to read. */
+/** Counts reveal a topic's content, so they require the permission to read it. */
 function shownCounts(
   caller: Caller,
   { records, topics }: Pick<StoredErasure, 'records' | 'topics'>,

@@ -1,4 +1,4 @@
-/** Puts exports together on one node. docs/decisions/0039-exports.md */
+/** Assembles exports on one node. See docs/decisions/0039-exports.md. */
 import { setMaxListeners } from 'node:events';
 import { z } from 'zod';
 import { shuttingDown } from '../../server/api/common/admission.js';
@@ -48,7 +48,7 @@ export class Exports implements NodeService<'ExportService'> {
     const { environment, configuration, router, term } = parts;
     const { clock } = environment;
     const { signal } = this.#stopping;
-    // Every shard that waits for its turn listens to it.
+    // Every shard that waits for a slot listens to this signal.
     setMaxListeners(0, signal);
     const places = new Places(parts, signal);
     const step = this.#serveSteps();

@@ -1,9 +1,9 @@
-/** A group has no rights of its own: those on its topics decide. docs/operate/security.md */
+/** A group has no permissions of its own: those on its topics decide. See docs/operate/security.md. */
 import type { Caller } from '../../server/auth/authenticator.js';
 import type { StreamPermission } from '../../server/auth/permissions.js';
 import { LogboomError } from '../../lib/base/errors.js';
 
-/** Either lets a caller see where groups stand in a topic. */
+/** Either permission lets a caller see the positions of groups in a topic. */
 export const rightsToSee: readonly StreamPermission[] = ['read', 'admin'];
 
 /** @throws LogboomError PERMISSION_DENIED */
@@ -11,19 +11,19 @@ export function requireOnTopics(caller: Caller, topics: Iterable<string>, ...any
   if (!caller.isUnlimited) for (const topic of new Set(topics)) caller.require({ on: 'stream', anyOf }, topic);
 }
 
-/** Those of a group's topics that the caller may see; undefined if it is not to know of the group. */
+/** Returns the group's topics that the caller may see, or undefined if the whole group is hidden from the caller. */
 export function visibleTopics(caller: Caller, topics: readonly string[]): string[] | undefined {
   if (topics.length === 0) return caller.mayOnCluster(['read', 'admin']) ? [] : undefined;
   const visible = topics.filter((topic) => caller.mayOn(topic, rightsToSee));
   return visible.length === 0 ? undefined : visible;
 }
 
-/** For topics of a group that the request has not named. @throws LogboomError PERMISSION_DENIED */
+/** Checks the topics of a group that the request has not named. @throws LogboomError PERMISSION_DENIED */
 export function requireToRead(caller: Caller, group: string, topics: readonly string[] = []): void {
   if (!topics.every((topic) => caller.mayOn(topic, ['read']))) throw otherTopicsDenied(group, 'read');
 }
 
-/** It does not name the topics, which the caller is not to know of. */
+/** The error does not name the topics, because they are hidden from the caller. */
 export function otherTopicsDenied(group: string, right: StreamPermission): LogboomError {
   const message = `group ${JSON.stringify(group)} also has topics on which the token lacks the ${right} permission`;
   return new LogboomError('PERMISSION_DENIED', message, { facts: { right, group } });

@@ -1,4 +1,4 @@
-/** Which commits count. They are judged against the stored state, in the change that stores them. */
+/** Validates commits against the stored state, inside the change that stores them. */
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { shardName, topicShardsMax } from '../../lib/base/shards.js';
 import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
@@ -10,9 +10,12 @@ import { commitsMax, groupLimits, invalid, requireTopicName, requireWithin } fro
 
 export interface Commit {
   readonly checkpoint: GroupCheckpoint;
-  /** Of a native member. Only such a commit is tied to a lease, and cannot move a checkpoint back. */
+  /** The lease of a native member. Only such a commit is tied to a lease, and cannot move a checkpoint back. */
   readonly lease?: { readonly member: string; readonly generation: number };
-  /** Kafka stores any offset. For others it is a mistake, which would make the group skip records that are yet to come. */
+  /**
+   * Kafka stores any offset. For other clients an offset beyond the end is a mistake, which would make the group skip
+   * records that are yet to come.
+   */
   readonly allowBeyondEnd?: boolean;
   readonly remove?: boolean;
 }
@@ -20,13 +23,16 @@ export interface Commit {
 export interface Commits {
   readonly group: string;
   readonly commits: readonly Commit[];
-  /** Throws if none of them counts. */
+  /** Throws to refuse the whole request. */
   readonly admit: (draft: Draft) => void;
 }
 
 const metadataBytesMax = 4096;
 
-/** In the order of the commits. @throws LogboomError of `admit`; GROUP_LIMIT_REACHED, NOT_LEADER, and as an append */
+/**
+ * Returns the results in the order of the commits. @throws LogboomError of `admit`; GROUP_LIMIT_REACHED, NOT_LEADER,
+ * and as an append
+ */
 export async function storeCommits(
   coordinator: Coordinator,
   { group, commits, admit }: Commits,
@@ -54,7 +60,10 @@ export async function storeCommits(
   });
 }
 
-/** Brings what is known of the shard up to the commit. Answers why the commit cannot be judged, if so. */
+/**
+ * Refreshes the cached state of the shard if the commit is ahead of it. Returns an error if the commit cannot be
+ * validated.
+ */
 async function lookUp({ shards }: Coordinator, checkpoint: GroupCheckpoint): Promise<LogboomError | undefined> {
   const { topic, shard, nextSeq, streamEpoch, metadata } = checkpoint;
   try {
@@ -82,7 +91,7 @@ function judge(draft: Draft, stream: string, commit: Commit, answer: ShardAnswer
   if (lease !== undefined && isFenced(draft, stream, lease)) throw fenced(stream);
   const shard = requireReport(stream, answer);
   const stored = draft.checkpoint(stream);
-  // The lease is one of an earlier stream of this name, and is about to be revoked.
+  // The lease belongs to an earlier stream of this name, and is about to be revoked.
   if (lease !== undefined && stored?.epoch !== shard.epoch) throw fenced(stream);
   if (commit.remove) return stored && draft.set('checkpoint', stream, undefined);
   const { nextSeq: seq, metadata } = checkpoint;

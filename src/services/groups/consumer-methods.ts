@@ -1,4 +1,7 @@
-/** What consumers call: heartbeats, commits and checkpoints, and the same for the members of another protocol. */
+/**
+ * Implements heartbeats, commits and checkpoint reads for native consumers, and their equivalents for members of
+ * another protocol.
+ */
 import type { CallContext } from '../../server/api/common/context.js';
 import { withAnySignal } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
@@ -55,7 +58,7 @@ export class ConsumerMethods {
     const admit = (state: GroupsState): void => {
       requireToRead(caller, group, coordinator.member(group, id)?.topics);
       this.#coordination.requireToAddTopics(caller, state, group, topics);
-      // Beside native members, a Kafka consumer is one that is about to be refused.
+      // If the group has native members, any Kafka consumer in it is about to be refused.
       if (coordinator.membersOf(group).length === 0 && this.#coordination.externalMembers(group).length > 0)
         throw groupInUse(group, 'has Kafka consumers as members; stop them, or use another group');
       this.#expiry.noteUse(group);

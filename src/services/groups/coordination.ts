@@ -1,4 +1,4 @@
-/** Whether this node coordinates groups, and who the members of a group are, whatever their protocol. */
+/** Gives access to this node's coordinator, and combines a group's native members with those of other protocols. */
 import type { CallContext } from '../../server/api/common/context.js';
 import type { Caller } from '../../server/auth/authenticator.js';
 import { requireFeatureLevel, secondFeatureLevel } from '../../lib/base/feature-level.js';
@@ -20,7 +20,7 @@ export interface GroupView {
   readonly name: string;
   readonly protocol: GroupProtocol;
   readonly members: readonly Omit<ExternalMember, 'shards'>[];
-  /** Of its entries and its members, ascending. */
+  /** The topics of the group's entries and members, sorted. */
   readonly topics: readonly string[];
   /** The id of the member, by stream. */
   readonly owners: ReadonlyMap<string, string>;
@@ -40,7 +40,7 @@ export class Coordination {
     });
   }
 
-  /** Undefined unless this node leads `@groups`. */
+  /** The coordinator is undefined unless this node leads `@groups`. */
   get coordinator(): Coordinator | undefined {
     return this.term.current();
   }
@@ -89,7 +89,7 @@ export class Coordination {
     if (![...own].every((topic) => caller.mayOn(topic, rightsToSee))) throw otherTopicsDenied(group, 'read');
   }
 
-  /** Undefined if it has neither entries nor members. */
+  /** Returns undefined if the group has neither entries nor members. */
   view(state: GroupsState, name: string): GroupView | undefined {
     const stored = state.entries.group(name);
     const external = this.externalMembers(name);
@@ -114,7 +114,6 @@ export class Coordination {
     return { name, protocol, members, topics, owners };
   }
 
-  /** Ascending. */
   groupNames(state: GroupsState): string[] {
     return [...new Set([...state.entries.groupNames(), ...this.require().groupNames])].sort();
   }

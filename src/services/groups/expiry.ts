@@ -13,16 +13,16 @@ export interface ExpiryParts {
   readonly coordination: Coordination;
   readonly table: GroupTable;
   readonly featureLevel: () => number;
-  /** 0 for never. */
+  /** 0 means that groups never expire. */
   readonly expiryMs: number;
 }
 
-/** What this node has seen since it began to coordinate. Times are monotonic. */
+/** The uses of groups that this node has seen since it began to coordinate. Times are monotonic. */
 interface Term {
   readonly coordinator: Coordinator;
   readonly beganMs: number;
   readonly usedMs: Map<string, number>;
-  /** Those whose last use may be later than their stored time. */
+  /** The groups whose last use may be later than their stored time. */
   readonly usedLately: Set<string>;
 }
 
@@ -32,7 +32,7 @@ type Step = 'remove' | 'expire' | 'renew';
 const aheadPart = 0.1;
 /** A new coordinator knows no members, and after an outage stored times are old, although the consumers are about to come back. */
 const returnMs = 10 * 60_000;
-/** They are planned in one turn of the thread that runs consensus. */
+/** This many changes are planned in one turn of the thread that runs consensus. */
 const changesAtOnce = 500;
 
 export class Expiry {
@@ -50,7 +50,7 @@ export class Expiry {
     term?.usedLately.add(group);
   }
 
-  /** While nothing is due it sends no message. */
+  /** A sweep sends no message while nothing is due. */
   async sweep(): Promise<void> {
     const { coordination, table } = this.#parts;
     const term = this.#currentTerm();
@@ -79,7 +79,10 @@ export class Expiry {
     }
   }
 
-  /** Judges anew, because the group may have been used meanwhile. A group that is too large for one change goes in several sweeps. */
+  /**
+   * Decides again, because the group may have been used meanwhile. A group that is too large for one change is removed
+   * in several sweeps.
+   */
   #plan(term: Term, draft: Draft): Step | undefined {
     const step = draft.state.entries.hasGroup(draft.name) ? this.#stepOf(term, draft.name, draft.state) : undefined;
     const timeMs = draft.nowUnixMs + Math.ceil(aheadPart * this.#parts.expiryMs);
@@ -93,7 +96,8 @@ export class Expiry {
     const stored = state.entries.group(name);
     const [nowMs, nowUnixMs] = [environment.clock.monotonicMs(), environment.clock.wallMs()];
     if (stored.checkpoint.size === 0 && stored.hold.size === 0) {
-      // A member that waits for a topic has no lease to be adopted by. Without its subscription it could skip the first records.
+      // A member that waits for a topic has no lease from which a new coordinator could learn of it. Without its
+      // subscription it could skip the first records.
       const mayReturn = stored.subscribed.size > 0 && !usedMs.has(name) && nowMs - beganMs <= returnMs;
       return mayReturn || coordination.hasMembers(name) ? undefined : 'remove';
     }

@@ -1,6 +1,6 @@
 /**
- * For a protocol that manages the members of its groups itself, as Kafka's does. It runs on the node that coordinates groups,
- * and stores generations and checkpoints where native groups do.
+ * The interface for a protocol that manages the members of its groups itself, as Kafka's does. Such a protocol runs on
+ * the node that coordinates groups, and stores generations and checkpoints where native groups do.
  */
 import type { LogboomError } from '../../lib/base/errors.js';
 import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
@@ -16,7 +16,7 @@ export interface ExternalMember {
 
 export interface ExternalCommit {
   readonly checkpoint: GroupCheckpoint;
-  /** The group forgets its checkpoint of this shard. */
+  /** If set, the group forgets its checkpoint of this shard. */
   readonly remove: boolean;
 }
 
@@ -33,7 +33,7 @@ export interface ExternalMembership {
 }
 
 export interface ExternalGroups {
-  /** The id of the node that coordinates all groups. @throws LogboomError if none is known in time */
+  /** Returns the id of the node that coordinates all groups. @throws LogboomError if none is known in time */
   coordinator(signal: AbortSignal): Promise<string>;
   readonly isCoordinator: boolean;
   attach(membership: ExternalMembership): void;
@@ -53,7 +53,8 @@ export interface ExternalGroups {
     context: RequestContext,
   ): Promise<CommitResult[]>;
   /**
-   * Answers for each topic why its checkpoints stay: the caller lacks `admin` on it, or a member reads it (GROUP_IN_USE).
+   * Returns, for each topic, undefined or the reason why its checkpoints stay: the caller lacks `admin` on it, or a
+   * member reads it (GROUP_IN_USE).
    *
    * @throws LogboomError NOT_LEADER, GROUP_NOT_FOUND
    */

@@ -1,4 +1,4 @@
-/** Puts consumer groups together on one node, and runs their background work. docs/decisions/0037-consumer-groups.md */
+/** Assembles consumer groups on one node, and runs their background work. See docs/decisions/0037-consumer-groups.md. */
 import type { RequestContext } from '../../server/api/api.js';
 import { shuttingDown } from '../../server/api/common/admission.js';
 import type { CallContext } from '../../server/api/common/context.js';
@@ -51,7 +51,7 @@ export class Groups implements NodeService<'GroupService'> {
     const { router, hasReplica, tableParts } = parts.services;
     const { signal } = this.#stopping;
     const partitionId = (): PartitionId => router.partitionOf(systemStreams.groups);
-    // It is written below disk.lowWaterMarkBytes too: commits release holds, and so give space back.
+    // The table is written below disk.lowWaterMarkBytes too: commits release holds, and so give space back.
     const table: GroupTable = new SystemTable(systemStreams.groups, tableParts, {
       newEntries: () => new GroupEntries(),
       waitingMax: 2 * groupLimits.members,
@@ -94,7 +94,7 @@ export class Groups implements NodeService<'GroupService'> {
     const onFailure = (error: unknown): void => {
       if (!isLogboomError(error) || !error.retryable) logger.warn('consumer group maintenance failed', { error });
     };
-    // A node that stops does not wait for other nodes' answers.
+    // A node that stops does not wait for other nodes' responses.
     return new Rounds(clock, pauseMs, () => orAborted(work(), this.#stopping.signal).then(() => {}, onFailure));
   }
 
@@ -134,7 +134,7 @@ export class Groups implements NodeService<'GroupService'> {
     };
   }
 
-  /** Through the same gate as a call of the API: the token is checked, and errors are masked. */
+  /** Runs `work` like a call of the API: the token is checked, and errors are masked. */
   async #call<Result>(
     name: string,
     context: RequestContext,

@@ -1,6 +1,7 @@
 /**
- * The retention holds of all groups, as the leader of a shard learns them from the coordinator. While the coordinator does not
- * answer, older knowledge counts: its checkpoints are older too, so it keeps more, and never more than the holds' sizes.
+ * Fetches the retention holds of all groups from the coordinator, for the leader of a shard. While the coordinator does
+ * not respond, the cached holds apply. Their checkpoints are older, so retention keeps more, but never more than the
+ * holds' sizes.
  */
 import { z } from 'zod';
 import { isLogboomError } from '../../lib/base/errors.js';
@@ -33,16 +34,22 @@ export interface HoldsParts extends LeaderCallParts {
   readonly signal: AbortSignal;
 }
 
-/** One answer serves a round of retention, and one failure several, because it takes seconds. */
+/**
+ * A response is cached for one round of retention. A failure is cached for several, because a failing call takes
+ * seconds.
+ */
 const reuseMs = { answer: 500, failure: 5000 };
-/** A node without a replica of `@groups` asks also when nothing is due, so that it has something to go by in an outage. */
+/**
+ * A node without a replica of `@groups` fetches the holds even when nothing is due, so that it has a cached copy in an
+ * outage.
+ */
 const refreshMs = 30_000;
 
 export class Holds {
   readonly #parts: HoldsParts;
   readonly #call: LeaderCall<null, TopicHolds>;
   #answered: TopicHolds | undefined;
-  /** Undefined: there may be any hold. */
+  /** Undefined means that any hold may exist. */
   #known: TopicHolds | undefined;
   #hasFailed = false;
   #askedMs = Number.NEGATIVE_INFINITY;
@@ -61,7 +68,7 @@ export class Holds {
     });
   }
 
-  /** Undefined if this node cannot know. */
+  /** Returns undefined if this node cannot know the holds. */
   async of(stream: StreamView): Promise<Hold[] | undefined> {
     if (this.#parts.featureLevel() < secondFeatureLevel) return [];
     await this.#askAfter(this.#hasFailed ? reuseMs.failure : reuseMs.answer);

@@ -6,7 +6,7 @@ import type { ShardProbe } from './shards/shard-probe.js';
 import type { GroupsState } from './table/draft.js';
 import { topicsOf } from './table/group-entries.js';
 
-/** Pairs of a group and a topic bound the series, and their checkpoints the work of a round. */
+/** The number of group-topic pairs bounds the series, and the number of their checkpoints bounds the work of a round. */
 const reportedMax = { pairs: 500, checkpoints: 10_000 };
 
 export class LagMetrics {
@@ -46,7 +46,7 @@ export class LagMetrics {
     };
   }
 
-  /** It does not confirm leaders, so an abandoned group keeps no partition from quiescing. */
+  /** A report does not confirm leaders, so an abandoned group keeps no partition from quiescing. */
   async report(state: GroupsState, signal: AbortSignal): Promise<void> {
     const names = this.#coordination.groupNames(state);
     if (names.length === 0) return this.clear();

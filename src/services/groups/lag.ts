@@ -1,4 +1,4 @@
-/** How far groups are behind the ends of their shards. */
+/** Measures how far groups are behind the ends of their shards. */
 import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../lib/base/shards.js';
@@ -27,7 +27,7 @@ const messageOf = (stream: string, { seq, epoch, metadata = '', timeMs }: Commit
   commitTimeUnixMs: timeMs,
 });
 
-/** A stored checkpoint as it applies to the shard now; undefined if it does not. */
+/** Translates a stored checkpoint to the shard's present epoch. Returns undefined if it no longer applies. */
 export function checkpointIn(
   stream: string,
   shard: ShardFacts,
@@ -40,7 +40,7 @@ export function checkpointIn(
   return messageOf(stream, { seq, epoch: shard.epoch, timeMs: stored.timeMs, metadata });
 }
 
-/** Undefined if a shard did not answer. */
+/** Returns undefined if a shard did not respond. */
 export function totalLag(shards: readonly GroupShard[]): Lag | undefined {
   if (shards.some(({ error }) => error !== '')) return undefined;
   return {
@@ -53,21 +53,21 @@ interface Row {
   readonly stream: string;
   readonly stored: CommittedPosition | undefined;
   readonly memberId: string;
-  /** The shards of its group. */
+  /** The result list of the row's group. */
   readonly into: GroupShard[];
 }
 
-/** Measured without a pause, so that no turn of the event loop is long. */
+/** The measurement pauses after this many rows, so that no turn of the event loop is long. */
 const rowsPerTurn = 1000;
 
-/** For each group the shards of its topics, ascending. A topic that does not exist has none. */
+/** Returns, for each group, the shards of its topics, ascending. A topic that does not exist has none. */
 export async function measureLag(
   probe: ShardProbe,
   entries: GroupEntries,
   groups: readonly GroupView[],
   { signal, isConfirmed }: { readonly signal: AbortSignal; readonly isConfirmed: boolean },
 ): Promise<GroupShard[][]> {
-  // A partition that has failed to answer is not waited for a second time.
+  // A partition that has failed to respond is not waited for a second time.
   const failures = new Map<PartitionId, LogboomError>();
   const ask = async (questions: readonly Question[]): Promise<ShardAnswer[]> => {
     const failed = questions.map(({ stream }) =>
@@ -113,7 +113,7 @@ export async function measureLag(
   return measured;
 }
 
-/** If the first shard does not say how many there are: that one, and those with checkpoints. */
+/** If the first shard has not reported the shard count, the result has that shard and those with checkpoints. */
 function streamsOf(topic: string, first: ShardAnswer | undefined, checkpoints: ReadonlyMap<string, unknown>): string[] {
   if (first === 'missing') return [];
   if (isReport(first)) return Array.from({ length: first.shardCount }, (_, index) => shardName(topic, index));

@@ -1,4 +1,4 @@
-/** What operators call: to list, describe, update, reset and delete groups. */
+/** Implements the methods that list, describe, update, reset and delete groups. */
 import type { CallContext } from '../../server/api/common/context.js';
 import type { Caller } from '../../server/auth/authenticator.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
@@ -102,7 +102,7 @@ export class OperatorMethods {
       const shard = requireReport(stream, answers[index]);
       return { stream, shard, seq: targetOf(stream, shard, request) };
     });
-    // So that the coordinator does not judge the new checkpoints by an earlier stream of the same name.
+    // The refresh keeps the coordinator from validating the new checkpoints against an earlier stream of the same name.
     await Promise.all(streams.map(async (stream) => requireReport(stream, await coordinator.shards.refresh(stream))));
     const resets = await coordinator.change(group, signal, (draft) => {
       this.#coordination.requireToAddTopics(caller, draft.state, group, streams.map(topicOfStream));
@@ -135,7 +135,7 @@ export class OperatorMethods {
     return {};
   }
 
-  /** As `ExternalGroups.removeCheckpoints`. */
+  /** See `ExternalGroups.removeCheckpoints`. */
   async removeCheckpoints(
     name: string,
     topics: readonly TopicShards[],
@@ -164,7 +164,7 @@ export class OperatorMethods {
     });
   }
 
-  /** With only the topics that the caller may see, and their members. */
+  /** Returns the group with only the topics that the caller may see, and their members. */
   #visible(state: GroupsState, name: string, caller: Caller): GroupView | undefined {
     const group = this.#coordination.view(state, name);
     const topics = group && visibleTopics(caller, group.topics);
@@ -178,7 +178,7 @@ export class OperatorMethods {
     return { ...group, topics, members };
   }
 
-  /** For a change of a whole group. Answers its topics. */
+  /** Checks the permission to change a whole group, and returns the group's topics. */
   #requireAdmin(state: GroupsState, name: string, caller: Caller): readonly string[] {
     const topics = this.#coordination.view(state, name)?.topics;
     const visible = topics && visibleTopics(caller, topics);
@@ -234,7 +234,10 @@ function targetOf(stream: string, shard: ShardReport, { seq, end }: messages.Res
   });
 }
 
-/** As a first member does, so that the shards which these topics gain from now on are read from their beginning. */
+/**
+ * Stores the shard counts as a first member does, so that the shards which these topics gain from now on are read from
+ * their beginning.
+ */
 function noteShardCounts(draft: Draft, streams: readonly string[]): void {
   // The last shard of each topic counts.
   const counts = new Map(streams.map((stream) => [topicOfStream(stream), shardIndexOf(stream) + 1]));

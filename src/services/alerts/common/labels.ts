@@ -1,4 +1,4 @@
-/** The labels of alerts: their identity, and what can be told of a rule's templates without running them. */
+/** Merges, truncates and fingerprints the labels of alerts, and inspects templates without running them. */
 import type { LabelSet } from './ports.js';
 
 export const isTemplate = (text: string): boolean => text.includes('{{');
@@ -8,7 +8,7 @@ export const hasTemplates = (texts: LabelSet): boolean => Object.values(texts).s
 const filtered = (labels: LabelSet, keeps: (name: string, value: string) => boolean): LabelSet =>
   Object.fromEntries(Object.entries(labels).filter(([name, value]) => keeps(name, value)));
 
-/** Those that hold nothing from a log. */
+/** Returns the labels without a template, which therefore hold nothing from a log. */
 export const fixedLabels = (templates: LabelSet): LabelSet => filtered(templates, (_, text) => !isTemplate(text));
 
 export const onlyLabels = (labels: LabelSet, names: readonly string[]): LabelSet =>
@@ -21,7 +21,7 @@ export function namesIn(templates: LabelSet): string[] {
   return [...new Set(names.map(([, name = '']) => name))].filter((name) => name !== 'Labels' && name !== 'Value');
 }
 
-/** Later sets override earlier ones, and an empty value removes a label. Ascending by name. */
+/** Later sets override earlier ones, and an empty value removes a label. The result is sorted by name. */
 export function joinLabels(...sets: readonly LabelSet[]): LabelSet {
   const joined = [...new Map(sets.flatMap((labels) => Object.entries(labels)))];
   return Object.fromEntries(joined.filter(([, value]) => value !== '').sort(([a], [b]) => (a < b ? -1 : 1)));
@@ -30,7 +30,10 @@ export function joinLabels(...sets: readonly LabelSet[]): LabelSet {
 export const bytesOfLabels = (labels: LabelSet): number =>
   Object.entries(labels).reduce((sum, [name, value]) => sum + Buffer.byteLength(name) + Buffer.byteLength(value), 0);
 
-/** As Prometheus computes it: 64-bit FNV-1a of the names and values, ascending, each followed by the byte 255. */
+/**
+ * Hashes the labels as Prometheus does: 64-bit FNV-1a of the names and values, sorted by name, each followed by the
+ * byte 255.
+ */
 export function fingerprintOf(labels: LabelSet): string {
   let [high, low] = [0xcbf2_9ce4, 0x8422_2325];
   const add = (byte: number): void => {
@@ -47,13 +50,13 @@ export function fingerprintOf(labels: LabelSet): string {
   return high.toString(16).padStart(8, '0') + low.toString(16).padStart(8, '0');
 }
 
-/** The first `bytesMax` bytes as text, without a character that they would split. */
+/** Truncates the text to `bytesMax` bytes without splitting a character. */
 export function cutText(text: string | Uint8Array, bytesMax: number): string {
   const bytes = typeof text === 'string' ? Buffer.from(text) : text;
   return new TextDecoder().decode(bytes.subarray(0, bytesMax), { stream: bytes.length > bytesMax });
 }
 
-/** Short ones stay whole, and the long ones share the rest. */
+/** Truncates the values to `bytesMax` in total. Short values stay whole, and the long ones share the remaining bytes. */
 export function cutTexts(texts: LabelSet, bytesMax: number): LabelSet {
   const shortestFirst = Object.entries(texts).sort(([, a], [, b]) => a.length - b.length);
   let left = bytesMax;

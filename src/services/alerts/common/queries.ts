@@ -1,37 +1,37 @@
-/** What the engine needs of search. Rules with a log query need only `plan`, `listShards` and `scan` to fire. */
+/** The engine's interface to search. Rules with a log query need only `plan`, `listShards` and `scan` to fire. */
 import type { AlertSample } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { LabelSet, TemplateData } from './ports.js';
 
 /** A log query of an expression. At time T it covers (T - offset - range, T - offset]. */
 export interface Leaf {
-  /** Stages can be appended to it. */
+  /** The query's text, to which further stages can be appended. */
   readonly query: string;
   readonly rangeMs: number;
   readonly offsetMs: number;
 }
 
-/** What the engine knows of an expression. It is stored with the rule. */
+/** The analysis of a rule's expression, which is stored with the rule. */
 export interface RulePlan {
   readonly kind: 'log' | 'metric';
-  /** Those that a selector names with `topic="..."`. */
+  /** The topics that a selector names with `topic="..."`. */
   readonly topics: readonly string[];
-  /** A selector names no topic, and so reads any that the author may read. */
+  /** Whether a selector names no topic, and so reads every topic that the author may read. */
   readonly isOpen: boolean;
-  /** Where samples are looked for. A log query has itself. */
+  /** The log queries that are searched for samples. A log query is its own only leaf. */
   readonly leaves: readonly Leaf[];
-  /** Labels of the series that no record has. */
+  /** The labels that the query itself adds to its series, so that no record has them. */
   readonly madeLabels: readonly string[];
 }
 
-/** A plan, with what only the rule's author needs. */
+/** A plan with the extra details that warnings to the rule's author need. The details are not stored. */
 export interface Reading extends RulePlan {
-  /** Of its log queries, as queries of their own. */
+  /** The selectors of the log queries, each as a complete query. */
   readonly selectors: readonly string[];
-  /** Why it may not do what it seems to. */
+  /** A warning that the query may not do what its author expects. */
   readonly pitfall: string | undefined;
 }
 
-/** Before the record `seq` of the stream that had this epoch. */
+/** The position before the record `seq` of the stream that had this epoch. */
 export interface Position {
   readonly epoch: number;
   readonly seq: number;
@@ -39,16 +39,16 @@ export interface Position {
 
 export interface ShardEnds {
   readonly ends: ReadonlyMap<string, Position>;
-  /** Topics with shards that did not answer. An empty name stands for any topic. */
+  /** The topics with shards that did not respond. An empty name stands for any topic. */
   readonly gaps: readonly { readonly topic: string; readonly error: Error }[];
 }
 
 export interface ScannedRule {
   readonly expr: string;
-  /** Matches that differ in one of these labels are counted apart, in up to `matchesMax` groups. */
+  /** Matches that differ in one of these labels are counted separately, in up to `matchesMax` groups. */
   readonly by: readonly string[];
   readonly matchesMax: number;
-  /** `Matches.labels` has these too. */
+  /** The further labels to return in `Matches.labels`. */
   readonly wanted: readonly string[];
 }
 
@@ -67,25 +67,25 @@ export interface Span {
 
 /** Records that passed a log query. The span has their event times. */
 export interface Matches extends Span {
-  /** Of the first of them. Undefined for those beyond `matchesMax`. */
+  /** The labels of the first record. They are undefined for the records whose group would exceed `matchesMax`. */
   readonly labels: LabelSet | undefined;
   readonly count: number;
   readonly samples: readonly AlertSample[];
 }
 
 export interface Scan {
-  /** Behind the records that were looked at, or that are gone. */
+  /** The position after the records that were scanned, or that are deleted. */
   readonly position: Position;
-  /** Records that retention deleted before they were read. */
+  /** The number of records that retention deleted before they were read. */
   readonly missed: number;
-  /** For each rule of the request. */
+  /** There is one result for each rule of the request, or none if no record was scanned. */
   readonly results: readonly (readonly Matches[] | { readonly problem: string })[];
 }
 
-/** On whose behalf a query runs. */
+/** The identity on whose behalf a query runs. */
 export interface Reader {
   readonly signal: AbortSignal;
-  /** A caller's. By default the node's own pass. */
+  /** The caller's token. The default is the node's own pass. */
   readonly authorization?: string | undefined;
   readonly mayRead: (topic: string) => boolean;
 }
@@ -100,19 +100,19 @@ export interface ReplayRequest extends Span {
   readonly limit: number;
 }
 
-/** A time in which a series would have fired. */
+/** A period in which a series would have fired. */
 export interface Firing extends TemplateData {
   readonly activeMs: number;
   readonly firedMs: number;
   /** The last step with the series. */
   readonly lastMs: number;
   readonly resolvedMs: number | undefined;
-  /** Of its values. */
+  /** The sum of the series' values. */
   readonly sum: number;
 }
 
 export interface Replay {
-  /** Oldest first; at most `alertLimits.alertsPerRule`, with those that still fire and the newest. */
+  /** The firings, oldest first. Beyond `alertLimits.alertsPerRule`, those that still fire and then the newest are kept. */
   readonly firings: readonly Firing[];
   readonly total: number;
   readonly stepsOverLimit: number;
@@ -122,25 +122,31 @@ export interface FoundSample extends AlertSample {
   readonly labels: LabelSet;
 }
 
-/** A query fails unless all of its shards answer. */
+/** A query fails unless all of its shards respond. */
 export interface AlertQueries {
   plan(exprs: readonly string[], signal: AbortSignal): Promise<(Reading | { readonly problem: string })[]>;
-  /** For each log query, those of `topics` that it may match. */
+  /** Returns, for each log query, those of `topics` that it may match. */
   narrow(exprs: readonly string[], topics: readonly string[], signal: AbortSignal): Promise<string[][]>;
-  /** With all records that were acknowledged before the call. @param topics undefined for all */
+  /**
+   * Returns the ends of the shards, which cover all records that were acknowledged before the call.
+   * @param topics undefined means all topics
+   */
   listShards(topics: readonly string[] | undefined, signal: AbortSignal): Promise<ShardEnds>;
   /** Runs log queries on one page of a shard, which is read once for all of them. */
   scan(request: ScanRequest, signal: AbortSignal): Promise<Scan>;
-  /** The text of a sample, as the log query shows it; empty if the record is gone. */
+  /** Returns the text of a sample as the log query shows it, or an empty string if the record is gone. */
   line(query: string, sample: Omit<AlertSample, 'line'>, signal: AbortSignal): Promise<string>;
-  /** The LSN of the stream's last erasure, or 0. It covers all that were acknowledged before the call. */
+  /**
+   * Returns the LSN of the stream's last erasure, or 0. The result covers all erasures that were acknowledged before
+   * the call.
+   */
   erasedLsn(stream: string, signal: AbortSignal): Promise<number>;
-  /** `topics` are those that were searched. With more than `seriesMax` series, not all are answered. */
+  /** Returns the series and the searched topics. A result with more than `seriesMax` series may be incomplete. */
   evaluate(
     request: { readonly expr: string; readonly atMs: number; readonly seriesMax: number },
     reader: Reader,
   ): Promise<{ readonly series: readonly TemplateData[]; readonly topics: readonly string[] }>;
   replay(request: ReplayRequest, reader: Reader): Promise<Replay>;
-  /** The newest few hits of a log query, oldest first. */
+  /** Returns the newest few hits of a log query, oldest first. */
   samples(query: string, span: Span, reader: Reader): Promise<FoundSample[]>;
 }

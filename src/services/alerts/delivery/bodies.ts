@@ -1,4 +1,4 @@
-/** Alerts as JSON: for Alertmanager's API v2, and as Alertmanager posts them to webhooks. */
+/** Formats alerts as JSON for Alertmanager's API v2, and in the form that Alertmanager posts to webhooks. */
 import type { LabelSet, Notice } from '../common/ports.js';
 import type { Surroundings } from '../rules/templates.js';
 
@@ -13,7 +13,10 @@ export interface PostedAlert {
   readonly generatorURL: string;
 }
 
-/** Alertmanager refuses an alert with a name or times that it does not like, and that one would hold up all behind it. */
+/**
+ * Normalizes label names and times. Alertmanager refuses an alert with invalid ones, and that alert would block the
+ * others.
+ */
 export function postedAlert(notice: Notice, { externalLabels, externalUrl }: Surroundings): PostedAlert {
   const startsUnixMs = Math.min(notice.firedUnixMs || notice.activeUnixMs, notice.endsUnixMs);
   const lines = notice.samples.map(({ line }) => line).filter((line) => line !== '');

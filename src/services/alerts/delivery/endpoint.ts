@@ -1,4 +1,7 @@
-/** Posts JSON to one URL. The URL's path and query may be secrets, so no error quotes them, nor an answer that might repeat them. */
+/**
+ * Posts JSON to one URL. The URL's path and query may be secrets, so no error quotes them, nor a response that might
+ * repeat them.
+ */
 import { readFile } from 'node:fs/promises';
 import http, { type IncomingMessage } from 'node:http';
 import https from 'node:https';
@@ -20,7 +23,7 @@ export class Endpoint {
   readonly #options: EndpointOptions;
   readonly #urlSetting: string;
   readonly #secretSetting: string;
-  /** Kept while the file stays the same: making one takes the thread for tens of milliseconds. */
+  /** The context is cached until the file changes, because creating one blocks the thread for tens of milliseconds. */
   #trust: { readonly pem: string; readonly context: SecureContext } | undefined;
 
   constructor(options: EndpointOptions) {
@@ -29,7 +32,7 @@ export class Endpoint {
     this.#secretSetting = `alerts.${options.kind}SecretFile`;
   }
 
-  /** @throws Error that says what to do; the signal's reason */
+  /** @throws Error with advice for the operator, or the signal's reason */
   async post(value: unknown, signal: AbortSignal): Promise<void> {
     const { url, timeoutMs } = this.#options;
     const body = Buffer.from(JSON.stringify(value));
@@ -45,7 +48,7 @@ export class Endpoint {
     const request = (url.protocol === 'https:' ? https : http).request(target, {
       method: 'POST',
       headers,
-      // A connection of its own cannot have gone stale.
+      // Each request opens a new connection, because a pooled one may have gone stale.
       agent: false,
       signal,
       ...trust,

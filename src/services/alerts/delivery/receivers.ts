@@ -34,14 +34,17 @@ export function configuredReceivers(settings: Configuration['alerts'], surroundi
   });
 }
 
-/** People give the address of Alertmanager's pages, or that of the route. */
+/** Accepts either the base URL of Alertmanager or the URL of its alerts route. */
 function alertsUrl(text: string): URL {
   const url = new URL(text);
   url.pathname = `${url.pathname.replace(/(\/api\/v[12](\/alerts)?)?\/*$/, '')}/api/v2/alerts`;
   return url;
 }
 
-/** Tells the URLs of one host apart in any order of the list, and is too short to give one away. */
+/**
+ * Returns a hash that distinguishes the URLs of one host, whatever their order in the list. The hash is too short to
+ * reveal a URL.
+ */
 function markOf({ protocol, username, pathname, search }: URL): string {
   return createHash('sha256')
     .update(JSON.stringify([protocol, username, pathname, search]))
@@ -50,12 +53,15 @@ function markOf({ protocol, username, pathname, search }: URL): string {
 }
 
 function webhookSender(endpoint: Endpoint, surroundings: () => Surroundings): Receiver['send'] {
-  /** What a failed attempt has delivered. Without it, a webhook that limits its rate would get the first few for ever. */
+  /**
+   * The notices that a failed attempt has delivered. Without this set, a rate-limited webhook would get the first few
+   * again and again.
+   */
   let taken = new Set<string>();
   return async (notices, signal) => {
     taken = new Set(notices.map(keyOf).filter((key) => taken.has(key)));
     const waiting = notices.filter((notice) => !taken.has(keyOf(notice)));
-    // Not the lane's signal: a request that is under way when another fails may still be taken.
+    // The requests ignore the lane's signal, because one that is in progress when another fails may still succeed.
     await inParallel(waiting, { width: webhookRequestsMax, signal }, async (notice) => {
       await endpoint.post(webhookMessage(notice, surroundings()), signal);
       taken.add(keyOf(notice));

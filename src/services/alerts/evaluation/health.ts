@@ -1,11 +1,11 @@
-/** How the rules have fared on this node. Only lasting trouble is stored, as an alert. */
+/** Tracks the outcome of each rule's last evaluation in memory. Only a lasting failure is stored, as an alert. */
 import { troubleOf } from '../state/log-step.js';
 import type { AlertEntries } from '../state/entries.js';
 
 export interface Outcome {
   readonly atMs: number;
   readonly tookMs: number;
-  /** Undefined after a success. */
+  /** The error's message, or undefined after a success. */
   readonly problem: string | undefined;
 }
 
@@ -33,7 +33,7 @@ export class Health {
     return outcome !== undefined && outcome.problem === undefined;
   }
 
-  /** Why the rule has failed for longer than the grace, if it has. */
+  /** Returns the rule's error if the rule has been failing for at least `graceMs`. */
   lastingProblem(ruleId: number): string | undefined {
     const outcome = this.#outcomes.get(ruleId);
     return outcome !== undefined && outcome.atMs - outcome.failingSinceMs >= graceMs ? outcome.problem : undefined;

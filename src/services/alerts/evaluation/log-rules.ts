@@ -11,22 +11,22 @@ import type { Presenter } from './presenter.js';
 import { ShardFollower } from './shard-follower.js';
 
 const listEveryMs = 400;
-/** Where listing takes long, at most one part in so many is spent on it. */
+/** The pause after a slow listing is this multiple of its duration, up to five seconds. */
 const listingShare = 5;
 const stepsAtOnce = 4;
 /** A rule that is further behind counts as failing. */
 const lagMsMax = 60_000;
 const forgottenAtOnce = 100;
 
-/** The topics to list for these rules; undefined for all. */
+/** Returns the topics to list for these rules. Undefined means all topics. */
 export function topicsToList(rules: readonly Pick<Rule, 'plan'>[]): string[] | undefined {
   const named = new Set(rules.flatMap(({ plan }) => plan.topics));
-  // One call for each partition then costs less than one for each shard.
+  // With many topics, one call per partition costs less than one per shard.
   return named.size > 16 || rules.some(({ plan }) => plan.isOpen) ? undefined : [...named];
 }
 
 export class LogRules {
-  /** Until the next round. */
+  /** The pause until the next round. */
   pauseMs = listEveryMs;
   readonly #parts: TermParts;
   readonly #health: Health;
@@ -37,7 +37,7 @@ export class LogRules {
   #all: ReadonlyMap<number, Rule> | undefined;
   #rules: readonly Rule[] = [];
   #byTopic = new Map<string, readonly Rule[]>();
-  /** The last listing, for the rules that there were then. */
+  /** The last listing, which covers the rules that existed at that time. */
   #listed: { readonly atMs: number; readonly tookMs: number; readonly gaps: ShardEnds['gaps'] } | undefined;
   #sweepsPositions = true;
 
@@ -63,7 +63,7 @@ export class LogRules {
       return { ends: new Map(), gaps: [{ topic: '', error: error as Error }] };
     });
     const tookMs = clock.monotonicMs() - startedMs;
-    // The wait for a partition without a leader is no work.
+    // Time spent waiting for a partition without a leader is no load, so it does not lengthen the pause.
     this.pauseMs = gaps.length > 0 ? listEveryMs : Math.max(listEveryMs, Math.min(listingShare * tookMs, 5000));
     this.#listed = { atMs, tookMs, gaps };
     for (const [stream, end] of ends) {
@@ -84,7 +84,7 @@ export class LogRules {
     const topics = new Set([...[...listing.ends.keys()].map(topicOfStream), ...listing.gaps.map(({ topic }) => topic)]);
     const added = [...topics].filter((topic) => topic !== '' && !this.#byTopic.has(topic));
     if (added.length === 0) return listing;
-    // Only a query with this word can tell topics apart.
+    // Only a query that contains the word `topic` can exclude topics.
     const choosy = this.#rules.filter(({ plan, expr }) => plan.isOpen && expr.includes('topic'));
     const narrowed =
       choosy.length === 0
@@ -114,7 +114,7 @@ export class LogRules {
     this.#busy.delete(stream);
   }
 
-  /** Notes the health of each rule. Answers, by rule, the time up to which it has read all of its shards. */
+  /** Records the health of each rule. Returns, by rule, the time up to which it has read all of its shards. */
   #report(): Map<number, number> {
     const readUpTo = new Map<number, number>();
     if (this.#listed === undefined) return readUpTo;
@@ -161,11 +161,14 @@ export class LogRules {
     }
   }
 
-  /** A time is quiet only once its records have been read. So neither a failover nor a failure resolves an alert. */
+  /**
+   * Resolves the alerts that had no match for long enough. A period counts only once its records have been read, so
+   * neither a failover nor a failure resolves an alert.
+   */
   async #endQuiet(entries: AlertEntries, readUpTo: ReadonlyMap<number, number>): Promise<void> {
     const isOver = (rule: Rule, alert: StoredAlert): boolean =>
       isActive(alert) && quietUntilMs(rule, alert) <= (readUpTo.get(rule.id) ?? 0);
-    // A time from a clock that was ahead would keep the alert firing until it comes.
+    // A time from a clock that was ahead would keep the alert firing until that time.
     const isAhead = (alert: StoredAlert): boolean =>
       isActive(alert) && (alert.quietSinceMs ?? 0) > nowMsOf(this.#parts);
     const due = this.#rules.flatMap((rule) =>
@@ -184,7 +187,7 @@ export class LogRules {
     });
   }
 
-  /** Shards that are deleted, or that no rule reads any more. */
+  /** Drops the followers and positions of shards that are deleted, or that no rule reads any more. */
   async #forgetOthers(entries: AlertEntries, ends: ShardEnds['ends']): Promise<void> {
     const isRead = (stream: string): boolean =>
       ends.has(stream) && this.#byTopic.get(topicOfStream(stream))?.length !== 0;

@@ -18,23 +18,26 @@ import { problemOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
 import { findSamples } from './samples.js';
 
-/** Users' queries have the other turns of `query.concurrent`. */
+/** This limit leaves the other slots of `query.concurrent` to users' queries. */
 const evaluationsAtOnce = 2;
-/** Rules that took longer the last time share one further turn, so that a few of them cannot hold up all others. */
+/**
+ * Rules whose last evaluation took longer than this share one extra slot, so that a few of them cannot delay all
+ * others.
+ */
 const slowMs = 3000;
 /** A rule is late when it has been due for longer than this and than its interval. */
 const lateMs = 30_000;
 /** A failed evaluation is tried again before its next tick, which may be a day away. */
 const retry = { minMs: 2000, maxMs: 60_000 };
-/** For the samples of one evaluation. Further alerts get theirs with the next. */
+/** The limits on fetching samples in one evaluation. Further alerts get their samples in the next. */
 const sampling = { alerts: 20, ms: 5000 };
 const replayStepsMax = 1000;
 
 interface Schedule {
   rule: Rule;
-  /** 0 for at once. */
+  /** The time of the next evaluation; 0 means immediately. */
   dueMs: number;
-  /** When it began to wait for its turn; undefined once it has run. */
+  /** The time at which the evaluation was queued, or undefined once it has run. */
   beganMs: number | undefined;
   isSlow: boolean;
   failures: number;
@@ -47,12 +50,15 @@ interface Run {
   readonly rule: Rule;
   readonly atMs: number;
   readonly reader: Reader;
-  /** The rule's alerts before it. */
+  /** The rule's active alerts before this evaluation. */
   readonly active: ReadonlyMap<string, StoredAlert>;
   readonly seen: Map<string, Seen>;
 }
 
-/** The last tick at or before `nowMs`. The golden ratio spreads the ticks of consecutive ids evenly, the same on every node. */
+/**
+ * Returns the last tick at or before `nowMs`. The golden ratio spreads the ticks of consecutive ids evenly, the same on
+ * every node.
+ */
 function tickOf({ id, intervalMs }: Rule, nowMs: number): number {
   const phaseMs = Math.floor(((id * 0.618_033_988_75) % 1) * intervalMs);
   return Math.floor((nowMs - phaseMs) / intervalMs) * intervalMs + phaseMs;
@@ -103,7 +109,8 @@ export class MetricRules {
 
   async #runInTurn(schedule: Schedule): Promise<void> {
     schedule.beganMs = this.#parts.environment.clock.monotonicMs();
-    // Without the signal, to which thousands would listen: after the term, each turn ends at once.
+    // The wait ignores the signal, which would get thousands of listeners. After the term, each waiter releases its
+    // slot at once.
     const release = await (schedule.isSlow ? this.#slowTurns : this.#turns).acquire(1);
     try {
       if (!this.#parts.signal.aborted) await this.#run(schedule);
@@ -183,8 +190,8 @@ export class MetricRules {
   }
 
   /**
-   * Time in which nobody evaluated counts toward `for` only as far as the series was there. The logs still tell. If they do not
-   * answer, the alert fires.
+   * A period without evaluations counts toward `for` only as far as the series existed, which a range query over the
+   * logs shows. If that query fails, the alert fires.
    */
   async #checkUnwatched({ rule, atMs, reader, active, seen }: Run, watchedSinceMs: number): Promise<void> {
     const fromMs = atMs - rule.forMs;
@@ -206,7 +213,7 @@ export class MetricRules {
     }
   }
 
-  /** Answers the topics of the samples. */
+  /** Returns the topics of the samples. */
   async #addSamples({ rule, atMs, reader, active, seen }: Run): Promise<string[]> {
     const { queries, environment, signal } = this.#parts;
     const lacking = [...seen].filter(([fingerprint, each]) => {

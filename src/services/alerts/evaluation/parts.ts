@@ -1,4 +1,4 @@
-/** What the parts of the engine share. */
+/** The dependencies and helpers that the components of the engine share. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { hasTemplates } from '../common/labels.js';
@@ -16,9 +16,12 @@ export interface EngineParts {
   readonly queries: AlertQueries;
   readonly language: RuleLanguage;
   readonly receivers: readonly Receiver[];
-  /** What the token of this name may read now. @throws LogboomError if it is withdrawn or has expired */
+  /**
+   * Returns the current read permissions of the named token.
+   * @throws LogboomError if the token is withdrawn or has expired
+   */
   readonly rightsOf: (author: string) => (topic: string) => boolean;
-  /** Appends to the topic of changes. */
+  /** Appends to the change topic. */
   readonly record: (changes: readonly StateChange[], signal: AbortSignal) => Promise<void>;
   /** See `LeaderTerm.stopIfBroken`. */
   readonly stopIfBroken: (error: unknown) => void;
@@ -32,7 +35,7 @@ export interface TermParts extends EngineParts {
 export const nowMsOf = ({ environment }: Pick<EngineParts, 'environment'>): number =>
   Math.floor(environment.clock.wallMs());
 
-/** Stores what `plan` drafts on the newest state. */
+/** Runs `plan` on the newest state, and stores its edits atomically. */
 export function change<Result>(parts: TermParts, plan: (draft: Draft) => Result): Promise<Result> {
   const receivers = parts.receivers.map(({ name }) => name);
   return parts.table.change(parts.signal, (state) => {
@@ -42,11 +45,14 @@ export function change<Result>(parts: TermParts, plan: (draft: Draft) => Result)
   });
 }
 
-/** How many alerts one change may have. Each has labels twice, and a record for the topic of changes. */
+/** Returns how many alerts fit into one change. Each has two label sets, and a record for the change topic. */
 export const alertsPerChange = ({ table }: EngineParts): number =>
   Math.max(1, Math.min(200, Math.floor(table.changeBytesMax / (32 * 1024))));
 
-/** @throws LogboomError if the author may not read a topic that the rule names: it would be blind, and not say so */
+/**
+ * @throws LogboomError if the author may not read a topic that the rule names, because the rule would silently miss its
+ *   records
+ */
 export function readableBy(parts: Pick<EngineParts, 'rightsOf'>, rule: Rule): (topic: string) => boolean {
   const mayRead = parts.rightsOf(rule.author);
   const denied = rule.plan.topics.find((topic) => !mayRead(topic));
@@ -57,7 +63,7 @@ export function readableBy(parts: Pick<EngineParts, 'rightsOf'>, rule: Rule): (t
   });
 }
 
-/** The rule's labels for each item. */
+/** Returns the rule's expanded labels for each item of `data`. */
 export async function expandLabels(
   { language, signal }: Pick<TermParts, 'language' | 'signal'>,
   { labels }: Rule,

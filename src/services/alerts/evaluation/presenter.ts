@@ -1,4 +1,7 @@
-/** Stored alerts as users and receivers see them. Annotations and the text of samples are made when they are needed, and never stored. */
+/**
+ * Renders stored alerts for users and receivers. Annotations and the text of samples are made when they are needed, and
+ * never stored.
+ */
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -21,30 +24,33 @@ export interface RuleAlert {
 interface KeptLine {
   readonly line: string;
   readonly readMs: number;
-  /** Of its shard, as it was known before the line was read. The line is shown only while that is still the last erasure. */
+  /**
+   * The LSN of the shard's last erasure, as known before the line was read. A later erasure invalidates the cached
+   * line.
+   */
   readonly erasedLsn: number;
 }
 
-/** By stream. One that does not answer is missing, and its lines are not shown. */
+/** The LSN of each stream's last erasure. A stream that does not respond is missing, and its lines are not shown. */
 type ErasedLsns = Map<string, number>;
 
-/** An alert is shown without what takes longer. */
+/** After this time, an alert is shown without the annotations and lines that are not ready. */
 const patienceMs = 5000;
-/** Then a line is read again, so that one that has been deleted is not shown for long. */
+/** A cached line expires after this time, so that a deleted record is not shown for long. */
 const lineKeptMs = 10 * 60_000;
 const atOnce = 4;
 const shardsAtOnce = 32;
-/** An answer is encoded on the thread that runs consensus. */
+/** The size is limited because a response is encoded on the consensus thread. */
 const answerBytesMax = 3 * 1024 * 1024;
 
-/** The first ones, as many as an answer has room for. */
+/** Returns the first alerts that fit into one response. */
 export function fitting(alerts: readonly Alert[]): Alert[] {
   let bytes = 0;
   return alerts.filter((alert) => bytes <= answerBytesMax && (bytes += JSON.stringify(alert).length) <= answerBytesMax);
 }
 
 export class Presenter {
-  /** By rule and fingerprint, the values of the last evaluation. */
+  /** The values of the last evaluation, by rule and fingerprint. */
   readonly values = new Map<number, ReadonlyMap<string, number>>();
   readonly #parts: EngineParts;
   readonly #annotations = new WeakMap<LabelSet, { rule: Rule; value: number; texts: LabelSet }>();
@@ -54,13 +60,13 @@ export class Presenter {
     this.#parts = parts;
   }
 
-  /** For samples whose text is at hand. */
+  /** Caches the text of samples that the caller has already read. */
   remember(rule: Rule, samples: readonly AlertSample[], erasedLsn = 0): void {
     const readMs = this.#parts.environment.clock.monotonicMs();
     for (const sample of samples) this.#lines.set(lineKey(rule, sample), { line: sample.line, readMs, erasedLsn });
   }
 
-  /** Forgets the lines that are old, or that no alert has. */
+  /** Evicts the lines that have expired, or that no alert refers to. */
   prune(alerts: Iterable<StoredAlert>): void {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     const used = new Set(
@@ -116,7 +122,7 @@ export class Presenter {
     return (isActive(alert) ? this.values.get(alert.ruleId)?.get(alert.fingerprint) : undefined) ?? Number(alert.value);
   }
 
-  /** The samples that the rule's author may still read. */
+  /** Returns the samples that the rule's author may still read. */
   #readable(rule: Rule, { samples = [] }: StoredAlert): readonly SamplePlace[] {
     try {
       const mayRead = this.#parts.rightsOf(rule.author);
@@ -137,7 +143,7 @@ export class Presenter {
     }
     await inParallel([...stale], { width: atOnce, signal }, async ([rule, data]) => {
       const templates = { labels: {}, annotations: rule.annotations };
-      // One rule whose templates are too much for a worker takes no annotations from the others.
+      // If one rule's templates overload a worker, the other rules still get their annotations.
       const expanded = await this.#parts.language.expand(templates, data, signal).catch(() => []);
       for (const [index, { labels, value }] of data.entries()) {
         const texts = expanded[index]?.annotations;

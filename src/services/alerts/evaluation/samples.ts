@@ -1,22 +1,22 @@
-/** The records behind an alert: the query that finds them, and the link to them. */
+/** Finds sample records for an alert, and builds the console link to its records. */
 import { namesIn, onlyLabels } from '../common/labels.js';
 import type { LabelSet } from '../common/ports.js';
 import type { AlertQueries, FoundSample, Leaf, Reader, Span } from '../common/queries.js';
 import type { StoredAlert } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
 
-/** With `or`, a series may come from any of the expression's log queries. So many are tried. */
+/** With `or`, a series may come from any of the expression's log queries. At most this many are tried. */
 const leavesMax = 3;
 const minuteMs = 60_000;
 
-/** The leaf's query, narrowed to the records of one series. */
+/** Returns the leaf's query, narrowed to the records of one series. */
 function seriesQuery(rule: Rule, leaf: Leaf, source: LabelSet): string {
   const labels = rule.plan.kind === 'log' ? onlyLabels(source, namesIn(rule.labels)) : source;
   const own = Object.entries(labels).filter(([name]) => !rule.plan.madeLabels.includes(name));
   return [leaf.query, ...own.map(([name, value]) => `${name}=${JSON.stringify(value)}`)].join(' | ');
 }
 
-/** The event times that evaluations from `fromMs` to `toMs` see. */
+/** Returns the event times that evaluations from `fromMs` to `toMs` see. */
 function coveredBy(rule: Rule, leaf: Leaf, { fromMs, toMs }: Span): Span {
   const offsetMs = rule.plan.kind === 'log' ? 0 : rule.queryOffsetMs + leaf.offsetMs;
   return { fromMs: fromMs - offsetMs - leaf.rangeMs, toMs: toMs - offsetMs };

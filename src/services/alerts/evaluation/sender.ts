@@ -1,4 +1,4 @@
-/** Sends the alerts to one receiver, at least once. It hears that an alert fired before it hears that it resolved, however late. */
+/** Sends the alerts to one receiver, at least once. The receiver always gets an alert's firing before its resolution, however late. */
 import { assert } from '../../../lib/base/assert.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
@@ -11,16 +11,22 @@ import type { Presenter, RuleAlert } from './presenter.js';
 const noticesMax = 64;
 const retry = { minMs: 250, maxMs: 15_000 };
 /**
- * Alertmanager tells nobody of an alert that resolves within its `group_wait`. So an alert lasts as long for a receiver that
- * takes it late as it has lasted, up to this.
+ * Alertmanager notifies nobody of an alert that resolves within its `group_wait`. So when a firing is delivered late,
+ * its resolution follows only after the alert's real duration, up to this limit.
  */
 const heldMsMax = 2 * 60_000;
-/** A receiver that needs alerts again this soon may have waited through the failover, and gets them at once. */
+/**
+ * A receiver with a resend interval up to this may have missed a resend during the failover, so it gets the alerts at
+ * once.
+ */
 const forgetfulMs = 5 * 60_000;
 
 interface Due extends RuleAlert {
   readonly state: 'firing' | 'resolved';
-  /** It has resolved, but another rule's alert with its labels has fired all along. For the receiver, nothing has ended. */
+  /**
+   * The alert has resolved, but another rule's alert with its labels has fired all along. For the receiver, nothing has
+   * ended.
+   */
   readonly isSuperseded: boolean;
 }
 
@@ -41,17 +47,17 @@ function assertSendable(due: readonly Due[], receiver: string): void {
 
 export class Sender {
   readonly receiver: Receiver;
-  /** Why the last attempt failed; empty if it did not. */
+  /** The error of the last attempt, or an empty string after a success. */
   lastError = '';
   readonly #parts: TermParts;
   readonly #presenter: Presenter;
-  /** When alerts that an earlier node has sent are sent again. */
+  /** The time at which to resend the alerts that an earlier leader has sent. */
   readonly #firstResendMs: number;
-  /** By fingerprint, which is all that a receiver tells alerts apart by. The times are monotonic. */
+  /** The monotonic time of the next resend, by fingerprint, because a receiver distinguishes alerts by nothing else. */
   readonly #resendMs = new Map<string, number>();
-  /** By key, when the receiver took the firing. */
+  /** The time at which the receiver accepted the firing, by the alert's key. */
   readonly #toldMs = new Map<string, number>();
-  /** By key, the failed attempts. */
+  /** The number of failed attempts, by the alert's key. */
   readonly #attempts = new Map<string, number>();
   #failures = 0;
   #retryMs = 0;
@@ -69,7 +75,7 @@ export class Sender {
     return [...alerts.values()].filter((alert) => isOwed(alert, this.receiver.name)).length;
   }
 
-  /** Sends all that is due, or until an attempt fails. */
+  /** Sends until nothing is due or an attempt fails. */
   async round(): Promise<void> {
     const { table, signal, environment } = this.#parts;
     while (environment.clock.monotonicMs() >= this.#retryMs) {
@@ -103,12 +109,13 @@ export class Sender {
       else if (rule !== undefined) due.push({ rule, alert, state, isSuperseded, rank });
     }
     if (due.length === 0) this.#idle = { revision, untilMs };
-    // A receiver may refuse one alert for good. With each failure fewer go together, and those that have failed least go first.
+    // A receiver may refuse one alert permanently. So each failure shrinks the batch, and the alerts with the fewest
+    // failures go first.
     const count = Math.max(1, Math.min(alertsPerChange(this.#parts), noticesMax >> Math.min(2 * this.#failures, 8)));
     return due.sort((a, b) => a.rank - b.rank).slice(0, count);
   }
 
-  /** What is to be sent next of the alerts with one set of labels, and when. */
+  /** Picks the next notification among the alerts that share one set of labels, and the time to send it. */
   #firstOf(alerts: StoredAlert[]): Pick<Due, 'alert' | 'state'> & { readonly atMs: number } {
     const { name } = this.receiver;
     const orderOf = (each: StoredAlert): number => (!isActive(each) ? 0 : isOwed(each, name) ? 1 : 2);
@@ -165,7 +172,8 @@ export class Sender {
     await change(this.#parts, (draft) => {
       for (const { rule, alert: told, state } of news) {
         const alert = draft.entries.alerts.get(keys.alert(told));
-        // One that has taken in an earlier time since has a count that the receiver does not know.
+        // If an earlier occurrence has been merged into the alert meanwhile, the receiver does not know the new count
+        // yet.
         if (alert === undefined || alert.firedMs !== told.firedMs) continue;
         draft.update(rule, { ...alert, taken: { ...alert.taken, [name]: state } });
       }

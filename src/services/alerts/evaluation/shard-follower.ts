@@ -14,17 +14,17 @@ import { alertsMaxOf, type Rule } from '../state/rule.js';
 import { change, expandLabels, nowMsOf, problemOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
 
-/** Positions that no alert depends on are stored this often. A successor reads so much again. */
+/** Positions that no alert depends on are stored this often. The next leader reads the records since then again. */
 const lazyMs = 10_000;
 const retry = { minMs: 500, maxMs: 30_000 };
-/** After an election, the shard is to be read again soon. */
+/** The backoff is short, so that reading resumes soon after an election. */
 const shardRetry = { minMs: 250, maxMs: 2000 };
 
-/** What a listing says of the shard. */
+/** The shard's state in the newest listing. */
 export interface ShardTarget {
   readonly end: Position;
   readonly listedMs: number;
-  /** All that may match its topic. The same object while they are the same. */
+  /** The rules that may match the shard's topic. The array keeps its identity until they change. */
   readonly rules: readonly Rule[];
 }
 
@@ -34,7 +34,7 @@ interface Failure {
   readonly retryMs: number;
 }
 
-/** What some records mean for one rule. */
+/** The matches of one rule in one scan. */
 interface Advance {
   readonly rule: Rule;
   readonly counted: readonly Counted[];
@@ -56,20 +56,20 @@ function scannedOf(rule: Rule): ScannedRule {
 
 export class ShardFollower {
   target: ShardTarget;
-  /** The rules that do not fail have read all that the shard had at this time. */
+  /** Every healthy rule has read all records that the shard had at this time. */
   readUpToMs = 0;
-  /** When this node began to follow it. */
+  /** The time at which this node began to follow the shard. */
   readonly sinceMs: number;
-  /** Of the shard, for all of its rules. */
+  /** A failure of the whole shard, which affects all of its rules. */
   failure: Failure | undefined;
-  /** Of single rules, which stay behind. */
+  /** The failures of single rules, whose positions stay behind the others. */
   readonly ruleFailures = new Map<number, Failure>();
   readonly #parts: TermParts;
   readonly #presenter: Presenter;
   readonly #stream: string;
-  /** By rule. Ahead of the table only by records that matched nothing. */
+  /** Each rule's position. It is ahead of the stored position only by records that matched nothing. */
   #positions = new Map<number, Position>();
-  /** Of the stored entry that the positions continue. */
+  /** The revision of the stored entry from which `#positions` continues. */
   #revision: number | undefined;
   #unstoredSinceMs = Infinity;
   #reached: ShardTarget | undefined;
@@ -83,7 +83,10 @@ export class ShardFollower {
     this.sinceMs = target.listedMs;
   }
 
-  /** Whether a step has something to do. It costs nothing for a shard without new records, however many rules it has. */
+  /**
+   * Returns whether a step has something to do. The check takes constant time for a shard without new records, however
+   * many rules it has.
+   */
   hasWork(): boolean {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     if (this.failure !== undefined) return nowMs >= this.failure.retryMs;
@@ -94,7 +97,7 @@ export class ShardFollower {
     return nowMs >= Math.min(this.#checkMs, this.#unstoredSinceMs + lazyMs);
   }
 
-  /** Reads a page from each position that rules stand at. */
+  /** Reads one page from each distinct position of the rules. */
   async step(): Promise<void> {
     const { clock } = this.#parts.environment;
     const { target } = this;
@@ -133,7 +136,7 @@ export class ShardFollower {
 
   #load(entries: AlertEntries, { rules, end }: ShardTarget): void {
     const stored = entries.positionsOf(this.#stream);
-    // A change whose outcome was unknown has been stored after all.
+    // If the revision differs, a change with an unknown outcome was stored after all, and the stored positions apply.
     const known = stored?.revision === this.#revision ? this.#positions : new Map<number, Position>();
     this.#revision = stored?.revision;
     const positionOf = (rule: Rule): Position =>
@@ -144,7 +147,10 @@ export class ShardFollower {
     for (const id of this.ruleFailures.keys()) if (!this.#positions.has(id)) this.ruleFailures.delete(id);
   }
 
-  /** The rules that may read now. One whose author has lost a right that it needs keeps its position, and goes on from there. */
+  /**
+   * Returns the rules that may read now. A rule whose author has lost a needed permission keeps its position, and later
+   * resumes there.
+   */
   #ready({ rules, end }: ShardTarget): Map<number, Rule> {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     const topic = topicOfStream(this.#stream);
@@ -182,12 +188,13 @@ export class ShardFollower {
     } catch (error) {
       if (error instanceof InvariantViolation) throw error;
       if (!isLogboomError(error, 'WORKER_FAILED') && !isLogboomError(error, 'QUERY_LIMIT_EXCEEDED')) {
-        // Old records may be out of reach, as in a repository that is away, while the rules that are further on can read.
+        // Old records may be unreachable, as during an outage of the repository, while rules at later positions can
+        // still read.
         if (![...this.#positions.values()].some(({ epoch, seq }) => epoch === from.epoch && seq > from.seq))
           throw error;
         return rules.forEach((rule) => this.#fail(rule, this.#unreadable(error)));
       }
-      // A rule that is too much for a worker must not hold up the others.
+      // Bisecting isolates a rule that overloads a worker, so that it does not block the others.
       if (rules.length === 1) return this.#fail(rules[0] as Rule, error.message);
       for (const half of halves(rules)) await this.#scan(half, from, end);
       return;
@@ -247,7 +254,7 @@ export class ShardFollower {
       if (!isLogboomError(error, 'BATCH_TOO_LARGE') || first === undefined) throw error;
       if (advances.length > 1) for (const half of halves(advances)) await this.#commit(half, scan);
       else {
-        // Ever more of the records go to the one alert for what is beyond the limits.
+        // Each retry moves half of the remaining label sets into the overflow alert.
         const own = Math.floor(first.counted.filter(({ labels }) => labels !== undefined).length / 2);
         if (first.counted.every(({ labels }) => labels === undefined)) throw error;
         const counted = first.counted.map((each, index) => (index < own ? each : { ...each, labels: undefined }));
@@ -274,7 +281,10 @@ export class ShardFollower {
     draft.addTopics(rule, [topic]);
   }
 
-  /** Only if the stored positions are still those that this node went on from, so that no record is counted twice. */
+  /**
+   * Fails unless the stored positions are still those from which this node continued, so that no record is counted
+   * twice.
+   */
   async #store(positions: Map<number, Position>, addAlerts: (draft: Draft) => void): Promise<void> {
     this.#revision = await change(this.#parts, (draft) => {
       if (draft.entries.positionsOf(this.#stream)?.revision !== this.#revision)

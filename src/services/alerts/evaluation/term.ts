@@ -1,4 +1,4 @@
-/** All that a node does for alerts while it leads `@alerts`. It keeps nothing that a successor needs. */
+/** Runs the loops of alerting for one term as the leader of `@alerts`. The next leader needs nothing from its memory. */
 import { setMaxListeners } from 'node:events';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError } from '../../../lib/base/errors.js';

@@ -1,4 +1,4 @@
-/** The work of the evaluating node that no evaluation and no receiver causes. Each function does a bounded part, and is called again. */
+/** The periodic maintenance of alerts. Each function does a bounded amount of work, and is called again. */
 import { alertLimits } from '../common/limits.js';
 import { isActive, isOwed, keys, type AlertEntries, type StateChange } from '../state/entries.js';
 import { raiseTrouble, troubleOf } from '../state/log-step.js';
@@ -58,7 +58,7 @@ export async function recordChanges(parts: TermParts, entries: AlertEntries): Pr
       changes.push(...some);
     }
     await parts.record(changes, parts.signal);
-    // After a compaction that this node did not make, the table has other entries than those at hand.
+    // After a compaction by another node the table reloads, and `entries` is no longer updated.
     const isSame = await change(parts, (draft) => {
       for (const key of taken) draft.set(key, undefined);
       return draft.entries === entries;

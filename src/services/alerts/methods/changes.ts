@@ -1,4 +1,4 @@
-/** ApplyRuleGroups and DeleteRuleGroups, on the node that leads `@alerts`. */
+/** Implements ApplyRuleGroups and DeleteRuleGroups, on the node that leads `@alerts`. */
 import { topicOfStream } from '../../../lib/base/shards.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/common/context.js';
@@ -50,13 +50,13 @@ async function store(
   const trial = new Draft(await parts.table.read(signal), nowMsOf(parts), []);
   const changes = applyGroups(trial, application);
   if (dryRun || trial.isEmpty) return changes;
-  // Rules that go on need no listing, so they can be edited while a shard is away.
+  // Existing rules need no listing, so they can be edited while a shard is unavailable.
   const hasStarts = (draft: Draft): boolean => draft.finish().has(keys.starts(draft.entries.lastId + 1));
   for (let starts = hasStarts(trial) ? await startsOf(parts, groups, signal) : undefined; ;) {
     const stored = await change({ ...parts, signal }, (draft) => {
       const planned = applyGroups(draft, { ...application, starts: starts ?? {} });
       if (starts !== undefined || !hasStarts(draft)) return planned;
-      // Another change has come between, and has deleted such a rule.
+      // A concurrent change has deleted a log rule, which is now new and needs start positions.
       draft.discard();
       return undefined;
     });
@@ -65,7 +65,10 @@ async function store(
   }
 }
 
-/** @throws LogboomError of a shard that does not answer: a rule that began at its first record would fire on all its history */
+/**
+ * @throws LogboomError of a shard that does not respond: a rule that began at its first record would fire on all its
+ *   history
+ */
 async function startsOf(
   { queries }: EngineParts,
   groups: readonly PlannedGroup[],
@@ -74,7 +77,7 @@ async function startsOf(
   const plans = groups.flatMap((group) => group.plans).filter(({ kind }) => kind === 'log');
   const { ends, gaps } = await queries.listShards(topicsToList(plans.map((plan) => ({ plan }))), signal);
   const [isOpen, named] = [plans.some((plan) => plan.isOpen), new Set(plans.flatMap(({ topics }) => topics))];
-  // The last stands for a whole partition, and so names no topic that the caller may not read.
+  // The last gap stands for a whole partition, and so names no topic that the caller may not read.
   const gap = gaps.findLast(({ topic }) => isOpen || topic === '' || named.has(topic));
   if (gap !== undefined) throw gap.error;
   return Object.fromEntries(

@@ -1,4 +1,4 @@
-/** What `logboom status` says about alerts. It names no error of a rule, which may hold labels from the logs. */
+/** The findings of `logboom status` about alerts. They never quote a rule's error, which may hold labels from the logs. */
 import { plural } from '../../../lib/base/format.js';
 import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
 import type { Term } from '../evaluation/term.js';

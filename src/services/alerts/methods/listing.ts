@@ -1,4 +1,4 @@
-/** ListRuleGroups and ListAlerts, on the node that evaluates. */
+/** Implements ListRuleGroups and ListAlerts, on the node that evaluates the rules. */
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
@@ -25,7 +25,10 @@ const maySeeGroup = (caller: Caller, stored: StoredGroup): boolean =>
   (stored.rules.some(({ plan }) => plan.isOpen || plan.topics.length > 0) &&
     rulesOf(stored).every((rule) => mayReadAllOf(caller, rule)));
 
-/** The error of a query may name a series, of any topic that the rule looks at. */
+/**
+ * An alert about a failing rule needs permission on all of the rule's topics, because the query's error may name a
+ * series of any.
+ */
 function shownOf(caller: Caller, entries: AlertEntries, rule: Rule, alerts: readonly StoredAlert[]): RuleAlert[] {
   if (alerts.length === 0 || !mayRead(caller, entries.stateOf(rule.id)?.topics ?? [])) return [];
   return alerts
@@ -47,7 +50,7 @@ function groupsFor(
     .sort((a, b) => ((a.namespace === b.namespace ? a.group.name < b.group.name : a.namespace < b.namespace) ? -1 : 1));
 }
 
-/** The newest, as many as an answer has room for. */
+/** Renders the newest alerts that fit into one response. */
 async function present(
   term: Term,
   all: RuleAlert[],

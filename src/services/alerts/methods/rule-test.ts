@@ -1,4 +1,4 @@
-/** TestRule: one range query over the past, whose series are replayed. */
+/** Implements TestRule with one range query over the past, whose series are replayed. */
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { LogboomError } from '../../../lib/base/errors.js';
@@ -58,7 +58,7 @@ export async function testRule(
   return { firings: shown, total, stepMs, kind: rule.plan.kind, warnings };
 }
 
-/** The last step is at the end. A log query becomes the count of its records in each step. */
+/** The last step is at the end of the range. A log query becomes the count of its records in each step. */
 function replayOf(rule: Rule, startMs: number, endMs: number): ReplayRequest {
   const stepMs = rule.intervalMs * Math.ceil((endMs - startMs) / rule.intervalMs / stepsMax);
   const toMs = endMs - (rule.plan.kind === 'log' ? 0 : rule.queryOffsetMs);
@@ -69,7 +69,7 @@ function replayOf(rule: Rule, startMs: number, endMs: number): ReplayRequest {
   const counted = `count_over_time(${rule.plan.leaves[0]?.query} | drop __error__, __error_details__ [${stepMs}ms])`;
   const by = namesIn(rule.labels);
   const expr = by.length === 0 ? `sum(${counted})` : `sum by (${by.join(', ')}) (${counted})`;
-  // Its quiet time begins with the last record, and not with the first step without one.
+  // For a log rule, `keep_firing_for` counts from the last record, and not from the first step without one.
   return { ...common, fromMs, expr, keepFiringForMs: Math.max(0, rule.keepFiringForMs - stepMs) };
 }
 

@@ -11,7 +11,7 @@ import { tenantOf } from '../rules/tenants.js';
 import type { PlannedGroup } from '../state/definitions.js';
 
 export interface CheckedGroup extends PlannedGroup {
-  /** In the order of its rules. */
+  /** There is one item for each rule of the group, in the same order. */
   readonly readings: readonly Reading[];
 }
 
@@ -110,7 +110,10 @@ function checkGroup(group: RuleGroup): void {
   }
 }
 
-/** The leaves name the topics too, so that the link of an alert leads to the tenant's records. */
+/**
+ * Restricts the plan to the tenant's topics. The leaves name the topics too, so that the link of an alert leads to the
+ * tenant's records.
+ */
 function confined(group: RuleGroup, rule: AlertRule, plan: Reading, tenant: readonly string[]): Reading {
   const foreign = plan.topics.find((topic) => !tenant.includes(topic));
   if (foreign !== undefined) {

@@ -1,4 +1,4 @@
-/** What is likely a mistake in a valid rule. A rule that never fires looks like one that has nothing to report. */
+/** Warns of likely mistakes in valid rules. A rule that never fires looks like one that has nothing to report. */
 import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
@@ -8,10 +8,10 @@ import { type EngineParts } from '../evaluation/parts.js';
 
 type Parts = Pick<EngineParts, 'queries' | 'environment'>;
 
-/** A shard that is away must not hold up a change for the sake of a warning. */
+/** An unavailable shard must not block a change for the sake of a warning. */
 const patienceMs = 5000;
 
-/** Those of the rules' topics that surely do not exist. */
+/** Returns the topics that the rules name and that certainly do not exist. */
 export async function missingTopics(
   { queries, environment }: Parts,
   readings: readonly Reading[],
@@ -27,7 +27,7 @@ export async function missingTopics(
   return new Set(known.has('') ? [] : named.filter((topic) => !known.has(topic)));
 }
 
-/** For each rule of the group. */
+/** Returns one list of warnings for each rule of the group. */
 export function warningsOf(group: RuleGroup, readings: readonly Reading[], missing: ReadonlySet<string>): string[][] {
   return readings.map(({ kind, topics, pitfall }, index) => [
     ...topics
@@ -40,7 +40,10 @@ export function warningsOf(group: RuleGroup, readings: readonly Reading[], missi
   ]);
 }
 
-/** A value that only a condition looks at, as for a severity, makes few alerts. */
+/**
+ * Returns the labels that print the value. A value that only a condition tests, as for a severity, creates few alerts
+ * and is fine.
+ */
 function labelsWithValue(labels: LabelSet): string[] {
   const printsValue = (action: string): boolean =>
     /(\$value|\.Value)\b/.test(action) && !/^[-\s]*(if|else)\b/.test(action);
@@ -52,7 +55,7 @@ function labelsWithValue(labels: LabelSet): string[] {
   return Object.entries(labels).flatMap(([name, text]) => (actionsOf(text).some(printsValue) ? [name] : []));
 }
 
-/** For a rule that has not fired in this time: the selectors that no record has matched. */
+/** Warns of each selector that matches no record in `span`, to explain why a tested rule has not fired. */
 export async function selectorWarnings(
   { queries, environment }: Parts,
   { selectors }: Reading,

@@ -1,4 +1,4 @@
-/** The engine's port for templates, on the query pool. */
+/** Implements the engine's port for templates with the query pool. */
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import type { RuleLanguage } from '../common/ports.js';
 import type * as tasks from './tasks.js';

@@ -35,9 +35,9 @@ const ruleHints = {
 };
 
 export interface Namespaces {
-  /** In place of those in the file. */
+  /** This namespace overrides those in the file. */
   readonly namespace?: string | undefined;
-  /** Of documents that name none. By default the file's name without its extension, as for lokitool. */
+  /** The namespace of documents that name none. The default is the file's name without its extension, as in lokitool. */
   readonly fallback?: string | undefined;
 }
 
@@ -145,7 +145,7 @@ function readText(field: Field, lengthMax: number): string {
   return field.text({ mayBeEmpty: true, lengthMax });
 }
 
-/** Tools write keys that are not set with an empty value. */
+/** Drops keys with an empty value, because tools write unset keys that way. */
 function givenFields<const Key extends string>(
   field: Field,
   known: readonly Key[],

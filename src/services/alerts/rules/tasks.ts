@@ -1,4 +1,4 @@
-/** What the query pool does for rules. */
+/** The tasks of the query pool that check, expand, parse and format rules. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
@@ -7,7 +7,10 @@ import type { LabelSet, RuleTexts, TemplateData } from '../common/ports.js';
 import { compileAlertTemplate, fieldProblem, type Surroundings } from './templates.js';
 import type { WrittenGroup } from './written.js';
 
-/** Of the labels, or the annotations, of one alert: more than it keeps. The thread that runs consensus has to read the answer. */
+/**
+ * The limit on one alert's expanded labels, and on its annotations. It exceeds what an alert keeps, and bounds the
+ * result that the consensus thread must read.
+ */
 const expandedBytesMax = 16 * 1024;
 
 export interface Expansion extends Surroundings {
@@ -47,11 +50,11 @@ export const expandTask: Task<Expansion, RuleTexts[]> = {
 /** @throws LogboomError RULE_INVALID */
 export const readRulesTask: Task<{ readonly body: Uint8Array; readonly namespace: string }, WrittenGroup[]> = {
   name: 'read-rules',
-  // Loaded late, here and below: most processes only search.
+  // This task and the next import their code lazily, because most processes only search.
   run: async ({ body, namespace }) => (await import('./rule-file.js')).readRuleFile('request', body, { namespace }),
 };
 
-/** One group as itself, or a list of them by namespace. */
+/** Formats one group as a YAML group, and a list of groups as a map by namespace. */
 export const writeRulesTask: Task<WrittenGroup | WrittenGroup[], string> = {
   name: 'write-rules',
   async run(groups) {

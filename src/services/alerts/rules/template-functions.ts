@@ -1,4 +1,4 @@
-/** Prometheus' functions of templates. */
+/** Implements the template functions of Prometheus. */
 import type { Context, Functions, TemplateFunction } from '../../query/pipeline/templates/function.js';
 import { fixed, variadic } from '../../query/pipeline/templates/function.js';
 import { printf } from '../../query/pipeline/templates/printf.js';
@@ -8,7 +8,7 @@ import { TemplateError, textOf, Time, typeOf } from '../../query/pipeline/templa
 import { parseNumber } from '../../query/pipeline/units.js';
 import { parseDurationMs } from '../../../lib/base/units.js';
 
-/** Four significant digits. */
+/** Formats a number with four significant digits. */
 type Short = (value: number) => string;
 
 const largePrefixes = ['', ...'kMGTPEZY'];
@@ -25,7 +25,7 @@ const htmlEscapes: Readonly<Record<string, string>> = {
 
 const common = (name: string): TemplateFunction => commonFunctions[name] as TemplateFunction;
 
-/** Unlike the arithmetic of LogQL's templates, these fail on what is not a number. */
+/** Unlike the arithmetic of LogQL's templates, these functions fail on a value that is not a number. */
 function numberOf(value: Value): number {
   const number = typeof value === 'string' ? parseNumber(value) : typeof value === 'bigint' ? Number(value) : value;
   if (typeof number === 'number') return number;

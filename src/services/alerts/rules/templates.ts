@@ -6,7 +6,7 @@ import { Budget, TemplateError, type Value } from '../../query/pipeline/template
 import type { LabelSet, TemplateData } from '../common/ports.js';
 import { alertFunctions } from './template-functions.js';
 
-/** What is the same for all alerts. */
+/** The template values that are the same for all alerts. */
 export interface Surroundings {
   readonly externalLabels: LabelSet;
   readonly externalUrl: string;
@@ -15,7 +15,7 @@ export interface Surroundings {
 const functions = new Map(Object.entries(alertFunctions));
 const variables = ['.', '$', '$labels', '$value', '$externalLabels', '$externalURL'];
 
-/** Why a label or an annotation cannot be used; undefined when it can. */
+/** Returns why a label or an annotation is invalid, or undefined if it is valid. */
 export function fieldProblem(name: string, source: string): string | undefined {
   if (!/^[^\p{Cc}\s]+$/u.test(name) || name === '__name__' || name === '__proto__')
     return 'this name is not allowed; use letters, digits and _';
@@ -23,7 +23,7 @@ export function fieldProblem(name: string, source: string): string | undefined {
   return typeof compiled === 'string' ? compiled : undefined;
 }
 
-/** The function never throws: as in Prometheus, an error becomes the text, and the alert still fires. */
+/** The returned function never throws: as in Prometheus, an error becomes the text, and the alert still fires. */
 export function compileAlertTemplate(source: string): (data: TemplateData & Surroundings) => string {
   if (!source.includes('{{')) return () => source;
   const fill = compile(source);
@@ -56,13 +56,13 @@ function compile(source: string): Fill | string {
       },
     });
   } catch (error) {
-    // The error of a regular expression takes the template for a query.
+    // The error of a regular expression gives a position in "the query", which would mislead in a template.
     if (isLogboomError(error)) return error.message.replace(/^Line \d+, column \d+ of the query: /, '');
     throw error;
   }
 }
 
-/** A struct of Go. An empty text for `.app` would hide the slip. */
+/** Fails on an unknown field, as a Go struct does. An empty text for `.app` would hide the mistake. */
 class Dot extends Map<string, Value> {
   override get(name: string): Value | undefined {
     if (this.has(name)) return super.get(name);
@@ -70,7 +70,7 @@ class Dot extends Map<string, Value> {
   }
 }
 
-/** In the order of `variables`. */
+/** Returns the values in the order of `variables`. */
 function valuesOf({ labels, value, externalLabels, externalUrl }: TemplateData & Surroundings): Value[] {
   const fields = {
     Labels: new Map(Object.entries(labels)),

@@ -1,8 +1,8 @@
-/** Rules as their files have them, and the way back to YAML. */
+/** Formats rule groups as YAML. */
 import { stringify } from 'yaml';
 import type { RuleGroup, RuleGroupStatus } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 
-/** A number is 0 where the file has none. */
+/** A rule group as a file defines it. A number that the file omits is 0. */
 export interface WrittenGroup extends RuleGroup {
   readonly namespace: string;
 }
@@ -13,14 +13,14 @@ export function writtenGroups(stored: readonly RuleGroupStatus[]): WrittenGroup[
   return stored.flatMap(({ namespace, group }) => (group === undefined ? [] : [{ ...group, namespace }]));
 }
 
-/** A document for each namespace, as `readRuleFile` and lokitool read them. */
+/** Writes one document for each namespace, as `readRuleFile` and lokitool read them. */
 export function ruleFileText(groups: readonly WrittenGroup[]): string {
   return [...byNamespace(groups)]
     .map(([namespace, own]) => yamlOf({ namespace, groups: own.map(plainGroup) }))
     .join('---\n');
 }
 
-/** The map from namespaces to groups that Loki's ruler answers. */
+/** Writes the map from namespaces to groups that Loki's ruler returns. */
 export function namespacesText(groups: readonly WrittenGroup[]): string {
   return yamlOf(new Map([...byNamespace(groups)].map(([namespace, own]) => [namespace, own.map(plainGroup)])));
 }
@@ -29,7 +29,7 @@ export function groupText(group: RuleGroup): string {
   return yamlOf(plainGroup(group));
 }
 
-/** As Prometheus writes it: `1h30m`. */
+/** Formats a duration as Prometheus does: `1h30m`. */
 export function durationText(ms: number): string {
   const parts = units.map(([unit, size], index) => [
     Math.floor((ms % (units[index - 1]?.[1] ?? Infinity)) / size),

@@ -11,10 +11,13 @@ import type { LabelSet } from '../common/ports.js';
 import type { Matches, ScannedRule } from '../common/queries.js';
 import type { MatchInput, MatchOutput } from './pages.js';
 
-/** Then the task ends with its batch, so that users' queries get their turn. */
+/** After this time the task stops at the end of the current batch, so that users' queries can run. */
 const turnMs = 100;
 
-/** Search keeps a few queries compiled, which a thousand rules would go through with each page. */
+/**
+ * Rules have their own cache of compiled queries, because a thousand rules would thrash the small cache of search on
+ * each page.
+ */
 const pipelines = new Map<string, QueryPipeline>();
 
 function compiled(expr: string): QueryPipeline {
@@ -66,7 +69,7 @@ class RuleMatcher {
     return this.#problem === undefined ? [...this.#groups.values()] : { problem: this.#problem };
   }
 
-  /** Takes and answers the decompressed batch, once a rule has opened it. */
+  /** Takes and returns the decompressed batch, so that only the first rule decompresses it. */
   scan(batch: Batch, bytes: Buffer | undefined): Buffer | undefined {
     if (this.#problem !== undefined) return bytes;
     try {
@@ -113,7 +116,10 @@ class RuleMatcher {
     });
   }
 
-  /** Those that the templates name, and the source's as far as there is room. They are stored with the alert. */
+  /**
+   * Returns the labels to store with the alert: first those that the templates name, then the source's, up to the size
+   * limit.
+   */
   #labelsOf(entry: Entry): LabelSet {
     const { by, wanted } = this.#rule;
     const labels: [string, string][] = [];

@@ -1,4 +1,4 @@
-/** The queries of alerts on a node's search. Workers decode every answer. */
+/** Implements `AlertQueries` with the node's search. Workers decode every response. */
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { shardName, topicOfStream } from '../../../lib/base/shards.js';
@@ -67,7 +67,7 @@ export function nodeQueries(parts: Parts): AlertQueries {
       return workers.run(replayRule, { messages, request }, [], reader.signal);
     },
     async samples(text, { fromMs, toMs }, reader) {
-      // A range aggregation has its end and not its start.
+      // A range aggregation includes its end and excludes its start.
       const [startUnixNanos, endUnixNanos] = [fromMs, toMs].map((timeMs) => String(BigInt(nanosOf(timeMs)) + 1n));
       const page = {
         direction: Direction.DIRECTION_BACKWARD,
@@ -123,7 +123,7 @@ async function query(
   return { messages, topics: [...topics] };
 }
 
-/** A rule cannot allow partial results. */
+/** Removes the advice to allow partial results, which a rule cannot follow. */
 function withoutAdvice(error: LogboomError): LogboomError {
   const message = error.message.replace(
     / (Try again later|Search another time range), or allow partial results\.$/,

@@ -1,4 +1,4 @@
-/** Scans a shard through `Read`. The node and the simulator differ only in what looks into the batches. */
+/** Scans a shard through `Read`. The node and the simulator differ only in their `Match` function. */
 import { encodePageToken } from '../../../core/streams/index.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
@@ -13,14 +13,14 @@ import type { AlertQueries, Position, Scan, ScannedRule, ScanRequest } from '../
 export interface MatchInput {
   readonly topic: string;
   readonly shard: number;
-  /** Consecutive, and as they are stored. */
+  /** The batches are consecutive, and in their stored encoding. */
   readonly batches: readonly Batch[];
   readonly range: SeqRange;
   readonly rules: readonly ScannedRule[];
 }
 
 export interface MatchOutput extends Pick<Scan, 'results'> {
-  /** The first record that was not looked at. It may be before the end of the range, but not at its start. */
+  /** The first record that was not scanned. It may be before the end of the range, but not at its start. */
   readonly nextSeq: number;
 }
 
@@ -38,7 +38,7 @@ const pageBytes = 1024 * 1024;
 export function pageScanner(parts: PageParts, match: Match): AlertQueries['scan'] {
   return async (request, signal) => {
     const { stream, from, end, rules } = request;
-    // Unlike a seq, a token holds through a restore for as long as its records are the same.
+    // Unlike a seq, a token stays valid across a restore for as long as its records are the same.
     const position = { direction: 'forward', seq: asSeq(from.seq), boundSeq: asSeq(0) } as const;
     const pageToken = encodePageToken({ name: stream, epoch: from.epoch }, position, parts.environment.crc32);
     const limit = Math.max(1, Math.min(end.seq - from.seq, parts.configuration.limits.pageRecords));
@@ -60,12 +60,12 @@ export function pageScanner(parts: PageParts, match: Match): AlertQueries['scan'
   };
 }
 
-/** Moves behind records that are gone. */
+/** Skips the records that are gone, and rethrows any other error. */
 function skipped({ from, end }: ScanRequest, error: unknown): Scan {
   if (!isLogboomError(error, 'RECORD_TRIMMED') && !isLogboomError(error, 'STREAM_EPOCH_MISMATCH')) throw error;
   const { facts } = error;
   const epoch = requireListed(end, Number(facts['stream_epoch']));
-  // Restored from a snapshot that ends before the position, or deleted and created again.
+  // The stream was restored from a snapshot that ends before the position, or deleted and created again.
   if (error.reason === 'STREAM_EPOCH_MISMATCH')
     return { position: { epoch, seq: Number(facts['fork_seq'] ?? 0) }, missed: 0, results: [] };
   const seq = Number(facts['first_seq']);
@@ -82,7 +82,10 @@ export function erasedLsnReader({ api, authorization }: PageParts): AlertQueries
     (await api.call('GetStream', { name }, { authorization: authorization(), signal })).stream?.erasedLsn ?? 0;
 }
 
-/** The text of one record as the query shows it; empty if it is gone, or if another record has its place. */
+/**
+ * Returns the text of one record as the query shows it. The text is empty if the record is gone, or if another record
+ * has its seq.
+ */
 export async function readLine(
   { api, authorization }: PageParts,
   match: Match,

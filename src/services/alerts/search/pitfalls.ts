@@ -1,9 +1,9 @@
-/** Metric queries that are valid, but as rules do not do what they seem to. */
+/** Detects valid metric queries that do not behave as their author expects in a rule. */
 import type { MetricQuery } from '../../query/common/syntax.js';
 
 const mirrored: Readonly<Record<string, string>> = { '>': '<', '>=': '<=', '==': '==' };
 
-/** It looks at the outermost operator only: anything around a comparison may be the cure. */
+/** Checks only the outermost operator, because an expression around a comparison may fix the problem. */
 export function pitfallOf(query: MetricQuery): string | undefined {
   if (query.type !== 'binary') return undefined;
   if (query.returnsBool)

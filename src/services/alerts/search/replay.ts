@@ -1,4 +1,7 @@
-/** When the series of a range query would have fired. It follows the same rules as state/metric-step.ts, a series at a time. */
+/**
+ * Computes when the series of a range query would have fired. It follows the same rules as state/metric-step.ts, one
+ * series at a time.
+ */
 import type { Series } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { alertLimits } from '../common/limits.js';
 import type { LabelSet } from '../common/ports.js';
@@ -32,7 +35,7 @@ export function replaySeries(all: readonly Series[], request: ReplayRequest): Re
 
 function firingsOf(series: Series, { stepMs, toMs, forMs, keepFiringForMs }: ReplayRequest): Firing[] {
   const labels = labelsOf(series.labels);
-  // It resolves at this step behind its last one, unless the series is back by then.
+  // An alert resolves this long after the last step with its series, unless the series is back by then.
   const graceMs = stepMs + Math.ceil(keepFiringForMs / stepMs) * stepMs;
   const firings: Firing[] = [];
   let active: (Omit<Firing, 'firedMs' | 'resolvedMs'> & { firedMs: number | undefined }) | undefined;

@@ -1,4 +1,4 @@
-/** What the query pool does for alerts. */
+/** The tasks of the query pool that plan and match rules, and decode their query results. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
@@ -19,7 +19,7 @@ import { labelsOf, replaySeries } from './replay.js';
 
 type Planned = Awaited<ReturnType<typeof planTask.run>>;
 
-/** It compiles the query too. */
+/** Planning also compiles the query. */
 const planned = (query: string, topics: readonly string[]): Planned => planTask.run({ query, topics }) as Planned;
 
 const msOf = (nanos: bigint): number => Number(nanos / 1_000_000n);
@@ -81,7 +81,7 @@ export const narrowRulesTask: Task<
 
 export const matchRulesTask: Task<MatchInput, MatchOutput> = { name: 'match-rules', run: matchBatches };
 
-/** The encoded answer of a query. */
+/** The encoded response of a query. */
 interface Answer {
   readonly messages: readonly Uint8Array[];
 }

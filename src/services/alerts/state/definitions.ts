@@ -1,4 +1,4 @@
-/** Applying and deleting groups of rules. */
+/** Applies and deletes groups of rules. */
 import { assert } from '../../../lib/base/assert.js';
 import { isDeepStrictEqual } from 'node:util';
 import { LogboomError } from '../../../lib/base/errors.js';
@@ -12,7 +12,7 @@ import { rulesOf, type StoredGroup, type StoredRule } from './rule.js';
 
 export interface PlannedGroup {
   readonly group: RuleGroup;
-  /** In the order of its rules. */
+  /** There is one plan for each rule of the group, in the same order. */
   readonly plans: readonly RulePlan[];
 }
 
@@ -21,7 +21,7 @@ export interface Application {
   readonly groups: readonly PlannedGroup[];
   readonly author: string;
   readonly replace: boolean;
-  /** Where the new rules with a log query begin. */
+  /** The start positions of the new rules with a log query. */
   readonly starts: Starts;
 }
 
@@ -64,7 +64,11 @@ export function applyGroups(draft: Draft, application: Application): GroupChange
   return changes;
 }
 
-/** Answers their names. @param name empty for all @throws LogboomError RULE_GROUP_NOT_FOUND */
+/**
+ * Returns the names of the deleted groups.
+ * @param name an empty name means all groups of the namespace
+ * @throws LogboomError RULE_GROUP_NOT_FOUND
+ */
 export function deleteGroups(draft: Draft, namespace: string, name: string): string[] {
   const names = groupsOf(draft.entries, namespace)
     .map(({ group }) => group.name)
@@ -80,7 +84,7 @@ export function deleteGroups(draft: Draft, namespace: string, name: string): str
   return names;
 }
 
-/** Answers the starts that the rules still need. */
+/** Returns the ids of the `starts` entries that the rules still need. */
 function storeGroups(draft: Draft, next: ReadonlyMap<string, StoredGroup>): Set<number | undefined> {
   const { groups } = draft.entries;
   const rules = [...next.values()].flatMap((stored) => stored.rules);
@@ -99,8 +103,8 @@ function storeGroups(draft: Draft, next: ReadonlyMap<string, StoredGroup>): Set<
 }
 
 /**
- * For each rule, the stored one that it continues. A metric query may change, as when a threshold is tuned, but positions belong to
- * one log query. Rules may share a name, so the closest matches are made first.
+ * Returns, for each rule, the stored rule that it continues. A metric query may change, as when a threshold is tuned,
+ * but positions belong to one log query. Rules may share a name, so the closest matches are made first.
  */
 function continued(before: StoredGroup | undefined, { group, plans }: PlannedGroup): (StoredRule | undefined)[] {
   const likenesses = [

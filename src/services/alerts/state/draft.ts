@@ -5,9 +5,12 @@ import { isActive, isOwed, keys, stateOf } from './entries.js';
 import type { AlertEntries, AlertsState, RuleState, StateChange, StoredAlert, Value } from './entries.js';
 import { readsChanges, type Rule } from './rule.js';
 
-/** Entries that wait for the topic of changes. While it cannot be written, further changes are not recorded. */
+/** The limit on entries that wait for the change topic. Beyond it, further changes are not recorded. */
 const changesMax = 10_000;
-/** Of one alert that fires and resolves again and again while a receiver is away. */
+/**
+ * The limit on the stored occurrences of an alert that flaps while a receiver is down. Beyond it, the oldest two are
+ * merged.
+ */
 const waitingTimesMax = 5;
 const stateOrder = { pending: 0, firing: 1, resolved: 2 } as const;
 
@@ -31,7 +34,7 @@ export class Draft {
     this.#activeCount = entries.activeCount;
   }
 
-  /** In the cluster. */
+  /** The number of pending and firing alerts in the cluster. */
   get activeCount(): number {
     return this.#activeCount;
   }
@@ -40,7 +43,7 @@ export class Draft {
     return this.#edits.size === 0;
   }
 
-  /** The rule's pending and firing alerts, by fingerprint. */
+  /** Returns the rule's pending and firing alerts, by fingerprint. */
   activeOf(rule: Rule): Map<string, StoredAlert> {
     const alerts = (this.#alerts.get(rule.id) ?? this.entries.alertsOf(rule.id)).values();
     return new Map([...alerts].filter(isActive).map((alert) => [alert.fingerprint, alert]));
@@ -87,7 +90,7 @@ export class Draft {
     this.#store(alert, undefined);
   }
 
-  /** Notes where the rule's alerts come from, which decides who may see them. */
+  /** Records the topics that the rule's alerts come from, which decide who may see the alerts. */
   addTopics(rule: Rule, topics: readonly string[]): void {
     const state = this.#stateOf(rule.id);
     const all = new Set([...(state?.topics ?? []), ...topics]);
@@ -96,13 +99,15 @@ export class Draft {
       this.set(keys.rule(rule.id), { ...state, topics: [...all] });
   }
 
-  /** For a rule that is being deleted. Its alerts are ended later, a few at a time, so that a deletion is never too large. */
+  /**
+   * Keeps a copy of a deleted rule that has alerts. Its alerts are ended later, a few at a time, so that a deletion is
+   * never too large.
+   */
   retire(rule: Rule): void {
     if (this.entries.alertsOf(rule.id).size === 0) return;
     this.set(keys.rule(rule.id), { topics: this.#stateOf(rule.id)?.topics ?? [], deleted: rule });
   }
 
-  /** Nothing of it is to be stored. */
   discard(): void {
     this.#edits.clear();
     this.#alerts.clear();

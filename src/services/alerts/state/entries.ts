@@ -5,7 +5,7 @@ import type { Position, Span } from '../common/queries.js';
 import type { ShardPositions, Starts } from './positions.js';
 import { rulesOf, type Rule, type StoredGroup } from './rule.js';
 
-/** Where a record is. Its text is not stored a second time. */
+/** The position of a sample record. Its text is not stored a second time. */
 export interface SamplePlace {
   readonly topic: string;
   readonly shard: number;
@@ -13,43 +13,43 @@ export interface SamplePlace {
   readonly timeUnixMs: number;
 }
 
-/** One time that an alert is active: from pending or firing until every receiver knows that it has resolved. */
+/** One occurrence of an alert. It is stored from pending or firing until every receiver knows that it has resolved. */
 export interface StoredAlert {
   readonly ruleId: number;
   readonly fingerprint: string;
-  /** Later times of the same alert have higher ones. */
+  /** Later occurrences of the same alert have higher serials. */
   readonly serial: number;
-  /** The server has raised it about the rule. */
+  /** This field is set if the server has raised the alert about the rule itself. */
   readonly trouble?: 'failing' | 'missed' | undefined;
   readonly labels: LabelSet;
-  /** `$labels`. For trouble, `problem` describes it. */
+  /** The value of `$labels`. If `trouble` is set, the key `problem` has its description. */
   readonly source: LabelSet;
-  /** As text, because JSON has no infinity. */
+  /** The value is stored as text, because JSON has no infinity. */
   readonly value: string;
   readonly activeMs: number;
   readonly firedMs?: number | undefined;
-  /** When its series went, or when a record last matched. */
+  /** The time at which the series disappeared, or at which a record last matched. */
   readonly quietSinceMs?: number | undefined;
   readonly resolvedMs?: number | undefined;
-  /** Undefined until they have been looked for. */
+  /** The samples are undefined until they have been searched for. */
   readonly samples?: readonly SamplePlace[] | undefined;
-  /** Which of the plan's leaves has the samples. */
+  /** The index of the plan's leaf that found the samples. */
   readonly leaf?: number | undefined;
   /** The event times of the matching records. */
   readonly span?: Span | undefined;
-  /** By receiver, the last state that it has taken. */
+  /** The last state that each receiver has accepted. */
   readonly taken: Readonly<Record<string, 'firing' | 'resolved'>>;
 }
 
-/** It exists while the rule has alerts. */
+/** This entry exists while the rule has alerts. */
 export interface RuleState {
-  /** Those that its alerts come from. */
+  /** The topics that the rule's alerts come from. */
   readonly topics: readonly string[];
   /** A deleted rule, whose alerts wait for a receiver. */
   readonly deleted?: Rule | undefined;
 }
 
-/** A record for the topic of changes. It has nothing that comes from a log. */
+/** A record for the change topic. It has nothing that comes from a log. */
 export interface StateChange {
   readonly timeMs: number;
   readonly namespace: string;
@@ -80,7 +80,7 @@ export const stateOf = ({ firedMs, resolvedMs }: StoredAlert): 'pending' | 'firi
 export const takenBy = ({ taken }: StoredAlert, receiver: string): 'firing' | 'resolved' | undefined =>
   Object.hasOwn(taken, receiver) ? taken[receiver] : undefined;
 
-/** Whether the receiver has yet to take the alert's state. */
+/** Returns whether the alert's current state has yet to be delivered to the receiver. */
 export const isOwed = (alert: StoredAlert, receiver: string): boolean =>
   alert.firedMs !== undefined && takenBy(alert, receiver) !== stateOf(alert);
 
@@ -91,7 +91,7 @@ export class AlertEntries implements TableEntries<Value> {
   readonly groups = new Map<string, StoredGroup>();
   readonly alerts = new Map<string, StoredAlert>();
   readonly changes = new Map<string, readonly StateChange[]>();
-  /** Pending and firing. */
+  /** The number of pending and firing alerts. */
   activeCount = 0;
   readonly #values = new Map<string, Value>();
   readonly #alertsByRule = new Map<number, Map<string, StoredAlert>>();
@@ -101,7 +101,7 @@ export class AlertEntries implements TableEntries<Value> {
     return this.#values.size;
   }
 
-  /** By id. It is another object after a group has changed. */
+  /** The rules by id. The map keeps its identity until a group changes. */
   get rules(): ReadonlyMap<number, Rule> {
     this.#rules ??= new Map([...this.groups.values()].flatMap(rulesOf).map((rule) => [rule.id, rule]));
     return this.#rules;
@@ -111,12 +111,12 @@ export class AlertEntries implements TableEntries<Value> {
     return (this.get(keys.lastId) as number | undefined) ?? 0;
   }
 
-  /** Those that have positions. */
+  /** The streams that have stored positions. */
   get streams(): string[] {
     return [...this.keys()].filter((key) => kindOf(key) === 'shard').map((key) => key.slice('shard/'.length));
   }
 
-  /** Also finds a deleted rule that still has alerts. */
+  /** Returns the alert's rule, even if that rule is deleted. */
   ruleOf({ ruleId }: StoredAlert): Rule | undefined {
     return this.rules.get(ruleId) ?? this.stateOf(ruleId)?.deleted;
   }
@@ -125,7 +125,7 @@ export class AlertEntries implements TableEntries<Value> {
     return this.get(keys.rule(ruleId)) as RuleState | undefined;
   }
 
-  /** By key. */
+  /** Returns the rule's alerts by their table key. */
   alertsOf(ruleId: number): ReadonlyMap<string, StoredAlert> {
     return this.#alertsByRule.get(ruleId) ?? noAlerts;
   }
@@ -134,7 +134,7 @@ export class AlertEntries implements TableEntries<Value> {
     return this.get(keys.shard(stream)) as ShardPositions | undefined;
   }
 
-  /** Undefined if the shard was empty, or did not exist, when the rule was applied. */
+  /** Returns undefined if the shard was empty, or did not exist, when the rule was applied. */
   startOf({ starts = 0 }: Rule, stream: string): Position | undefined {
     const ends = (this.get(keys.starts(starts)) ?? {}) as Starts;
     return Object.hasOwn(ends, stream) ? ends[stream] : undefined;

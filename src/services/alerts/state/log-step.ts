@@ -1,4 +1,4 @@
-/** What matching records make of a rule's alerts, and the alerts that the server raises about a rule. */
+/** Applies matching records to a rule's alerts, and raises the server's own alerts about a rule. */
 import { bytesOfLabels, fingerprintOf, fixedLabels, joinLabels } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { LabelSet } from '../common/ports.js';
@@ -24,7 +24,7 @@ export const placeOf = ({ topic, shard, seq, timeUnixMs }: SamplePlace): SampleP
   timeUnixMs,
 });
 
-/** Past a limit, records go to one further alert of the rule, so that none is without an alert. */
+/** Past a limit, records count toward the rule's overflow alert, so that every match raises some alert. */
 export function countMatches(draft: Draft, rule: Rule, all: readonly Counted[]): void {
   const active = draft.activeOf(rule);
   const named = (labels: LabelSet): LabelSet => joinLabels(labels, { alertname: rule.name });
@@ -60,11 +60,11 @@ export function countMatches(draft: Draft, rule: Rule, all: readonly Counted[]):
   }
 }
 
-/** The records that began it, and the latest. */
+/** Keeps the records that started the alert, and the latest record. */
 const firstAndLast = (samples: readonly SamplePlace[]): readonly SamplePlace[] =>
   samples.filter((_, index) => index < alertLimits.samples - 1 || index === samples.length - 1);
 
-/** When an alert that records keep firing resolves, unless another one comes. */
+/** Returns the time at which the alert resolves unless another record matches. */
 export function quietUntilMs(rule: Rule, { trouble, quietSinceMs = Infinity }: StoredAlert): number {
   return quietSinceMs + (trouble === 'missed' ? missedMs : rule.keepFiringForMs);
 }
@@ -73,7 +73,7 @@ export function troubleOf(alerts: Iterable<StoredAlert>, trouble: StoredAlert['t
   return [...alerts].find((alert) => alert.trouble === trouble && alert.resolvedMs === undefined);
 }
 
-/** @param missed the number of records, which adds up */
+/** @param missed the number of missed records, which is added to the alert's value */
 export function raiseTrouble(draft: Draft, rule: Rule, problem: string, missed?: number): void {
   const trouble = missed === undefined ? 'failing' : 'missed';
   const before = troubleOf(draft.activeOf(rule).values(), trouble);
@@ -84,7 +84,7 @@ export function raiseTrouble(draft: Draft, rule: Rule, problem: string, missed?:
     quietSinceMs: missed === undefined ? undefined : nowMs,
   };
   if (before !== undefined) return draft.update(rule, { ...before, ...now });
-  // With the rule's own labels it is routed to those who would have got the rule's alerts.
+  // The rule's own labels route this alert to the people who would have received the rule's alerts.
   const labels = joinLabels(fixedLabels(rule.labels), {
     alertname: troubleNames[trouble],
     rule_namespace: rule.namespace,

@@ -1,4 +1,4 @@
-/** What one evaluation of a metric query makes of a rule's alerts. The semantics are those of Prometheus. */
+/** Applies one evaluation of a metric query to a rule's alerts. The semantics are those of Prometheus. */
 import type { LabelSet } from '../common/ports.js';
 import type { Draft } from './draft.js';
 import type { SamplePlace, StoredAlert } from './entries.js';
@@ -9,16 +9,16 @@ export interface Seen {
   readonly labels: LabelSet;
   readonly source: LabelSet;
   readonly value: number;
-  /** It was absent before this time, in which nobody evaluated. */
+  /** The time at which the series reappeared, if it was absent during a period without evaluations. */
   readonly sinceMs?: number | undefined;
   readonly found?: { readonly samples: readonly SamplePlace[]; readonly leaf: number } | undefined;
 }
 
 export interface Evaluation {
   readonly atMs: number;
-  /** By fingerprint. */
+  /** The series of the result, by fingerprint. */
   readonly seen: ReadonlyMap<string, Seen>;
-  /** The values of the evaluation before, which are not stored. */
+  /** The values of the previous evaluation, which are not stored. */
   readonly lastValues: ReadonlyMap<string, number>;
 }
 
@@ -30,7 +30,10 @@ export function willFire(rule: Rule, alert: StoredAlert | undefined, seen: Seen,
 const activeSince = (alert: StoredAlert | undefined, { sinceMs = 0 }: Seen, atMs: number): number =>
   Math.min(atMs, Math.max(alert?.activeMs ?? atMs, sinceMs));
 
-/** Applying the same evaluation again changes nothing, so it can be applied in parts. Answers whether alerts are left to change. */
+/**
+ * Applying the same evaluation again changes nothing, so it can be applied in parts. Returns whether alerts are left to
+ * change.
+ */
 export function stepMetric(draft: Draft, rule: Rule, evaluation: Evaluation, changesMax: number): boolean {
   const active = draft.activeOf(rule);
   let changes = 0;
@@ -69,7 +72,7 @@ function stepPresent(draft: Draft, rule: Rule, { fingerprint, alert, seen }: Pre
 }
 
 function stepAbsent(draft: Draft, rule: Rule, alert: StoredAlert, { atMs, lastValues }: Evaluation): boolean {
-  // A time from a clock that was ahead would keep the alert firing until it comes.
+  // A time from a clock that was ahead would keep the alert firing until that time.
   const quietSinceMs = Math.min(alert.quietSinceMs ?? atMs, atMs);
   const last = { ...alert, quietSinceMs, value: String(lastValues.get(alert.fingerprint) ?? alert.value) };
   if (alert.firedMs === undefined || atMs - quietSinceMs >= rule.keepFiringForMs) draft.end(rule, last, atMs);

@@ -1,28 +1,28 @@
-/** How far the rules with a log query have read a shard. They mostly stand together, so that one position serves for all. */
+/** Stores how far the log rules have read a shard. Most rules are at the same position, which is stored only once. */
 import type { Position } from '../common/queries.js';
 
 /** The ends of the shards that had records when some rules were applied, by stream. */
 export type Starts = Readonly<Record<string, Position>>;
 
 export interface ShardPositions {
-  /** That of each rule with an id up to `lastId`, unless `others` has it. A later rule is still at its start. */
+  /** The position of each rule with an id up to `lastId`, unless `others` has it. A later rule is still at its start. */
   readonly common: Position;
   readonly lastId: number;
   readonly others: Readonly<Record<number, Position>>;
-  /** Of the table when this was stored. */
+  /** The table's revision when this entry was stored. */
   readonly revision: number;
 }
 
 export const positionKey = ({ epoch, seq }: Position): string => `${epoch}/${seq}`;
 
-/** Undefined if the rule is at its start. */
+/** Returns undefined if the rule is at its start. */
 export function storedPosition(positions: ShardPositions | undefined, ruleId: number): Position | undefined {
   return positions === undefined || ruleId > positions.lastId
     ? undefined
     : (positions.others[ruleId] ?? positions.common);
 }
 
-/** The ids of the rules at each position, the most rules first. */
+/** Groups the rule ids by position, with the largest group first. */
 export function byPosition(positions: ReadonlyMap<number, Position>): { position: Position; ids: number[] }[] {
   const groups = new Map<string, { position: Position; ids: number[] }>();
   for (const [id, position] of positions) {
@@ -33,7 +33,7 @@ export function byPosition(positions: ReadonlyMap<number, Position>): { position
   return [...groups.values()].sort((a, b) => b.ids.length - a.ids.length);
 }
 
-/** @param positions of every rule that reads the shard, up to the newest of them */
+/** @param positions must include every rule that reads the shard, up to the newest of them */
 export function packPositions(positions: ReadonlyMap<number, Position>, revision: number): ShardPositions | undefined {
   const [most, ...rest] = byPosition(positions);
   if (most === undefined) return undefined;

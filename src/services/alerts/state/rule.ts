@@ -7,19 +7,19 @@ import type { RulePlan } from '../common/queries.js';
 import { tenantOf } from '../rules/tenants.js';
 
 export interface StoredRule {
-  /** Later rules have higher ones. */
+  /** Later rules have higher ids. */
   readonly id: number;
   readonly plan: RulePlan;
-  /** For a log query: which entry has the ends that the shards had when it was applied. */
+  /** The id of the `starts` entry that has the shards' ends at the time when this log rule was applied. */
   readonly starts?: number | undefined;
 }
 
 export interface StoredGroup {
   readonly namespace: string;
   readonly group: RuleGroup;
-  /** In the order of the group's rules. */
+  /** There is one item for each rule of `group`, in the same order. */
   readonly rules: readonly StoredRule[];
-  /** The name of a token; empty if tokens were off. */
+  /** The name of the token that applied the group, or an empty string if tokens were off. */
   readonly author: string;
   readonly appliedMs: number;
 }
@@ -34,13 +34,13 @@ export interface Rule extends StoredRule, RuleTexts {
   readonly keepFiringForMs: number;
   readonly intervalMs: number;
   readonly queryOffsetMs: number;
-  /** The group's; 0 for none. */
+  /** The group's limit on alerts per rule; 0 means no limit. */
   readonly limit: number;
 }
 
 const known = new WeakMap<StoredGroup, readonly Rule[]>();
 
-/** The same objects for as long as the group is unchanged. */
+/** Returns the same objects for as long as the group is unchanged. */
 export function rulesOf(stored: StoredGroup): readonly Rule[] {
   const rules = known.get(stored) ?? stored.rules.map((rule, index) => ruleOf(stored, rule, index));
   known.set(stored, rules);
@@ -64,9 +64,12 @@ function ruleOf({ namespace, group, author }: StoredGroup, stored: StoredRule, i
 
 export const alertsMaxOf = ({ limit }: Rule): number => Math.min(limit || Infinity, alertLimits.alertsPerRule);
 
-/** A rule reads the changes of alerts only if it names their topic. Its own are then not recorded, so that none feeds on itself. */
+/**
+ * A rule reads the change topic only if it names that topic. The rule's own changes are then not recorded, so that it
+ * cannot trigger itself.
+ */
 export const readsChanges = ({ plan }: StoredRule): boolean => plan.topics.includes(alertTopic);
 
-/** Whether the rule looks at the topic, whatever its author may read. */
+/** Returns whether the rule covers the topic, regardless of its author's permissions. */
 export const reaches = ({ plan }: StoredRule, topic: string): boolean =>
   plan.topics.includes(topic) || (plan.isOpen && topic !== alertTopic);

@@ -1,13 +1,13 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 
 export const limits = {
-  /** Runs of neighbouring matches in one request. They take about 10 MB in the table. */
+  /** The number of ranges of adjacent matches in one request. That many take about 10 MB in the table. */
   rangesMax: 500_000,
   openMax: 1000,
-  /** Of all open requests, at about 32 KB each. */
+  /** The number of chunks of all open erasures. A chunk has about 32 KB. */
   chunksMax: 3000,
   finishedMax: 200,
-  /** This and the next keep a request within one entry of the table. */
+  /** The limits on listed topics and files keep an erasure within one entry of the table. */
   listedTopicsMax: 50,
   listedFilesMax: 100,
 } as const;

@@ -21,7 +21,7 @@ export interface StoredErasure {
   readonly startUnixNanos?: string | undefined;
   readonly endUnixNanos?: string | undefined;
   readonly chunks: number;
-  /** Some of its chunks were never stored. */
+  /** Whether some of the erasure's chunks were never stored. */
   readonly isInterrupted?: boolean;
   /** The cluster in which all of its records were hidden. A restore forms another one, whose snapshots may be older than the marks. */
   readonly hiddenIn?: string;
@@ -45,7 +45,7 @@ export function erasureOf(entries: Entries, id: string): StoredErasure | undefin
   return value !== undefined && 'id' in value ? value : undefined;
 }
 
-/** Oldest first. */
+/** Returns the erasures, oldest first. */
 export const erasuresOf = (entries: Entries): StoredErasure[] =>
   [...entries.values()].filter((value) => 'id' in value).toSorted((a, b) => a.askedUnixMs - b.askedUnixMs);
 

@@ -1,4 +1,7 @@
-/** Drives the open erasures for one term of this node as the leader of `@erasures`: it stores them, hides their records, and removes those. */
+/**
+ * Drives the open erasures for one term as the leader of `@erasures`: stores them, hides their records, and removes the
+ * bytes.
+ */
 import { assert } from '../../../lib/base/assert.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
@@ -21,22 +24,25 @@ export interface CoordinatorParts extends StepParts {
 }
 
 interface Hiding {
-  /** Indexes of its positions. A stream's marks are limited, so none is made twice without need. */
+  /**
+   * The indexes of the positions that are marked. A retry skips them, because a stream can hold only a limited number
+   * of marks.
+   */
   readonly marked: Set<number>;
-  /** By partition, an LSN at which those are hidden. */
+  /** The LSN of each partition at which the marked records are hidden. */
   readonly lsns: Map<PartitionId, number>;
   problem?: string | undefined;
   running?: Promise<void> | undefined;
 }
 
 const marksAtOnce = 16;
-/** The caller waits through an election. */
+/** The retries let the call outlast an election. */
 const attempts = { max: 4, pauseMs: 500 };
 
 export class Coordinator {
   readonly #parts: CoordinatorParts;
   readonly #ending = new AbortController();
-  /** The erasures whose caller is still here. */
+  /** The erasures whose `begin` is still in progress. */
   readonly #attended = new Set<string>();
   readonly #hidings = new Map<string, Hiding>();
   #removal: Removal | undefined;
@@ -57,7 +63,7 @@ export class Coordinator {
     return hiddenIn === this.#parts.clusterId();
   }
 
-  /** Of an open erasure. */
+  /** Describes what an open erasure is waiting for. */
   waitsFor(erasure: StoredErasure): string {
     if (this.isHidden(erasure)) return this.#removal?.waitsFor ?? 'The removal is about to begin.';
     const problem = this.#hidings.get(erasure.id)?.problem;
@@ -65,10 +71,10 @@ export class Coordinator {
   }
 
   /**
-   * Resolves when all of its records are hidden. Once it is stored it goes on, whether its caller stays or not.
+   * Resolves when all of the erasure's records are hidden. A stored erasure continues even if its caller leaves.
    *
    * @param onStored is called before the first record is hidden
-   * @throws LogboomError ERASURE_LIMIT_REACHED, ERASURE_INTERRUPTED, and as a change of the table
+   * @throws LogboomError ERASURE_LIMIT_REACHED, ERASURE_INTERRUPTED, and the errors of `SystemTable.change`
    */
   async begin(erasure: StoredErasure, chunks: readonly Chunk[], onStored: () => Promise<void>): Promise<void> {
     const { table } = this.#parts;
@@ -93,10 +99,11 @@ export class Coordinator {
     const unattended = open.filter((erasure) => !this.isHidden(erasure) && !this.#attended.has(erasure.id));
     for (const { id } of unattended) void this.#hide(id);
     const ids = open.filter((erasure) => this.isHidden(erasure)).map(({ id }) => id);
-    // Only a removal makes room for further marks.
+    // Hiding may be blocked by the limit on marks, and only a removal frees marks.
     const isHidingHeld = [...this.#hidings.values()].some(({ problem }) => problem !== undefined);
     if (ids.length === 0 && !isHidingHeld) return;
-    // Newer erasures wait for the next removal, so that a flow of them cannot hold up the older ones. An absent node holds up all anyway.
+    // Newer erasures wait for the next removal, so that a steady flow of them cannot starve the older ones. They join
+    // at once only while an absent node blocks all of them anyway.
     const current = this.#removal;
     const isOutrun = current?.awaitsOnlyAbsent === true && ids.some((id) => !current.ids.has(id));
     const removal = current === undefined || isOutrun ? new Removal(this.#parts, this.#parts.steps, ids) : current;
@@ -141,7 +148,7 @@ export class Coordinator {
     throw outcomeUnknown(new LogboomError('ERASURE_INTERRUPTED', message, { facts: { erasure: erasure.id } }));
   }
 
-  /** One attempt. If it fails, the erasure stays in `#hidings`, with the problem. */
+  /** Makes one attempt to hide the records. If it fails, the erasure stays in `#hidings`, with the problem. */
   #hide(id: string): Promise<void> {
     const hiding = this.#hidings.get(id) ?? { marked: new Set<number>(), lsns: new Map<PartitionId, number>() };
     this.#hidings.set(id, hiding);
@@ -178,7 +185,8 @@ export class Coordinator {
     });
     for (const failure of failures.values()) throw new Error(failure);
     assert(marked.size === all.length, () => `erasure ${id} has marked ${marked.size} of ${all.length} positions`);
-    // Followers serve tails, stale reads and later pages. One that does not get there in time must not keep the caller for good.
+    // Followers must catch up, because they serve tails, stale reads and later pages. The wait has a timeout, so that a
+    // slow follower cannot block the caller forever.
     const nodes = [this.#parts.node, ...this.#parts.cluster.nodes.known];
     await Promise.all(
       nodes.map((node) => failureOf(this.#parts, signal, (limited) => steps.catchUp(node.id, [...lsns], limited))),

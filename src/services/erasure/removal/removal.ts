@@ -1,6 +1,6 @@
 /**
- * Removes the bytes of all that was hidden before it began. It keeps nothing durable: the next coordinator begins another one, with the
- * LSNs of its own time, so a restore needs no care either.
+ * A removal deletes the bytes of all records that were hidden before it began. It has no durable state: the next
+ * coordinator begins a new removal with current LSNs, so a restore needs no special handling either.
  */
 import { assert } from '../../../lib/base/assert.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
@@ -10,14 +10,14 @@ import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { PartitionLsns, StepParts, Steps } from './steps.js';
 
 const callsAtOnce = 16;
-/** A leader that is cut off may hold a call for good. */
+/** A leader that is cut off may never respond. */
 const answerMs = 10_000;
 const namedMax = 3;
 
 export const problemOf = (error: unknown): string =>
   (error instanceof Error ? error.message : String(error)).slice(0, 500);
 
-/** Why a call has failed; undefined if it has not. */
+/** Runs `call` with a timeout. Returns the reason for its failure, or undefined on success. */
 export async function failureOf(
   { environment }: Pick<StepParts, 'environment'>,
   signal: AbortSignal,
@@ -37,12 +37,12 @@ export async function failureOf(
 }
 
 export class Removal {
-  /** The erasures that it finishes. */
+  /** The erasures that this removal finishes. */
   readonly ids: ReadonlySet<string>;
   waitsFor = 'The removal is about to begin.';
-  /** The nodes that did not answer in the last round. */
+  /** The nodes that did not respond in the last round. */
   absent: readonly NodeId[] = [];
-  /** In the last round, all others were done. */
+  /** Whether all nodes except the absent ones were done in the last round. */
   awaitsOnlyAbsent = false;
   readonly #parts: StepParts;
   readonly #steps: Steps;
@@ -54,7 +54,7 @@ export class Removal {
     this.ids = new Set(ids);
   }
 
-  /** Answers whether every partition and every node has said in this round that it is done. */
+  /** Returns whether every partition and every node has reported in this round that it is done. */
   async round(signal: AbortSignal): Promise<boolean> {
     const { nodes } = this.#parts.cluster;
     const { tableVersion } = nodes;
@@ -68,7 +68,7 @@ export class Removal {
       return false;
     }
     if (this.#waits(await this.#purgeNodes(signal))) return false;
-    // A replica may have moved to a node after that node had answered.
+    // A replica may have moved to a node after that node had responded.
     if (this.#waits([nodes.tableVersion === tableVersion ? '' : 'Replicas are moving.'])) return false;
     const ofMarks = await inParallel(partitions, { width: callsAtOnce, signal }, async (id, lane) => {
       const lsn = this.#finalLsn(id, 'markLsn');
@@ -85,7 +85,10 @@ export class Removal {
     return lsn;
   }
 
-  /** @param sentences empty for those that are done */
+  /**
+   * Updates `waitsFor`, and returns whether anything is still pending.
+   * @param sentences has an empty string for each partition or node that is done
+   */
   #waits(sentences: readonly string[]): boolean {
     const open = sentences.filter((sentence) => sentence !== '').map((sentence) => sentence.replace(/\.*$/, '.'));
     const more = open.length > namedMax ? [`And ${open.length - namedMax} more.`] : [];

@@ -1,4 +1,4 @@
-/** The steps that the coordinator asks of partitions' leaders and of nodes. Each may be repeated. */
+/** The steps that the coordinator requests from partition leaders and from nodes. Each step is safe to repeat. */
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { z } from 'zod';
 import type { Sealing } from '../../../core/sealing/sealing.js';
@@ -21,26 +21,26 @@ export interface StepParts {
   readonly cluster: ClusterAccess;
   readonly node: { readonly id: NodeId; readonly name: string };
   readonly sealing: Pick<Sealing, 'statusOf'>;
-  /** Of this node's files. */
+  /** Purges this node's files. */
   readonly purge: (lsns: ReadonlyMap<PartitionId, Lsn>) => PurgeProgress;
 }
 
-/** What a removal has learnt of a partition so far. */
+/** The progress of a removal in one partition. */
 export interface PartitionLsns {
-  /** It covers the marks up to here. */
+  /** The removal covers the marks up to this LSN. */
   readonly markLsn?: number | undefined;
-  /** From here on, the partition's logical state has none of their bytes. */
+  /** From this LSN on, the partition's logical state has no bytes of the marked records. */
   readonly purgeLsn?: number | undefined;
 }
 
 export type Lsns = readonly (readonly [PartitionId, number])[];
 
 export interface Steps {
-  /** Answers an LSN at which the records are hidden. */
+  /** Returns an LSN at which the records are hidden. */
   mark(positions: ShardPositions, signal: AbortSignal): Promise<number>;
   /** Resolves when the node's replicas have applied these LSNs. */
   catchUp(node: NodeId, lsns: Lsns, signal: AbortSignal): Promise<unknown>;
-  /** Rewrites, and then purges the repository. */
+  /** Reports whether the partition's segments are rewritten, and once they are, purges the repository. */
   advance(partition: PartitionId, known: PartitionLsns, signal: AbortSignal): Promise<PartitionLsns & PurgeProgress>;
   purge(node: NodeId, lsns: Lsns, signal: AbortSignal): Promise<PurgeProgress>;
   forget(partition: PartitionId, lsn: number, signal: AbortSignal): Promise<unknown>;
@@ -58,7 +58,7 @@ const lsnListSchema = z.array(z.tuple([partition, z.int().transform(asLsn)]));
 const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value));
 const decode = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(bytes));
 
-/** Serves the steps on this node, and answers the functions that call them. */
+/** Serves the steps on this node, and returns the functions that call them. */
 export function serveSteps(parts: StepParts): Steps {
   const { cluster, services } = parts;
   const mark = serveLeaderCall<ShardPositions, number>(cluster, {

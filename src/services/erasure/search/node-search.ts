@@ -21,7 +21,7 @@ import { SeqSet } from './seq-set.js';
 
 const samplesMax = 10;
 const samplesBytesEnough = 1024 * 1024;
-/** It matches nothing, but lists the shards. */
+/** This query matches nothing, but lists the shards. */
 const nothing = { query: '{}', startUnixNanos: '0', endUnixNanos: '0', allowMissingTopics: true };
 
 export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch {
@@ -38,7 +38,7 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
       const found = new Found(context.caller, scope);
       let [pageToken, tailToken]: [string, string?] = [''];
       do {
-        // The caller's own token may lack the right to read.
+        // The search uses the node's pass, because the caller's token may lack the permission to read.
         await pass.share(context.signal);
         const searching = { ...context, authorization: pass.authorization, caller: readerFor(context.caller) };
         const last = await readPage(parts, { ...request, pageToken }, searching, found);
@@ -57,7 +57,7 @@ const readerFor = (caller: Caller): Caller => ({
   mayOn: (stream) => topicOfStream(stream) !== auditTopic && caller.mayOn(stream, ['read', 'erase']),
 });
 
-/** Answers the last message. */
+/** Returns the page's last message. */
 async function readPage(
   { services, configuration }: QueryParts,
   request: EraseRequest & { readonly pageToken: string },
@@ -76,7 +76,7 @@ async function readPage(
     await setImmediate();
   };
   await services.methodsOf('QueryService').query(asked, { write }, { ...context, isForwarded: false });
-  // What was deleted meanwhile needs no position.
+  // Records that were deleted meanwhile need no position.
   const gap = last.gaps?.find(({ reason }) => reason !== 'RECORD_TRIMMED' && reason !== 'STREAM_NOT_FOUND');
   if (gap === undefined) return last;
   const message = `Nothing was erased, because topic ${JSON.stringify(gap.topic)} cannot be searched whole: ${gap.message}`;
@@ -96,7 +96,7 @@ class Found {
     this.#scope = scope && new Map(scope.map((end) => [end.stream, end]));
   }
 
-  /** Of the hits in an encoded QueryResponse it reads only the positions. */
+  /** Adds the hits of an encoded QueryResponse. Except for samples, only their positions are decoded. */
   addAll(message: Uint8Array): void {
     for (const fields = new ProtobufReader(message); fields.next();) {
       if (fields.field === 2) this.#add(fields.bytes());

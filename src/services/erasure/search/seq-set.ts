@@ -1,9 +1,12 @@
-/** The seqs of one shard's matches. They come by event time, which is mostly their own order, and each comes once. */
+/**
+ * Collects the seqs of one shard's matches as ranges. Each seq arrives once, in the order of event time, which is
+ * mostly that of the seqs.
+ */
 export class SeqSet {
   #froms: number[] = [];
   #tos: number[] = [];
 
-  /** Only `join` makes it exact. */
+  /** The count is an upper bound until `join` has merged adjacent ranges. */
   get rangeCount(): number {
     return this.#froms.length;
   }
@@ -17,7 +20,7 @@ export class SeqSet {
     }
   }
 
-  /** Answers ascending pairs of a first seq and one above the last. */
+  /** Merges adjacent ranges, and returns them in the form of `ShardPositions.ranges`. */
   join(): number[] {
     // The ranges do not overlap, so their beginnings and their ends have the same order.
     const [froms, tos] = [Float64Array.from(this.#froms).sort(), Float64Array.from(this.#tos).sort()];

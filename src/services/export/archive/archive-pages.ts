@@ -1,4 +1,4 @@
-/** ReadArchive. Shards are merged, and tokens made, by the code that does so for ReadTopic. */
+/** Builds the pages of ReadArchive, with the code that merges shards and makes tokens for ReadTopic. */
 import { shardsAtOnce, shardIndexes } from '../../../server/api/topic-reads/each-shard.js';
 import { readMergedPage } from '../../../server/api/topic-reads/merged-page.js';
 import {
@@ -98,13 +98,16 @@ function readerOf({ environment, shard }: PageSource, acceptCodecs: readonly num
       maxBytes,
       acceptCodecs: isProbe === true ? allCodecs : acceptCodecs,
     });
-    // An empty page has passed over the records that a filter left out at the end.
+    // An empty page has skipped the records that a filter left out at the end.
     const { seq, boundSeq } = page.slices.length === 0 ? page.next : page.start;
     return { batches: page.slices.map(messageOf), start: { epoch, seq, boundSeq }, firstSeq, nextSeq, appliedLsn: 0 };
   };
 }
 
-/** Where `last` begins in a filtered export, whose seqs do not count its rows: they are read. Undefined for any other read. */
+/**
+ * Finds the start of a `last` read in a filtered export by reading backward, because seqs do not count its rows.
+ * Returns undefined for any other read.
+ */
 async function startsOfLastRows(
   source: PageSource,
   { start, direction }: ReadRequest,

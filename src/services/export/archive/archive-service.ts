@@ -1,4 +1,7 @@
-/** Reads what exports have stored: pages for the API, batches for SQL. Any node can, for all see the same locations. */
+/**
+ * Reads exported files, as pages for the API and as batches for SQL. Any node can do so, because all nodes see the same
+ * locations.
+ */
 import type { ArchiveMethods } from '../../../server/api/common/archive-methods.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import { withTimeout } from '../../../server/api/common/timeout.js';
@@ -27,7 +30,7 @@ import type { Archive, ArchivedShard, Archives, ExportCatalog, ExportedShard, Ex
 
 export interface ArchiveServiceParts {
   readonly catalog: ExportCatalog;
-  /** They serve `fileTasks`. */
+  /** The workers must serve `fileTasks`. */
   readonly workers: Workers;
   readonly environment: Pick<Environment, 'clock' | 'compressor' | 'crc32'>;
   readonly configuration: Pick<Configuration, 'read' | 'limits' | 'export'>;
@@ -35,13 +38,16 @@ export interface ArchiveServiceParts {
 }
 
 const mib = 1024 * 1024;
-/** Pieces that are fetched and decoded at a time. */
+/** The number of pieces that are fetched and decoded at a time. */
 const loadsMax = 4;
 
 export class ArchiveService implements ArchiveMethods, Archives {
   readonly #parts: ArchiveServiceParts;
   readonly #shared: Pick<ShardArchiveParts, 'workers' | 'loads' | 'listings' | 'entries' | 'pieces'>;
-  /** Of pages that are being made. Apart from the read budget: a slow store must not hold up live reads. */
+  /**
+   * The memory budget of pages in progress. It is separate from the read budget, so that a slow store cannot block live
+   * reads.
+   */
   readonly #making: Semaphore;
 
   constructor(parts: ArchiveServiceParts) {
@@ -142,9 +148,9 @@ export class ArchiveService implements ArchiveMethods, Archives {
   }
 
   /**
-   * For each export that has positions of `shards`, its files with them.
+   * Returns, for each export, the files that hold any of the given records.
    *
-   * @param shards their ranges are ascending pairs of a first seq and one above the last
+   * @param shards has ascending half-open ranges of seqs, as flat pairs
    */
   async filesWith(
     shards: readonly { readonly stream: string; readonly epoch: number; readonly ranges: readonly number[] }[],
@@ -181,7 +187,7 @@ export class ArchiveService implements ArchiveMethods, Archives {
     return found;
   }
 
-  /** One without a filter, if there is one. */
+  /** Returns an export that has the record, preferably one without a filter. */
   async #exportWith(
     topic: string,
     shard: number,
@@ -219,7 +225,10 @@ export class ArchiveService implements ArchiveMethods, Archives {
   }
 }
 
-/** Whether a read would include the records of an earlier topic, if pages could. Seqs and tokens belong to the present one. */
+/**
+ * Returns whether the read's range may include records of an earlier topic of this name, which pages leave out. Seqs
+ * and tokens always refer to the present topic.
+ */
 async function mayReachEarlier(start: ReadStart, shard: (index: number) => Promise<ShardArchive>): Promise<boolean> {
   if (start.type === 'since') return !(await (await shard(0)).hasFileBefore(start.timeMs));
   return start.type === 'edge' || start.type === 'last';

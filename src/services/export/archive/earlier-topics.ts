@@ -1,4 +1,4 @@
-/** An export outlives its topic. These are the shards of earlier topics of the same name that it has files of. */
+/** An export outlives its topic. This module finds the exported shards of earlier topics with the same name. */
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { topicShardsMax } from '../../../lib/base/shards.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
@@ -17,7 +17,7 @@ interface EarlierShard extends ExportedShard {
   readonly shard: number;
 }
 
-/** @param present by shard. An earlier topic may have had more shards. */
+/** @param present is indexed by shard. An earlier topic may have had more shards. */
 export async function earlierHistories(
   store: ObjectStore,
   present: readonly ExportedShard[],
@@ -30,7 +30,7 @@ export async function earlierHistories(
       epochsOf({ epoch, forks }),
       signal,
     );
-    // A stream that is deleted, or does not answer, has told no forks.
+    // The forks of a stream that is deleted, or does not respond, are known only from the index.
     const own = others.length > 0 && forks.length === 0 ? await storedForks(store, { shard, epoch }, signal) : forks;
     return others.filter((other) => !areRelated(other, { epoch, forks: own }));
   });
@@ -38,7 +38,10 @@ export async function earlierHistories(
   return [...ofShards.flat(), ...beyond];
 }
 
-/** One for each stream, oldest first. Where restores have left a stream several histories, the one that was appended to last counts. */
+/**
+ * Returns one shard for each stream, oldest first. Where restores have left a stream several histories, the one that
+ * was appended to last counts.
+ */
 export async function earlierShards(
   store: ObjectStore,
   histories: readonly StoredHistory[],

@@ -1,9 +1,9 @@
-/** Why an archive cannot give records. */
+/** The errors of reading an archive. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { isObjectStoreError } from '../../../core/object-store/index.js';
 import type { SeqRange } from '../../query/common/records.js';
 
-/** Which shard of which export. */
+/** Identifies one shard of one export. */
 export interface ArchivePlace {
   readonly archive: string;
   readonly stream: string;
@@ -36,11 +36,11 @@ export const missingObject = (place: ArchivePlace, range: SeqRange, object: stri
 export const damagedObject = (place: ArchivePlace, range: SeqRange, object: string): LogboomError =>
   lacking('ARCHIVE_CORRUPT', place, range, `the object ${object} fails its checksum. Restore it, or`, object);
 
-/** One of the three above: it concerns some records, and others can be read. */
+/** Returns whether the error affects only one range of records, so that the others can still be read. */
 export const isLack = (error: unknown): error is LogboomError =>
   isLogboomError(error, 'ARCHIVE_INCOMPLETE') || isLogboomError(error, 'ARCHIVE_CORRUPT');
 
-/** Any other failure of the store, as callers see it. */
+/** Converts any other failure of the store into an error for callers. */
 export function storeFailure(archive: string, error: unknown): unknown {
   if (!isObjectStoreError(error)) return error;
   const passes = error.code === 'UNAVAILABLE';

@@ -1,4 +1,4 @@
-/** One shard of an export, read piece by piece. */
+/** Reads one shard of an export, one file piece at a time. */
 import { asSeq } from '../../../lib/base/ids.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
 import { isObjectStoreError } from '../../../core/object-store/index.js';
@@ -15,13 +15,13 @@ import { cacheKey, ShardIndex, type ShardIndexParts } from './shard-index.js';
 import type { ExportedShard, FeedOptions } from './types.js';
 
 const decodeTask: TaskName<typeof tasks.decodeTask> = { name: 'decode-piece' };
-/** What a cached batch costs beside its payload. */
+/** The memory overhead of a cached batch. */
 const batchBytes = 256;
 
 export interface ShardArchiveParts extends ShardIndexParts {
   readonly spec: FileSpec;
   readonly workers: Workers;
-  /** Turns to fetch and decode a piece. */
+  /** The permits to fetch and decode a piece. */
   readonly loads: Semaphore;
   readonly pieces: LruCache<readonly Batch[]>;
 }
@@ -31,16 +31,19 @@ interface History extends SeqRange {
   readonly index: ShardIndex;
 }
 
-/** All that the archive has of a range. */
+/** The batches that the archive has in a range. */
 interface Records extends SeqRange {
   readonly batches: readonly Batch[];
   readonly lastAppendMs: number;
 }
 
 interface PieceChoice {
-  /** False when what the index says of a piece is enough to pass over it. */
+  /** Returns false if the piece's index data is enough to skip it. */
   readonly isWanted?: (piece: Piece) => boolean;
-  /** Set by a scan. It gets nothing outside of its range, and caches nothing: that would only push the pieces of pages out. */
+  /**
+   * A scan sets this end. It gets no records outside its range, and bypasses the cache so as not to evict the pieces of
+   * pages.
+   */
   readonly scanToSeq?: number;
 }
 
@@ -48,7 +51,7 @@ export class ShardArchive {
   /** The stream as far as the archive has it. */
   readonly stream: StreamBounds;
   readonly #parts: ShardArchiveParts;
-  /** Oldest first. */
+  /** The histories are sorted oldest first. */
   readonly #histories: readonly History[];
 
   private constructor(
@@ -84,15 +87,15 @@ export class ShardArchive {
     return first !== undefined && first.lastAppendMs < timeMs;
   }
 
-  /** Whether the index has the record. Its object is not looked at. */
+  /** Returns whether the index has the record, without checking the data object. */
   async has(seq: number): Promise<boolean> {
     const history = this.#histories.find(({ fromSeq, toSeq }) => fromSeq <= seq && seq < toSeq);
     return (await history?.index.from(seq))?.some(({ fromSeq }) => fromSeq <= seq) ?? false;
   }
 
   /**
-   * Of the oldest record that was appended at or after the time; the end when there is none. Where lacking records may be of
-   * that time it is the first of those, so that the read tells of them.
+   * Returns the seq of the oldest record that was appended at or after the time, or the end if there is none. If
+   * missing records may be of that time, it returns the first of them, so that the read reports the gap.
    */
   async seqAtTime(timeMs: number): Promise<number> {
     const isBefore = ({ lastAppendMs }: { readonly lastAppendMs: number }): boolean => lastAppendMs < timeMs;
@@ -138,8 +141,9 @@ export class ShardArchive {
   }
 
   /**
-   * The piece that holds `seq`, which lies within the archive. An entry is stored before its object, and of writers that raced
-   * for the object only one has won: so every entry for the seq is tried, and the checksum tells which is right.
+   * Loads the piece that holds `seq`, which lies within the archive. An entry is stored before its object, and of
+   * writers that raced for the object only one has won: so every entry for the seq is tried, and the checksum tells
+   * which is right.
    *
    * @throws LogboomError ARCHIVE_INCOMPLETE, ARCHIVE_CORRUPT; ObjectStoreError
    */
@@ -193,7 +197,7 @@ export class ShardArchive {
     }
   }
 
-  /** The range around `seq` that the index does not have. */
+  /** Returns the range around `seq` that the index does not have. */
   async #gapAt(seq: number): Promise<SeqRange> {
     const before = this.#histories.findLast(({ fromSeq }) => fromSeq <= seq);
     const endSeq = this.#histories.find(({ fromSeq }) => fromSeq > seq)?.fromSeq ?? this.stream.nextSeq;
@@ -206,7 +210,7 @@ export class ShardArchive {
   }
 }
 
-/** `seq` itself if no gap reaches it. A gap that a restore has cut counts up to the fork. */
+/** Returns `seq` itself if no gap reaches it. A gap that a restore has cut counts up to the fork. */
 function startOfGapBefore(seq: number, { epoch, forks = [], gaps = [] }: ExportedShard): number {
   let start = seq;
   for (const { fromSeq, toSeq = 0, ...gap } of gaps.toReversed()) {
@@ -221,7 +225,7 @@ const overlap = (a: SeqRange, b: SeqRange): SeqRange => ({
   toSeq: Math.min(a.toSeq, b.toSeq),
 });
 
-/** Every entry of a history tells them. One that is damaged must not keep the others from being read. */
+/** Every index entry of a history lists the forks, so a damaged entry is skipped. */
 async function forksOf(history: History | undefined): Promise<readonly StreamFork[]> {
   if (history === undefined) return [];
   for (const range of await history.index.from(0)) {

@@ -10,7 +10,7 @@ import type { LruCache } from '../../../lib/base/lru-cache.js';
 export interface Listing {
   readonly fromSeq: number;
   readonly ranges: readonly IndexedRange[];
-  /** There are no others. */
+  /** Whether the listing reaches the last entry. */
   readonly isWhole: boolean;
 }
 
@@ -22,12 +22,15 @@ export interface ShardIndexParts {
   readonly entries: LruCache<IndexEntry>;
 }
 
-/** A description leaves out the endpoint, and a name can be used again for another location. */
+/**
+ * The key has both parts, because a store's description omits the endpoint, and an export's name can be reused for
+ * another location.
+ */
 export const cacheKey = ({ place, store }: ShardIndexParts, name: string): string =>
   `${place.archive} ${store.description} ${name}`;
 
 const listLimit = 100;
-/** Entries of one range, by writers that took over from each other, that a listing must show together. */
+/** Successive writers can leave several entries for one range. A listing must show up to this many together. */
 const variantsMax = 16;
 const listedBytes = 128;
 
@@ -36,14 +39,14 @@ export class ShardIndex {
   readonly #history: { readonly shard: number; readonly epoch: number };
   readonly #key: string;
 
-  /** @param nextSeq below it every entry is stored, so that a listing that was made since stays true */
+  /** @param nextSeq every entry below this seq is already stored, so that cached listings stay valid */
   constructor(parts: ShardIndexParts, history: { readonly shard: number; readonly epoch: number }, nextSeq: number) {
     this.#parts = parts;
     this.#history = history;
     this.#key = cacheKey(parts, indexBefore(history, nextSeq));
   }
 
-  /** The next few entries, from the one that holds `seq` or comes after it. */
+  /** Returns the next few entries, from the one that holds `seq` or comes after it. */
   async from(seq: number): Promise<readonly IndexedRange[]> {
     const { store, signal, listings } = this.#parts;
     // Every call asks for the oldest entry, wherever it then reads.
@@ -61,7 +64,10 @@ export class ShardIndex {
     return ranges;
   }
 
-  /** The data objects whose range has one of these seqs. @param seqs ascending pairs of a first seq and one above the last */
+  /**
+   * Yields the data objects whose range has one of these seqs.
+   * @param seqs has ascending half-open ranges, as flat pairs
+   */
   async *objectsWith(seqs: readonly number[]): AsyncGenerator<string> {
     let [at, seq] = [0, 0];
     for (;;) {
@@ -80,7 +86,10 @@ export class ShardIndex {
     }
   }
 
-  /** The end of the last entry for which `isBefore` holds, given that all such come first; `fromSeq` when there is none. */
+  /**
+   * Returns the end of the last entry for which `isBefore` holds, or `fromSeq` if there is none. All such entries must
+   * come first.
+   */
   async endOfLast(fromSeq: number, toSeq: number, isBefore: (range: IndexedRange) => boolean): Promise<number> {
     let low = fromSeq;
     for (let high = toSeq; low < high;) {

@@ -40,7 +40,7 @@ export async function readShardPage(
   let seq: number = start.seq;
   const isAtEnd = (): boolean => (isBackward ? seq <= lowest : seq >= archive.stream.nextSeq);
 
-  /** False when the page is full before the batch is read. */
+  /** Returns false when the page is full before the batch is read. */
   const take = async (batch: Batch): Promise<boolean> => {
     let from = Math.max(0, (isBackward ? lowest : seq) - batch.firstSeq);
     let to = Math.min(batch.recordCount, isBackward ? seq - batch.firstSeq : Infinity);
@@ -69,7 +69,7 @@ export async function readShardPage(
       seq = isBackward ? Math.max(lowest, fromSeq) : toSeq;
     }
   } catch (error) {
-    // What was read before is complete; the next page meets the same fault.
+    // The records so far make a valid page, and the next page reports the same error.
     if (slices.length === 0 || !isLack(error)) throw error;
   }
   return { slices, start, next: { ...start, seq: asSeq(seq) }, isAtEnd: isAtEnd() };

@@ -1,4 +1,4 @@
-/** What an archive needs to know of exports, and what it offers to its readers. */
+/** The interfaces of archives: to the exports that write them, and to their readers. */
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
@@ -10,9 +10,12 @@ import type { FileSpec } from '../files/types.js';
 export interface ExportedShard {
   readonly epoch: number;
   readonly nextSeq: number;
-  /** Of the stream. Without any they are taken from the index, which outlives the stream. */
+  /** The stream's forks. If none are given, they are taken from the index, which outlives the stream. */
   readonly forks?: readonly StreamFork[] | undefined;
-  /** What was deleted before it was exported. The index cannot tell this from old objects that have expired. */
+  /**
+   * The ranges that were deleted before they were exported. The index cannot distinguish them from old objects that
+   * have expired.
+   */
   readonly gaps?:
     readonly { readonly epoch: number; readonly fromSeq: number; readonly toSeq?: number | undefined }[] | undefined;
 }
@@ -23,13 +26,16 @@ export interface ExportedTopic {
   readonly topic: string;
   readonly location: string;
   readonly spec: FileSpec;
-  /** One for each shard of the topic. A shard of which nothing is exported yet has its present epoch, and any `nextSeq`. */
+  /**
+   * There is one item for each shard of the topic. A shard of which nothing is exported yet has its present epoch, and
+   * any `nextSeq`.
+   */
   readonly shards: readonly ExportedShard[];
-  /** At the export's location. It stays its owner's, who closes it. */
+  /** Opens the store at the export's location. The store is shared, so the caller must not close it. */
   store(): Promise<ObjectStore>;
 }
 
-/** Implemented by the core of exports. Both work on any node. */
+/** control/catalog.ts implements this interface. Both methods work on any node. */
 export interface ExportCatalog {
   /** @throws LogboomError when there is no such export, or none that the caller may see */
   get(name: string, context: CallContext): Promise<ExportedTopic>;
@@ -37,9 +43,12 @@ export interface ExportCatalog {
 }
 
 export interface FeedOptions {
-  /** Only these records. */
+  /** Restricts the feed to these records. */
   readonly seqs?: SeqRange;
-  /** Hears of records that were never exported, or whose object is missing or damaged. Without it they fail the feed. */
+  /**
+   * Is called for records that were never exported, or whose object is missing or damaged. Without this callback such
+   * records fail the feed.
+   */
   readonly onGap?: (gap: SeqRange, cause: LogboomError) => void;
 }
 
@@ -48,9 +57,10 @@ export interface ArchivedShard extends SeqRange {
   readonly shard: number;
   readonly epoch: number;
   /**
-   * Batches in the stored form, by seq, a few MiB of text at a time. A filter and erasures leave holes between batches.
+   * Yields batches in the stored form, by seq, a few MiB of text at a time. A filter and erasures leave holes between
+   * batches.
    *
-   * @param time only narrows the feed: what cannot have an event time in it may be left out
+   * @param time only narrows the feed: pieces that cannot have an event time in it may be left out
    * @throws LogboomError ARCHIVE_INCOMPLETE, ARCHIVE_CORRUPT, ARCHIVE_UNAVAILABLE, ARCHIVE_REFUSED
    */
   batches(time?: TimeRange, options?: FeedOptions): AsyncIterable<readonly Batch[]>;
@@ -58,13 +68,13 @@ export interface ArchivedShard extends SeqRange {
 
 export interface Archive {
   readonly topic: string;
-  /** The export's; '' when the archive has every record as it was appended. */
+  /** The export's filter, which is empty if the archive has every record as it was appended. */
   readonly filter: string;
-  /** Those of earlier topics of the same name come first, so a shard's number may repeat. */
+  /** The shards of earlier topics of the same name come first, so a shard's number may repeat. */
   readonly shards: readonly ArchivedShard[];
 }
 
-/** What SQL reads archives through. */
+/** The interface through which SQL reads archives. */
 export interface Archives {
   /**
    * Checks that the caller may read the export's topic. Reading ends with `context.signal`.

@@ -7,14 +7,14 @@ import { definitionSchema, shardStateSchema } from './state.js';
 const shardOrderSchema = z.object({
   stream: z.string(),
   state: shardStateSchema,
-  /** A flush waits for the records below it. */
+  /** A flush waits for the records below this position. */
   until: positionSchema.optional(),
 });
 
-/** `export-shards`: the leader begins what is due, and reports at once. */
+/** The request of `export-shards`. The leader starts any work that is due, and reports without waiting for it. */
 export const orderSchema = z.object({
   partition: z.int().min(0),
-  /** The reports are linearizable, which wakes a partition that is quiesced. */
+  /** If set, the reports are linearizable, which wakes a partition that is quiesced. */
   isConfirmed: z.boolean(),
   tableEpoch: z.int(),
   definition: definitionSchema,
@@ -31,13 +31,16 @@ const factsSchema = z.object({
 });
 
 export const reportSchema = z.object({
-  /** Missing if the stream does not exist. */
+  /** This field is missing if the stream does not exist. */
   facts: factsSchema.optional(),
-  /** Of the last attempt, with the number of attempts that have failed in a row. */
+  /** The error of the last attempt, with the number of attempts that have failed in a row. */
   failure: z.object({ message: z.string(), count: z.int() }).optional(),
 });
 
-/** `export-step`: stores `state`, if its revision follows the stored one. The answer says whether it did. */
+/**
+ * The request of `export-step`, which stores `state` if its revision follows the stored one. The response says whether
+ * it was stored.
+ */
 export const stepSchema = z.object({ name: z.string(), id: z.int(), stream: z.string(), state: shardStateSchema });
 
 export type Order = z.infer<typeof orderSchema>;

@@ -1,4 +1,4 @@
-/** What exports need of the world outside the node. The simulator has its own. */
+/** The interfaces of exports to workers, stores and the file system. The simulator has its own implementations. */
 import type { ObjectStoreLocation } from '../../../core/object-store/location.js';
 import type { OpeningOptions } from '../../../core/object-store/open.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
@@ -8,6 +8,6 @@ export interface ExportPorts {
   readonly writers: FileWriters;
   /** @throws ObjectStoreError */
   readonly openStore: (location: ObjectStoreLocation, options: OpeningOptions) => Promise<ObjectStore>;
-  /** Whether the last part of the path is a symbolic link; false if there is nothing. */
+  /** Returns whether the last part of the path is a symbolic link, and false if it does not exist. */
   readonly isLink: (path: string) => Promise<boolean>;
 }

@@ -13,13 +13,13 @@ export const specSchema = z.object({
 });
 
 export const definitionSchema = z.object({
-  /** Tells it from an earlier export of the same name. */
+  /** The id distinguishes this export from an earlier one of the same name. */
   id: z.int(),
-  /** What the marker at its location says: its own id, or that of the export whose objects it has adopted. */
+  /** The id in the location's marker: the export's own, or that of the export whose objects it has adopted. */
   markerId: z.int(),
   name: z.string(),
   topic: z.string(),
-  /** As it was given. Each node resolves it against its own `export.allowedLocations`. */
+  /** The location as the user wrote it. Each node resolves it against its own `export.allowedLocations`. */
   location: z.string(),
   spec: specSchema,
   fileBytes: z.int(),
@@ -27,7 +27,7 @@ export const definitionSchema = z.object({
   holdBytes: z.int(),
   isPaused: z.boolean(),
   createdUnixMs: z.int(),
-  /** `Progress.tableEpoch` of a shard that has none yet; 0 if it has adopted objects. */
+  /** The initial `tableEpoch` of each shard's progress, or 0 if the export has adopted objects. */
   tableEpoch: z.int(),
 });
 
@@ -41,28 +41,31 @@ const undoneSchema = gapSchema.required();
 const intentSchema = z.object({
   toSeq: z.int(),
   name: z.string(),
-  /** 0 if the filter has left no row, so that there is no data object; missing if that is not known. */
+  /** The size is 0 if the filter has left no row, so that there is no data object. It is missing if unknown. */
   bytes: z.int().optional(),
 });
 
 export const progressSchema = z.object({
-  /** Rises with every step, so that of two writers only one takes it. */
+  /** The revision rises with every step, so that only one of two racing writers succeeds. */
   revision: z.int(),
-  /** The epoch of `@groups` in which the position is known to be the end of what the store has. A restore gives another. */
+  /**
+   * The epoch of `@groups` in which the position is known to be the end of the stored objects. A restore changes the
+   * epoch.
+   */
   tableEpoch: z.int(),
   intent: intentSchema.optional(),
   objects: z.int(),
   objectBytes: z.int(),
   lastObject: z.string(),
   lostRecords: z.int(),
-  /** The newest, oldest first. */
+  /** The most recent gaps, oldest first. */
   gaps: z.array(gapSchema).readonly(),
-  /** The newest, oldest first. From feature level 3 on. */
+  /** The most recent undone ranges, oldest first. They are stored from feature level 3 on. */
   undone: z.array(undoneSchema).readonly().optional(),
 });
 
 export const shardStateSchema = z.object({
-  /** The first record that is not exported. Missing for a shard that the topic has gained: it begins at 0. */
+  /** The first record that is not exported. A shard that was added to the topic later has no position, and begins at 0. */
   position: positionSchema.optional(),
   progress: progressSchema,
 });
@@ -95,7 +98,7 @@ export function withGap(progress: Progress, gap: Gap): Progress {
   return { ...progress, gaps: gaps.slice(-gapsKept), lostRecords };
 }
 
-/** What is known of an epoch is replaced, unless it is the same. */
+/** A new range replaces the known range of its epoch, unless the two are equal. */
 export function withUndone(progress: Progress, found: readonly Undone[]): Progress {
   const known = progress.undone ?? [];
   const added = found.filter(

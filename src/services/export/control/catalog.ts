@@ -1,4 +1,4 @@
-/** Tells the reader of archives, on any node, which exports there are and how far they have got. */
+/** Lets archive readers on any node look up the exports and their progress. */
 import { z } from 'zod';
 import type { CallContext } from '../../../server/api/common/context.js';
 import { secondFeatureLevel } from '../../../lib/base/feature-level.js';
@@ -89,7 +89,7 @@ export class Catalog implements ExportCatalog {
   }
 }
 
-/** Of a topic that is deleted, or does not answer, the stored positions count. */
+/** The stored positions apply if the topic is deleted, or its leaders do not respond. */
 function entryOf({ definition, shards }: Survey): Entry {
   return {
     definition,

@@ -1,4 +1,7 @@
-/** Creates an export: checks it, has the other nodes look at its location, claims that, and stores the export. */
+/**
+ * Creates an export: validates it, has the other nodes check its location, claims the location, and stores the
+ * definition.
+ */
 import { z } from 'zod';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -38,7 +41,7 @@ export class Creation {
     this.#serveCheck('trial');
   }
 
-  /** The answer is the problem as text, and empty if there is none. */
+  /** The response is the problem as text, and empty if there is none. */
   #serveCheck(kind: MarkerKind): void {
     const { peers, places } = this.#parts;
     peers.handle(checkCalls[kind], {
@@ -93,7 +96,7 @@ export class Creation {
     });
   }
 
-  /** A node that does not answer is no obstacle: it reads the marker too before it writes. */
+  /** A node that does not respond is skipped. That is safe, because every node reads the marker before it writes. */
   async #checkOtherNodes(
     call: string,
     check: z.infer<typeof checkSchema>,

@@ -1,4 +1,7 @@
-/** The coordinator's rounds: it surveys every export, which also keeps them going, and reports lag as metrics. */
+/**
+ * The coordinator's loop. It polls the shards of every export, which also triggers their work, and reports lag as
+ * metrics.
+ */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Gauge, MetricLabels } from '../../../lib/base/ports/metrics.js';
@@ -23,7 +26,7 @@ interface Driven {
 
 export class Driver {
   readonly #parts: DriverParts;
-  /** By id. */
+  /** The key is the export's id. */
   readonly #driven = new Map<number, Driven>();
   readonly #gauges: Readonly<Record<'records' | 'seconds' | 'lost' | 'failing' | 'paused', Gauge>>;
 
@@ -51,12 +54,12 @@ export class Driver {
     };
   }
 
-  /** As of the last round. */
+  /** The descriptions from the last round. */
   get descriptions(): Description[] {
     return [...this.#driven.values()].flatMap(({ newest }) => newest ?? []);
   }
 
-  /** It confirms no leader, and without exports it sends nothing. So it keeps no partition from quiescing. */
+  /** A round confirms no leader, and without exports it sends nothing. So it keeps no partition from quiescing. */
   async round(): Promise<void> {
     const { table, isCoordinator, environment } = this.#parts;
     try {
@@ -73,7 +76,7 @@ export class Driver {
     }
   }
 
-  /** No round waits for it: a partition without a leader holds up only the exports that have a shard there. */
+  /** No round awaits this method, so a partition without a leader holds up only the exports that have a shard there. */
   async #drive(state: GroupsState, { id, name, topic }: Definition): Promise<void> {
     const { poller, environment, signal } = this.#parts;
     const driven: Driven = this.#driven.get(id) ?? { labels: { export: name, topic }, isBusy: false };

@@ -1,6 +1,6 @@
 /**
- * Exports as entries of `@groups`. Each is a consumer group that no request can name. Its positions are the group's checkpoints,
- * so retention waits for an export just as it does for a group.
+ * Stores exports as entries of `@groups`. Each is a consumer group that no request can name. Its positions are the
+ * group's checkpoints, so retention waits for an export just as it does for a group.
  */
 import type { Edits } from '../../../server/api/streams/system-table.js';
 import { LogboomError } from '../../../lib/base/errors.js';
@@ -19,7 +19,7 @@ export function definitionOf({ entries }: GroupsState, name: string): Definition
   return definition as Definition | undefined;
 }
 
-/** Ascending by name. */
+/** Returns the definitions sorted by name. */
 export function definitionsOf({ entries }: Pick<GroupsState, 'entries'>): Definition[] {
   return [...entries.exportGroups].sort().flatMap((group) => [...entries.group(group).export.values()] as Definition[]);
 }
@@ -33,7 +33,7 @@ export function stateOf({ entries }: GroupsState, definition: Definition, stream
   };
 }
 
-/** The shards that have a position, and those below them. */
+/** Counts the shards up to the highest one that has a position. */
 export function knownShardCount({ entries }: GroupsState, { name }: Definition): number {
   return 1 + Math.max(0, ...[...entries.group(exportGroupOf(name)).checkpoint.keys()].map(shardIndexOf));
 }
@@ -56,7 +56,7 @@ export const definitionEdit = (definition: Definition): [string, Value] => [
   definition,
 ];
 
-/** @param starts by shard */
+/** @param starts is indexed by shard */
 export function creationEdits(definition: Definition, starts: readonly Position[]): Edits<Value> {
   const { name, topic, holdBytes, createdUnixMs: timeMs } = definition;
   const group = exportGroupOf(name);
@@ -67,14 +67,14 @@ export function creationEdits(definition: Definition, starts: readonly Position[
   return edits;
 }
 
-/** All at once: an export that had lost only its positions would begin again. */
+/** Deletes all entries in one change, because an export that had lost only its positions would begin again. */
 export function deletionEdits({ entries }: GroupsState, name: string): Edits<Value> {
   const group = exportGroupOf(name);
   const keys = kinds.flatMap((kind) => [...entries.group(group)[kind].keys()].map((each) => keyOf(kind, each, group)));
   return new Map(keys.map((key) => [key, undefined]));
 }
 
-/** None if the step is refused. */
+/** Returns no edits if the step is refused. */
 export function stepEdits(table: GroupsState, { name, id, stream, state }: Step, timeMs: number): Edits<Value> {
   const edits = new Map<string, Value>();
   const definition = definitionOf(table, name);

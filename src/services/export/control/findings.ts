@@ -1,9 +1,9 @@
-/** What `logboom status` says about exports. docs/reference/api.md describes the codes. */
+/** The findings of `logboom status` about exports. docs/reference/api.md describes the codes. */
 import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
 import { plural } from '../../../lib/base/format.js';
 import type { Description } from './survey.js';
 
-/** Beyond the age at which a file is due. */
+/** An export lags once it is this far past the age at which a file is due. */
 const lagToleranceMs = 5 * 60_000;
 const gapShownMs = 24 * 3_600_000;
 

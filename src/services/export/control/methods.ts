@@ -58,7 +58,7 @@ export class OperatorMethods implements ServiceMethods<'ExportService'> {
   async createExport({ definition, ...how }: RequestOf<'CreateExport'>, context: CallContext): Promise<Summary> {
     if (definition === undefined) throw invalid('definition', 'is missing');
     const wanted = wantedOf(definition);
-    // It copies the records to where others can read them, and its hold uses disk space.
+    // An export copies the records to where others can read them, and its hold uses disk space.
     requireOnTopics(context.caller, [wanted.topic], 'read');
     requireOnTopics(context.caller, [wanted.topic], 'admin');
     requireFeatureLevel('an export', secondFeatureLevel, this.#parts.featureLevel());
@@ -140,7 +140,7 @@ export class OperatorMethods implements ServiceMethods<'ExportService'> {
     return this.#summary(name, context);
   }
 
-  /** After a change. It must not fail with NOT_LEADER, which says that nothing was changed. */
+  /** Builds the response to a change. It must not fail with NOT_LEADER, which would mean that nothing was changed. */
   async #summary(name: string, { signal, caller }: CallContext): Promise<Summary> {
     const table = await this.#parts.table.readApplied();
     requireVisible(table, name, caller);

@@ -1,4 +1,4 @@
-/** Sends the leaders of an export's shards their orders, and makes the export's description of what they report. */
+/** Polls the leaders of an export's shards, and builds the export's description from their reports. */
 import { setMaxListeners } from 'node:events';
 import type { Router } from '../../../server/api/common/routing.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -15,21 +15,21 @@ import { definitionMessage } from './definition.js';
 import { definitionOf, knownShardCount, stateOf } from './export-table.js';
 
 export interface SurveyedShard extends ShardOrder, Report {
-  /** Why its leader did not answer. */
+  /** The reason why the shard's leader did not respond. */
   readonly silence?: string;
 }
 
 export interface Survey {
   readonly definition: Definition;
   readonly tableEpoch: number;
-  /** By shard. Those that an earlier topic of the same name had are among them. */
+  /** The list is indexed by shard, and includes the shards of an earlier topic with the same name. */
   readonly shards: readonly SurveyedShard[];
 }
 
 export interface SurveyOptions {
   readonly signal: AbortSignal;
   readonly isConfirmed?: boolean;
-  /** By shard: what a flush waits for. */
+  /** The positions that a flush waits for, indexed by shard. */
   readonly until?: readonly (Position | undefined)[];
 }
 
@@ -42,7 +42,7 @@ export class ShardPoller {
     this.#order = order;
   }
 
-  /** Undefined if there is no such export. */
+  /** Returns undefined if there is no such export. */
   async survey(table: GroupsState, name: string, options: SurveyOptions): Promise<Survey | undefined> {
     const definition = definitionOf(table, name);
     if (definition === undefined) return undefined;
@@ -86,11 +86,11 @@ export class ShardPoller {
   }
 }
 
-/** In the stream as it is now; as it is stored if nothing is known of the stream. */
+/** Returns the export's position in the present stream, or the stored position if nothing is known of the stream. */
 export const nextSeqOf = ({ facts, state }: SurveyedShard): number =>
   (facts === undefined ? state.position?.seq : seqIn(facts, state.position)) ?? 0;
 
-/** With the gap that an export which is paused, or cannot reach its store, has yet to store. */
+/** Adds the gap that an export has not stored yet because it is paused, or cannot reach its store. */
 function progressOf(shard: SurveyedShard, tableEpoch: number, nowMs: number): Progress {
   const { facts, state } = shard;
   if (facts === undefined || needsRecovery(state, facts.epoch, tableEpoch)) return state.progress;

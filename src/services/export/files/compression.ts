@@ -11,9 +11,9 @@ interface Compression {
   readonly decompress: (bytes: Uint8Array, contentBytes: number) => Uint8Array;
 }
 
-/** Native code, which only an export that uses it has to load. */
+/** Snappy is native code, so it is loaded only when an export uses it. */
 const snappy = (): typeof Snappy => createRequire(import.meta.url)('snappy') as typeof Snappy;
-/** The last of zlib's quick levels. */
+/** This is the highest of zlib's fast levels. */
 const gzipLevel = 3;
 
 export const compressions: Readonly<Record<FileCompression, Compression>> = {

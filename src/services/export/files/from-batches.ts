@@ -8,7 +8,7 @@ import { exactPairsOf, pairsOf, StoredPairs, type Pairs } from './pairs.js';
 import type { RowToWrite } from './rows.js';
 import type { FileSpec } from './types.js';
 
-/** What a row costs beside its text. */
+/** The memory overhead of a row. */
 const rowBytes = 64;
 const noFields: readonly string[] = [];
 
@@ -17,13 +17,16 @@ export const queryOfFilter = (filter: string): string => (/^\s*(?:[|!]|$)/.test(
 
 export interface Rows {
   readonly rows: RowToWrite[];
-  /** The first record that was not looked at. */
+  /** The first record that was not processed. */
   readonly toSeq: number;
-  /** Of the record before that one. */
+  /** The append time of the last processed record. */
   readonly lastAppendMs: number;
 }
 
-/** The rows of the range, or as few as reach `bytesMax`: labels that a batch holds once are repeated in every row. */
+/**
+ * Returns the rows of the range, but stops at `bytesMax`, because labels that a batch holds once are repeated in every
+ * row.
+ */
 export function rowsOf(
   spec: FileSpec,
   topic: string,
@@ -48,7 +51,7 @@ export function rowsOf(
       for (const field of row.fields) bytes += 8 + (field?.length ?? 0);
       if (bytes >= bytesMax) return { rows, toSeq, lastAppendMs };
     }
-    // The reader has passed over the erased records at the end of the batch.
+    // The reader has skipped the erased records at the end of the batch.
     toSeq = Math.max(toSeq, Math.min(range.toSeq, batch.firstSeq + batch.recordCount));
   }
   return { rows, toSeq, lastAppendMs };
@@ -78,7 +81,7 @@ class RowMaker {
       query.type === 'log' && query.stages.some(({ type }) => ['drop', 'keep', 'label-format'].includes(type));
   }
 
-  /** Of the record that the reader stands at; undefined when the filter leaves it out. */
+  /** Returns the row of the reader's current record, or undefined if the filter drops it. */
   row(appendTimeMs: number): RowToWrite | undefined {
     const { reader } = this;
     const entry = this.#pipeline?.run(reader);
@@ -116,7 +119,10 @@ class RowMaker {
   }
 }
 
-/** As a search shows them, without the two that a search adds. What parsers extracted counts as attributes. */
+/**
+ * Returns the labels and attributes as a search shows them, without the two that a search adds. Parsed fields count as
+ * attributes.
+ */
 function shownPairs(entry: Entry): [Pairs, Pairs] {
   const { labels, attributes, parsed } = entry.fields();
   const added = entry.record.attributes().has(detectedLevelLabel) ? '' : detectedLevelLabel;

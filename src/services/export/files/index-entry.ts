@@ -7,12 +7,15 @@ import type { PieceLayout } from './rows.js';
 export const indexVersion = 1;
 export const entryBytesMax = 64 * 1024 * 1024;
 
-/** Pieces follow each other without a hole. One whose records are all erased or left out by the filter has no rows and no bytes. */
+/**
+ * A part of a data object that can be decoded on its own. Pieces follow each other without a hole. One whose records
+ * are all erased or left out by the filter has no rows and no bytes.
+ */
 export interface Piece extends SeqRange, PieceLayout {
   readonly offset: number;
   readonly bytes: number;
   readonly crc32: number;
-  /** Of the last record of the range, whether or not it is a row. */
+  /** The append time of the last record of the range, whether or not it is a row. */
   readonly lastAppendMs: number;
   /** The least and the greatest event time of its rows, as decimal text. */
   readonly minNanos: string;
@@ -32,7 +35,7 @@ export function encodeIndexEntry(entry: IndexEntry): { readonly bytes: Uint8Arra
   return { bytes, checksum: crc32(bytes) };
 }
 
-/** Undefined when the bytes fail the checksum. */
+/** Returns undefined when the bytes fail the checksum. */
 export function decodeIndexEntry(bytes: Uint8Array, checksum: number): IndexEntry | undefined {
   return crc32(bytes) === checksum ? (JSON.parse(new TextDecoder().decode(bytes)) as IndexEntry) : undefined;
 }

@@ -1,4 +1,4 @@
-/** Labels and attributes between their stored form, a list of keys and values, and JSON. */
+/** Converts labels and attributes between their stored form, a list of keys and values, and JSON. */
 import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 import { readAttributes } from '../../../lib/records/reader.js';
 import { writeAttributes } from '../../../lib/records/writer.js';
@@ -8,7 +8,7 @@ type Pair = readonly [key: string, value: string];
 
 export interface Pairs {
   readonly list: readonly Pair[];
-  /** An object; of a key that is repeated it has the first value. */
+  /** The pairs as a JSON object, which keeps the first value of a repeated key. */
   readonly json: string;
   /** Whether parsing `json` gives the list back. JavaScript moves keys that are whole numbers to the front. */
   readonly isExact: boolean;
@@ -31,11 +31,11 @@ export const exactPairsOf = (labels: Pairs, attributes: Pairs): string | null =>
 
 const noPairs = pairsOf([]);
 
-/** Remembers the pairs of one piece: most records repeat those of others. */
+/** Caches the pairs of one piece: most records repeat those of others. */
 export class StoredPairs {
   readonly #known = new Map<string, Pairs>();
 
-  /** Of the fields of a Record or a LabelSet in `bytes[start, end)`. */
+  /** Decodes the fields of a Record or a LabelSet in `bytes[start, end)`. */
   read(bytes: Buffer, start: number, end: number): Pairs {
     if (start === end) return noPairs;
     const key = bytes.toString('latin1', start, end);
@@ -51,7 +51,7 @@ export class StoredPairs {
 
 const knownMax = 1024;
 
-/** The way back: the stored fields for a row's labels and attributes. Equal labels mostly get the same object. */
+/** Encodes a row's labels and attributes in their stored form. Equal labels mostly get the same object. */
 export class PairEncoder {
   readonly #known = new Map<string, Uint8Array>();
   readonly #scratch = new ByteBuffer(1024);

@@ -1,4 +1,4 @@
-/** Parquet, through hyparquet: a piece is a row group. */
+/** Writes and reads Parquet with hyparquet. A piece is a row group. */
 import { isUtf8 } from 'node:buffer';
 import { parquetRead } from 'hyparquet';
 import type { ColumnChunk, CompressionCodec, RowGroup, SchemaElement } from 'hyparquet';
@@ -13,7 +13,7 @@ import type { FileSpec } from './types.js';
 type ColumnName = (typeof fixedColumns)[number];
 type ColumnType = Omit<SchemaElement, 'name'>;
 
-/** `PAR1`. */
+/** The length of `PAR1`. */
 const magicBytes = 4;
 const codecs = { none: 'UNCOMPRESSED', gzip: 'GZIP', zstd: 'ZSTD', snappy: 'SNAPPY' } as const;
 
@@ -37,7 +37,7 @@ const types: Record<ColumnName, ColumnType> = {
   exact_pairs: { ...text, repetition_type: 'OPTIONAL' },
 };
 
-/** @param isPhysical without what the values mean, so that the library converts none of them */
+/** @param isPhysical omits the logical types, so that the library converts no values */
 function schemaOf(fields: readonly string[], isPhysical: boolean): SchemaElement[] {
   const columns = [
     ...fixedColumns.map((name): SchemaElement => ({ name, repetition_type: 'REQUIRED', ...types[name] })),
@@ -95,7 +95,7 @@ function columnsOf(rows: readonly RowToWrite[], shard: number, fields: readonly 
   return columns.map((column) => ({ ...column, offsetIndex: false, statistics: false }));
 }
 
-/** Readers skip row groups by them. The library finds them for values of any type, which takes far longer. */
+/** Readers use statistics to skip row groups. The library's generic code takes far longer to compute them. */
 function addStatistics({ columns }: RowGroup, sources: readonly ColumnSource[]): void {
   sources.forEach(({ data }, index) => {
     const chunk = columns[index]?.meta_data;
@@ -105,7 +105,7 @@ function addStatistics({ columns }: RowGroup, sources: readonly ColumnSource[]):
   });
 }
 
-/** The row group as it is when its bytes are so much further on in the file. */
+/** Returns the row group with its file offsets shifted by `by`. */
 function moved(group: RowGroup, by: bigint): RowGroup {
   const columns = group.columns.map(({ file_offset, meta_data }): ColumnChunk => {
     if (meta_data === undefined) return { file_offset };
@@ -119,7 +119,10 @@ function moved(group: RowGroup, by: bigint): RowGroup {
   return { ...group, columns };
 }
 
-/** The values of the columns that a record is made of, as Parquet stores them. A piece needs no footer: the index has its layout. */
+/**
+ * Reads the values of the columns that a record is made of, as Parquet stores them. A piece needs no footer: the index
+ * has its layout.
+ */
 async function readColumns(
   bytes: Buffer,
   { rows, sizes }: PieceLayout,
@@ -138,7 +141,7 @@ async function readColumns(
   const group = { columns, total_byte_size: offset, num_rows: BigInt(rows) };
   const names = fixedColumns.filter((name) => name !== 'shard' && name !== 'time');
   const values = new Map<string, unknown[]>(names.map((name) => [name, new Array<unknown>(rows)]));
-  // Text but for the line is decoded by the library, once for each entry of a dictionary.
+  // All text except the line is decoded by the library, once for each entry of a dictionary.
   const isText = ({ name }: SchemaElement): boolean => ['labels', 'attributes', 'exact_pairs'].includes(name);
   const schema = schemaOf([], true).map((column) => (isText(column) ? { ...column, ...text } : column));
   await parquetRead({
@@ -160,7 +163,7 @@ export const parquet: RowFormat = {
     const output = new ByteWriter();
     const writer = writerOf(spec, output, schemaOf(spec.fields, true));
     const columnData = columnsOf(rows, shard, spec.fields);
-    // It answers a promise only for a writer that flushes.
+    // `write` returns a promise only for a writer that flushes.
     void writer.write({ columnData, rowGroupSize: rows.length });
     const [group] = writer.row_groups as [RowGroup];
     addStatistics(group, columnData);

@@ -1,4 +1,4 @@
-/** A record as a row of a file: what all formats have in common. */
+/** The row model that all file formats share. */
 import type { FileSpec } from './types.js';
 
 /** The columns that every file has, in this order. The export's fields follow them. */
@@ -21,10 +21,13 @@ export interface Row {
   /** The record's own timestamp. */
   readonly nanos: bigint | null;
   readonly line: Buffer;
-  /** JSON objects. */
+  /** `labels` and `attributes` are JSON objects. */
   readonly labels: string;
   readonly attributes: string;
-  /** `[labels, attributes]` as JSON lists of `[key, value]`, where the objects cannot say what the record has. */
+  /**
+   * The text of `[labels, attributes]` as JSON lists of `[key, value]`. It is set only if the objects cannot represent
+   * the record exactly.
+   */
   readonly exactPairs: string | null;
 }
 
@@ -32,17 +35,17 @@ export interface RowToWrite extends Row {
   readonly fields: readonly (string | null)[];
 }
 
-/** Where a format's bytes for some rows are, as far as its reader needs to know. */
+/** The layout that a format needs to decode a piece. */
 export interface PieceLayout {
   readonly rows: number;
-  /** Parquet: the bytes of each fixed column's chunk. CSV and JSON: one number, the bytes of the text. */
+  /** Parquet has the size of each fixed column's chunk. CSV and JSON have one number, the size of the text. */
   readonly sizes: readonly number[];
 }
 
 export interface EncodedRows {
   readonly bytes: Uint8Array;
   readonly sizes: readonly number[];
-  /** What `frame` needs to know of the piece. */
+  /** The piece's metadata for `frame`. */
   readonly summary?: unknown;
 }
 
@@ -58,5 +61,5 @@ export interface RowFormat {
 
 export const eventNanos = (row: Row): bigint => row.nanos ?? BigInt(row.appendTimeMs) * 1_000_000n;
 
-/** Rounded down, also before 1970. */
+/** Rounds down, even before 1970. */
 export const microsOf = (nanos: bigint): bigint => (nanos < 0n ? nanos - 999n : nanos) / 1000n;

@@ -1,4 +1,7 @@
-/** Which epochs of which shards have objects at a location, as its index shows. It remembers more than the streams do. */
+/**
+ * Finds in a location's index which epochs of which shards have objects. The index has epochs that the streams no
+ * longer know.
+ */
 import { isObjectStoreError, type ObjectStore } from '../../../core/object-store/index.js';
 import type { StreamFork } from '../../../core/streams/index.js';
 import { decodeIndexEntry, entryBytesMax } from './index-entry.js';
@@ -24,7 +27,7 @@ export const epochsOf = ({ epoch, forks }: Lineage): number[] => [...forks.map((
 export const areRelated = (one: Lineage, other: Lineage): boolean =>
   epochsOf(one).some((epoch) => epochsOf(other).includes(epoch));
 
-/** Those that end above `seq`, ascending by their ends. */
+/** Yields the index entries that end above `seq`, ascending by their ends. */
 export async function* entriesFrom(
   store: ObjectStore,
   history: ShardEpoch,
@@ -44,7 +47,8 @@ export async function* entriesFrom(
 }
 
 /**
- * The histories of the shards from `fromShard` up to, but not including, `toShard`. It costs one listing for each, and one more.
+ * Returns the histories of the shards from `fromShard` up to, but not including, `toShard`. It costs one listing for
+ * each, and one more.
  *
  * @param known epochs to leave out
  */
@@ -60,7 +64,7 @@ export async function otherHistories(
     if (first === undefined) return histories;
     const found = parseIndexPrefix(first.name);
     if (found !== undefined && found.shard >= toShard) return histories;
-    // `z` sorts after every digit, so the next listing begins behind this history.
+    // `z` sorts after every digit, so the next listing begins after this history.
     const behind = found === undefined ? '' : `${indexPrefix(found)}z`;
     after = behind > first.name ? behind : first.name;
     if (found !== undefined && behind > first.name && !known.includes(found.epoch))
@@ -72,7 +76,7 @@ function unlessDamaged(error: unknown): undefined {
   if (!isObjectStoreError(error) || !['NOT_FOUND', 'CORRUPT', 'TOO_LARGE'].includes(error.code)) throw error;
 }
 
-/** Every entry tells them, so a damaged one is passed over. */
+/** Every entry lists the forks, so a damaged entry is skipped. */
 export async function storedForks(
   store: ObjectStore,
   history: ShardEpoch,

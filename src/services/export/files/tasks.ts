@@ -1,4 +1,4 @@
-/** What worker threads do for exports. No task leaves anything in its thread. */
+/** The worker tasks of exports. No task keeps state in its thread. */
 import { crc32 } from 'node:zlib';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
@@ -18,7 +18,7 @@ const fieldNameLengthMax = 128;
 /** Readers make columns of the prefixes too. */
 const takenNames = [...fixedColumns, 'date', 'hour'];
 
-/** Loaded late: most threads only search. */
+/** The formats are loaded lazily, because most threads only search. */
 async function formatOf({ format }: FileSpec): Promise<RowFormat> {
   if (format === 'parquet') return (await import('./parquet.js')).parquet;
   return (await import('./text.js'))[format === 'csv' ? 'csv' : 'jsonLines'];
@@ -60,7 +60,7 @@ interface EncodeInput {
   readonly shard: number;
   readonly batches: PackedBatches;
   readonly range: SeqRange;
-  /** Of text. The piece ends before the range does when it has so much. */
+  /** The piece ends early once it has this much text. */
   readonly bytesMax: number;
 }
 
@@ -104,11 +104,11 @@ interface DecodeInput {
   readonly spec: FileSpec;
   readonly piece: Piece;
   readonly bytes: Uint8Array;
-  /** Rows outside of it are left out. */
+  /** Rows outside this range are left out. */
   readonly range: SeqRange;
 }
 
-/** Answers undefined for bytes that fail the piece's checksum. */
+/** Returns undefined for bytes that fail the piece's checksum. */
 export const decodeTask: Task<DecodeInput, PackedBatches | undefined> = {
   name: 'decode-piece',
   async run({ spec, piece, bytes, range }) {

@@ -1,4 +1,4 @@
-/** CSV and JSON lines: a piece is whole rows, compressed on their own. */
+/** Writes and reads CSV and JSON lines. A piece has whole rows, and is compressed on its own. */
 import { isUtf8 } from 'node:buffer';
 import { spreadsheetSafe } from '../../../lib/base/format.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
@@ -9,7 +9,7 @@ import type { FileSpec } from './types.js';
 
 interface TextFormat {
   header(spec: FileSpec): string;
-  /** With its line ending. */
+  /** The result includes the line ending. */
   write(row: RowToWrite, shard: number, spec: FileSpec): string;
   read(text: string, spec: FileSpec): Row[];
 }
@@ -31,7 +31,7 @@ function formatOf(format: TextFormat): RowFormat {
   };
 }
 
-/** Formats times as RFC 3339 with microseconds. Most follow one of the same second. */
+/** Formats times as RFC 3339 with microseconds. The text of the last second is cached, because most times repeat it. */
 function timeWriter(): (micros: bigint) => string {
   let second = { start: 0n, text: '1970-01-01T00:00:00.' };
   return (micros) => {
@@ -54,7 +54,7 @@ function cell(text: string | null, { allowsFormulas }: FileSpec): string {
   return `"${(allowsFormulas ? text : spreadsheetSafe(text)).replaceAll('"', '""')}"`;
 }
 
-/** Of CSV as it is written here; an empty cell without quotes is null. */
+/** Parses only the CSV that this module writes. An empty cell without quotes is null. */
 function* csvRows(text: string): Generator<(string | null)[]> {
   let cells: (string | null)[] = [];
   for (let at = 0; at < text.length;) {
@@ -78,7 +78,7 @@ function* csvRows(text: string): Generator<(string | null)[]> {
 export const csv = formatOf({
   header: ({ fields }) => `${[...fixedColumns, ...fields].join(',')}\r\n`,
   write(row, shard, spec) {
-    // Not base64, which may begin with a `+`.
+    // The bytes are in hex, because base64 may begin with a `+`, as a spreadsheet formula does.
     const bytes = isUtf8(row.line) ? '' : row.line.toString('hex');
     let text = `${shard},${row.seq},${timeOf(row)},${row.nanos ?? ''},${appendTimeOf(row)},`;
     text += `${cell(row.line.toString(), spec)},${bytes},${cell(row.labels, spec)},${cell(row.attributes, spec)},`;
@@ -130,7 +130,7 @@ export const jsonLines = formatOf({
       .split('\n')
       .map((line) => {
         const row = JSON.parse(line) as JsonRow;
-        // JSON.parse rounds it. The key comes before any text of the record.
+        // JSON.parse would round this number. The key comes before any text of the record.
         const nanos = /"time_unix_nanos":(-?\d+)?/.exec(line)?.[1];
         return {
           seq: row.seq,

@@ -9,7 +9,7 @@ import type { Row } from './rows.js';
 
 /** A page that takes a part of a batch decompresses all of it. */
 const batchBytesMax = 256 * 1024;
-/** Less is not worth compressing. */
+/** A smaller batch is not worth compressing. */
 const compressedBytesMin = 1024;
 
 /** A batch has rows of consecutive seqs and one append time. */

@@ -1,11 +1,17 @@
-/** What an export's files hold, and the port through which they are written. docs/formats/export.md has the formats. */
+/**
+ * The specification of an export's files, and the port through which they are written. docs/formats/export.md has the
+ * formats.
+ */
 import type { Batch, SeqRange } from '../../query/common/records.js';
 import type { StreamFork } from '../../../core/streams/index.js';
 
 export type FileFormat = 'parquet' | 'csv' | 'json';
 export type FileCompression = 'none' | 'gzip' | 'zstd' | 'snappy';
 
-/** The part of an export's definition that shapes its files. Plain data, which never changes once an object is stored. */
+/**
+ * The part of an export's definition that shapes its files. It is plain data, which never changes once an object is
+ * stored.
+ */
 export interface FileSpec {
   readonly format: FileFormat;
   readonly compression: FileCompression;
@@ -24,33 +30,33 @@ export interface FileShard {
   readonly topic: string;
   readonly shard: number;
   readonly epoch: number;
-  /** Of the StreamView. With them the archive reaches back over a restore. */
+  /** The stream's forks, which let the archive reach back across a restore. */
   readonly forks?: readonly StreamFork[] | undefined;
 }
 
-/** As `ObjectStore.putIfAbsent` takes it. */
+/** The arguments of `ObjectStore.putIfAbsent`. */
 export interface ObjectToPut {
   readonly name: string;
   readonly parts: readonly Uint8Array[];
 }
 
 export interface FinishedFile extends SeqRange {
-  /** Fewer than the range has when a filter left records out, or some are erased. */
+  /** There are fewer rows than seqs if records were filtered out or erased. */
   readonly rows: number;
-  /** Of the data object. */
+  /** The size of the data object. */
   readonly bytes: number;
   /**
-   * To be put if absent, one after the other: the index entry, then the data object. A range without rows has only the first.
-   * `exists` is success, also when another writer's bytes for the same name differ.
+   * The objects to put if absent, in this order: the index entry, then the data object. A range without rows has only
+   * the first. `exists` is success, even if another writer's bytes for the same name differ.
    */
   readonly objects: readonly ObjectToPut[];
 }
 
-/** Encodes one range of one shard, in memory. One call at a time; a writer that has thrown is dropped. */
+/** Encodes one range of one shard, in memory. Calls must not overlap, and a writer that has thrown is dropped. */
 export interface FileWriter {
   /** The first record that was not added yet. */
   readonly nextSeq: number;
-  /** What the data object has so far, roughly. */
+  /** The approximate size of the data object so far. */
   readonly bytes: number;
   /**
    * Adds the records from `nextSeq` on and below `toSeq`. The batches are consecutive, and the first holds `nextSeq`.
@@ -68,7 +74,7 @@ export interface FileWriters {
   open(spec: FileSpec, shard: FileShard, fromSeq: number, signal?: AbortSignal): FileWriter;
 }
 
-/** What each format can be compressed with; the first is its default. */
+/** The compressions of each format. The first is the default. */
 export const compressionsOf: Readonly<Record<FileFormat, readonly [FileCompression, ...FileCompression[]]>> = {
   parquet: ['zstd', 'snappy', 'gzip', 'none'],
   csv: ['gzip', 'zstd', 'none'],

@@ -12,20 +12,23 @@ const checkTask: TaskName<typeof tasks.checkTask> = { name: 'check-file-spec' };
 const encodeTask: TaskName<typeof tasks.encodeTask> = { name: 'encode-piece' };
 const frameTask: TaskName<typeof tasks.frameTask> = { name: 'frame-pieces' };
 
-/** The text of a piece. It bounds a worker's memory, and what a page of the archive has to decode. */
+/** The amount of text in a piece. It bounds a worker's memory, and what a page of the archive has to decode. */
 const pieceBytesDefault = 8 * 1024 * 1024;
-/** A filter may leave few rows of many records, and small row groups are slow to read: so much more is gathered for it. */
+/**
+ * A filter may leave few rows of many records, and small row groups are slow to read. So a filtered piece takes this
+ * multiple of input.
+ */
 const filterFactor = 8;
-/** What a waiting batch costs beside its payload. */
+/** The memory overhead of a waiting batch. */
 const batchBytes = 256;
-/** For guessing the size of what is not encoded yet. */
+/** The compression ratio that is assumed for text that is not encoded yet. */
 const usualCompression = 8;
 
 export class PooledFileWriters implements FileWriters {
   readonly #workers: Workers;
   readonly #pieceBytes: number;
 
-  /** @param workers that serve `fileTasks` */
+  /** @param workers must serve `fileTasks` */
   constructor(workers: Workers, pieceBytes = pieceBytesDefault) {
     this.#workers = workers;
     this.#pieceBytes = pieceBytes;
@@ -54,7 +57,7 @@ class PooledWriter implements FileWriter {
   readonly #parts: WriterParts;
   readonly #pieces: tasks.EncodedPiece[] = [];
   #encodedBytes = 0;
-  /** They hold the records from `#encodedSeq` up to `nextSeq`. */
+  /** These batches hold the records from `#encodedSeq` up to `nextSeq`. */
   #waiting: Batch[] = [];
   #waitingText = 0;
   #waitingMemory = 0;
@@ -80,7 +83,7 @@ class PooledWriter implements FileWriter {
         batch.firstSeq <= this.nextSeq,
         () => `a file is at seq ${this.nextSeq}, and got a batch at ${batch.firstSeq}`,
       );
-      // The rest of a batch that an earlier call took a part of.
+      // The batch is already waiting if an earlier call took a part of it.
       if (this.#waiting.at(-1)?.firstSeq !== batch.firstSeq) this.#wait(batch);
       this.nextSeq = endSeq;
       while (this.#waitingText >= textMax || this.#waitingMemory >= pieceBytes) await this.#encode();

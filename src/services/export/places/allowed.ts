@@ -5,13 +5,13 @@ import { parseObjectStoreLocation, type ObjectStoreLocation } from '../../../cor
 
 export interface AllowedLocation {
   readonly location: ObjectStoreLocation;
-  /** The entry of the setting that allows it. */
+  /** The entry of the setting that allows the location. */
   readonly entry: ObjectStoreLocation;
 }
 
 const locationCharactersMax = 1024;
 
-/** Whole names, so that `/logs` does not hold `/logs-old`. */
+/** Paths are compared by whole components, so that `/logs` does not contain `/logs-old`. */
 function partsOf(location: ObjectStoreLocation): string[] {
   const path = location.kind === 'file' ? location.directory : `${location.bucket}/${location.prefix}`;
   return [location.kind, ...path.split('/').filter((part) => part !== '')];
@@ -54,7 +54,7 @@ export function parseLocation(text: string): ObjectStoreLocation {
 export function requireAllowed(text: string, entries: readonly ObjectStoreLocation[]): AllowedLocation {
   const given = parseLocation(text);
   const holding = entries.filter((entry) => holds(entry, given));
-  // The most specific entry knows best where the prefix is.
+  // The options of the most specific entry apply.
   for (const entry of holding.toSorted((left, right) => partsOf(right).length - partsOf(left).length)) {
     if (given.kind === 'file' || entry.kind === 'file') return { location: given, entry };
     const isSame = isDeepStrictEqual({ ...given, prefix: entry.prefix }, entry);

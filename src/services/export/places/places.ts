@@ -1,6 +1,6 @@
 /**
- * The stores of exports, as this node may use them. A marker object ties a location to one export. It is read before every
- * step, so a directory that is not shared, or no longer mounted, gets no object.
+ * Opens and caches the stores at the locations of exports. A marker object ties a location to one export. It is read
+ * before every step, so a directory that is not shared, or no longer mounted, gets no object.
  */
 import { isDeepStrictEqual } from 'node:util';
 import { z } from 'zod';
@@ -44,9 +44,12 @@ const markerSchema = z.object({
 });
 type Marker = z.infer<typeof markerSchema>;
 
-/** More than two for each export that there can be. The one that was used longest ago is closed. */
+/** The limit allows more than two stores for each possible export. The least recently used store is closed. */
 const openStoresMax = 256;
-/** Below one entry of the setting. A call to a file server that hangs keeps one of the threads that the log needs too. */
+/**
+ * The limit on concurrent checks below one entry of the setting. A call to a file server that hangs keeps one of the
+ * threads that the write-ahead log needs too.
+ */
 const linkChecksMax = 2;
 
 export const unusable = (message: string): LogboomError => new LogboomError('EXPORT_LOCATION_UNUSABLE', message);
@@ -54,10 +57,10 @@ export const unusable = (message: string): LogboomError => new LogboomError('EXP
 export class Places {
   readonly #parts: PlacesParts;
   readonly #entries: readonly ObjectStoreLocation[];
-  /** Where the node keeps its own files. */
+  /** The locations of the node's own files. */
   readonly #own: readonly ObjectStoreLocation[];
   readonly #stores = new Map<string, Promise<ObjectStore>>();
-  /** By the entry's directory. */
+  /** The key is the directory of the setting's entry. */
   readonly #linkChecks = new Map<string, Semaphore>();
   readonly #stopping: AbortSignal;
 
@@ -79,7 +82,7 @@ export class Places {
   }
 
   /**
-   * The export's store, after its marker was seen there.
+   * Returns the export's store, after its marker was seen there.
    *
    * @throws ObjectStoreError; LogboomError EXPORT_LOCATION_NOT_ALLOWED, EXPORT_LOCATION_UNUSABLE
    */
@@ -101,9 +104,10 @@ export class Places {
   }
 
   /**
-   * Writes the marker of a new export, or adopts the one that is there. Answers the marker's id.
+   * Writes the marker of a new export, or adopts the one that is there. Returns the marker's id.
    *
-   * A marker is never deleted: the request could arrive late, and remove the marker of an export that was created since.
+   * A marker is never deleted: the request could arrive late, and remove the marker of an export that was created
+   * since.
    *
    * @param confirm throws if another node cannot use the location, which then stays as it was
    * @throws ObjectStoreError; LogboomError EXPORT_LOCATION_NOT_ALLOWED, EXPORT_LOCATION_UNUSABLE
@@ -147,7 +151,7 @@ export class Places {
     return marker.id;
   }
 
-  /** After the signal of the constructor has aborted. */
+  /** The caller must first abort the signal that it gave to the constructor. */
   async close(): Promise<void> {
     await Promise.all([...this.#stores.keys()].map((key) => this.#close(key)));
   }

@@ -1,4 +1,4 @@
-/** When a shard's next file is begun, and where it ends. */
+/** Decides when a shard's next file begins and where it ends, and builds the file. */
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -27,13 +27,13 @@ export interface ExportInput {
   readonly signal: AbortSignal;
 }
 
-/** Of stored batches. */
+/** The limit on the stored batches of one read. */
 const readBytesMax = 2 * 1024 * 1024;
-/** A filter that leaves little would never fill a file. So the position still moves after so many times `fileBytes`. */
+/** A filter that leaves little would never fill a file. So a file also ends after scanning this multiple of `fileBytes`. */
 const scannedFilesMax = 16;
 
 /**
- * Whether there is a step to take, and how long ago the oldest record that is not exported was appended.
+ * Returns whether there is a step to take, and how long ago the oldest record that is not exported was appended.
  *
  * @param idleMs how long this node has taken no step for the shard
  */
@@ -59,7 +59,7 @@ export async function assess(
   const history = historyReader(replica, { gate: waitsBriefly(clock) });
   const oldest = await batchNear(history, stream, seq);
   const newest = await batchHolding(history, stream, stream.nextSeq - 1);
-  // Retention was faster.
+  // Retention has deleted the batch meanwhile.
   if (oldest === undefined || newest === undefined) return { isDue: true, lagMs: 0 };
   const { fileBytes, fileAgeMs, holdBytes, spec } = definition;
   const waitingBytes = newest.bytesThrough - oldest.bytesThrough + oldest.storedBytes;
@@ -76,7 +76,10 @@ export async function assess(
   return { isDue, lagMs: Math.max(0, ageMs) };
 }
 
-/** From `fromSeq` up to the file's size, the end of its prefix, a fork or the end of the stream. @throws LogboomError RECORD_TRIMMED */
+/**
+ * Builds a file from `fromSeq` up to the file's size, the end of its prefix, a fork or the end of the stream. @throws
+ * LogboomError RECORD_TRIMMED
+ */
 export async function buildFile(
   source: ExportInput,
   fromSeq: number,
@@ -104,7 +107,7 @@ export async function buildFile(
   return { ...(await writer.finish(name)), name };
 }
 
-/** The file of a stored intent; undefined if retention has deleted some of its records. */
+/** Builds the file of a stored intent again. Returns undefined if retention has deleted some of its records. */
 export async function rebuildFile(
   source: ExportInput,
   fromSeq: number,

@@ -1,4 +1,4 @@
-/** Exports the shards that this node leads. It has no timer: the coordinator's orders start all of its work. */
+/** Exports the shards that this node leads. It has no timer: the coordinator's polls start all of its work. */
 import type { Router } from '../../../server/api/common/routing.js';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
@@ -31,26 +31,26 @@ export interface ExporterParts {
 }
 
 interface Job {
-  /** The newest. */
+  /** The task from the newest poll. */
   task: Task;
   running: Promise<void> | undefined;
   failure: Report['failure'];
   retryAtMs: number;
-  /** When its last step ended, or it was first ordered. */
+  /** The time at which the job's last step ended, or of its first poll. */
   steppedMs: number;
 }
 
 interface LocalExport {
   readonly name: string;
-  /** Its share of the node's files, so that a store that hangs does not hold up other exports. */
+  /** The export's share of `export.concurrentFiles`, so that a store that hangs does not hold up other exports. */
   readonly slots: Semaphore;
-  /** By stream. */
+  /** The key is the stream's name. */
   readonly jobs: Map<string, Job>;
   orderedMs: number;
 }
 
 const retryLimits = { minMs: 1000, maxMs: 15_000 };
-/** An export without orders for so long is deleted, or its shards are led elsewhere. */
+/** An export that was not polled for this long has been deleted, or its shards are led elsewhere. */
 const forgetAfterMs = 10 * 60_000;
 const failureCharactersMax = 1000;
 
@@ -81,7 +81,7 @@ export class Exporter {
     };
   }
 
-  /** Answers in the order of the shards. @throws LogboomError NOT_LEADER */
+  /** Returns the reports in the order of the shards. @throws LogboomError NOT_LEADER */
   async handle({ partition, isConfirmed, shards, ...shared }: Order, signal: AbortSignal): Promise<Report[]> {
     const replica = this.#parts.router.replica(asPartitionId(partition));
     if (!replica.isLeader) throw this.#parts.leaders.notLeader(replica.partitionId);
@@ -90,7 +90,7 @@ export class Exporter {
     return Promise.all(shards.map((shard) => this.#handleShard(replica, local, { ...shared, ...shard })));
   }
 
-  /** After the signal has aborted. */
+  /** The caller must first abort `parts.signal`. */
   async stop(): Promise<void> {
     for (const { jobs } of this.#exports.values()) for (const { running } of jobs.values()) await running;
   }
@@ -137,7 +137,7 @@ export class Exporter {
     const { signal, environment } = this.#parts;
     const { clock } = environment;
     try {
-      // An order that was read while a step was stored is older than the step's result.
+      // A poll that read the table while a step was being stored has an older state than the step's result.
       for (let state: ShardState | undefined = job.task.state; ;) {
         const release = await local.slots.acquire(1, signal);
         try {
@@ -157,7 +157,7 @@ export class Exporter {
     }
   }
 
-  /** Answers the new state; undefined if there is nothing to do now. */
+  /** Returns the new state, or undefined if there is nothing to do now. */
   async #step(replica: StreamsReplica, task: Task, idleMs: number): Promise<ShardState | undefined> {
     const { places, signal, environment } = this.#parts;
     const isDue = async (stream: StepParts['stream']): Promise<boolean> =>
@@ -186,7 +186,7 @@ export class Exporter {
       nowMs: () => environment.clock.wallMs(),
       save: (state) =>
         save({ name, id, stream, state }).catch((error: unknown) => {
-          // The coordinator is gone. The next one's order tells whether the step was stored.
+          // The coordinator is gone. The next one's poll shows whether the step was stored.
           if (isLogboomError(error, 'DEADLINE_EXCEEDED')) return false;
           throw error;
         }),
@@ -219,10 +219,13 @@ export class Exporter {
   }
 }
 
-/** Retryable, but they can last: a worker's time limit, no room for the positions, and history in a repository that is away. */
+/**
+ * These errors are retryable, but can last: a worker's time limit, no disk space for the positions, and an unavailable
+ * repository.
+ */
 const lastingReasons: readonly string[] = ['DEADLINE_EXCEEDED', 'DISK_FULL', 'REPOSITORY_UNAVAILABLE'];
 
-/** An election, retention or a deletion came between. The next order finds things as they are then. */
+/** Returns whether an election, retention or a deletion interrupted the step. The next poll starts from the new state. */
 const isRace = (error: unknown): boolean =>
   isLogboomError(error) &&
   !lastingReasons.includes(error.reason) &&

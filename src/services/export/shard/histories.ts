@@ -7,11 +7,11 @@ import { forkSeqOf, type StreamView } from '../../../core/streams/index.js';
 import type { FileShard } from '../files/types.js';
 
 export interface History extends FileShard {
-  /** The stream has this epoch's records below it. */
+  /** The stream has this epoch's records below this seq. */
   readonly endSeq: number;
 }
 
-/** Oldest first. The last one has no end. */
+/** Returns the histories, oldest first. The last one has no end. */
 export function historiesOf(stream: Pick<StreamView, 'name' | 'epoch' | 'forks'>): History[] {
   const shard = { topic: topicOfStream(stream.name), shard: shardIndexOf(stream.name) };
   return [...stream.forks, stream].map(({ epoch }, index) => ({

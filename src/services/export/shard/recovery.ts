@@ -24,7 +24,7 @@ export async function hasObject(store: ObjectStore, name: string, signal: AbortS
   return first?.name === name;
 }
 
-/** @param fromSeq all records below it are known to be done with */
+/** @param fromSeq all records below it are known to be exported or skipped */
 export async function recover(
   store: ObjectStore,
   spec: FileSpec,
@@ -51,7 +51,7 @@ export async function recover(
   return { seq, holes, intent };
 }
 
-/** Where the newest range of the index begins; undefined if there is none. */
+/** Returns the first seq of the newest range in the index, or undefined if there is none. */
 export async function startOfLastRange(
   store: ObjectStore,
   histories: readonly History[],
@@ -65,7 +65,7 @@ export async function startOfLastRange(
   return undefined;
 }
 
-/** Such a range is complete without a data object. */
+/** A range without rows is complete without a data object. */
 async function hasNoRows(
   store: ObjectStore,
   history: History,
@@ -77,8 +77,8 @@ async function hasNoRows(
 }
 
 /**
- * The records that are in objects, and that a restore has taken out of the stream: those beyond a fork, and all that another
- * cluster exported which was restored from the same snapshots.
+ * Finds the records that are in objects, and that a restore has taken out of the stream: those beyond a fork, and all
+ * that another cluster exported which was restored from the same snapshots.
  */
 export async function findUndone(
   store: ObjectStore,

@@ -23,13 +23,13 @@ import { findUndone, hasObject, recover, startOfLastRange } from './recovery.js'
 
 export interface StepParts {
   readonly replica: StreamsReplica;
-  /** As of a moment after the task's state was read. Otherwise a newer stream would be taken for a deleted one. */
+  /** This view must be newer than the task's state. Otherwise a newer stream would be taken for a deleted one. */
   readonly stream: StreamView | undefined;
   readonly store: ObjectStore;
   readonly writers: FileWriters;
   readonly nowMs: () => number;
   readonly featureLevel: () => number;
-  /** Answers false if another writer was faster, or the export is paused or deleted. */
+  /** Returns false if another writer was faster, or the export is paused or deleted. */
   readonly save: (state: ShardState) => Promise<boolean>;
   readonly onObject: (file: FinishedFile) => void;
   readonly onGap: (gap: Gap) => void;
@@ -47,7 +47,7 @@ export class ShardStep {
     this.#state = task.state;
   }
 
-  /** For a task that `assess` finds due. Answers the new state; undefined if the step was refused. */
+  /** Takes one step of a task that `assess` finds due. Returns the new state, or undefined if the step was refused. */
   async take(): Promise<ShardState | undefined> {
     return (await this.#next()) ? this.#state : undefined;
   }
@@ -56,7 +56,7 @@ export class ShardStep {
     const { stream } = this.#parts;
     const { tableEpoch } = this.#task;
     const { position, progress } = this.#state;
-    // An intent from before a restore may have been finished long ago. The store's index tells.
+    // An intent from before a restore may have been finished long ago. Recovery checks it against the store's index.
     if (position !== undefined && progress.intent !== undefined && progress.tableEpoch === tableEpoch)
       return this.#resume(position, progress.intent);
     const isDeleted = stream === undefined || seqIn(stream, position) === undefined;

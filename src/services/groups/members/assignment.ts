@@ -1,4 +1,4 @@
-/** Which member is to own which shard. Pure. */
+/** Assigns shards to members. The functions are pure. */
 import { assert } from '../../../lib/base/assert.js';
 
 export interface AssignedMember {
@@ -9,26 +9,26 @@ export interface AssignedMember {
 export interface AssignableShard {
   readonly stream: string;
   readonly topic: string;
-  /** The member that it should stay with. */
+  /** The member that should keep the shard if possible. */
   readonly owner: string | undefined;
 }
 
 interface Load {
   readonly id: string;
   readonly topics: ReadonlySet<string>;
-  /** By topic. Shards that it had before come first. */
+  /** The member's streams by topic. Those that it owned before come first. */
   readonly streams: Map<string, string[]>;
   count: number;
-  /** The search for takers that found it last. */
+  /** Marks the last call of `findTakers` that found this member. */
   foundBy: object | undefined;
 }
 
-/** By topic. */
+/** The subscribed members of each topic. */
 type Subscribers = ReadonlyMap<string, readonly Load[]>;
 
 /**
- * The member of each stream that one of them subscribes to. No member has two shards more than another that could take one of
- * them. If all have the same topics, no such assignment moves fewer shards.
+ * Returns the owner of each stream that has a subscriber. No member has two shards more than another that could take
+ * one of them. If all have the same topics, no such assignment moves fewer shards.
  */
 export function assign(members: readonly AssignedMember[], shards: readonly AssignableShard[]): Map<string, string> {
   const loads = members.map(({ id, topics }): Load => {
@@ -45,7 +45,7 @@ export function assign(members: readonly AssignedMember[], shards: readonly Assi
     if (owner?.topics.has(shard.topic) === true) give(owner, shard.topic, shard.stream);
     else if (choiceOf(shard).length > 0) free.push(shard);
   }
-  // Those with the least choice first, so that the others can make up for them.
+  // Shards with the fewest subscribers go first, so that the other shards can even out the load.
   for (const shard of free.sort((one, other) => choiceOf(one).length - choiceOf(other).length))
     give(lightestOf(choiceOf(shard)) as Load, shard.topic, shard.stream);
   while (balance(loads, subscribers));
@@ -68,7 +68,10 @@ function lightestOf(loads: readonly Load[]): Load | undefined {
   return best;
 }
 
-/** Moves shards from the heaviest members to the lightest, and answers whether it did. Each move lowers the sum of squares. */
+/**
+ * Moves shards from the heaviest members to the lightest, and returns whether it did. Each move lowers the sum of
+ * squares.
+ */
 function balance(loads: readonly Load[], subscribers: Subscribers): boolean {
   // No move makes a member lighter than this.
   const countMin = lightestOf(loads)?.count ?? 0;
@@ -87,7 +90,7 @@ function balance(loads: readonly Load[], subscribers: Subscribers): boolean {
   return hasMoved;
 }
 
-/** The members that could take one of the donor's shards. Marks are cheaper than a `Set` for each donor. */
+/** Returns the members that could take one of the donor's shards. Marks are cheaper than a `Set` for each donor. */
 function findTakers(donor: Load, subscribers: Subscribers): Load[] {
   const takers: Load[] = [];
   for (const [topic, streams] of donor.streams) {

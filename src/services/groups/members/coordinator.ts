@@ -1,4 +1,4 @@
-/** The native members of all groups, for one term in which this node leads `@groups`. */
+/** Manages the native members of all groups, for one term in which this node leads `@groups`. */
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
 import { InvariantViolation } from '../../../lib/base/assert.js';
@@ -35,9 +35,12 @@ interface Running {
   rebalancing: Promise<void> | undefined;
 }
 
-/** A member that joins waits so long for the leaders of its shards. A shard that answers later is assigned later. */
+/** A joining member waits this long for the leaders of its shards. A shard that responds later is assigned later. */
 const lookUpMs = 500;
-/** Looked at for changes, so that a tick is no long turn of the event loop. More topics take turns. */
+/**
+ * A tick checks at most this many topics for changes, to keep the event loop responsive. The others wait for later
+ * ticks.
+ */
 const topicsPerTick = 2000;
 
 export class Coordinator {
@@ -46,9 +49,9 @@ export class Coordinator {
   readonly #ended = new AbortController();
   readonly #running = new Map<string, Running>();
   readonly #expired: Counter;
-  /** Those that are being looked up for changes. */
+  /** The topics whose check is in progress. */
   readonly #watched = new Set<string>();
-  /** Those whose turn it is next. */
+  /** The queue of topics to check. */
   #toWatch: string[] = [];
   readonly #changedTopics = new Set<string>();
   #hasAdopted = false;
@@ -68,7 +71,7 @@ export class Coordinator {
     return this.#ended.signal;
   }
 
-  /** Those with native members, or whose last leases are being removed. */
+  /** The groups with native members, or whose last leases are being removed. */
   get groupNames(): Iterable<string> {
     return this.#running.keys();
   }
@@ -85,7 +88,7 @@ export class Coordinator {
     return this.#running.get(group)?.group.members.get(id);
   }
 
-  /** Linearizable. */
+  /** The read is linearizable. */
   async read(signal: AbortSignal): Promise<GroupsState> {
     return this.#adopted(await this.#parts.table.read(signal));
   }
@@ -107,7 +110,7 @@ export class Coordinator {
   }
 
   /**
-   * Every answer is read linearizably, so a deposed coordinator renews no lease.
+   * Every response is read linearizably, so a deposed coordinator renews no lease.
    *
    * @param admit throws if the member may not join now
    */
@@ -128,7 +131,7 @@ export class Coordinator {
     const owned = heldOf(heartbeat.owned);
     const untilMs = clock.monotonicMs() + heartbeat.waitMs;
     for (;;) {
-      // Before the read, so that no change is missed.
+      // The waiter is registered before the read, so that no change is missed.
       const woken = new AbortController();
       running.waiters.add(woken);
       try {
@@ -158,13 +161,13 @@ export class Coordinator {
     await this.#rebalance(running);
   }
 
-  /** The stored leases of a group were changed from outside. */
+  /** Rebalances a group whose stored leases were changed from outside, as by a reset. */
   leasesChanged(name: string): void {
     const running = this.#running.get(name);
     if (running !== undefined) this.#inBackground(this.#rebalance(running));
   }
 
-  /** About once a second. Without members it sends no message. */
+  /** Runs about once per second. Without members it sends no message. */
   async tick(): Promise<void> {
     const { environment, table } = this.#parts;
     const state = this.#hasAdopted ? this.#adopted(await table.readApplied()) : await this.#firstState();
@@ -236,7 +239,7 @@ export class Coordinator {
     return { running, member };
   }
 
-  /** The shards are asked anew, because a group that starts at the newest record starts at their ends of now. */
+  /** Refreshes the shards first, because a group that starts at the newest record needs their current ends. */
   async #subscribe(running: Running, member: Member): Promise<void> {
     const { name } = running.group;
     const { topics } = member;
@@ -283,7 +286,7 @@ export class Coordinator {
     this.#inBackground(this.shards.refreshTopic(topic, 'changed').finally(() => this.#watched.delete(topic)));
   }
 
-  /** One answer brings many changes, and the groups are gone through once for all of them. */
+  /** One response brings many changes, so they are batched into one pass over the groups. */
   #onShardChange(stream: string): void {
     const topics = this.#changedTopics;
     const rebalanceAll = (): void => {

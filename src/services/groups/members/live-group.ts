@@ -17,19 +17,22 @@ import { assign } from './assignment.js';
 export interface Member {
   readonly id: string;
   clientId: string;
-  /** Ascending. */
+  /** The topics are sorted. */
   topics: readonly string[];
   isFromNewest: boolean;
   timeoutMs: number;
-  /** Monotonic. */
+  /** The monotonic time of the last heartbeat. */
   heardMs: number;
-  /** 0 for an owner that this coordinator has not heard yet. */
+  /** The time is 0 for an owner that has sent this coordinator no heartbeat yet. */
   heardUnixMs: number;
-  /** Its topics are known and were looked up. Until then it keeps what it has, and gets nothing more. */
+  /** Whether the member's topics are known and were looked up. Until then it keeps its leases, and gets no new ones. */
   isReady: boolean;
-  /** The generations, by stream, that it may be working on: those of its last heartbeat, and those that it was told since. */
+  /**
+   * The generations, by stream, that the member may be working on: those in its last heartbeat, and those sent to it
+   * since.
+   */
   held: Map<string, number>;
-  /** Why it was removed: the limit that its topics would have exceeded. */
+  /** The limit that the member's topics would have exceeded, if it was removed for that reason. */
   refusal?: LogboomError;
 }
 
@@ -49,9 +52,12 @@ export class LiveGroup {
   readonly members = new Map<string, Member>();
   /** The member that is to own each stream. */
   #target = new Map<string, string>();
-  /** Leases that their owners are no longer told, by stream. A revocation is never taken back. */
+  /** The leases that heartbeat responses no longer list, by stream. A revocation is never undone. */
   readonly #revoked = new Map<string, { readonly generation: number; readonly sinceMs: number }>();
-  /** The streams of each owner at one state, so that the heartbeats that a change wakes do not each go through all leases. */
+  /**
+   * Caches the streams of each owner at one state, so that the heartbeats that a change wakes do not each go through
+   * all leases.
+   */
   #owned: { readonly state: GroupsState; readonly streams: ReadonlyMap<string, readonly string[]> } | undefined;
 
   constructor(name: string) {
@@ -62,7 +68,7 @@ export class LiveGroup {
     return topicsOfAll(this.members.values());
   }
 
-  /** The owners that an earlier coordinator has stored get one session timeout to be heard. */
+  /** The owners that an earlier coordinator has stored get one session timeout to send a heartbeat. */
   adopt(state: GroupsState, nowMs: number): void {
     for (const stream of state.entries.group(this.name).lease.keys()) {
       const lease = leaseOf(state, this.name, stream);
@@ -81,7 +87,7 @@ export class LiveGroup {
     return member;
   }
 
-  /** All that a member is to own. */
+  /** Returns the member's current assignment. */
   shardsOf(member: Member, state: GroupsState): AssignedShard[] {
     const { checkpoint } = state.entries.group(this.name);
     const shards: AssignedShard[] = [];
@@ -107,7 +113,7 @@ export class LiveGroup {
     });
   }
 
-  /** Brings the stored leases as near to the assignment as is safe now. Answers whether that fitted one change. */
+  /** Brings the stored leases as near to the assignment as is safe now. Returns whether that fitted one change. */
   rebalance(draft: Draft, shards: KnownShards, nowMs: number): boolean {
     const { stored, state } = draft;
     this.#noteSubscriptions(draft, shards);
@@ -184,7 +190,7 @@ export class LiveGroup {
     }
   }
 
-  /** A shard whose leader has not answered yet is assigned too, so that the others need not move when it does. */
+  /** A shard whose leader has not responded yet is assigned too, so that the others need not move when it does. */
   #reassign(state: GroupsState, shards: KnownShards): void {
     const members = this.#readyMembers();
     const assignable = [...topicsOfAll(members)].sort().flatMap((topic) =>
@@ -208,7 +214,7 @@ export class LiveGroup {
     return this.#target.get(stream) === owner.id && !isCreatedAgain;
   }
 
-  /** Answers whether the shard is free already. */
+  /** Returns whether the shard is free already. */
   #revoke(stream: string, lease: Lease, nowMs: number): boolean {
     const { generation } = lease;
     if (this.#revoked.get(stream)?.generation !== generation) this.#revoked.set(stream, { generation, sinceMs: nowMs });

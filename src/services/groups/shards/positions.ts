@@ -1,4 +1,4 @@
-/** What a stored position means in a shard as it is now. */
+/** Translates stored positions to the present epoch of a shard. */
 import { forkSeqOf, type StreamFork } from '../../../core/streams/index.js';
 import type { Position } from '../table/group-entries.js';
 
@@ -8,13 +8,13 @@ export interface ShardFacts {
   readonly forks: readonly StreamFork[];
   readonly firstSeq: number;
   readonly endSeq: number;
-  /** Of the topic. Only its first shard knows. */
+  /** The number of the topic's shards. Only the first shard knows it. */
   readonly shardCount: number;
 }
 
 /**
- * A restore gives the positions above its fork to other records, so a position there goes back to the fork. Undefined for a
- * position in an earlier stream of the same name.
+ * A restore gives the positions above its fork to other records, so a position there goes back to the fork. The result
+ * is undefined for a position in an earlier stream of the same name.
  */
 export function seqIn(shard: Pick<ShardFacts, 'epoch' | 'forks'>, position: Position | undefined): number | undefined {
   if (position === undefined || position.epoch === shard.epoch) return position?.seq;
@@ -29,7 +29,10 @@ export interface Start {
   readonly isFromNewest: boolean;
 }
 
-/** Where the new owner of a shard begins. A group misses nothing of a shard that was created, or created again, after it. */
+/**
+ * Returns where the new owner of a shard begins. A group misses nothing of a shard that was created, or created again,
+ * after it.
+ */
 export function startOf(shard: ShardFacts, { checkpoint, isNewShard, isFromNewest }: Start): number {
   if (checkpoint !== undefined) return Math.min(seqIn(shard, checkpoint) ?? 0, shard.endSeq);
   if (isNewShard) return 0;

@@ -1,6 +1,7 @@
 /**
- * What a coordinator knows of shards. One call to each partition is in flight at a time, and all who ask meanwhile share the
- * next. So what is known of a shard never goes back, and no checkpoint is replaced because of an answer that came late.
+ * Caches the state of shards for a coordinator. One call to each partition is in flight at a time, and all requests
+ * that arrive meanwhile share the next. So a shard's cached state never goes back, and no checkpoint is replaced
+ * because of a late response.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
@@ -9,7 +10,7 @@ import { isReport, type ShardAnswer, type ShardProbe, type ShardReport } from '.
 
 interface Known {
   readonly answer: ShardReport | 'missing';
-  /** When it was asked for, and when its epoch was first seen, as counts of events. */
+  /** The logical times at which the shard was last requested, and at which its epoch was first seen. */
   readonly askedAt: number;
   readonly changedAt: number;
 }
@@ -19,7 +20,7 @@ interface NextCall {
   readonly answers: Promise<ReadonlyMap<string, ShardAnswer>>;
 }
 
-/** Twice the checkpoints that there can be. Those that were asked for longest ago go first. */
+/** The limit is twice that on checkpoints. The least recently refreshed shards are evicted first. */
 const knownMax = 200_000;
 
 const identityOf = (answer: ShardAnswer | undefined): string =>
@@ -34,26 +35,26 @@ export class ShardCache {
   readonly #onChange: (stream: string) => void;
   #events = 0;
 
-  /** @param onChange a stream was seen for the first time, or has come or gone, or its topic has grown */
+  /** @param onChange is called when a stream was seen for the first time, or has come or gone, or its topic has grown */
   constructor(probe: ShardProbe, signal: AbortSignal, onChange: (stream: string) => void) {
     this.#probe = probe;
     this.#signal = signal;
     this.#onChange = onChange;
   }
 
-  /** Undefined if its leader has never answered. */
+  /** Returns undefined if the shard's leader has never responded. */
   get(stream: string): ShardReport | 'missing' | undefined {
     return this.#known.get(stream)?.answer;
   }
 
-  /** The streams of a topic; undefined if that is not known. */
+  /** Returns the streams of a topic, or undefined if they are not known. */
   shardsOf(topic: string): string[] | undefined {
     const first = this.get(topic);
     if (first === undefined) return undefined;
     return Array.from({ length: first === 'missing' ? 0 : first.shardCount }, (_, index) => shardName(topic, index));
   }
 
-  /** The answer is at least as new as the call. */
+  /** The result is at least as new as the call. */
   async refresh(stream: string): Promise<ShardAnswer> {
     const next = this.#nextCall(this.#probe.partitionOf(stream));
     next.streams.add(stream);

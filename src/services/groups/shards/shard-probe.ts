@@ -1,4 +1,7 @@
-/** Asks the leaders of shards where their shards stand: one call for many shards of a partition. docs/formats/links.md */
+/**
+ * Fetches the state of shards from their leaders, with one call for many shards of a partition. See
+ * docs/formats/links.md.
+ */
 import { setMaxListeners } from 'node:events';
 import { z } from 'zod';
 import type { Router } from '../../../server/api/common/routing.js';
@@ -39,7 +42,10 @@ const requestSchema = z.object({
 
 export type Question = z.infer<typeof questionSchema>;
 export type ShardReport = z.infer<typeof reportSchema>;
-/** `missing`: the stream does not exist, or its topic is being deleted. An error: its leader did not answer. */
+/**
+ * `missing` means that the stream does not exist, or that its topic is being deleted. An error means that its leader
+ * did not respond.
+ */
 export type ShardAnswer = ShardReport | 'missing' | LogboomError;
 
 export interface ShardProbeParts extends LeaderCallParts {
@@ -52,7 +58,7 @@ const questionsPerCall = 500;
 export const isReport = (answer: ShardAnswer | undefined): answer is ShardReport =>
   typeof answer === 'object' && !isLogboomError(answer);
 
-/** @throws LogboomError STREAM_NOT_FOUND, or why the leader did not answer */
+/** @throws LogboomError STREAM_NOT_FOUND, or why the leader did not respond */
 export function requireReport(stream: string, answer: ShardAnswer | undefined): ShardReport {
   if (isReport(answer)) return answer;
   if (isLogboomError(answer)) throw answer;
@@ -84,15 +90,15 @@ export class ShardProbe {
     return this.#parts.router.partitionOf(stream);
   }
 
-  /** Lets other work run. A leader on this node answers without ever leaving the turn of the event loop. */
+  /** Lets other work run. A leader on this node responds without ever leaving the turn of the event loop. */
   pause(signal: AbortSignal): Promise<void> {
     return sleep(this.#parts.environment.clock, 1, signal);
   }
 
   /**
-   * Answers in the order of the questions.
+   * Returns the results in the order of the requests.
    *
-   * @param isConfirmed the answers are linearizable, which wakes a partition that is quiesced
+   * @param isConfirmed makes the results linearizable, which wakes a partition that is quiesced
    */
   async ask(questions: readonly Question[], signal: AbortSignal, isConfirmed = true): Promise<ShardAnswer[]> {
     const byPartition = new Map<PartitionId, Question[]>();
@@ -139,7 +145,7 @@ export class ShardProbe {
   }
 }
 
-/** Not NOT_LEADER, which a client would take to be about the coordinator. */
+/** The reason must not be NOT_LEADER, which a client would attribute to the coordinator. */
 function unanswered(partition: PartitionId, cause: LogboomError): LogboomError {
   const message = `the leader of partition ${partition}, which holds the shard, does not answer: ${cause.message}`;
   return new LogboomError('NODE_UNREACHABLE', message, { retryAfterMs: 200, cause });

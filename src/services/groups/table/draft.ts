@@ -10,10 +10,13 @@ import { requireRoom } from './limits.js';
 export type GroupTable = SystemTable<Value, GroupEntries>;
 export type GroupsState = TableState<GroupEntries>;
 
-/** Kafka's generations have 31 bits, so theirs count seconds from here. A clock that is far ahead leaves half of them. */
+/**
+ * Kafka's generations have 31 bits, so they count seconds since 2025. The cap leaves half of the range free even if a
+ * clock is far ahead.
+ */
 const externalClock = { fromUnixMs: Date.UTC(2025, 0), secondsMax: 2 ** 30 };
 
-/** Undefined if the shard has no owner, or had it before a restore. */
+/** Returns undefined if the shard has no lease, or only one from before a restore. */
 export function leaseOf({ entries, epoch }: GroupsState, group: string, stream: string): Lease | undefined {
   const lease = entries.group(group).lease.get(stream);
   return lease?.tableEpoch === epoch ? lease : undefined;
@@ -22,7 +25,7 @@ export function leaseOf({ entries, epoch }: GroupsState, group: string, stream: 
 export class Draft {
   readonly state: GroupsState;
   readonly name: string;
-  /** Before this change. */
+  /** The group as it was before this change. */
   readonly stored: StoredGroup;
   readonly nowUnixMs: number;
   readonly edits = new Map<string, Value | undefined>();
@@ -38,12 +41,15 @@ export class Draft {
     this.#bytesMax = bytesMax;
   }
 
-  /** Work that can be split goes on in another change. A character may take three bytes, and a few edits may still follow. */
+  /**
+   * Whether work that can be split should continue in another change. The margin is wide, because a character may take
+   * three bytes, and a few edits may still follow.
+   */
   get isFull(): boolean {
     return this.#bytes > this.#bytesMax / 8;
   }
 
-  /** With the edits so far. */
+  /** The result includes this draft's edits. */
   checkpoint(stream: string): CommittedPosition | undefined {
     const key = keyOf('checkpoint', stream, this.name);
     return this.edits.has(key)
@@ -51,7 +57,7 @@ export class Draft {
       : this.stored.checkpoint.get(stream);
   }
 
-  /** With the edits so far. */
+  /** The result includes this draft's edits. */
   lease(stream: string): Lease | undefined {
     const key = keyOf('lease', stream, this.name);
     return this.edits.has(key) ? (this.edits.get(key) as Lease | undefined) : leaseOf(this.state, this.name, stream);
@@ -80,7 +86,10 @@ export class Draft {
     this.endExternalGeneration();
   }
 
-  /** As the generation of a lease, but counted for each group by itself, because it has few bits. */
+  /**
+   * Picks a generation as `grant` does, but counts for each group separately, because Kafka's generations have few
+   * bits.
+   */
   beginExternalGeneration(): number {
     const seconds = Math.min(Math.floor((this.nowUnixMs - externalClock.fromUnixMs) / 1000), externalClock.secondsMax);
     const next = Math.max(this.#newest('external', this.name) + 1, this.#newest('external', '') + 1, seconds);
@@ -101,7 +110,7 @@ export class Draft {
     if (ended.generation > this.#newest('external', '')) this.set('generation', 'external', ended, '');
   }
 
-  /** Answers whether all of the group is removed with this change. */
+  /** Returns whether all of the group is removed with this change. */
   removeGroup(): boolean {
     this.endExternalGeneration();
     for (const kind of kinds) {
@@ -113,7 +122,7 @@ export class Draft {
     return true;
   }
 
-  /** For a change that adds entries, when all of them are set. @throws LogboomError GROUP_LIMIT_REACHED */
+  /** A change that adds entries calls this after it has set all of them. @throws LogboomError GROUP_LIMIT_REACHED */
   requireRoom(streams: readonly string[] = []): void {
     if (this.edits.size === 0) return;
     const { checkpoint } = this.stored;
@@ -135,7 +144,10 @@ export class Draft {
   }
 }
 
-/** Whether a group may exist, have these topics, and get so many new checkpoints. @throws LogboomError GROUP_LIMIT_REACHED */
+/**
+ * Checks that a group may exist, have these topics, and get this many new checkpoints. @throws LogboomError
+ * GROUP_LIMIT_REACHED
+ */
 export function requireRoomFor(
   entries: GroupEntries,
   group: string,

@@ -7,7 +7,7 @@ import { topicOfStream } from '../../../lib/base/shards.js';
 
 export interface Position {
   readonly seq: number;
-  /** Of the shard's stream. */
+  /** The epoch of the shard's stream. */
   readonly epoch: number;
 }
 
@@ -37,21 +37,30 @@ export interface LastUse {
 
 /** The value of each kind of entry. */
 export interface Values {
-  /** By stream. */
+  /** The subject is a stream. */
   readonly checkpoint: CommittedPosition;
-  /** By stream. */
+  /** The subject is a stream. */
   readonly lease: Lease;
-  /** By topic: its number of shards when the group first subscribed to it, or was first reset in all of them. */
+  /**
+   * The subject is a topic. The value is its number of shards when the group first subscribed to it, or was first reset
+   * in all of them.
+   */
   readonly subscribed: number;
-  /** By topic, in bytes. */
+  /** The subject is a topic, and the value is in bytes. */
   readonly hold: number;
-  /** By protocol: the newest. Under the group `''` it is the highest of those that no group keeps. */
+  /**
+   * The subject is a protocol, and the value is its newest generation. The group `''` has the highest of those that no
+   * group keeps.
+   */
   readonly generation: Generation;
-  /** By topic: the definition, if the group is that of an export. src/services/export knows its form, and that of the next. */
+  /**
+   * The subject is a topic, and the value is an export's definition. src/services/export defines its form, and that of
+   * `progress`.
+   */
   readonly export: object;
-  /** By stream. */
+  /** The subject is a stream. */
   readonly progress: object;
-  /** Under `until`, where groups expire. */
+  /** The only subject is `until`. The entry is written only if groups expire. */
   readonly used: LastUse;
 }
 
@@ -59,10 +68,10 @@ export type Kind = keyof Values;
 export type Value = Values[Kind];
 
 type Maps = { readonly [Each in Kind]: Map<string, Values[Each]> } & {
-  /** The number of checkpoints in each. */
+  /** The number of checkpoints in each topic. */
   readonly checkpointTopics: Map<string, number>;
 };
-/** By kind and subject. */
+/** The entries of one group, by kind and subject. */
 export type StoredGroup = { readonly [Each in Kind]: ReadonlyMap<string, Values[Each]> } & {
   readonly checkpointTopics: ReadonlyMap<string, number>;
 };
@@ -103,7 +112,6 @@ function parseKey(key: string): { readonly kind: Kind; readonly subject: string;
   return { kind: key.slice(0, first) as Kind, subject: key.slice(first + 1, second), group: key.slice(second + 1) };
 }
 
-/** Ascending. */
 export function topicsOf({ checkpointTopics, subscribed, hold }: StoredGroup): string[] {
   return [...new Set([...checkpointTopics.keys(), ...subscribed.keys(), ...hold.keys()])].sort();
 }
@@ -142,7 +150,7 @@ export class GroupEntries implements TableEntries<Value> {
     return this.#groups.size - Number(this.#groups.has('')) - this.#exportGroups.size;
   }
 
-  /** They are not among `groupNames`. */
+  /** `groupNames` leaves these groups out. */
   get exportGroups(): ReadonlySet<string> {
     return this.#exportGroups;
   }
@@ -155,7 +163,7 @@ export class GroupEntries implements TableEntries<Value> {
     return this.#groups.has(name);
   }
 
-  /** Empty if it does not exist. */
+  /** Returns an empty group if there is none of that name. */
   group(name: string): StoredGroup {
     return this.#groups.get(name) ?? noGroup;
   }

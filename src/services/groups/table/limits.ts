@@ -4,20 +4,23 @@ import { validateTopicName } from '../../../core/streams/index.js';
 
 export const groupLimits = {
   groups: 10_000,
-  /** Of all groups. A group is not refused the shards that its topics gain later. */
+  /** The limit covers all groups together. A group is not refused the shards that its topics gain later. */
   checkpoints: 100_000,
-  /** Of all checkpoints. */
+  /** The limit covers all checkpoints together. */
   metadataBytes: 32 * 1024 * 1024,
-  /** Pairs of a group and a topic that its native members have subscribed to, whether the topic exists or not. */
+  /**
+   * The number of pairs of a group and a topic that its native members have subscribed to, whether the topic exists or
+   * not.
+   */
   subscriptions: 100_000,
   holds: 1000,
-  /** Native ones, of all groups. */
+  /** The number of native members in all groups. */
   members: 10_000,
   membersOfGroup: 1000,
   topicsOfGroup: 1000,
 } as const;
 
-/** Of one request. */
+/** The number of commits in one request. */
 export const commitsMax = 10_000;
 
 const limitNames: Readonly<Record<keyof typeof groupLimits, string>> = {
@@ -45,7 +48,7 @@ export function requireRoom(limit: keyof typeof groupLimits, used: number, added
 
 const isName = (text: string): boolean => Buffer.byteLength(text) <= nameBytesMax && !/[\p{Cc}\p{Cs}]/u.test(text);
 
-/** Nearly any text, because Kafka's group ids are. @throws LogboomError GROUP_NAME_INVALID */
+/** Accepts nearly any text, as Kafka does for group ids. @throws LogboomError GROUP_NAME_INVALID */
 export function requireGroupName(name: string): void {
   if (name !== '' && isName(name)) return;
   const message = `a group's name has 1 to ${nameBytesMax} bytes of UTF-8, and no control character`;
