@@ -1,4 +1,4 @@
-/** The real world of alerts: search and templates in the query pool, and receivers over HTTP. */
+/** The production ports of alerts: search and templates in the query pool, and receivers over HTTP. */
 import { hostname } from 'node:os';
 import type { Workers } from '../lib/platform/worker-pool.js';
 import type { Configuration } from '../server/config/index.js';
@@ -25,7 +25,7 @@ export function alertPortsOf(
   };
 }
 
-/** A link cannot lead to "all addresses". */
+/** Replaces a wildcard address, which a link cannot point to, with the host name. */
 function reachable(url: string): string {
   return url.replace(/(?<=\/\/)(0\.0\.0\.0|\[::\])(?=:)/, hostname());
 }

@@ -1,4 +1,4 @@
-/** What the services of a node use of the cluster around it: its members, and calls to them over gRPC. */
+/** Gives the services of a node access to the cluster's members, and to gRPC calls to them. */
 import { makeNodeChannels, makeStreamChannels } from '../server/api/forwarding/node-channels.js';
 import { RemoteCalls } from '../server/api/forwarding/remote-calls.js';
 import { ClusterNodes } from '../server/api/admin/cluster-nodes.js';

@@ -9,7 +9,7 @@ import type { DiskForecast } from '../server/api/admin/cluster-service.js';
 
 const minuteMs = 60_000;
 const pointMs = 5000;
-/** The longest first. */
+/** The longest window must come first. */
 const windowsMs = [128 * minuteMs, 32 * minuteMs, 8 * minuteMs, 2 * minuteMs] as const;
 const partCount = 4;
 /** A short window may lie on one slope of a sawtooth, so it counts only at a level that was not reached within this time. */
@@ -26,7 +26,7 @@ export class DiskTrend {
   readonly #points: Point[] = [];
   #last: Point | undefined;
 
-  /** @param atMs by the monotonic clock */
+  /** @param atMs a time of the monotonic clock */
   add(atMs: number, freeBytes: number): void {
     this.#last = { atMs, freeBytes };
     const newest = this.#points.at(-1);
@@ -35,13 +35,13 @@ export class DiskTrend {
     while ((this.#points[1]?.atMs ?? atMs) < atMs - windowsMs[0]) this.#points.shift();
   }
 
-  /** Undefined while the disk is not filling. @param fullAtBytes the free space at which it counts as full */
+  /** Returns undefined while the disk is not filling. @param fullAtBytes the free space at which it counts as full */
   forecast(fullAtBytes: number): DiskForecast | undefined {
     if (this.#last === undefined) return undefined;
     let [rate, observedMs] = [0, 0];
     for (const windowMs of windowsMs) {
       const found = this.#bytesPerMs(this.#last, windowMs);
-      // A longer window is steadier, but late to show a sender that has just gone wild.
+      // A longer window is steadier, but late to show a sender whose rate has just jumped.
       if (found > 1.5 * rate) [rate, observedMs] = [found, windowMs];
     }
     const fullInMs = Math.max(0, this.#last.freeBytes - fullAtBytes) / rate;
@@ -49,7 +49,7 @@ export class DiskTrend {
     return { fillBytesPerSecond: Math.ceil(rate * 1000), fullInMs: Math.round(fullInMs), observedMs };
   }
 
-  /** 0 unless the disk has been filling throughout the window. */
+  /** Returns 0 unless the disk has been filling throughout the window. */
   #bytesPerMs(last: Point, windowMs: number): number {
     const startMs = last.atMs - windowMs;
     if ((this.#points[0]?.atMs ?? last.atMs) > startMs) return 0;
@@ -59,7 +59,7 @@ export class DiskTrend {
     );
     const drops = lows.slice(1).map((low, part) => (lows[part] ?? 0) - low);
     if (!drops.every((drop) => drop > 0 && Number.isFinite(drop))) return 0;
-    // Space has been given back since.
+    // Space has been freed since the window began.
     if (last.freeBytes >= (lows[0] ?? 0)) return 0;
     if (Math.min(...lows) >= this.#lowestIn(last.atMs - recallMs, startMs)) return 0;
     return (drops.toSorted((left, right) => left - right)[1] ?? 0) / partMs;

@@ -1,4 +1,4 @@
-/** The real world of exports: stores, the file system, and writers in worker threads. */
+/** The production ports of exports: stores, the file system, and writers in worker threads. */
 import { lstat } from 'node:fs/promises';
 import type { Environment } from '../lib/base/ports/environment.js';
 import type { ExportPorts } from '../services/export/common/ports.js';
@@ -10,7 +10,7 @@ export function exportPortsOf(environment: Environment, workers: Workers): Expor
   return {
     writers: new PooledFileWriters(workers),
     openStore: (location, options) => openObjectStore(location, environment, options),
-    // What cannot be looked at cannot be passed through either, and the store then says why.
+    // A path that cannot be inspected cannot be traversed either, and the store then reports the error.
     isLink: (path) =>
       lstat(path).then(
         (status) => status.isSymbolicLink(),

@@ -8,10 +8,9 @@ import { DiskTrend } from './disk-trend.js';
 
 export interface FreeSpaceMonitorOptions {
   readonly directory: string;
-  /** 0: the space is only reported. */
+  /** With 0 the free space is only reported. */
   readonly lowWaterMarkBytes: number;
   readonly checkIntervalMs: number;
-  /** Called with the result of each check. */
   readonly onChecked?: (space: { readonly freeBytes: number; readonly lowWaterMarkBytes: number }) => void;
 }
 
@@ -40,7 +39,7 @@ export class FreeSpaceMonitor {
     return this.#freeBytes;
   }
 
-  /** Undefined while the disk is not filling. */
+  /** The forecast is undefined while the disk is not filling. */
   get forecast(): DiskForecast | undefined {
     return this.#forecast;
   }
@@ -49,7 +48,7 @@ export class FreeSpaceMonitor {
     return this.#full;
   }
 
-  /** Looks once, then goes on by itself until `stop`. */
+  /** Resolves after the first check, and keeps checking until `stop`. */
   async run(): Promise<void> {
     await this.check();
     this.#rounds.run('later');

@@ -1,32 +1,38 @@
-/** Whether the node lives, whether it serves, and why not. */
+/** Tracks the node's liveness and readiness, with the reasons for a failure of either. */
 import type { Lsn, NodeId, PartitionId } from '../lib/base/ids.js';
 import type { Clock } from '../lib/base/ports/clock.js';
 import { Rounds } from '../lib/async/rounds.js';
 
 export interface HealthReport {
   readonly healthy: boolean;
-  /** Empty when healthy; otherwise constant beginnings, details behind a colon. */
+  /** The list is empty when healthy. Each reason has a constant beginning, and details after a colon. */
   readonly reasons: readonly string[];
 }
 
-/** Longer than any apply, flush or compaction keeps a healthy partition from moving. */
+/** This is longer than any apply, flush or compaction keeps a healthy partition from moving. */
 const stalledAfterMs = 30_000;
 const checkIntervalMs = 1000;
 
-/** What is looked at of a replica. */
+/** The state of a replica that the health check uses. */
 export interface ObservedReplica {
   readonly partitionId: PartitionId;
   readonly commitLsn: Lsn;
   readonly appliedLsn: Lsn;
   readonly hasLeader: boolean;
-  /** Since its start it has not yet shown what was acknowledged before. */
+  /** Whether the replica has yet to apply entries that were acknowledged before it started. */
   readonly catchesUp: boolean;
   readonly fault: string | undefined;
-  /** Its disk is full: it serves reads, and goes on by itself. A restart would need space too, and end them. */
+  /**
+   * Whether the replica's disk is full. It then serves reads, and resumes by itself. A restart would need space too,
+   * and would end the reads.
+   */
   readonly waitsForSpace: boolean;
 }
 
-/** Partitions that have committed entries and apply none of them. Pure: time comes with the observations. */
+/**
+ * Detects partitions that have committed entries and apply none of them. The class is pure: the caller supplies the
+ * time.
+ */
 export class ApplyProgress {
   readonly #stalledAfterMs: number;
   readonly #lastProgress = new Map<PartitionId, { appliedLsn: Lsn; atMs: number }>();
@@ -54,15 +60,15 @@ export class ApplyProgress {
 export interface HealthParts {
   readonly clock: Clock;
   readonly replicas: () => Iterable<ObservedReplica>;
-  /** Other nodes of the cluster that do not answer this one. */
+  /** Returns the other nodes of the cluster that do not respond to this one. */
   readonly silentNodes: () => readonly NodeId[];
-  /** Whether the node was removed from the cluster: it ends in a moment, and is nobody's to ask. */
+  /** Whether the node was removed from the cluster. It is then about to exit, and should get no requests. */
   readonly isRemoved?: () => boolean;
   /** Whether no other node has confirmed since the start that this one is still a member. */
   readonly isUnconfirmed?: () => boolean;
-  /** Why appends are refused although the node serves; undefined when they are not. */
+  /** Returns why a serving node refuses appends, or undefined if it accepts them. */
   readonly degraded: () => string | undefined;
-  /** Called with every change of readiness. */
+  /** The callback runs on every change of readiness. */
   readonly onChange: (ready: boolean) => void;
 }
 
@@ -94,7 +100,10 @@ export class Health {
     this.check();
   }
 
-  /** Answering at all proves that the event loop turns; what else must move is apply. A restart helps where this fails. */
+  /**
+   * Any response proves that the event loop runs, so liveness checks only that entries are applied. A restart helps
+   * where this fails.
+   */
   get liveness(): HealthReport {
     return { healthy: this.#stalled.length === 0, reasons: this.#stalled };
   }
@@ -120,14 +129,14 @@ export class Health {
     if (this.#phase === 'serving' && !hasReplica && this.#parts.isUnconfirmed?.() === true) {
       reasons.push('no other node has answered yet');
     }
-    // Why there is none, most of the time: without them there is no majority.
+    // Unreachable nodes are the usual reason for a missing leader, because without them there is no majority.
     const silent = isLeaderless ? this.#parts.silentNodes() : [];
     if (silent.length > 0) reasons.push(`nodes that do not answer this one: ${silent.join(', ')}`);
     reasons.push(...this.#stalled);
     return { healthy: reasons.length === 0, reasons };
   }
 
-  /** What does not go on while the node is ready: appends may be refused, reads are served. */
+  /** The problems that leave the node ready: it serves reads, but may refuse appends. */
   get degraded(): readonly string[] {
     const reason = this.#parts.degraded();
     const reasons = reason === undefined ? [] : [reason];

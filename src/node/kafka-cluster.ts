@@ -1,4 +1,4 @@
-/** What the Kafka listener is shown of the cluster. */
+/** The Kafka listener's view of the cluster. */
 import { slotOf } from '../lib/base/hash-slot.js';
 import { opened } from './opened.js';
 import type { Crc32 } from '../lib/base/ports/environment.js';

@@ -1,4 +1,4 @@
-/** Cuts a node off from the others and lets it back: for clusters on one machine, where no network can be cut. */
+/** Disconnects and reconnects a node, for clusters on one machine, where the network cannot be partitioned. */
 import { LogboomError } from '../lib/base/errors.js';
 import { Semaphore } from '../lib/async/semaphore.js';
 import { Links } from '../core/transport/index.js';
@@ -14,19 +14,19 @@ import type {
 } from '../core/transport/index.js';
 
 /**
- * Links that can be taken away. While they are cut, nothing listens for other nodes, every connection to and from them is closed,
- * and what is sent is lost and reported, as when the other machines cannot be reached. Whole links are stopped and re-created,
- * so that those of every other node need to know nothing of it.
+ * Peer connections that can be switched off. While they are cut, nothing listens for other nodes, every connection to
+ * and from them is closed, and sent messages are lost and reported, as when the other machines cannot be reached. Whole
+ * links are stopped and re-created, so that those of every other node need to know nothing of it.
  */
 export class SwitchedLinks implements NodeLinks {
   readonly #environment: LinkEnvironment;
   readonly #configuration: LinksConfiguration;
   readonly #methods = new Map<string, CallMethod>();
   readonly #peers = new Map<NodeId, NodeAddress>();
-  /** Undefined while they are cut. */
+  /** The links are undefined while they are cut. */
   #links: Links | undefined;
   #isRunning = false;
-  /** Cuts and heals one after another. */
+  /** Serializes cutting and healing. */
   readonly #switching = new Semaphore(1);
 
   constructor(environment: LinkEnvironment, configuration: LinksConfiguration) {
@@ -35,7 +35,10 @@ export class SwitchedLinks implements NodeLinks {
     this.#links = new Links(environment, configuration);
   }
 
-  /** Resolves when it is so. @throws LogboomError ADDRESS_IN_USE when another process took the port meanwhile */
+  /**
+   * Resolves when the switch has taken effect. @throws LogboomError ADDRESS_IN_USE when another process took the port
+   * meanwhile
+   */
   setCut(isCut: boolean): Promise<void> {
     return this.#switching.run(() => (isCut ? this.#cut() : this.#heal()));
   }

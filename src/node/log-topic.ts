@@ -25,7 +25,7 @@ export class NodeLogTopic implements TopicStore {
     const context = { ...this.identity.context, signal };
     this.#isAuthorizing = true;
     try {
-      // The line about a refused token does not say whose it is.
+      // The log line about a refused token does not name the sender, so `#isAuthorizing` identifies it.
       sink.authorize(serverLogTopic, context);
     } finally {
       this.#isAuthorizing = false;

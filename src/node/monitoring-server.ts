@@ -1,4 +1,4 @@
-/** What a node answers on its port for metrics and health. */
+/** Serves a node's metrics and health over HTTP. */
 import { HealthServer, type HealthServerParts } from '../lib/platform/health-server.js';
 import { formatAddress, listenError } from '../lib/platform/listen.js';
 import type { Health } from './health.js';

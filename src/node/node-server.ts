@@ -1,6 +1,6 @@
 /**
- * What clients see of a node: adds the API, health, the free-space monitor and the drain to a `NodeStorage`. It uses ports only,
- * so that the simulator runs the same class as `NodeProcess` does.
+ * Adds the API, the services, health, the free-space monitor and the drain to a `NodeStorage`. It uses ports only, so
+ * that the simulator runs the same class as `NodeProcess` does.
  */
 import { setMaxListeners } from 'node:events';
 import { sleep } from '../lib/base/ports/clock.js';
@@ -53,21 +53,20 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
     // The simulator has no certificates.
     Partial<Pick<NodeSecurity, 'certificateProblems'>>;
   readonly makeGrpcServer: MakeGrpcServer;
-  /** For calls to other nodes. */
+  /** Creates the clients for calls to other nodes. */
   readonly makeGrpcClient: MakeGrpcClient;
   readonly memoryRssBytes: () => number;
-  /** The simulator has no worker threads, and does without. */
+  /** The simulator has no worker threads, so it omits search, archives and SQL. */
   readonly startSearch?: (parts: NodeServiceParts) => SearchService;
   readonly startArchives?: (parts: Omit<ArchiveServiceParts, 'workers'>) => ArchiveService;
   readonly startSql?: (parts: Omit<TableParts, 'workers'>, search: SearchService) => SqlService;
-  /** Only the simulator does without, in the runs that have no export. */
+  /** Only the simulator omits the ports of exports or alerts, in runs that do not use them. */
   readonly exportPorts?: ExportPorts | undefined;
-  /** The same for alerts. */
   readonly alertPorts?: AlertPorts | undefined;
-  /** Without it the node takes no new erasures, but does its part in those of others. */
+  /** Without a search the node accepts no new erasures, but still takes part in those that other nodes coordinate. */
   readonly erasureSearch?: ((parts: NodeServiceParts, pass: PassSharing) => ErasureSearch) | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
-  /** Called when `api` can be used, before gRPC listens and the node is ready. Answers further methods for the gRPC port. */
+  /** Runs when `api` can be used, before gRPC listens and the node is ready. Returns further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
 }
 
@@ -95,7 +94,7 @@ export class NodeServer {
   constructor(parts: NodeServerParts) {
     this.#parts = parts;
     const { environment, configuration } = parts;
-    // Every session and every tail listens to it; Node would take more than ten listeners for a leak.
+    // Every session and every tail listens to this signal; Node would take more than ten listeners for a leak.
     setMaxListeners(0, this.#drain.signal);
     this.#stops = new StopSequence(environment.logger);
     this.#startedUnixMs = Math.floor(environment.clock.wallMs());
@@ -105,7 +104,8 @@ export class NodeServer {
       advertisedAddresses: this.#addressesAt(configuration.port),
       holdsOf: async (stream) => this.#groups?.holds.of(stream),
       onDirectory: async () => {
-        // Long before the node serves, if it has to wait for others: whoever watches over it is to find it alive, and not ready.
+        // Health checks start early, because the node may wait long for others. A supervisor should find it alive but
+        // not ready meanwhile.
         this.#health.run();
         this.#stops.push(() => this.#health.stop());
         await parts.onDirectory?.();
@@ -121,17 +121,15 @@ export class NodeServer {
     return this.#storage;
   }
 
-  /** From `onApi` on. */
+  /** `api`, `groups` and `sql` are available once `onApi` is called. */
   get api(): Api {
     return opened(this.#api);
   }
 
-  /** From `onApi` on. */
   get groups(): Groups {
     return opened(this.#groups);
   }
 
-  /** From `onApi` on. */
   get sql(): SqlService {
     return opened(this.#sql);
   }
@@ -140,18 +138,21 @@ export class NodeServer {
     return this.#storage.member?.enrollment.record?.clusterId ?? '';
   }
 
-  /** What clients are told; empty before the node listens. */
+  /** The addresses that clients are given. The list is empty before the node listens. */
   get advertisedAddresses(): readonly string[] {
     return this.#advertised;
   }
 
-  /** `HOST:PORT` of links between nodes, as others find it; empty: nothing listens, or on any free port. */
+  /**
+   * The advertised `HOST:PORT` for peer connections. It is empty if nothing listens, or if the port is chosen at
+   * random.
+   */
   get linkAddress(): string {
     return advertisedLinkAddress(this.#parts.configuration);
   }
 
   /**
-   * Resolves with `HOST:PORT` of gRPC when the node serves. After a failure, `stop` gives back what was taken.
+   * Resolves with `HOST:PORT` of gRPC when the node serves. After a failure, `stop` releases the resources.
    *
    * @throws LogboomError as `NodeStorage.start`
    */
@@ -165,13 +166,13 @@ export class NodeServer {
     return address;
   }
 
-  /** Health NOT_SERVING, nothing new is taken, tails end, what is in flight is answered. Resolves when it is. */
+  /** Reports NOT_SERVING, refuses new calls and ends tails. Resolves when the calls in flight have finished. */
   drain(): Promise<void> {
     this.#draining ??= this.#runDrain();
     return this.#draining;
   }
 
-  /** Closes everything and releases the data directory; whoever wants calls to be answered drains before. */
+  /** Closes everything and releases the data directory. Call `drain` first to let the calls in flight finish. */
   stop(): Promise<void> {
     return this.#stops.run();
   }
@@ -318,7 +319,7 @@ export class NodeServer {
     const services = opened(this.#services);
     logger.info('the node is draining calls in flight', { timeoutMs });
     this.#health.setPhase('draining');
-    // While requests are still sent on, so that they find the new leaders.
+    // The node resigns while it still forwards requests, so that they reach the new leaders.
     await this.#storage.member?.leadership.resign();
     void services.admission.close();
     this.#drain.abort(shuttingDown());
@@ -329,7 +330,7 @@ export class NodeServer {
     if (!timeout.signal.aborted) {
       logger.warn('drain timed out; cancelling the remaining calls', { timeoutMs });
       services.calls.abortAll();
-      // What waits for a majority does not end by that.
+      // Aborting a call does not end a proposal that waits for a majority.
       await this.#manager?.drain(0);
       await ended;
     }
@@ -343,7 +344,7 @@ export class NodeServer {
     const { member } = this.#storage;
     for (const replica of this.#manager?.replicas ?? []) {
       const { partitionId, lsns, leader, fault, waitsForSpace } = replica;
-      // One that comes or goes is no reason to send clients elsewhere: its group does not count on it.
+      // A replica that is joining or leaving is no reason to send clients elsewhere: its group does not count on it.
       if (member?.view.isSettled(partitionId) === false) continue;
       const catchesUp = member?.leadership.isBehind(partitionId) ?? false;
       const { commit: commitLsn, applied: appliedLsn } = lsns;

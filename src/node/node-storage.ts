@@ -1,6 +1,6 @@
 /**
- * What a node stores: adds the data directory, the partitions, the snapshot repository, retention and sealing to a `ClusterMember`,
- * and starts and stops them in order. It uses ports only.
+ * Adds the data directory, the partitions, the snapshot repository, retention and sealing to a `ClusterMember`, and
+ * starts and stops them in order. It uses ports only.
  */
 import { Rounds } from '../lib/async/rounds.js';
 import { InvariantViolation } from '../lib/base/assert.js';
@@ -41,25 +41,25 @@ export interface NodeStorageParts {
   readonly security: LinkSecurity;
   readonly makeLinks: MakeLinks;
   readonly storeProvider: OrderedStoreProvider;
-  /** Without one, the node seals nothing. */
+  /** Without a codec, the node seals nothing. */
   readonly segmentCodec?: SegmentCodec;
-  /** Undefined when none is configured. */
+  /** Returns undefined if no repository is configured. */
   readonly connectRepository: (clusterId: string) => NodeRepository | undefined;
-  /** Absolute. */
+  /** The path must be absolute. */
   readonly dataDirectory: string;
   readonly holder: DataDirectoryOptions['holder'];
   readonly name: string;
   readonly version: string;
   /** See `ClusterMemberParts`. */
   readonly featureLevel?: number;
-  /** What clients and other nodes are told. */
+  /** The addresses that clients and other nodes are given. */
   readonly advertisedAddresses: readonly string[];
-  /** The data directory is this node's own; that it belongs to a cluster may take as long as others do. Waited for. */
+  /** Is awaited once the node has locked its data directory, and before it joins a cluster, which may take long. */
   readonly onDirectory?: () => Promise<void>;
   readonly onReplay: (progress: ReplayProgress) => void;
-  /** The process must not go on. */
+  /** Reports an error after which the process must exit. */
   readonly onFatal: (error: Error, what: string) => void;
-  /** Last word on the options; the simulator's sizes, and what it watches replicas with. */
+  /** Lets the simulator override sizes and attach its observers to replicas. */
   readonly adjust?: (options: ManagerOptions) => ManagerOptions;
   readonly holdsOf?: RetentionOptions['holdsOf'];
 }
@@ -72,7 +72,7 @@ export class NodeStorage {
   readonly #stops: StopSequence;
   readonly #retention: RetentionSchedule;
   readonly #purge: NodePurge;
-  /** For each replica, what gives its deleted bytes back at once. */
+  /** Each replica has a function here that frees the space of its deleted records at once. */
   readonly #releases = new Set<() => void>();
   #directory: DataDirectory | undefined;
   #member: ClusterMember | undefined;
@@ -98,12 +98,12 @@ export class NodeStorage {
     return opened(this.#directory);
   }
 
-  /** Undefined before the directory is open. */
+  /** The member is undefined before the directory is open. */
   get member(): ClusterMember | undefined {
     return this.#member;
   }
 
-  /** Undefined before the node belongs to a cluster. */
+  /** The manager is undefined before the node belongs to a cluster. */
   get manager(): NodeManager | undefined {
     return this.#manager;
   }
@@ -113,11 +113,11 @@ export class NodeStorage {
   }
 
   /**
-   * Resolves when the node belongs to a cluster and knows what it holds for it; leaders may still be to be elected. After a
-   * failure, `stop` gives back what was taken.
+   * Resolves when the node belongs to a cluster and knows its replicas; leaders may not be elected yet. After a
+   * failure, `stop` releases the resources.
    *
    * @throws LogboomError CONFIGURATION_INVALID, DATA_DIRECTORY_LOCKED, DATA_DIRECTORY_MISMATCH, WAL_CORRUPT,
-   * STATE_STORE_CORRUPT, ADDRESS_IN_USE
+   *   STATE_STORE_CORRUPT, ADDRESS_IN_USE
    */
   async start(): Promise<void> {
     const directory = await this.#openDirectory();
@@ -134,8 +134,9 @@ export class NodeStorage {
   }
 
   /**
-   * Removes from the node's files all that its stream partitions had hidden at these LSNs. It starts or continues the work, and returns
-   * at once, so ask until it is done. A replica that has come to the node since an earlier answer is covered by the next.
+   * Removes from the node's files all that its stream partitions had hidden at these LSNs. It starts or continues the
+   * work, and returns at once, so poll until it is done. A replica that has come to the node since an earlier call is
+   * covered by the next.
    */
   purge(lsns: PurgeLsns): PurgeProgress {
     const manager = this.#manager;
@@ -144,7 +145,7 @@ export class NodeStorage {
       : this.#purge.purge(manager, lsns);
   }
 
-  /** Adds something else that keeps records in files to `purge`. */
+  /** Registers another component that keeps records in files, so that `purge` covers it. */
   addPurgedPart(part: PurgedPart): void {
     this.#purge.addPart(part);
   }
@@ -164,7 +165,7 @@ export class NodeStorage {
     return directory;
   }
 
-  /** What the file system says, in terms of the setting. */
+  /** Rewords an error of the file system in terms of the setting `dataDir`. */
   #directoryError(error: unknown): unknown {
     if (!isDiskError(error)) return error;
     const { dataDirectory } = this.#parts;

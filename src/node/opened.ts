@@ -1,4 +1,4 @@
-/** A part of a node that is there once the node has started. */
+/** Returns a component that exists only once the node has started, and throws before that. */
 export function opened<Part>(part: Part | undefined): Part {
   if (part === undefined) throw new Error('the node has not started');
   return part;

@@ -1,4 +1,4 @@
-/** Tells how far a start has replayed the log: records, rate, time left. */
+/** Logs the progress of replaying the write-ahead log at start: entries, rate and time left. */
 import type { Environment } from '../lib/base/ports/environment.js';
 import type { ReplayProgress } from '../core/partition/index.js';
 
@@ -11,7 +11,7 @@ export class ReplayReporter {
     this.#environment = environment;
   }
 
-  /** Entries that there were to replay. */
+  /** The total number of entries to replay. */
   get entries(): number {
     return this.#last.entriesTotal;
   }
@@ -25,7 +25,8 @@ export class ReplayReporter {
     // The first report comes a second after the start; the rate counts from the first entry seen.
     this.#startedMs ??= nowMs - 1000;
     const entriesPerSecond = entriesDone / Math.max(0.001, (nowMs - this.#startedMs) / 1000);
-    // A warning: whoever waits for the node is to see why it does not serve yet, also where only warnings are shown.
+    // The level is a warning, so that an operator sees why the node does not serve yet, even if only warnings are
+    // shown.
     logger.warn('replaying the write-ahead log; the node serves when that is done', {
       entriesDone,
       entriesTotal,

@@ -1,6 +1,6 @@
 /**
  * Tests that the snapshot repository still takes writes, so that a full or read-only one shows before a snapshot needs
- * it. The result is only reported: such a repository still serves installations, and deleting may make room in it.
+ * it. The result is only reported: such a repository still serves installations, and deleting may free space in it.
  */
 import type { ObjectStore } from '../core/object-store/index.js';
 import { repositoryProblemOf } from '../core/partition/index.js';
@@ -22,7 +22,7 @@ export class WriteCheck {
     this.#environment = environment;
   }
 
-  /** Why the last write failed; empty if it did not. */
+  /** The error of the last write, or an empty string after a success. */
   get problem(): string {
     return this.#problem;
   }

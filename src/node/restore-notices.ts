@@ -33,11 +33,11 @@ export interface RestoredStream extends StreamView {
 }
 
 export interface RestoredState {
-  /** By name. */
+  /** The key is the stream's name. */
   readonly streams: ReadonlyMap<string, RestoredStream>;
   readonly groups: GroupEntries;
   readonly partitions: readonly number[];
-  /** Undefined if retention does not wait. */
+  /** The time is undefined if retention does not wait. */
   readonly retentionResumesMs: number | undefined;
 }
 

@@ -1,4 +1,4 @@
-/** The snapshot repository of a node, as its settings say it. */
+/** Connects a node to the snapshot repository that its settings name. */
 import { openObjectStore, parseObjectStoreLocation, type ObjectStore } from '../core/object-store/index.js';
 import { RepositoryConnection, type RepositoryAccess } from '../core/partition/index.js';
 import { onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
@@ -18,14 +18,17 @@ const emptyBesideOthers = 'this cluster has no streams, and its repository has s
 
 export interface NodeRepository {
   readonly connection: RepositoryAccess;
-  /** For the node's report. The simulator does without. */
+  /** Returns the problem for the node's report. The simulator omits this method. */
   problem?(): NodeFacts['repositoryProblem'];
-  /** What the node reports instead, if it has no such problem and no streams. */
+  /** Returns the problem to report if `problem` has none and the node has no streams. */
   problemIfEmpty?(): NodeFacts['repositoryProblem'];
   stop(): Promise<void>;
 }
 
-/** Undefined when none is configured. One that cannot be reached is tried again and again; the node starts without it. */
+/**
+ * Returns undefined if no repository is configured. An unreachable repository is retried in the background, and the
+ * node starts without it.
+ */
 export function connectRepository(
   environment: Environment,
   { snapshots }: Configuration,
@@ -54,7 +57,7 @@ export function connectRepository(
       const options = { store, clock, random, crc32, sha256, compressor, logger, graceMs };
       const repository = await SnapshotRepository.open(options, { signal });
       writes.watch(store);
-      // Before this node can write a snapshot, after which its cluster no longer looks new.
+      // This check must run before this node can write a snapshot, after which its cluster no longer looks new.
       if (others === undefined) await lookForOthers(repository, signal);
       return repository;
     },
@@ -83,7 +86,7 @@ export function connectRepository(
 }
 
 interface OtherClusters {
-  /** Some of those that have snapshots. */
+  /** The ids of a few other clusters that have snapshots. */
   readonly ids: readonly string[];
   /** Whether this cluster has stored nothing yet. */
   readonly isNew: boolean;

@@ -2,7 +2,7 @@ import type { Logger } from '../lib/base/ports/logger.js';
 
 type Stop = () => Promise<void> | void;
 
-/** What stops each part that was started, in the order of the starts. */
+/** Collects a stop function for each component, in the order in which the components started. */
 export class StopSequence {
   readonly #logger: Logger;
   readonly #stops: Stop[] = [];
@@ -15,7 +15,7 @@ export class StopSequence {
     this.#stops.push(...stops);
   }
 
-  /** Last started, first stopped. All of them, also when one fails; the first failure is told. */
+  /** Stops all components in reverse order, even if some fail, and then throws the first failure. */
   async run(): Promise<void> {
     const failures: unknown[] = [];
     for (const stop of this.#stops.splice(0).toReversed()) {

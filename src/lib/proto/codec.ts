@@ -18,7 +18,7 @@ export interface Codec<Value> {
 
 export type ValueOf<Of> = Of extends { decode(bytes: Buffer): infer Value } ? Value : never;
 
-/** What ts-proto generates for a message. */
+/** The object that ts-proto generates for a message. */
 export interface GeneratedMessage<Value> {
   encode(value: Value): { finish(): Uint8Array };
   decode(bytes: Uint8Array): Value;
@@ -33,8 +33,9 @@ export function codecOf<Value>(message: GeneratedMessage<Value>): Codec<Value> {
 }
 
 /**
- * Also refuses a request that would not arrive as it was given. The generated code takes `null` for a field that is not set, and
- * `''` for 0: a caller's mistake would turn a conditional delete into an unconditional one.
+ * Works like `codecOf`, but refuses a request that would not arrive as it was given. The generated code takes `null`
+ * for a field that is not set, and `''` for 0: a caller's mistake would turn a conditional delete into an unconditional
+ * one.
  */
 export function requestCodecOf<Value>(message: GeneratedMessage<Value>): Codec<Value> {
   const codec = codecOf(message);

@@ -11,7 +11,7 @@ export const producerPosition = message({
   firstRecordNumber: field.uint64(3),
 });
 
-/** The record set is taken as bytes, which is the same on the wire: records are decoded when they are looked at. */
+/** The record set is taken as bytes, which is the same on the wire: records are decoded only when they are needed. */
 export const recordBatch = message({
   codec: field.enum(1),
   recordCount: field.uint32(2),
@@ -21,7 +21,7 @@ export const recordBatch = message({
 });
 export type RecordBatchMessage = MessageValue<typeof recordBatch>;
 
-/** At most one of the two. */
+/** At most one of the two fields is set. */
 export const readBound = message({ atLeastLsn: field.optionalUint64(1), stale: field.optionalBool(2) });
 
 export const checkpointEntry = message({ key: field.string(1), value: field.bytes(2) });
@@ -135,7 +135,8 @@ export const tailResponse = message({
   appliedLsn: field.uint64(15),
 });
 
-// The fields of topics have the numbers of those of streams: the answer for a topic of one shard is that of its stream.
+// The fields of topics have the numbers of those of streams: the response for a topic of one shard is that of its
+// stream.
 const { stream: topic, wholeBatches: _read, ...readFields } = readRequest.fields;
 const { stream: _, wholeBatches: _tail, ...tailFields } = tailRequest.fields;
 export const readTopicRequest = message({ topic, ...readFields });

@@ -25,7 +25,7 @@ const services = [
   ClusterServiceDefinition,
 ] as const;
 
-/** These carry records, which the generated codecs would decode one by one. */
+/** These methods carry records, which the generated codecs would decode one by one. */
 const hotCodecs = {
   Append: { request: hot.appendRequest, response: hot.appendResponse },
   AppendSession: { request: hot.appendSessionRequest, response: hot.appendSessionResponse },
@@ -64,13 +64,13 @@ type Requests = { [Name in MethodName]: Init<RequestOf<Name>> };
 
 export interface Method<Request = unknown, Response = unknown> {
   readonly name: MethodName;
-  /** With its package: `logboom.v1.StreamService`. */
+  /** The service's name with its package: `logboom.v1.StreamService`. */
   readonly service: string;
-  /** Of a gRPC call: `/logboom.v1.StreamService/Append`. */
+  /** The path of a gRPC call: `/logboom.v1.StreamService/Append`. */
   readonly path: string;
   /** Which sides send a stream of messages: neither, the server, both. */
   readonly kind: 'unary' | 'serverStream' | 'bidi';
-  /** It carries records. */
+  /** Whether the method carries records. */
   readonly isHot: boolean;
   readonly request: Codec<Request>;
   readonly response: Codec<Response>;

@@ -85,7 +85,7 @@ const bytesType: Scalar<Buffer> = {
   kind: 'bytes',
   wireType: WireType.lengthDelimited,
   initial: noBytes,
-  // A view of the Buffer that the message was decoded from, and so itself one.
+  // The result is a view of the decoded Buffer, and so is itself a Buffer.
   read: (reader) => reader.bytes() as Buffer,
   write: (writer, number, value) => writer.bytes(number, value),
 };
@@ -152,14 +152,14 @@ function list<Value>(number: number, scalar: Scalar<Value>): Field<readonly Valu
       values.push(scalar.read(reader));
       return values;
     },
-    // Never packed: any parser takes both, and requests hold a handful.
+    // Lists are written unpacked. Every parser accepts both forms, and requests hold only a few values.
     write: (writer, values) => {
       for (const value of values) scalar.write(writer, number, value);
     },
   };
 }
 
-/** Packed enum values. */
+/** Decodes packed enum values. */
 function unpack(bytes: Uint8Array): number[] {
   const values: number[] = [];
   for (let at = 0; at < bytes.length; at = skipVarint(bytes, at, bytes.length)) {
@@ -202,7 +202,6 @@ export const field = {
   strings: (number: number) => list(number, stringType),
   enums: (number: number) => list(number, unsignedType('enum')),
   messages: <F>(number: number, inner: Message<F>) => list(number, embedded(inner)),
-  /** `map<string, string>` */
   stringMap: (number: number): Field<Readonly<Record<string, string>>> => ({
     number,
     kind: 'message',

@@ -12,7 +12,7 @@ export const statusTrailer = 'grpc-status-details-bin';
 const any = message({ typeUrl: field.string(1), value: field.bytes(2) });
 const rpcStatus = message({ code: field.int32(1), message: field.string(2), details: field.messages(3, any) });
 const errorInfo = message({ reason: field.string(1), domain: field.string(2), metadata: field.stringMap(3) });
-/** As optional fields, so that a zero is written: not every client fills in defaults. */
+/** The fields are optional, so that a zero is written: not every client fills in defaults. */
 const duration = message({ seconds: field.optionalInt64(1), nanos: field.optionalInt64(2) });
 const retryInfo = message({ retryDelay: field.message(1, duration) });
 
@@ -22,7 +22,7 @@ const retryInfo = message({ retryDelay: field.message(1, duration) });
  */
 export const statusBytesMax = 3500;
 const messageBytesMax = 1000;
-/** Of all facts together, with their names. */
+/** The size of all facts together, with their names. */
 const factsBytesMax = 2100;
 const factBytesMax = 300;
 const factsMax = 16;
@@ -30,9 +30,9 @@ const factsMax = 16;
 const domain = 'logboom';
 const ellipsis = '...';
 
-/** Well-formed text of at most so many bytes of UTF-8, cut between two characters. */
+/** Returns well-formed text of at most `bytesMax` bytes of UTF-8, truncated between two characters. */
 export function boundedText(text: string, bytesMax = messageBytesMax): string {
-  // Through bytes: a lone surrogate becomes U+FFFD, where encodeURI of grpc-js would throw.
+  // The conversion to bytes turns a lone surrogate into U+FFFD. Otherwise encodeURI in grpc-js would throw.
   const bytes = Buffer.from(text.slice(0, bytesMax + 1));
   if (bytes.length <= bytesMax) return bytes.toString();
   let end = bytesMax - ellipsis.length;
@@ -40,7 +40,10 @@ export function boundedText(text: string, bytesMax = messageBytesMax): string {
   return `${bytes.toString('utf8', 0, end)}${ellipsis}`;
 }
 
-/** Facts as text, with what is too many or too long cut off. The longest give way, so that names and numbers stay whole. */
+/**
+ * Returns the facts as text, limited in number and size. The longest values are truncated first, so that names and
+ * numbers stay whole.
+ */
 export function boundedFacts(error: LogboomError): readonly (readonly [string, string])[] {
   const facts = Object.entries(error.facts).slice(0, factsMax);
   for (let bytesMax = factBytesMax; ; bytesMax -= 20) {
@@ -49,12 +52,12 @@ export function boundedFacts(error: LogboomError): readonly (readonly [string, s
   }
 }
 
-/** An error with bounded message and facts: what a client is told of it. */
+/** Encodes an error for a client, with its message and facts truncated. */
 export function encodeStatus(error: LogboomError, code: number = error.status): Buffer {
   const { reason, retryAfterMs } = error;
   const info = errorInfo.encode({ reason, domain, metadata: Object.fromEntries(boundedFacts(error)) });
   const details = [{ typeUrl: 'type.googleapis.com/google.rpc.ErrorInfo', value: info }];
-  // Its presence says that the request may be sent again, so that a client needs no table of reasons.
+  // The presence of RetryInfo says that the request may be sent again, so that a client needs no table of reasons.
   if (error.retryable || retryAfterMs !== undefined) {
     details.push({ typeUrl: 'type.googleapis.com/google.rpc.RetryInfo', value: encodeRetryInfo(retryAfterMs) });
   }
@@ -67,14 +70,14 @@ function encodeRetryInfo(hintMs: number | undefined): Buffer {
   return retryInfo.encode({ retryDelay: { seconds: Math.floor(delayMs / 1000), nanos: (delayMs % 1000) * 1e6 } });
 }
 
-/** What an error says for programs. */
+/** The machine-readable part of an error. */
 export interface ErrorInfo {
   readonly reason: string;
   readonly facts: Readonly<Record<string, string>>;
   readonly retryAfterMs?: number | undefined;
 }
 
-/** Of an encoded status; undefined when it is malformed or has no ErrorInfo of ours. */
+/** Returns undefined if the encoded status is malformed, or has no ErrorInfo of Logboom's domain. */
 export function decodeErrorInfo(bytes: unknown): ErrorInfo | undefined {
   if (!Buffer.isBuffer(bytes)) return undefined;
   try {

@@ -6,15 +6,15 @@
 import type { RequestInit, ResponseOf, ServerStreamMethodName, UnaryMethodName } from '../../lib/proto/methods.js';
 import type { OwnBatch } from './common/context.js';
 
-/** Who calls, and for how long. */
+/** The credentials and the lifetime of a call. */
 export interface RequestContext {
   /** `Bearer TOKEN`. It goes along when the call is forwarded, and is checked there again. */
   readonly authorization?: string | undefined;
-  /** Ends the call with CANCELLED. What it asked for may be done all the same. */
+  /** Ends the call with CANCELLED. The request may still take effect. */
   readonly signal?: AbortSignal | undefined;
-  /** Milliseconds since the Unix epoch. Ends the call with DEADLINE_EXCEEDED; what it asked for may be done all the same. */
+  /** The time at which the call ends with DEADLINE_EXCEEDED. The request may still take effect. */
   readonly deadlineUnixMs?: number | undefined;
-  /** Only for an Append. A leader on another node checks the batch all the same. */
+  /** This field applies only to Append. A leader on another node still checks the batch. */
   readonly ownBatch?: OwnBatch | undefined;
 }
 
@@ -25,25 +25,28 @@ export interface Api {
     request: RequestInit<Name>,
     context: RequestContext,
   ): Promise<ResponseOf<Name>>;
-  /** The same with the answer still encoded, for a worker thread to decode. */
+  /** Works like `call`, but leaves the response encoded for a worker thread to decode. */
   callEncoded<Name extends UnaryMethodName>(
     name: Name,
     request: RequestInit<Name>,
     context: RequestContext,
   ): Promise<Buffer>;
-  /** Begins with the first `next`. A message is made when the one before was taken; leaving the loop ends the call. */
+  /**
+   * The call begins with the first `next`. A message is made when the one before was taken; leaving the loop ends the
+   * call.
+   */
   stream<Name extends ServerStreamMethodName>(
     name: Name,
     request: RequestInit<Name>,
     context: RequestContext,
   ): AsyncGenerator<ResponseOf<Name>, void, void>;
-  /** The same with the messages still encoded: those with hits or series are for a worker thread to decode. */
+  /** Works like `stream`, but leaves the messages encoded, so that a worker thread can decode hits and series. */
   streamEncoded<Name extends ServerStreamMethodName>(
     name: Name,
     request: RequestInit<Name>,
     context: RequestContext,
   ): AsyncGenerator<Buffer, void, void>;
-  /** To be closed, or ended by the context. */
+  /** The caller must close the session, or end it through the context. */
   openAppendSession(context: RequestContext): AppendSession;
 }
 
@@ -58,6 +61,6 @@ export interface AppendSession {
   append(request: RequestInit<'Append'>): Promise<ResponseOf<'Append'>>;
   /** Resolves when the session takes another append, or has ended. */
   ready(): Promise<void>;
-  /** Resolves when every append is answered. */
+  /** Resolves when every append has its response. */
   close(): Promise<void>;
 }

@@ -62,7 +62,7 @@ export class EncodedApi {
     });
   }
 
-  /** A right on streams is for the implementation to check, message by message. */
+  /** The implementation checks the permissions on streams, message by message. */
   session(method: Method, channel: SessionChannel, call: IncomingCall): Promise<void> {
     const services = this.#services;
     const { requires, handle } = rows.get(method.name) as SessionRow;
@@ -73,14 +73,17 @@ export class EncodedApi {
   }
 }
 
-/** The request as its implementation takes it. @throws LogboomError PERMISSION_DENIED, INVALID_ARGUMENT */
+/**
+ * Checks the permission, and returns the request as its implementation takes it. @throws LogboomError
+ * PERMISSION_DENIED, INVALID_ARGUMENT
+ */
 function admitted(method: Method, requirement: Requirement, caller: Caller, bytes: Buffer): unknown {
   // A request names its group where others name their stream.
   const onStream = requirement.on !== 'token' && requirement.on !== 'cluster';
   if (!onStream) caller.require(requirement, '');
   const request = method.isHot ? bytes : decodeColdRequest(method, bytes);
   if (onStream && !caller.isUnlimited) {
-    // From the bytes that the method, or another node, will read it from too.
+    // The name is read from the same bytes that the method, or another node, will read it from.
     const stream = streamNameOf(bytes);
     if (stream === undefined) throw new LogboomError('INVALID_ARGUMENT', 'the request is malformed or names no stream');
     caller.require(requirement, stream);

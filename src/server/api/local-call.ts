@@ -6,7 +6,10 @@ import type { Codec } from '../../lib/proto/codec.js';
 import { callerGaveUp, deadlinePassed, type IncomingCall } from './common/calls.js';
 import type { RequestContext } from './api.js';
 
-/** A deadline further away is none. gRPC cannot send every deadline to the leader, and grpc-js throws where nobody catches it. */
+/**
+ * A deadline further away counts as no deadline. gRPC cannot send every deadline to the leader, and grpc-js throws
+ * where nobody catches it.
+ */
 const deadlineMsMax = 365 * 86_400_000;
 
 /** A call from inside the node. It ends with its context, or by `end`. */
@@ -22,7 +25,7 @@ export class LocalCall implements IncomingCall {
   #timer: Timer | undefined;
 
   constructor(clock: Clock, { authorization, signal, deadlineUnixMs = Infinity, ownBatch }: RequestContext) {
-    // What no header could carry to the leader is no token.
+    // A value that no header could carry to the leader is not a valid token.
     this.authorization = authorization === undefined || /^[ -~]*$/.test(authorization) ? authorization : '';
     this.deadlineUnixMs = deadlineUnixMs - clock.wallMs() > deadlineMsMax ? Infinity : deadlineUnixMs;
     this.ownBatch = ownBatch;
@@ -83,7 +86,10 @@ export function encodeRequest(codec: Codec<unknown>, request: object, bytesMax: 
   );
 }
 
-/** What `produce` writes, until it ends. It is to wait for `onTaken` before it writes again, so one message is held at most. */
+/**
+ * Yields the messages that `produce` writes, until it ends. `produce` must wait for `onTaken` before it writes again,
+ * so one message is held at most.
+ */
 export async function* pulled<Message>(
   produce: (write: (message: Message, onTaken: () => void) => void) => Promise<unknown>,
 ): AsyncGenerator<Message, void, void> {

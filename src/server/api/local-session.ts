@@ -17,7 +17,7 @@ const { request: requestCodec, response: responseCodec } = methods.AppendSession
 /** The caller's end of an append session inside the node. It buffers nothing: a full session refuses. */
 export class LocalSession implements AppendSession {
   readonly #requestBytesMax: number;
-  /** By request id. */
+  /** The key is the request id. */
   readonly #pending = new Map<number, Pending>();
   readonly #waiting: (() => void)[] = [];
   readonly #ended: Promise<void>;

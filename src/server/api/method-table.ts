@@ -1,6 +1,6 @@
 /**
- * Every method of the API: the right that it requires, the node that carries it out, and its implementation. The compiler
- * demands a row for each method of proto/, and every adapter serves what is here.
+ * Every method of the API: the permission that it requires, the node that carries it out, and its implementation. The
+ * compiler demands a row for each method of proto/, and every adapter serves what is here.
  */
 import type { ClusterPermission, Requirement, StreamPermission } from '../auth/permissions.js';
 import { isLogboomError } from '../../lib/base/errors.js';
@@ -20,7 +20,7 @@ export interface UnaryRow<Request, Response> {
   readonly handle: (services: Services, request: Request, context: CallContext) => Promise<Response>;
 }
 
-/** A stream finds its own way to another node. */
+/** A streaming method has no route, because its implementation does its own forwarding. */
 export interface StreamRow<Request, Response> {
   readonly requires: Requirement;
   readonly handle: (
@@ -73,13 +73,13 @@ export const methodTable: MethodTable = {
     handle: ({ streams }, request) => streams.createStream(request),
   },
   GetStream: {
-    // Whoever may do anything with a stream may know where it stands.
+    // Any permission on a stream allows reading its state.
     requires: onStream('append', 'read', 'admin'),
     route: routes.streamLeader({ isIdempotent: true, takesBound: true }),
     handle: ({ streams }, request, context) => streams.getStream(request, context),
   },
   ListStreams: {
-    // Lists the streams on which the token has any right.
+    // The method lists the streams on which the token has any permission.
     requires: anyToken,
     route: routes.thisNode,
     handle: ({ listStreams }, request, context) => listStreams(request, context),
@@ -197,7 +197,7 @@ export const methodTable: MethodTable = {
     handle: ({ archives }, bytes, context) => archives().read(bytes, context),
   },
   GetShardPlan: {
-    // This and the next are steps of EnsureTopic too.
+    // GetShardPlan and SyncShard are steps of EnsureTopic too.
     requires: onStream('append', 'admin'),
     route: routes.streamLeader({ isIdempotent: true }),
     handle: ({ shards }, { name }, context) => shards.plan(name, context),
@@ -206,7 +206,8 @@ export const methodTable: MethodTable = {
     requires: onStream('append', 'admin'),
     route: routes.streamLeader({ isIdempotent: true }),
     handle: async ({ shards, newTopics }, { name }, context) => {
-      // It deletes a shard that a restore has left without its topic, so `append` counts only where it creates topics.
+      // The method deletes a shard that a restore has left without its topic, so `append` counts only where it creates
+      // topics.
       context.caller.require(onStream(...newTopics.rightsToCreate), name);
       await shards.sync(name, context);
       return {};
@@ -214,7 +215,7 @@ export const methodTable: MethodTable = {
   },
 
   GroupHeartbeat: {
-    // A group has no rights of its own. This and the next rows check those on its topics.
+    // A group has no permissions of its own. The methods of groups check those on its topics.
     requires: anyToken,
     route: routes.heartbeatTo(routes.groupCoordinator),
   },
@@ -224,7 +225,7 @@ export const methodTable: MethodTable = {
   },
   CommitCheckpoints: {
     requires: anyToken,
-    // Not idempotent: a commit without a member, sent again, could undo a later one.
+    // A commit without a member, sent again, could undo a later one.
     route: routes.groupCoordinator({ isIdempotent: false }),
   },
   GetCheckpoints: {
@@ -253,7 +254,7 @@ export const methodTable: MethodTable = {
   },
 
   CreateExport: {
-    // An export has no rights of its own. This and the next rows check those on its topic.
+    // An export has no permissions of its own. The methods of exports check those on its topic.
     requires: anyToken,
     route: routes.groupCoordinator({ isIdempotent: false }),
   },
@@ -283,7 +284,7 @@ export const methodTable: MethodTable = {
   },
 
   Query: {
-    // This and the next three leave out the topics that the token may not read.
+    // Query, FindPatterns, TailQuery and ListSources leave out the topics that the token may not read.
     requires: anyToken,
   },
   FindPatterns: {
@@ -304,7 +305,7 @@ export const methodTable: MethodTable = {
   },
 
   ExecuteSql: {
-    // It checks the right to read on each table.
+    // The method checks the permission to read on each table.
     requires: anyToken,
   },
   SelectShardRanges: {
@@ -325,7 +326,7 @@ export const methodTable: MethodTable = {
     route: routes.alertsLeader({ isIdempotent: false }),
   },
   ListRuleGroups: {
-    // This and the next two leave out what comes from topics that the token may not read.
+    // ListRuleGroups, ListAlerts and TestRule leave out data from topics that the token may not read.
     requires: anyToken,
     route: routes.alertsLeader({ isIdempotent: true }),
   },
@@ -339,7 +340,7 @@ export const methodTable: MethodTable = {
   },
 
   Erase: {
-    // It checks the right to erase on each topic that it covers.
+    // The method checks the permission to erase on each topic that it covers.
     requires: anyToken,
     route: routes.erasuresLeader({ isIdempotent: false, isLasting: true }),
   },
@@ -385,7 +386,7 @@ export const methodTable: MethodTable = {
   },
 
   DescribeCluster: {
-    // Clients look for leaders and limits with it; the rest of the answer takes a right on the cluster.
+    // Any client needs the leaders and the limits. The rest of the response requires a permission on the cluster.
     requires: anyToken,
     route: routes.thisNode,
     handle: ({ cluster }, request, context) => cluster.describeCluster(request, context),
@@ -401,7 +402,7 @@ export const methodTable: MethodTable = {
     handle: ({ diagnosis }, _request, context) => diagnosis.diagnose(context),
   },
   DescribeGrowth: {
-    // It lists the topics on which the token has any right, and the sources of those that it may read.
+    // The method lists the topics on which the token has any permission, and the sources of those that it may read.
     requires: anyToken,
     route: routes.thisNode,
     handle: ({ growth }, _request, context) => growth.describe(context),
@@ -427,7 +428,7 @@ export const methodTable: MethodTable = {
   },
   TransferLeadership: {
     requires: onCluster('admin'),
-    // Not idempotent: a second attempt may meet another leader, which would transfer once more.
+    // A second attempt may meet another leader, which would transfer once more.
     route: routes.partitionLeader({ isIdempotent: false, outlivesLeadership: true }),
     handle: ({ transfers }, request, context) => transfers.transfer(request, context),
   },

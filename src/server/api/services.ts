@@ -52,7 +52,7 @@ import { ShardSync } from './topics/shard-sync.js';
 import { TopicCatalog } from './topics/topic-catalog.js';
 import { TopicChanges } from './topics/topic-changes.js';
 
-/** What a request has around its batch: names, tokens, tags. */
+/** The allowance for the fields of a request besides its batch: names, tokens, tags. */
 const requestOverheadBytes = 64 * 1024;
 
 export interface ServicesParts {
@@ -63,7 +63,7 @@ export interface ServicesParts {
   readonly drain: AbortSignal;
   readonly nodeFacts: () => NodeFacts;
   readonly sealing: Pick<Sealing, 'statusOf' | 'bytesOf' | 'admitAppend'>;
-  /** Also finds the metadata's replica. @throws LogboomError PARTITION_NOT_FOUND */
+  /** Finds the replica of any partition, including the metadata partition. @throws LogboomError PARTITION_NOT_FOUND */
   readonly replicaOf: (id: PartitionId) => ReturnType<SnapshotParts['replicaOf']> & TransferredReplica;
   readonly repository: SnapshotParts['repository'];
   readonly cluster: ClusterAccess;
@@ -97,7 +97,7 @@ interface SharedServices extends Pick<ServicesParts, 'methodsOf' | 'archives' | 
   readonly readBudget: Semaphore;
   readonly remoteReadBudget: Semaphore;
   readonly forwarding: Forwarding;
-  /** Whether this node has a replica of a partition, that of the metadata too. */
+  /** Whether this node has a replica of a partition, which may be the metadata partition. */
   readonly hasReplica: (partitionId: PartitionId) => boolean;
   /** An error of one append of a session, as its caller may see it. */
   readonly sessionError: (error: unknown) => LogboomError;
@@ -197,7 +197,8 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   const { router, admission, readBudget: budget, forwarding, sessionError, hasReplica } = shared;
   const { append, read, limits } = configuration;
   const { clock, metrics, crc32 } = environment;
-  // Whoever leads confirms; the wait for a leader is the same as that of requests that are forwarded to it.
+  // The leader confirms the read, on whichever node it is. The wait for a leader is the same as for a forwarded
+  // request.
   const confirm = (replica: StreamsReplica, signal: AbortSignal): Promise<void> => {
     const ask = (): Promise<void> => replica.awaitLinearizable(signal);
     return cluster.leaders.run(replica.partitionId, { signal, isForwarded: false }, { local: ask, remote: ask });
@@ -206,7 +207,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   const { featureLevel } = cluster;
   const writing = { environment, router, admission, featureLevel, limits: streamsLimitsOf(configuration) };
   const streams = new StreamMethods({ ...writing, sealing, streamsMax: limits.streams, bounds, confirm });
-  // The largest request of a listener must pass whole, also when a debt has begun meanwhile.
+  // The largest request of a listener must pass whole, even if the rate limit has gone into debt meanwhile.
   const rateLimits = new RateLimits(environment, 2 * configuration.ingest.bodyBytes);
   const appender = new Appender({
     ...writing,

@@ -1,4 +1,4 @@
-/** Asks every other node of the cluster what only it can tell. */
+/** Lists the other nodes of the cluster, and collects their reports about themselves. */
 import { metadataPartition } from '../../cluster/common/replicas.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { ClusterState, NodeView, PartitionView } from '../../../core/metadata/index.js';
@@ -7,13 +7,13 @@ import type { CallContext } from '../common/context.js';
 import type { Cause } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Method } from '../../../lib/proto/methods.js';
 
-/** A node that is well answers within milliseconds; who asks wants to see the others meanwhile. */
+/** A healthy node responds within milliseconds, and a slow one must not delay the reports of the others. */
 const answerMs = 1000;
 
 export interface ClusterNodesParts {
   readonly nodeId: NodeId;
   readonly remote: RemoteCalls;
-  /** The newest table; undefined before there is one. */
+  /** Returns the newest table, or undefined before there is one. */
   readonly state: () => ClusterState | undefined;
   /** The term in which a partition without a replica here was last heard to have a leader. */
   readonly termOf: (partitionId: PartitionId) => number;
@@ -25,11 +25,11 @@ export interface PlacedReplica {
   readonly partitionId: number;
   readonly replicaId: number;
   readonly nodeId: NodeId;
-  /** It has no vote: so it is to be, or its group does not have it yet. */
+  /** Whether the replica has no vote, either by its role or because it is still joining. */
   readonly isLearner: boolean;
 }
 
-/** What a node answered, or why it did not. */
+/** A node's response, or the reason why there is none. */
 export type NodeAnswer<Answer> =
   | { readonly node: NodeView; readonly answer: Answer }
   | { readonly node: NodeView; readonly failure: string; readonly details?: Cause['details'] };
@@ -46,7 +46,7 @@ export class ClusterNodes {
     return this.#parts.state()?.tableVersion ?? 0;
   }
 
-  /** Where the metadata wants replicas, whether or not they answer. */
+  /** The replicas that the metadata has placed, whether or not they respond. */
   get replicas(): readonly PlacedReplica[] {
     return [...(this.#parts.state()?.partitions.values() ?? [])].flatMap(({ id, replicas }) =>
       replicas.map(({ replicaId, nodeId, role, state }) => ({
@@ -58,7 +58,7 @@ export class ClusterNodes {
     );
   }
 
-  /** All partitions of streams. */
+  /** All partitions except the metadata partition. */
   get partitions(): readonly PartitionView[] {
     return [...(this.#parts.state()?.partitions.values() ?? [])].filter(({ id }) => id !== metadataPartition);
   }
@@ -67,13 +67,13 @@ export class ClusterNodes {
     return this.#parts.termOf(partitionId);
   }
 
-  /** The nodes of the cluster but this one. */
+  /** The nodes of the cluster except this one. */
   get known(): readonly NodeView[] {
     const nodes = [...(this.#parts.state()?.nodes.values() ?? [])];
     return nodes.filter(({ id, state }) => id !== this.#parts.nodeId && state !== 'removed');
   }
 
-  /** The nodes but this one, asked for the same, with the token of the caller; each answers for itself alone. */
+  /** Calls the method on every other node, with the caller's token. Each node reports only on itself. */
   ask<Answer>(method: Method<unknown, Answer>, context: CallContext): Promise<NodeAnswer<Answer>[]> {
     return Promise.all(this.known.map((node) => this.#askOne(node, method, context)));
   }

@@ -27,7 +27,7 @@ import { methods } from '../../../lib/proto/methods.js';
 
 export type DiskForecast = messages.DiskForecast;
 
-/** What the node says of itself, at the moment of the question. */
+/** The node's current report about itself. */
 export interface NodeFacts {
   readonly identity: NodeIdentity;
   readonly clusterId: string;
@@ -42,10 +42,10 @@ export interface NodeFacts {
   readonly diskForecast?: DiskForecast | undefined;
   readonly walStats: WalStats;
   readonly memoryRssBytes: number;
-  /** What keeps the node from accepting appends; undefined: nothing. */
+  /** The reason why the node refuses appends, if it does. */
   readonly problem: Pick<messages.Cause, 'code' | 'message'> | undefined;
   readonly repositoryProblem: messages.Cause | undefined;
-  /** Reported instead by a node without streams. */
+  /** A node without streams reports this if it has no `repositoryProblem`. */
   readonly repositoryProblemIfEmpty?: messages.Cause | undefined;
   readonly certificateProblems: readonly messages.Cause[];
   readonly disconnectedPeers: readonly number[];
@@ -69,7 +69,7 @@ type ReplicaAnswer = Known<messages.Replica, 'replicaId'>;
 type PartitionAnswer = Omit<messages.Partition, 'replicas'> & { readonly replicas: readonly ReplicaAnswer[] };
 type Description = Omit<Init<messages.DescribeClusterResponse>, 'nodes'> & { readonly nodes: readonly NodeMessage[] };
 
-/** Damaged values that one message names. */
+/** The number of damaged values that one message names. */
 const damagedMax = 1000;
 
 export class ClusterMethods {
@@ -79,16 +79,16 @@ export class ClusterMethods {
     this.#parts = parts;
   }
 
-  /** All nodes; asked by one of them, this one alone. */
+  /** Describes all nodes, or only this one if another node has forwarded the call. */
   async describeCluster({ ownView }: messages.DescribeClusterRequest, context: CallContext): Promise<Buffer> {
-    // Now, as the version of the table that they are from.
+    // The slots are read before any wait, so that they match the table version in the response.
     const { slotPartitions } = this.#parts.partitions;
     return encodeClusterDescription(await this.#describe(ownView, context), slotPartitions);
   }
 
   async #describe(ownView: boolean, context: CallContext): Promise<Description> {
     const { caller } = context;
-    // What clients need to find leaders and to cut batches, everybody is told.
+    // Every caller gets the fields that clients need to find leaders and to size batches.
     const isForClients = ownView && !caller.mayOnCluster(['read', 'admin']);
     if (!ownView) caller.require({ on: 'cluster', anyOf: ['read', 'admin'] }, '');
     const own = this.#describeSelf(isForClients);
@@ -180,7 +180,7 @@ export class ClusterMethods {
     return this.#parts.others.partitions.map(({ id }) => id);
   }
 
-  /** Empty for a partition without a known leader. */
+  /** Returns an empty list for a partition without a known leader. */
   #leaderOf(partitionId: PartitionId): readonly messages.PartitionLeader[] {
     const { leaders, nodeFacts, partitions, others } = this.#parts;
     const replica = partitions.replicaOf(partitionId);
@@ -190,7 +190,7 @@ export class ClusterMethods {
     return node === undefined ? [] : [{ partition: partitionId, node, term }];
   }
 
-  /** All replicas of all nodes; asked by one of them, those of this one alone. */
+  /** Lists the replicas of all nodes, or only those of this one if another node has forwarded the call. */
   async listPartitions(context: CallContext): Promise<Init<messages.ListPartitionsResponse>> {
     const own = await this.#ownPartitions();
     const { others } = this.#parts;
@@ -209,7 +209,8 @@ export class ClusterMethods {
       }
     }
     const answer = metadataApart([...partitions.values()].map((partition) => this.#withLearners(partition)));
-    // Without the replicas of nodes that do not tell of them, it would look like a group that has lost its majority.
+    // If a node does not report its metadata replica, the metadata partition is left out. It would look as if it had
+    // lost its majority.
     const isWhole = answers.every((asked) => !('answer' in asked) || asked.answer.metadata !== undefined);
     return isWhole ? answer : { partitions: answer.partitions };
   }
@@ -236,7 +237,7 @@ export class ClusterMethods {
     return slots;
   }
 
-  /** That of the metadata as well, also where this node has no replica of it. */
+  /** The result includes the metadata partition, even if this node has no replica of it. */
   async #ownPartitions(): Promise<PartitionAnswer[]> {
     const { router, partitions, nodeFacts } = this.#parts;
     const slots = this.#slotCounts;
@@ -274,7 +275,7 @@ export class ClusterMethods {
       });
     }
     const totalBytes = await replica.storeBytes();
-    // Progress is a courtesy: while one message is on its way, the next ones are left out.
+    // Progress is best effort: while one message is being sent, further ones are dropped.
     let writing: Promise<void> | undefined;
     let failure: unknown;
     const onProgress = (done: { values: number; bytes: number }): void => {
@@ -290,7 +291,7 @@ export class ClusterMethods {
   }
 }
 
-/** Clients look for streams in what is listed: the partition that holds none stands beside it. */
+/** The metadata partition has a field of its own, because clients expect streams in every listed partition. */
 function metadataApart(all: readonly PartitionAnswer[]): {
   readonly partitions: readonly PartitionAnswer[];
   readonly metadata: PartitionAnswer | undefined;
@@ -316,7 +317,7 @@ function partitionsOf(
   });
 }
 
-/** What is known of a node without it. */
+/** Describes a node from the metadata alone. */
 function knownNode({
   id,
   name,
@@ -349,7 +350,7 @@ const streamsAheadOf = (replica: StreamsReplica, nowMs: number): number =>
       ).length,
   );
 
-/** Operators look at partitions above all when one of them does not serve. */
+/** A stopped replica must not fail the listing, which operators need most in just that case. */
 function countOrZero(count: () => number): number {
   try {
     return count();
@@ -388,7 +389,7 @@ async function replicaMessage(replica: ShownReplica): Promise<ReplicaAnswer> {
     trimHolds: status.trimHolds,
     stateHash: formatStateHash(status.stateHash),
     dirtyBytes: status.dirtyBytes,
-    // A replica whose store is closed or being reopened has no size to tell, and status must show it all the same.
+    // A replica whose store is closed or being reopened has no size to report, and status must show it all the same.
     storeBytes: await replica.storeBytes().catch(() => 0),
     fault: status.fault ?? '',
     groupTrimPoint: status.groupTrimPoint,

@@ -21,7 +21,7 @@ export interface DiagnoseParts {
   readonly cluster: ClusterMethods;
   readonly membership: MembershipMethods;
   readonly forwarding: Forwarding;
-  /** Those of exports, alerts and erasures. */
+  /** Returns the findings of every `NodeService`. */
   readonly serviceFindings: (context: CallContext) => Promise<readonly Finding[]>;
 }
 
@@ -50,7 +50,7 @@ export class DiagnoseMethod {
 
   async #partitions(context: CallContext): Promise<readonly Partition[]> {
     const { response } = methods.ListPartitions;
-    // The codec fills in the fields that are left out for a replica that does not answer.
+    // The codec fills in the fields that are left out for a replica that does not respond.
     const { metadata, partitions } = response.decode(
       response.encode(await this.#parts.cluster.listPartitions(context)),
     );

@@ -35,7 +35,7 @@ export class GrowthMethod {
     this.#parts = parts;
   }
 
-  /** Asked by another node, it answers the streams of this one, each by itself. */
+  /** A forwarded call returns only this node's streams, without summing them by topic. */
   async describe(context: CallContext): Promise<Partial<Growth>> {
     const { streams, others } = this.#parts;
     const visible = streams.rates().filter(({ topic }) => context.caller.mayOn(topic, streamPermissions));
@@ -52,7 +52,7 @@ export class GrowthMethod {
   }
 
   async #sources(report: Report, context: CallContext): Promise<Partial<Growth>> {
-    // Labels are a part of the records, so they take the right to read.
+    // Labels are a part of the records, so they require the permission to read.
     const topics = report.topics.map(({ topic }) => topic).filter((topic) => context.caller.mayOn(topic, ['read']));
     if (topics.length === 0) return {};
     try {

@@ -1,4 +1,4 @@
-/** The methods of ClusterService that change who belongs to the cluster and where replicas are; carried out where the metadata is led. */
+/** The methods of ClusterService that change membership and placement. They run on the metadata leader. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import { clusterSettings, isMissedWithout, settingRules } from '../../../core/metadata/index.js';
@@ -95,7 +95,10 @@ export class MembershipMethods {
     await this.#settled(this.#membership.propose(command));
   }
 
-  /** Each of these changes is the same when it is made twice: when it is not known whether it was, the next leader makes it. */
+  /**
+   * Each of these changes is idempotent. So an unknown outcome becomes NOT_LEADER, and the next leader repeats the
+   * change.
+   */
   async #settled(change: Promise<unknown>): Promise<void> {
     try {
       await change;
@@ -136,7 +139,8 @@ export class MembershipMethods {
 function memberMessage({ partitions }: ClusterState, node: NodeView): messages.Member {
   const { id, name, zone, state, stateSinceMs, linkAddress, incarnation, featureLevel } = node;
   const held = [...partitions.values()].filter((partition) => {
-    // The metadata is on every node; one that is to be emptied is rid of it first where it could not be removed with it.
+    // Every node has a metadata replica. It counts only on a draining node that cannot be removed until that replica is
+    // gone.
     if (partition.id === metadataPartition) return state === 'draining' && isMissedWithout(partition, id);
     return partition.replicas.some(({ nodeId }) => nodeId === id);
   });

@@ -11,7 +11,7 @@ export function sealingMessage(
   { machine }: StreamsReplica,
 ): messages.Sealing {
   const lostIds = new Set(lost.map(({ segment }) => segment.id));
-  // One that has not been asked for yet, or only once, is most likely on its way.
+  // A segment whose fetch has failed at most once will most likely arrive soon.
   const failed = missing.filter(({ segment, failures }) => failures > 1 && !lostIds.has(segment.id));
   const named = (all: SealingStatus['lost']): messages.MissingSegment[] =>
     all.slice(0, namedMax).map(({ segment: { id, streamId, fromSeq, toSeq }, problem }) => ({

@@ -12,15 +12,15 @@ type SnapshotHost = Pick<PartitionReplica<unknown, never>, 'snapshot' | 'trim' |
 type CallEnd = Pick<CallContext, 'signal'>;
 
 export interface SnapshotParts {
-  /** Any partition, that of the metadata too. @throws LogboomError PARTITION_NOT_FOUND */
+  /** Finds the replica of any partition, including the metadata partition. @throws LogboomError PARTITION_NOT_FOUND */
   readonly replicaOf: (id: PartitionId) => SnapshotHost;
-  /** Undefined: no repository is configured. */
+  /** The repository is undefined if none is configured. */
   readonly repository: RepositoryAccess | undefined;
 }
 
 /**
- * A snapshot may take hours, and a repository that is away may not answer at all: neither is waited for longer than its caller
- * does, or the node runs.
+ * A snapshot may take hours, and an unavailable repository may never respond. So each wait ends when the caller leaves
+ * or the node stops.
  */
 export class SnapshotMethods {
   readonly #parts: SnapshotParts;
@@ -38,7 +38,7 @@ export class SnapshotMethods {
     return { archivedLsn, manifest };
   }
 
-  /** Any node that sees the repository can tell. */
+  /** Any node with access to the repository can list the snapshots. */
   async list(
     { partition }: messages.ListSnapshotsRequest,
     { signal }: CallEnd,

@@ -1,4 +1,7 @@
-/** How fast the streams of this node's replicas grow. It samples counters that the streams have anyway, and reads no record. */
+/**
+ * Measures how fast the streams of this node's replicas grow. It samples counters that the streams have anyway, and
+ * reads no record.
+ */
 import { Rounds } from '../../../lib/async/rounds.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -20,7 +23,10 @@ interface Sample {
 
 interface History {
   readonly id: number;
-  /** The first is from before the window, unless the stream was first seen within it. An idle stream has only that one. */
+  /**
+   * The first sample is from before the window, unless the stream was first seen within it. An idle stream has only
+   * that one.
+   */
   readonly samples: Sample[];
 }
 
@@ -34,7 +40,7 @@ export class StreamGrowth {
   readonly #parts: StreamGrowthParts;
   readonly #rounds: Rounds;
   readonly #startedMs: number;
-  /** By the name of the stream. */
+  /** The key is the stream's name. */
   #histories = new Map<string, History>();
 
   constructor(parts: StreamGrowthParts) {
@@ -43,7 +49,7 @@ export class StreamGrowth {
     this.#rounds = new Rounds(parts.clock, sampleEveryMs, () => this.#sample());
   }
 
-  /** The first sample waits, since what the replicas apply right after a start is not new. */
+  /** The first sample waits, since the entries that the replicas apply right after a start are not new. */
   run(): void {
     this.#rounds.run('later');
   }
@@ -52,12 +58,12 @@ export class StreamGrowth {
     return this.#rounds.stop();
   }
 
-  /** Shorter after a start. */
+  /** The window is shorter just after a start. */
   get windowMs(): number {
     return Math.round(Math.min(windowMs, Math.max(1000, this.#parts.clock.monotonicMs() - this.#startedMs)));
   }
 
-  /** One entry for each stream, which `topic` names. */
+  /** Returns one entry for each stream, with the stream's name in `topic`. */
   rates(): TopicGrowth[] {
     const seconds = this.windowMs / 1000;
     return Array.from(this.#streams(), ([stream, replica]) => {
@@ -100,7 +106,8 @@ export class StreamGrowth {
         for (const stream of replica.machine.streams())
           if (!isSystemStream(stream.name) && !isUnlisted(stream)) yield [stream, replica];
       } catch (error) {
-        // The replica has stopped, or its store is being reopened. The other replicas of its partition tell.
+        // The replica has stopped, or its store is being reopened. The other replicas of its partition report its
+        // streams.
         if (!isLogboomError(error)) throw error;
       }
     }

@@ -1,4 +1,4 @@
-/** TransferLeadership: carried out on the node that leads the partition, answered when another one does. */
+/** Implements TransferLeadership. It runs on the partition's leader, and responds once another node leads. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { asNodeId, asPartitionId } from '../../../lib/base/ids.js';
 import { chooseSuccessor, otherVoters, unfitError, unfitnessOf } from '../../../core/partition/index.js';
@@ -12,7 +12,7 @@ import type {
   TransferLeadershipResponse,
 } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 
-/** What is used of a replica; `Replica` is one. */
+/** The part of `Replica` that a transfer uses. */
 export interface TransferredReplica {
   readonly raftStatus: RaftStatus;
   handOver(to: ReplicaId, options: TransferOptions): Promise<void>;
@@ -21,13 +21,13 @@ export interface TransferredReplica {
 export interface TransferParts {
   readonly clock: Clock;
   readonly nodeId: () => NodeId;
-  /** Any partition, that of the metadata too. @throws LogboomError PARTITION_NOT_FOUND */
+  /** Finds the replica of any partition, including the metadata partition. @throws LogboomError PARTITION_NOT_FOUND */
   readonly replicaOf: (id: PartitionId) => TransferredReplica;
-  /** Undefined of an unknown replica, and on a node that is alone. */
+  /** Returns undefined for an unknown replica, and in a single-node cluster. */
   readonly nodeOf: (partitionId: PartitionId, replicaId: ReplicaId) => NodeId | undefined;
 }
 
-/** For all of it: the successor to catch up (1 s), appends in progress to end (1 s), and an election timeout. */
+/** The timeout allows for the successor to catch up (1 s), appends in progress to end (1 s), and an election timeout. */
 const transferMs = 5000;
 
 export class TransferMethod {
@@ -38,10 +38,10 @@ export class TransferMethod {
   }
 
   /**
-   * Answers when the other node leads, also when it led before.
+   * Resolves when the target node leads, and at once if it leads already.
    *
-   * @throws LogboomError NOT_LEADER, PARTITION_NOT_FOUND, NODE_HAS_NO_REPLICA, REPLICA_IS_LEARNER, REPLICA_NOT_ANSWERING,
-   * REPLICA_BEHIND, TRANSFER_IN_PROGRESS, TRANSFER_FAILED
+   * @throws LogboomError NOT_LEADER, PARTITION_NOT_FOUND, NODE_HAS_NO_REPLICA, REPLICA_IS_LEARNER,
+   *   REPLICA_NOT_ANSWERING, REPLICA_BEHIND, TRANSFER_IN_PROGRESS, TRANSFER_FAILED
    */
   async transfer(
     { partition, node }: TransferLeadershipRequest,
@@ -70,7 +70,10 @@ export class TransferMethod {
     throw unfitError('no-member', { partitionId, name: `node ${node}`, lacks: 0 });
   }
 
-  /** Without one that is fit, the one that would be best: it may be fit in a moment, and the error says what it lacks. */
+  /**
+   * If no replica is fit, picks the best candidate anyway: it may be fit in a moment, and otherwise the error says why
+   * it is not.
+   */
   #best(partitionId: PartitionId, { raftStatus }: TransferredReplica): ReplicaId {
     const chosen = chooseSuccessor(raftStatus, partitionId);
     if (chosen !== undefined) return chosen;

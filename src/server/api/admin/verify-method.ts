@@ -1,4 +1,7 @@
-/** VerifyPartition: on the node that is named; without a name on this one, or on the leader's where this one has no replica. */
+/**
+ * Routes VerifyPartition to the named node. Without a name it runs on this node, or on the leader if this node has no
+ * replica.
+ */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, type NodeId, type PartitionId } from '../../../lib/base/ids.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
@@ -20,7 +23,7 @@ export interface VerifyParts {
   readonly leaders: Leaders;
   readonly remote: RemoteCalls;
   readonly nodes: ClusterNodes;
-  /** Whether this node has one of the partition, that of the metadata too. */
+  /** Whether this node has a replica of the partition, which may be the metadata partition. */
   readonly hasReplica: (partitionId: PartitionId) => boolean;
   /** Reads the replica here. @throws LogboomError PARTITION_NOT_FOUND */
   readonly local: StreamMethod<VerifyRequest, VerifyMessage>;
@@ -47,7 +50,7 @@ export class VerifyMethod {
   }
 
   async #onNode(request: VerifyRequest, sink: MessageSink<VerifyMessage>, context: CallContext): Promise<void> {
-    // Sent on, it could circle: whoever sent it here took this node for another one.
+    // Forwarding the call again could loop, because its sender mistook this node for another.
     if (context.isForwarded) throw noReplica(request);
     const { partition, node } = request;
     const known = this.#parts.nodes.known.find(({ id }) => id === node);
@@ -57,7 +60,7 @@ export class VerifyMethod {
     try {
       await this.#send({ nodeId: known.id, address }, request, sink, context);
     } catch (error) {
-      // So a lost connection is called, which is right for a leader: the caller would look for another one.
+      // A lost connection is reported as NOT_LEADER, which here would wrongly make the caller look for a leader.
       if (!isLogboomError(error, 'NOT_LEADER')) throw error;
       throw new LogboomError('REPLICA_NOT_ANSWERING', `node ${node} (${address}) does not answer`, {
         facts: { partition, node },
@@ -87,7 +90,7 @@ export class VerifyMethod {
       path: methods.VerifyPartition.path,
       partitionId: asPartitionId(request.partition),
       isIdempotent: true,
-      // A replica that is named is read whoever leads meanwhile.
+      // A named replica is read regardless of changes of leadership.
       outlivesLeadership: request.node !== 0,
       signal,
       deadlineUnixMs,

@@ -1,4 +1,7 @@
-/** The last heartbeat of each agent. Soft state: a new leader begins without any, and agents report to it within seconds. */
+/**
+ * The last heartbeat of each agent. This is soft state: a new leader begins without any, and agents report to it within
+ * seconds.
+ */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/agents.js';
@@ -10,7 +13,7 @@ const forgottenMs = 24 * 60 * 60_000;
 const cannotRedact = 'this agent knows neither drop nor mask, so it is not given the pipeline; upgrade it';
 const textLengthMax = 255;
 const errorLengthMax = 500;
-/** A page ends with the agent that takes it to so many agents and pipelines. */
+/** A page ends once its agents and their pipelines add up to this number. */
 const pageItemsMax = 5000;
 
 interface Heard {
@@ -23,7 +26,7 @@ interface Heard {
 export class AgentRegistry {
   readonly #clock: Clock;
   readonly #bytesMax: number;
-  /** The one that has been silent for longest comes first. */
+  /** The agent that has been silent for longest comes first. */
   readonly #agents = new Map<string, Heard>();
   #bytes = 0;
 
@@ -35,7 +38,7 @@ export class AgentRegistry {
   /** @throws LogboomError INVALID_ARGUMENT */
   record(request: messages.HeartbeatRequest): void {
     const bytes = checkedBytes(request);
-    // With the host, so that machines cloned with their state directory are each seen.
+    // The key includes the host, so that machines cloned with their state directory are each seen.
     const key = [request.group, request.id, request.host].join('\0');
     this.#forget(key);
     this.#agents.set(key, { request, bytes, wallMs: this.#clock.wallMs(), monotonicMs: this.#clock.monotonicMs() });
@@ -102,7 +105,7 @@ export class AgentRegistry {
   }
 }
 
-/** About the memory that the heartbeat takes. */
+/** Validates the heartbeat, and returns an estimate of its size in memory. */
 function checkedBytes(request: messages.HeartbeatRequest): number {
   const { group, id, host, programVersion, tag, pipelines, progress } = request;
   if (pipelines.length > historyLimits.pipelines) refuse('pipelines', `has more than ${historyLimits.pipelines} items`);

@@ -1,4 +1,4 @@
-/** AgentService. Runs where the system stream of the pipelines is led. */
+/** Implements AgentService, on the node that leads `@pipelines`. */
 import { withAnySignal } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { requireFeatureLevel, secondFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
@@ -15,7 +15,7 @@ import { SystemTable } from '../streams/system-table.js';
 import { AgentRegistry } from './agent-registry.js';
 import { PipelineHistory, type Plan, type Stamp, type StoredVersion } from './pipeline-history.js';
 
-/** `checkPipelines` of pipelines/central.ts, off this thread. */
+/** Runs `checkPipelines` of pipelines/central.ts, off this thread. */
 export type CheckPipelines = (given: readonly NewPipeline[], signal: AbortSignal) => Promise<CheckedPipeline[]>;
 
 export interface AgentServiceParts extends SystemStreamParts {
@@ -60,7 +60,7 @@ export class AgentMethods {
     requireSizes(pipelines);
     const release = await this.#checks.acquire(1, context.signal);
     const checked = await this.#parts.checkPipelines(pipelines, context.signal).finally(release);
-    // An older leader would hand it to agents that cannot mask.
+    // An older leader would hand the pipeline to agents that cannot mask.
     if (checked.some(({ definition }) => redactionOf(definition) !== undefined))
       requireFeatureLevel('a pipeline with drop or mask', thirdFeatureLevel, this.#parts.featureLevel());
     const changes = await this.#change(context, (history, stamp) => {
@@ -101,14 +101,15 @@ export class AgentMethods {
     return this.#agents().list(request, history);
   }
 
-  /** Every answer is read linearizably: a deposed leader must not take an agent back to an older version. */
+  /** Every response is read linearizably: a deposed leader must not take an agent back to an older version. */
   async heartbeat(request: messages.HeartbeatRequest, { signal }: CallContext): Promise<messages.HeartbeatResponse> {
     const { environment, featureLevel, drain } = this.#parts;
     const { group, tag, waitMs } = request;
     requireFeatureLevel('central configuration', secondFeatureLevel, featureLevel());
     this.#agents().record(request);
     const waiter = { group, tag, woken: new AbortController() };
-    // Before the first read, so that no change is missed. Beyond the limit, agents ask again instead of waiting.
+    // The waiter is registered before the first read, so that no change is missed. Beyond the limit, agents ask again
+    // instead of waiting.
     const unwatch = this.#table.replica.watchLeadership(() => waiter.woken.abort());
     if (this.#waiters.size < waitingMax) this.#waiters.add(waiter);
     try {
@@ -131,7 +132,7 @@ export class AgentMethods {
     return { ...answer, pipelines: answer.pipelines.filter(({ definition }) => redactionOf(definition) === undefined) };
   }
 
-  /** What this node heard in an earlier term is out of date: the agents have reported to other leaders since. */
+  /** Heartbeats from an earlier term are out of date: the agents have reported to other leaders since. */
   #agents(): AgentRegistry {
     const { term } = this.#table.replica.status;
     if (this.#heard?.term !== term) this.#heard = { term, agents: new AgentRegistry(this.#parts.environment.clock) };
@@ -146,7 +147,7 @@ export class AgentMethods {
     requireFeatureLevel('central configuration', secondFeatureLevel, featureLevel());
     const result = await this.#table.change(signal, (state) => {
       const stamp = { timeUnixMs: Math.floor(environment.clock.wallMs()), author: caller.name ?? '' };
-      // Not `#historyOf`: this state may have changes that are not stored yet, and must wake nobody.
+      // This bypasses `#historyOf`, because the state may have changes that are not stored yet, and must wake nobody.
       const planned = plan(new PipelineHistory(state), stamp);
       if (planned.edits.size > 0) admission.assertDiskHasRoom();
       return planned;

@@ -1,4 +1,4 @@
-/** The versions of all pipelines, and how a change alters them. Pure: the system table stores the edits. */
+/** The versions of all pipelines, and how a change alters them. The code is pure: the system table stores the edits. */
 import { isDeepStrictEqual } from 'node:util';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { CheckedPipeline } from '../../pipelines/central.js';
@@ -25,11 +25,11 @@ export interface GroupPipelines {
 }
 
 export const historyLimits = {
-  /** That are not deleted. */
+  /** Deleted pipelines do not count. */
   pipelines: 500,
-  /** Kept of one pipeline. */
+  /** The number of versions that are kept of one pipeline. */
   versions: 20,
-  /** Kept of all pipelines together, beside those that agents are to run. */
+  /** The number of versions that are kept of all pipelines together, besides the current ones. */
   olderVersions: 2000,
 } as const;
 
@@ -37,11 +37,11 @@ type Content = Omit<PipelineVersion, 'version' | keyof Stamp>;
 
 export class PipelineHistory {
   readonly state: TableState<ReadonlyMap<string, StoredVersion>>;
-  /** Ascending by name. */
+  /** The current versions, sorted by name. */
   readonly current: readonly StoredVersion[];
-  /** The newest first. */
+  /** Each pipeline's versions, newest first. */
   readonly #versions = new Map<string, StoredVersion[]>();
-  /** Has every group that a kept version names. */
+  /** The map has every group that a kept version names. */
   readonly #groups = new Map<string, StoredVersion[]>();
 
   constructor(state: TableState<ReadonlyMap<string, StoredVersion>>) {
@@ -54,7 +54,7 @@ export class PipelineHistory {
     for (const stored of this.current) for (const group of stored.groups) this.#groups.get(group)?.push(stored);
   }
 
-  /** The newest first. @throws LogboomError PIPELINE_NOT_FOUND */
+  /** Returns the versions, newest first. @throws LogboomError PIPELINE_NOT_FOUND */
   versionsOf(name: string): readonly StoredVersion[] {
     return this.#versions.get(name) ?? notFound(name, 'does not exist');
   }
@@ -62,7 +62,8 @@ export class PipelineHistory {
   ofGroup(group: string): GroupPipelines {
     const pipelines = this.#groups.get(group);
     if (pipelines === undefined) return { tag: `${this.state.epoch}`, groupKnown: false, pipelines: [] };
-    // Whatever joins a group has a higher revision than all before it, and whatever only leaves lowers the count.
+    // Any change alters the tag: a version that joins the group has the highest revision, and one that only leaves
+    // lowers the count.
     const newest = Math.max(0, ...pipelines.map(({ revision }) => revision));
     return { tag: `${this.state.epoch}-${newest}-${pipelines.length}`, groupKnown: true, pipelines };
   }

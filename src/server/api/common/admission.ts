@@ -1,17 +1,17 @@
-/** What bounds the memory of appends in flight. */
+/** Bounds the memory of appends in flight. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { assert } from '../../../lib/base/assert.js';
 
 export interface AppendAdmissionOptions {
   readonly inFlightBytesMax: number;
   readonly inFlightItemsMax: number;
-  /** Hint of a refusal; about the time that a full window takes to drain. */
+  /** The retry delay that a refusal suggests. It is about the time that a full window takes to drain. */
   readonly retryAfterMs?: number;
 }
 
 /**
- * Appends that were taken and are not yet answered, of the whole node. A full window refuses at once: a queue in front
- * of it would only hold more memory and make every answer late.
+ * Counts the node's admitted appends that have no response yet. A full window refuses at once: a queue in front of it
+ * would only hold more memory and make every response late.
  */
 export class AppendAdmission {
   readonly #bytesMax: number;
@@ -34,7 +34,7 @@ export class AppendAdmission {
   }
 
   /**
-   * Takes in an append; the answered function, called once it is answered, gives its share back.
+   * Admits an append. Call the returned function once the append has its response, to release its share.
    *
    * @throws LogboomError SHUTTING_DOWN, DISK_FULL, QUEUE_FULL
    */
@@ -55,7 +55,7 @@ export class AppendAdmission {
     };
   }
 
-  /** For what takes space without being an append. @throws LogboomError DISK_FULL */
+  /** Guards writes that are not appends. @throws LogboomError DISK_FULL */
   assertDiskHasRoom(): void {
     if (this.#diskFull) throw diskFull(this.#diskFull);
   }
@@ -65,7 +65,7 @@ export class AppendAdmission {
     this.#diskFull = state;
   }
 
-  /** Refuses every further append; resolves when those in flight are answered. */
+  /** Refuses every further append; resolves when those in flight have finished. */
   close(): Promise<void> {
     this.#closed = true;
     if (this.#items === 0) return Promise.resolve();

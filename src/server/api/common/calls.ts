@@ -1,4 +1,7 @@
-/** What every call goes through, whatever its protocol: the gate of a stopping node, authentication, and error masking. */
+/**
+ * The steps that every call goes through, whatever its protocol: the gate of a stopping node, authentication, and error
+ * masking.
+ */
 import type { Authenticator } from '../../auth/authenticator.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -12,13 +15,14 @@ export interface IncomingCall extends Pick<
   CallContext,
   'authorization' | 'isForwarded' | 'isLocal' | 'deadlineUnixMs' | 'ownBatch'
 > {
-  /** Calls back once, when the answer has left or the caller is gone, with `deadlinePassed` or `callerGaveUp`. */
+  /** Calls back once, when the response has left or the caller is gone, with `deadlinePassed` or `callerGaveUp`. */
   onEnded(callback: (reason: LogboomError) => void): void;
-  /** Cuts off a caller that does not take its answer. */
+  /** Cuts off a caller that does not read its response. */
   disconnect(): void;
 }
 
-// Made once: every call ends with one of them, also one that was answered, and their stacks would tell nothing.
+// These errors are created once, because every call ends with one of them, even a successful call, and their stacks are
+// useless.
 export const deadlinePassed = new LogboomError('DEADLINE_EXCEEDED', 'the deadline of the call has passed');
 export const callerGaveUp = new LogboomError('CANCELLED', 'the caller gave up');
 
@@ -27,7 +31,7 @@ export interface CallsParts {
   readonly clock: Clock;
   readonly authenticator: Authenticator;
   readonly queryLimits?: QueryLimits;
-  /** How long an answer that holds memory may be on its way while others wait for memory. */
+  /** How long sending a response may hold memory while other calls wait for memory. */
   readonly sendTimeoutMs: number;
   readonly isMemoryAwaited: () => boolean;
 }
@@ -50,7 +54,7 @@ export class Calls {
     return new Promise((resolve) => this.#idle.push(resolve));
   }
 
-  /** Aborts the calls in progress. What they asked for may be done all the same, and their callers are told so. */
+  /** Aborts the calls in progress. Their requests may still take effect, so the error reports an unknown outcome. */
   abortAll(): void {
     for (const controller of this.#active) controller.abort(abortedByStop());
   }
@@ -104,7 +108,7 @@ export class Calls {
     }
   }
 
-  /** Neither a deadline nor a keepalive ends a call whose caller leaves no window for its answer. */
+  /** Neither a deadline nor a keepalive ends a call whose caller leaves no flow-control window for its response. */
   #limitSending(call: IncomingCall): () => void {
     const { clock, sendTimeoutMs, isMemoryAwaited } = this.#parts;
     const onTimeout = (): void => {

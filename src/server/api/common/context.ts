@@ -6,30 +6,39 @@ import type { Caller } from '../../auth/authenticator.js';
  * message and in no header, so that no client can claim it.
  */
 export interface OwnBatch {
-  /** Of the uncompressed records. */
+  /** The CRC-32 of the uncompressed records. */
   readonly contentCrc: number;
 }
 
 export interface CallContext {
-  /** Aborts when the caller is gone or its deadline passed, with a LogboomError as reason. Also after the call ended. */
+  /**
+   * Aborts when the caller is gone or its deadline passed, with a LogboomError as reason. It also aborts after a call
+   * has ended normally.
+   */
   readonly signal: AbortSignal;
   /**
-   * Calls back once when nothing of the call is left in the node: the answer was sent, or the caller is gone. To be called with the
-   * answer at hand: from then on the caller has a limited time to take it while others wait for the memory.
+   * Calls back once, when the response was sent or the caller is gone. Call it when the response is ready: from then on
+   * the caller has a limited time to read it while others wait for the memory.
    */
   readonly onFinished: (callback: () => void) => void;
-  /** The same limited time for one message of a stream; the answered function is called when the message has left. */
+  /**
+   * Applies the time limit of `onFinished` to one message of a stream. Call the returned function when the message has
+   * been sent.
+   */
   readonly limitSending: () => () => void;
-  /** Milliseconds since the Unix epoch; Infinity when the caller gave none. */
+  /** The deadline is Infinity if the caller gave none. */
   readonly deadlineUnixMs: number;
   /** `Bearer TOKEN`, as the caller sent it; it is shown to the node that the call is forwarded to. */
   readonly authorization: string | undefined;
   /** Another node sent the call: it is not forwarded again. */
   readonly isForwarded: boolean;
-  /** Code in this node made the call, so the answer crosses no network. */
+  /** Code in this node made the call, so the response crosses no network. */
   readonly isLocal?: boolean | undefined;
   readonly ownBatch?: OwnBatch | undefined;
-  /** Who calls. That they may call the method, and on its stream, was checked; what a session's messages name was not. */
+  /**
+   * The authenticated caller. Its permission for the method and the stream is checked already, except for the streams
+   * in a session's messages.
+   */
   readonly caller: Caller;
 }
 
@@ -39,7 +48,7 @@ export interface MessageSink<Message> {
   write(message: Message): Promise<void>;
 }
 
-/** The way of encoded messages to the caller, as an adapter provides it. */
+/** An adapter's channel for encoded messages to the caller. */
 export interface MessageWriter {
   /** Calls `onSent` when the message has left the node; never, if the call ends before. */
   write(message: Buffer, onSent: () => void): void;

@@ -1,4 +1,4 @@
-/** What a failed call tells its caller: known errors as they are, everything else as INTERNAL without details. */
+/** Masks the errors of calls: known errors pass unchanged, and everything else becomes INTERNAL without details. */
 import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
 import { nextIdentity, type Random } from '../../../lib/base/ports/random.js';
 import { ForwardedError } from './forwarded-error.js';
@@ -20,8 +20,8 @@ export class ErrorReporter {
   }
 
   /**
-   * The error as the caller may see it. An unexpected one is logged, and the caller gets the number under which it was
-   * logged: messages and stacks of bugs may hold what is none of the caller's business.
+   * Returns the error as the caller may see it. An unexpected one is logged, and the caller gets the number under which
+   * it was logged: messages and stacks of bugs may hold data that the caller must not see.
    */
   publicError(error: unknown, method: string): LogboomError {
     if (error instanceof ForwardedError) return error;

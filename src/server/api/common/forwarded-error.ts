@@ -1,7 +1,7 @@
 import { errorRegistry, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import type { ErrorInfo } from '../../../lib/proto/status.js';
 
-/** How a call failed, as it came from the network. */
+/** The status of a failed call, as it came from the network. */
 export interface RemoteStatus {
   readonly code: number;
   readonly message: string;
@@ -9,7 +9,7 @@ export interface RemoteStatus {
   readonly details: Buffer | undefined;
 }
 
-/** A newer node may answer with a reason that this build does not know. */
+/** A newer node may respond with a reason that this build does not know. */
 export const knownReason = (reason: string | undefined): Reason =>
   reason !== undefined && Object.hasOwn(errorRegistry, reason) ? (reason as Reason) : 'INTERNAL';
 

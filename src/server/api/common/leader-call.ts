@@ -1,4 +1,7 @@
-/** A JSON call that the leader of a partition answers. It goes over the links between nodes, so it needs no token. */
+/**
+ * A JSON call to the leader of a partition. It uses the peer connections, so it needs no token. An undefined message is
+ * an empty body.
+ */
 import type { z } from 'zod';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
@@ -26,7 +29,7 @@ export type LeaderCall<Request, Answer> = (
 
 const requestBytesMax = 2 * 1024 * 1024;
 
-/** Serves the method on this node, and answers the function that calls it. */
+/** Serves the method on this node, and returns the function that calls it. */
 export function serveLeaderCall<Request, Answer>(
   { leaders, peers }: LeaderCallParts,
   { name, request, answer, handle }: LeaderMethod<Request, Answer>,

@@ -41,12 +41,15 @@ export class PassSharing {
     });
   }
 
-  /** Undefined while tokens are off. */
+  /** The pass is undefined while tokens are off. */
   get authorization(): string | undefined {
     return this.#parts.authenticator.passes?.authorization;
   }
 
-  /** Tells the other nodes this node's pass. One that has restarted has forgotten it, so this is repeated. */
+  /**
+   * Sends the hash of this node's pass to the other nodes. Callers repeat this, because a node forgets the hash when it
+   * restarts.
+   */
   async share(signal: AbortSignal): Promise<void> {
     const { authenticator, peers, nodeId: self, nodes, clock } = this.#parts;
     if (authenticator.passes === undefined) return;

@@ -1,13 +1,16 @@
-/** The queries that one token may have running on this node. */
+/** Limits the queries that one token may have running on this node. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Counter, Metrics } from '../../../lib/base/ports/metrics.js';
 import type { Caller } from '../../auth/authenticator.js';
 
-/** The parts that these ask of other nodes are methods of their own, so a query counts once. A tail does little and lasts long. */
+/**
+ * These methods use other methods for their work on other nodes, so a query counts once. A tail does not count: it does
+ * little and lasts long.
+ */
 const queryMethods: ReadonlySet<string> = new Set(['Query', 'Erase', 'FindPatterns', 'ExecuteSql']);
 
 export class QueryLimits {
-  /** By token. Those without a limit count too, because they may get one meanwhile. */
+  /** The number of running queries of each token. Tokens without a limit count too, because they may get one meanwhile. */
   readonly #running = new Map<string, number>();
   readonly #refused: Counter;
 
@@ -18,7 +21,7 @@ export class QueryLimits {
     );
   }
 
-  /** Answers the function that ends the query; undefined if the call is none. @throws LogboomError QUEUE_FULL */
+  /** Returns the function that ends the query, or undefined if the call is not a query. @throws LogboomError QUEUE_FULL */
   enter(method: string, { name, concurrentQueries: max }: Caller): (() => void) | undefined {
     if (name === undefined || !queryMethods.has(method)) return undefined;
     const used = this.#running.get(name) ?? 0;

@@ -1,4 +1,4 @@
-/** From a stream's name to the replica that serves it. */
+/** Maps a stream's name to the replica that serves it. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { isSystemStream } from '../../../lib/base/shards.js';
 import { slotOf } from '../../../core/streams/index.js';
@@ -23,8 +23,8 @@ export class Router {
   }
 
   /**
-   * The replica that holds a stream, whether the stream exists or not. Every call on a stream comes through here, whatever its
-   * protocol and token, so this is where system streams are hidden.
+   * Returns the replica that holds a stream, whether the stream exists or not. Every call on a stream comes through
+   * here, whatever its protocol and token, so this is where system streams are hidden.
    *
    * @throws LogboomError PARTITION_STOPPED, NOT_LEADER; STREAM_NOT_FOUND for the name of a system stream
    */
@@ -37,7 +37,8 @@ export class Router {
   }
 
   /**
-   * A replica may move to another node while a call waits, so its absence sends the call on, and does not end it.
+   * A replica may move to another node while a call waits, so its absence is NOT_LEADER, which makes the node forward
+   * the call.
    *
    * @throws LogboomError PARTITION_STOPPED, NOT_LEADER
    */
@@ -51,7 +52,7 @@ export class Router {
     return replica;
   }
 
-  /** All replicas of streams, by partition. */
+  /** Yields this node's replicas of all stream partitions. */
   *replicas(): Iterable<StreamsReplica> {
     for (const partitionId of this.#partitions.partitionIds) {
       const replica = this.#partitions.replicaOf(partitionId);

@@ -1,26 +1,29 @@
-/** Between a session and what carries out its appends. */
+/** The interface between an append session and the code that executes its appends. */
 
-/** The place of an append in the order in which a session sent its appends. */
+/** The position of an append in its session's queue, which keeps the appends in the order in which they were sent. */
 export interface AppendTurn {
   /** Settles when all appends before it were proposed or refused. */
   readonly previous: Promise<void>;
-  /** To be called once, when this one was proposed or refused. */
+  /** Call this once the append was proposed or refused. */
   readonly done: () => void;
 }
 
 /** One message of a session. */
 export interface SessionRequest {
-  /** As it came. */
+  /** The message as it was received. */
   readonly message: Buffer;
-  /** The varint of the message. */
+  /** The id as the varint bytes of the message. */
   readonly requestId: Uint8Array;
   /** An encoded AppendRequest. */
   readonly append: Uint8Array;
 }
 
-/** What carries out the appends of one session. */
+/** Executes the appends of one session. */
 export interface SessionAppends {
-  /** The encoded response; never rejects. Proposes after `turn.previous`, and calls `turn.done` when it has or never will. */
+  /**
+   * Returns the encoded response, and never rejects. It proposes once `previous` has settled, and calls `done` when it
+   * has proposed or never will.
+   */
   answer(request: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer>;
   /** The session has ended. */
   close(): void;

@@ -1,16 +1,16 @@
-/** Waits that end early enough for the caller to hear why, and to ask somebody else. */
+/** A timeout that leaves the caller enough time to receive the error and try another node. */
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { CallContext } from './context.js';
 import { linkAbort } from '../../../lib/async/abort.js';
 
-/** As long as for a leader. */
+/** The limit equals that of the wait for a leader. */
 const waitMsMax = 3000;
 
 /**
- * Runs `work` with a signal that aborts after half of the time that the caller has left, three seconds at most, with what `onOver`
- * answers; and with the caller's own signal.
+ * Runs `work` with a signal that aborts with the caller's, or after half of the caller's remaining time, three seconds
+ * at most.
  *
- * @param onOver gets the milliseconds that were waited
+ * @param onOver gets the milliseconds that were waited, and returns the reason for the abort
  */
 export async function withTimeout<Answer>(
   clock: Clock,

@@ -1,4 +1,4 @@
-/** Snapshots that fail or are taken, and logs that are not trimmed. */
+/** Reports snapshots that fail or are in progress, and logs that are not trimmed. */
 import { formatBytes, plural } from '../../../lib/base/format.js';
 import type { Cause, Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
@@ -53,7 +53,7 @@ function overdueFindings(partitions: readonly Partition[]): Finding[] {
   ];
 }
 
-/** The log of a node grows as far as something holds it, and then its disk is full. */
+/** A node's write-ahead log grows for as long as trimming is held, until the disk is full. */
 export function logFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   const isHeld = partitions.some((partition) => (leaderOf(partition)?.trimHeldBecause ?? '') !== '');
   return nodes
@@ -72,7 +72,7 @@ export function logFindings(nodes: readonly Node[], partitions: readonly Partiti
     );
 }
 
-/** These last until an operator acts. A failed snapshot has its own finding, and `trim.mode` none is a choice. */
+/** These holds last until an operator acts. A failed snapshot has its own finding, and `trim.mode` none is a choice. */
 const lastingHolds = new Set([
   'NO_REPOSITORY',
   'SECOND_NODE',
@@ -81,7 +81,10 @@ const lastingHolds = new Set([
   'SNAPSHOT_NOT_READABLE',
 ]);
 
-/** A log that nothing will trim, once its size matters: a cluster that is only being tried out needs no repository. */
+/**
+ * Reports a log that nothing will trim, once its size matters: a cluster that is only being tried out needs no
+ * repository.
+ */
 export function growthFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   return nodes.flatMap((node) => {
     const { id, name, walBytes, diskFreeBytes } = node;

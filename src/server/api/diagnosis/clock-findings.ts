@@ -1,10 +1,10 @@
-/** Clocks that differ or have leapt, and the append times that a wrong one has left. */
+/** Reports clocks that differ or have jumped, and the append times that a wrong one has left. */
 import { formatCount, plural } from '../../../lib/base/format.js';
 import type { Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 import { idsOf, isSilent, partitionsText } from './reports.js';
 
-/** The nodes answer within a second or two of each other. */
+/** The nodes respond within a second or two of each other. */
 const differenceMsMax = 30_000;
 
 const timeText = (unixMs: number): string => new Date(unixMs).toISOString().replace(/\.\d+/, '');
@@ -53,7 +53,7 @@ function aheadFindings(partitions: readonly Partition[]): Finding[] {
   ];
 }
 
-/** What only some replicas see is a matter of their clocks, not of the streams. */
+/** If only some replicas see future append times, their own clocks are the cause, and not the streams. */
 function streamsAhead({ replicas }: Partition): number {
   const counts = replicas
     .filter((replica) => !isSilent(replica) && replica.fault === '' && !replica.learner && !replica.bootstrap)

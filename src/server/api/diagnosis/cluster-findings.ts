@@ -1,4 +1,4 @@
-/** What keeps a cluster from working as it should, and what to do: concluded from the reports of its nodes alone. */
+/** Derives a cluster's problems, and advice on them, from the reports of its nodes alone. */
 import type { Cause, Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { growthFindings, logFindings, snapshotFindings, trimFindings } from './archive-findings.js';
 import { clockFindings } from './clock-findings.js';
@@ -13,9 +13,9 @@ import { sealingFindings } from './sealing-findings.js';
 import { tieringFindings } from './tiering-findings.js';
 
 /**
- * The worst first.
+ * Returns the findings, worst first.
  *
- * @param explained nodes of which it is known why they do not answer: what is said of others would be wrong advice
+ * @param explained the nodes that are unreachable for a known reason, for which the general advice would be wrong
  */
 export function clusterFindings(
   nodes: readonly Node[],

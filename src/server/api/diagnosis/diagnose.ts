@@ -15,7 +15,7 @@ import { metadataBlock } from './quorum-findings.js';
 
 export interface ReportSource<Cluster> {
   describe(): Promise<Cluster>;
-  /** That of the metadata among them. */
+  /** The result includes the metadata partition. */
   partitions(): Promise<readonly Partition[]>;
   membership(): Promise<Membership>;
 }
@@ -24,7 +24,7 @@ export interface Diagnosed<Cluster> {
   readonly cluster: Cluster;
   readonly partitions: readonly Partition[];
   readonly membership: Membership | undefined;
-  /** The worst first. */
+  /** The worst finding comes first. */
   readonly findings: readonly Finding[];
 }
 
@@ -37,7 +37,7 @@ export async function diagnose<Cluster extends { readonly nodes: readonly Node[]
   let membership: Membership | undefined;
   let unknown: Finding[] = [];
   try {
-    // Without a leader of the metadata the answer would not come for seconds, just when the rest is needed most.
+    // Without a leader of the metadata the response would not come for seconds, just when the rest is needed most.
     if (metadataBlock(nodes, partitions) === undefined) membership = await source.membership();
   } catch (error) {
     signal.throwIfAborted();

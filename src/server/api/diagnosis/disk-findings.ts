@@ -1,4 +1,4 @@
-/** Disks that will be full soon, and what to do about a full one. */
+/** Reports disks that will be full soon. */
 import { formatBytes, formatDuration } from '../../../lib/base/format.js';
 import type { Node } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';

@@ -1,4 +1,4 @@
-/** What is on its way in a cluster's placement, what holds it up, and what to do. */
+/** Reports changes of membership and placement that are in progress or blocked. */
 import { plural } from '../../../lib/base/format.js';
 import type {
   Cause,
@@ -9,7 +9,7 @@ import type {
 } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 
-/** What a group may wait for. The other waits last a moment, and are not worth a word. */
+/** The reasons for which a Raft group may wait. Other waits last only a moment, and are not reported. */
 const waits: readonly {
   readonly code: string;
   readonly what: string;
@@ -97,7 +97,7 @@ function pendingFinding({ id, name, kind, linkAddress, because }: PendingNode): 
   }
 }
 
-/** An upgrade in progress, or one that is held back. */
+/** Reports an upgrade in progress, or one that is held back. */
 function featureLevelFindings({ members, featureLevel }: Membership): Finding[] {
   const present = members.filter(({ state }) => state !== 'removed');
   const highest = Math.max(featureLevel, ...present.map((member) => member.featureLevel));
@@ -126,7 +126,7 @@ function featureLevelFindings({ members, featureLevel }: Membership): Finding[] 
 
 /**
  * Decodes `waits_for`, which is also how leaders gossip it: a WaitReason, then `: replica ID` if one replica is meant.
- * The first release has the same format, so this serves for its answers too.
+ * The first release has the same format, so this serves for its responses too.
  */
 export function decodeWait(waitsFor: string): Cause | undefined {
   if (waitsFor === '') return undefined;
@@ -136,7 +136,7 @@ export function decodeWait(waitsFor: string): Cause | undefined {
   return { code, message, details: replica === undefined ? {} : { replica } };
 }
 
-/** A partition of which a replica comes or goes. */
+/** Reports a partition with a replica that is joining or leaving. */
 function placementFindings({ partition, replicas, waitsFor }: PartitionPlacement): Finding[] {
   const moving = replicas.filter(({ state }) => state !== 'settled');
   if (moving.length === 0) return [];

@@ -1,11 +1,14 @@
-/** Nodes that answer clients but are not connected to each other, as behind a firewall that blocks the peer port. */
+/**
+ * Reports nodes that respond to clients but are not connected to each other, as behind a firewall that blocks the peer
+ * port.
+ */
 import type { Node } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 import { problemOf } from './reports.js';
 
 /** Each broken connection is named once, under the node that has the most, so that an isolated node gives one finding. */
 export function peerFindings(nodes: readonly Node[]): Finding[] {
-  // A node that does not answer has a finding of its own.
+  // A node that does not respond has a finding of its own.
   const running = nodes.filter((node) => problemOf(node)?.code !== 'UNREACHABLE');
   const lostBy = (node: Node, among: readonly Node[]): Node[] =>
     among.filter((other) => node.disconnectedPeers.includes(other.id) || other.disconnectedPeers.includes(node.id));

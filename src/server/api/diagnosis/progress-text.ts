@@ -1,8 +1,8 @@
-/** Snapshots that are taken and fetched, in words. */
+/** Describes the progress of taking or fetching a snapshot. */
 import { formatBytes } from '../../../lib/base/format.js';
 import type { Bootstrap, SnapshotProgress } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 
-/** `is fetching a snapshot of LSN 1200, 1.2 of 2.4 GiB (50 %)`, to follow the name of a node. */
+/** Returns text such as `is fetching a snapshot of LSN 1200, 1.2 of 2.4 GiB (50 %)`, to follow the name of a node. */
 export function bootstrapText({ neededLsn, progress, problem, fromReplica, preparing, waiting }: Bootstrap): string {
   const failed = problem === '' ? '' : `; the last attempt failed: ${problem}`;
   const done = progress && progress.lsn > 0 ? progressText(progress) : '';
@@ -14,7 +14,7 @@ export function bootstrapText({ neededLsn, progress, problem, fromReplica, prepa
   return `is fetching ${what}${done}${failed}`;
 }
 
-/** ` of LSN 1200, 1.2 GiB of 2.4 GiB (50 %)`, as far as it is known. */
+/** Returns text such as ` of LSN 1200, 1.2 GiB of 2.4 GiB (50 %)`, as far as it is known. */
 export function progressText({ lsn, bytesDone, bytesTotal }: SnapshotProgress): string {
   const which = lsn > 0 ? ` of LSN ${lsn}` : '';
   if (bytesTotal === 0) return which;

@@ -1,4 +1,4 @@
-/** Partitions without a majority, without a leader, or without a voter to spare. */
+/** Reports partitions without a majority, without a leader, or without a voter to spare. */
 import type { Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 import { idsOf, isMetadata, isSilent, leaderOf, nameOf, partitionsText, runsUnseen } from './reports.js';
@@ -14,13 +14,13 @@ const missingVotersOf = (nodes: readonly Node[], partition: Partition): Replica[
 const mayHaveLeader = (nodes: readonly Node[], partition: Partition): boolean =>
   leaderOf(partition) !== undefined || votersOf(partition).some((voter) => isUnseen(nodes, voter));
 
-/** What waits where nobody leads. */
+/** The consequence of having no leader, for each kind of partition. */
 const waitingOf = {
   streams: 'so appends and reads wait',
   metadata: 'so nodes cannot join or leave, and replicas cannot move',
 };
 
-/** Partitions by what they have in common, so that the loss of a node does not fill the screen. */
+/** Groups the partitions by their problem, so that the loss of a node does not fill the screen. */
 export function quorumFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   const withoutReserve = partitions.filter(
     (partition) => missingVotersOf(nodes, partition).length > 0 && reserveOf(nodes, partition) === 0,
@@ -45,7 +45,7 @@ export function quorumFindings(nodes: readonly Node[], partitions: readonly Part
   return [...findings, noReserve];
 }
 
-/** Why nobody leads some of the partitions, all of which hold up the same. */
+/** Explains why partitions have no leader. `waiting` is the consequence that they share. */
 function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[], waiting: string): Finding[] {
   const withoutQuorum = partitions.filter((partition) => reserveOf(nodes, partition) < 0);
   const withoutLeader = partitions.filter(
@@ -82,15 +82,15 @@ function leaderFindings(nodes: readonly Node[], partitions: readonly Partition[]
 }
 
 /**
- * Why the metadata cannot change now; undefined when it can.
+ * Returns why the metadata cannot change now, or undefined if it can.
  *
- * @param partitions that of the metadata among them
+ * @param partitions must include the metadata partition
  */
 export function metadataBlock(nodes: readonly Node[], partitions: readonly Partition[]): Finding | undefined {
   return leaderFindings(nodes, partitions.filter(isMetadata), waitingOf.metadata)[0];
 }
 
-/** Nodes with voters that do not answer. */
+/** Returns the nodes whose voters do not respond. */
 function silentVoters(nodes: readonly Node[], partitions: readonly Partition[]): number[] {
   const silent = partitions.flatMap((partition) => missingVotersOf(nodes, partition).map(({ nodeId }) => nodeId));
   return [...new Set(silent)].toSorted((left, right) => left - right);
@@ -102,7 +102,7 @@ function silentNames(nodes: readonly Node[], partitions: readonly Partition[]): 
     .join(', ');
 }
 
-/** How many more voters may fall silent; below 0, no majority is left. */
+/** Returns how many more voters may fail. A negative number means that no majority is left. */
 function reserveOf(nodes: readonly Node[], partition: Partition): number {
   const voters = votersOf(partition);
   return voters.length - missingVotersOf(nodes, partition).length - (Math.floor(voters.length / 2) + 1);

@@ -1,4 +1,4 @@
-/** Single replicas that have a fault, fetch a snapshot, differ from their leader or are far behind it. */
+/** Reports single replicas that have a fault, fetch a snapshot, differ from their leader or are far behind it. */
 import { formatCount } from '../../../lib/base/format.js';
 import type { BootstrapProblemCode } from '../../../core/partition/index.js';
 import type { Bootstrap, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
@@ -6,7 +6,7 @@ import { finding, type Finding } from './finding.js';
 import { bootstrapText } from './progress-text.js';
 import { isSilent, leaderOf, nameOf, partitionsText, replicaLag } from './reports.js';
 
-/** Entries by which a replica may be behind for a moment under load. */
+/** The number of entries by which a replica may be behind for a moment under load. */
 const lagMax = 10_000;
 
 /** A finding whose `what` follows the name of the replica. */
@@ -58,7 +58,10 @@ function troubleOf(replica: Replica, partition: Partition, node: string): Troubl
   };
 }
 
-/** A replica that was away for longer than the log goes back, or is new and missed by nobody while it begins. */
+/**
+ * A replica installs a snapshot if it was down for longer than the log goes back, or if it is new. The group does not
+ * rely on a new one yet.
+ */
 function bootstrapTrouble(bootstrap: Bootstrap, partition: number, isNew: boolean): Trouble {
   const about = { code: 'REPLICA_BOOTSTRAPPING', what: ` ${bootstrapText(bootstrap)}` } as const;
   const details = { needed_lsn: `${bootstrap.neededLsn}` };

@@ -9,13 +9,13 @@ export const isSilent = (replica: Replica): boolean => replica.role === 'unreach
 /** Partition 0 holds no streams. */
 export const isMetadata = ({ id }: Partition): boolean => id === 0;
 
-/** The replica that leads; of several that believe so, the one that was elected last. */
+/** Returns the leading replica. If several claim to lead, the highest term wins. */
 export function leaderOf({ replicas }: Partition): Replica | undefined {
   const leaders = replicas.filter(({ role }) => role === 'leader');
   return leaders.toSorted((left, right) => right.term - left.term)[0];
 }
 
-/** Entries that the replica has yet to apply of what is committed; undefined when that is not known. */
+/** Returns how many committed entries the replica has yet to apply, or undefined if that is not known. */
 export function replicaLag(replica: Replica, leader: Replica | undefined): number | undefined {
   if (!leader || isSilent(replica)) return undefined;
   return Math.max(0, leader.commitLsn - replica.appliedLsn);
@@ -26,10 +26,10 @@ export function unarchivedAgeOf(partition: Partition): number | undefined {
   return leaderOf(partition)?.unarchivedAgeMs;
 }
 
-/** Why a node is not well; undefined when it is. */
+/** Returns undefined for a healthy node. */
 export function problemOf({ problem, state, startedUnixMs }: Node): Cause | undefined {
   if (problem !== undefined || state === 'ok') return problem;
-  // A server of the first release sends no code. Only a node that answers tells when it started.
+  // A server of the first release sends no code. Only a node that responds reports when it started.
   if (startedUnixMs !== 0) return { code: 'OTHER', message: state, details: {} };
   return {
     code: 'UNREACHABLE',
@@ -46,7 +46,7 @@ export const nameOf = (nodes: readonly Node[], id: number): string =>
 
 export const idsOf = (partitions: readonly Partition[]): number[] => partitions.map(({ id }) => id);
 
-/** `partitions 1, 2`, `all partitions` */
+/** Returns text such as `partitions 1, 2` or `all partitions`. */
 export function partitionsText(some: readonly Partition[], all: readonly Partition[]): string {
   if (some.length === all.length && all.length > 1) return 'all partitions';
   const ids = some.map((partition) => (isMetadata(partition) ? '0 (metadata)' : partition.id));
@@ -55,7 +55,7 @@ export function partitionsText(some: readonly Partition[], all: readonly Partiti
     : `partition${ids.length === 1 ? '' : 's'} ${ids.join(', ')}`;
 }
 
-/** One finding for all partitions whose leaders say the same; its nodes are those leaders. */
+/** Merges equal findings of several partitions' leaders into one, whose nodes are those leaders. */
 export function ofLeaders(
   partitions: readonly Partition[],
   findingsOf: (leader: Replica) => readonly Finding[],

@@ -1,8 +1,8 @@
-/** What nodes have found in checking the snapshot repository, whether or not a snapshot is due. */
+/** Reports the problems that nodes have found in checking the snapshot repository, whether or not a snapshot is due. */
 import type { Cause, Node } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 
-/** One finding for all nodes that say the same. */
+/** Nodes with the same problem share one finding. */
 export function repositoryFindings(nodes: readonly Node[]): Finding[] {
   const hasStreams = nodes.some(({ streamCount }) => streamCount > 0);
   return nodes.flatMap((node) => {

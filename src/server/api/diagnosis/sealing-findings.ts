@@ -1,4 +1,4 @@
-/** Sealing that is behind or fails, and segments that a replica cannot get. */
+/** Reports sealing that is behind or fails, and segments that a replica cannot get. */
 import { formatBytes, plural } from '../../../lib/base/format.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import type {
@@ -13,7 +13,7 @@ import { idsOf, leaderOf, nameOf, ofLeaders, partitionsText } from './reports.js
 
 /** The alert rule LogboomSealingBehind has the same limit. */
 const behindBytes = 2 ** 30;
-/** So many due segments are the ordinary lag behind the appends. */
+/** This many due segments are the ordinary lag behind the appends. */
 const ordinarySegmentsMax = 4;
 
 export function sealingFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {

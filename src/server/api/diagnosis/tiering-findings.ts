@@ -1,4 +1,7 @@
-/** History that only the repository has: objects that are lost, segments that return to a disk, and nodes that cannot read it. */
+/**
+ * Reports on history that only the repository has: objects that are lost, segments that return to a disk, and nodes
+ * that cannot read it.
+ */
 import { formatBytes, plural } from '../../../lib/base/format.js';
 import type { Node, Partition, Sealing } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
@@ -15,7 +18,7 @@ export function tieringFindings(nodes: readonly Node[], partitions: readonly Par
   ];
 }
 
-/** One for each segment, whichever replicas have found it out. */
+/** Returns one finding for each lost segment, however many replicas report it. */
 function lostFindings({ id, replicas }: Partition): Finding[] {
   const reports = replicas.flatMap(({ sealing }) => sealing ?? []);
   const byId = new Map(reports.flatMap(({ lost }) => lost.map((segment) => [segment.id, segment] as const)));

@@ -1,13 +1,13 @@
-/** What to do about each thing that holds the trimming of a log. */
+/** The advice for each reason that holds back the trimming of a log. */
 import type { TrimHoldCode } from '../../../core/partition/index.js';
 import type { Cause, Node, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 
 export interface HeldReason {
   /** The code of the hold; OTHER where there is none. */
   readonly kind: string;
-  /** As the server says it. */
+  /** The reason in the server's words. */
   readonly reason: string;
-  /** Empty when there is nothing to do. */
+  /** The action is empty when there is nothing to do. */
   readonly action: string;
   readonly details: Cause['details'];
 }
@@ -48,7 +48,7 @@ const actions: ReadonlyMap<string, string> = new Map(
   } satisfies Record<TrimHoldCode, string>),
 );
 
-/** A server of the first release tells its holds in words only. */
+/** A server of the first release reports its holds in words only. */
 const lacksCodes = (holds: readonly Cause[], text: string): boolean => holds.length === 0 && text !== '';
 
 /** @param text the same holds in words */
@@ -66,7 +66,7 @@ export function explainHolds(holds: readonly Cause[], text: string): HeldReason[
   }));
 }
 
-/** Which nodes lead without a repository; undefined where that may well be all of them. */
+/** Returns the nodes that lead without a repository, or undefined if that may be all of them. */
 export function withoutRepository(
   nodes: readonly Node[],
   leaders: readonly (Replica | undefined)[],
@@ -86,7 +86,10 @@ export function withoutRepository(
   return new Map(nodes.filter(({ id }) => lacking.has(id)).map(({ id, name }) => [id, `node ${id} (${name})`]));
 }
 
-/** The server that says so means itself: it knows nothing of what others have configured. */
+/**
+ * Names the node in a NO_REPOSITORY hold. A server reports that hold about itself, without knowing the settings of the
+ * others.
+ */
 export function naming(held: HeldReason, node: string | undefined): HeldReason {
   if (held.kind !== 'NO_REPOSITORY' || node === undefined) return held;
   return {

@@ -1,20 +1,20 @@
-/** Where the log of a partition begins, and who holds it there: from what its replicas say of themselves. */
+/** Explains, from the reports of a partition's replicas, where its log begins and why it is not trimmed further. */
 import type { Cause, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { isSilent, leaderOf } from './reports.js';
 import { explainHolds, naming, type HeldReason } from './trim-advice.js';
 
 export interface TrimExplanation {
   readonly partition: number;
-  /** Undefined without a leader: nobody decides then. */
+  /** The node is undefined if there is no leader, and then nothing is trimmed. */
   readonly leaderNode: number | undefined;
   readonly mode: string;
   /** The group's trim point. The logs of single replicas may begin earlier. */
   readonly trimPoint: number;
-  /** 0: none. */
+  /** 0 means that no snapshot is archived. */
   readonly archivedLsn: number;
   readonly commitLsn: number;
   readonly held: readonly HeldReason[];
-  /** Replicas whose own log goes further back than it need. */
+  /** The replicas whose own log goes further back than necessary. */
   readonly behind: readonly ReplicaBehind[];
 }
 
@@ -44,7 +44,7 @@ export function explainTrim(partition: Partition, lacking?: ReadonlyMap<number, 
   };
 }
 
-/** Replicas that cannot follow the group's trim point there now. */
+/** Returns the replicas that cannot trim up to `trimPoint` now. */
 export function cannotFollow({ replicas }: Partition, trimPoint: number): ReplicaBehind[] {
   return replicas
     .filter((replica) => isSilent(replica) || replica.persistedLsn < trimPoint)
@@ -57,7 +57,7 @@ const behindOf = (replica: Replica, trimPoint: number): ReplicaBehind => ({
   why: whyBehind(replica, trimPoint),
 });
 
-/** What holds the group; what only a replica itself waits for stands with the replicas. */
+/** Returns the holds of the whole group. The wait of a single replica is listed with that replica. */
 export const heldInGroup = (holds: readonly Cause[], heldBecause: string): HeldReason[] =>
   explainHolds(holds, heldBecause).filter(({ kind }) => kind !== 'REPLICA_BEHIND');
 

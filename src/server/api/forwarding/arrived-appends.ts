@@ -34,7 +34,7 @@ export class ArrivedAppends implements SessionAppends {
     const partitionId = stream === undefined ? undefined : partitionOf(stream);
     const isServed = partitionId === undefined || leaders.routeOf(partitionId)?.type === 'local';
     if (isServed) return this.#local.answer(request, signal, turn);
-    // From its arrival, not from its turn: the waits of those before it would add up.
+    // The timeout counts from the append's arrival. Otherwise the waits of the appends queued before it would add up.
     const untilMs = clock.monotonicMs() + becomingWaitMs;
     try {
       await turn.previous;

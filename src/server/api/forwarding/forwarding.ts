@@ -1,6 +1,6 @@
 /**
- * Methods of StreamService that are carried out on the node that leads the partition of their stream; reads with a bound, which
- * any replica may answer, on this one where it can.
+ * Forwards calls to the leader of their partition. Any replica may serve a read with a bound, so this node serves it if
+ * it can.
  */
 import { ArrivedAppends } from './arrived-appends.js';
 import { RoutedAppends } from './routed-appends.js';
@@ -24,7 +24,7 @@ export interface ForwardingParts {
   readonly clock: Clock;
   readonly admission: AppendAdmission;
   readonly partitionOf: (stream: string) => PartitionId;
-  /** Whether this node has one of the partition, of any role. */
+  /** Whether this node has a replica of the partition, of any role. */
   readonly hasReplica: (partitionId: PartitionId) => boolean;
   readonly publicError: (error: unknown) => LogboomError;
   /** Aborts when the node drains. */
@@ -34,16 +34,19 @@ export interface ForwardingParts {
 export interface ForwardedMethod {
   readonly name: MethodName;
   readonly isIdempotent: boolean;
-  /** Its requests may have a ReadBound. */
+  /** Whether the method's requests may have a ReadBound. */
   readonly takesBound?: boolean;
-  /** It is about the leadership itself: that another node has come to lead is no sign that no answer will come. */
+  /**
+   * Whether the method changes the leadership itself, so that the old leader still responds after another node has
+   * taken over.
+   */
   readonly outlivesLeadership?: boolean;
-  /** It waits at the leader for long, as a tail does. */
+  /** Whether the call waits at the leader for long, as a tail does. */
   readonly isLasting?: boolean;
-  /** Takes a share of what the node may hold in memory, until the answer is here. */
+  /** Reserves a share of the node's memory budget until the response has arrived. */
   readonly reserve?: (request: Buffer, context: CallContext) => Promise<() => void> | (() => void);
   /**
-   * For pages, in place of `reserve`: runs `send` within a share that lasts until the answer has left this node.
+   * Replaces `reserve` for pages. It runs `send` within a share that lasts until the response has left this node.
    *
    * @param isRemote the leader may wait for the repository, as this node has
    */
@@ -52,10 +55,10 @@ export interface ForwardedMethod {
 
 type SendForPage = (signal: AbortSignal) => Promise<Buffer>;
 
-/** Its first message says where the tail begins, and waits for no append. */
+/** A tail's first message says where the tail begins, and waits for no append. */
 const tailBeginsWithinMs = 10_000;
 
-/** What keeps a replica from answering says nothing of the others. */
+/** These errors concern only one replica, so another may still serve the read. */
 const replicaIsUnfit = (error: unknown): boolean =>
   isLogboomError(error, 'REPLICA_LAGGING') ||
   isLogboomError(error, 'SEGMENT_UNAVAILABLE') ||
@@ -68,7 +71,10 @@ const ofRemoteRecords = ({ holdPage, ...method }: ForwardedMethod): ForwardedMet
   ...(holdPage && { holdPage: (bytes, context, send) => holdPage(bytes, context, send, true) }),
 });
 
-/** Each method wraps `local`, which carries a request out on this node, in the way to the node that is to do so. */
+/**
+ * Each method wraps `local`, which executes a request on this node, in a function that routes the request to the right
+ * node.
+ */
 export class Forwarding {
   readonly #parts: ForwardingParts;
 
@@ -76,12 +82,12 @@ export class Forwarding {
     this.#parts = parts;
   }
 
-  /** For a request that names a stream. */
+  /** Routes by the stream that the request names. */
   bytes(method: ForwardedMethod, local: UnaryMethod<Buffer, Buffer>): UnaryMethod<Buffer, Buffer> {
     return (bytes, context) => this.#unary(method, streamNameOf(bytes), bytes, context, () => local(bytes, context));
   }
 
-  /** For a method that the leader of a partition carries out. */
+  /** Routes to the leader of the given partition. */
   ofPartition(
     method: ForwardedMethod,
     partitionId: PartitionId,
@@ -109,7 +115,7 @@ export class Forwarding {
           ...forwardedCall(method, partitionId, context, signal),
           beginsWithinMs: tailBeginsWithinMs,
         };
-        // What was written cannot be taken back: the caller resumes behind it.
+        // A tail that has sent a message is not retried here. The caller resumes after that message.
         const once = async <Answer>(carry: () => Promise<Answer>): Promise<Answer> => {
           if (hasWritten) throw leaders.notLeader(partitionId);
           return carry();
@@ -117,7 +123,7 @@ export class Forwarding {
         const here = (): Promise<void> => once(() => local(bytes, counting, context));
         const call = { signal, isForwarded: context.isForwarded };
         const there = (node: RemoteNode): Promise<void> => once(() => remote.stream(node, forwarded, bytes, counting));
-        // Not waited for when it would be in vain.
+        // The outer `once` avoids waiting for a leader when no retry is possible.
         const atLeader = (): Promise<void> =>
           once(() => leaders.run(partitionId, call, { local: here, remote: there }));
         await (this.#isForAnyReplica(bytes, partitionId)
@@ -132,7 +138,8 @@ export class Forwarding {
     if (context.isForwarded) return new ArrivedAppends(this.#parts, local);
     const { leaders, remote, admission, clock, partitionOf, publicError } = this.#parts;
     const { authorization } = context;
-    // Field by field: every append looks at them, and what a spread makes takes V8 longer.
+    // The fields are listed one by one, because every append reads them, and V8 is slower on an object that a spread
+    // has made.
     return new RoutedAppends({ local, leaders, remote, admission, clock, partitionOf, publicError, authorization });
   }
 
@@ -159,8 +166,8 @@ export class Forwarding {
   }
 
   /**
-   * The replica here answers; what it cannot show, the leader is asked for. Where none is known, or it does not answer in time,
-   * the caller is told what keeps the replica here.
+   * Reads from the local replica, and falls back to the leader. If no leader is known, or it does not respond in time,
+   * the caller gets the local replica's error.
    */
   async #nearest<Answer>(
     partitionId: PartitionId,
@@ -209,7 +216,8 @@ export class Forwarding {
           try {
             return await send(signal);
           } finally {
-            // Also after a failure: who carries it out next may be this node, which asks for a share of its own.
+            // The share is released after a failure too, because the retry may run on this node, which reserves its
+            // own.
             release?.();
           }
         },

@@ -4,13 +4,13 @@ import { Channels, connectionWindowOption } from '../../../client/common/channel
 import type { ChannelPorts } from '../../../client/common/channels.js';
 
 const channelOptions = {
-  // A page may be asked up to 64 MiB, and its last batch may stick out of it.
+  // A page may have up to 64 MiB, and its last batch may exceed that.
   'grpc.max_receive_message_length': 96 * 1024 * 1024,
   'grpc.max_send_message_length': -1,
-  // A node that is gone without a word is noticed, also by a tail that waits for nothing.
+  // Keepalives detect a node that has vanished, even on an idle tail.
   'grpc.keepalive_time_ms': 10_000,
   'grpc.keepalive_timeout_ms': 5_000,
-  // Only we know what may be sent twice.
+  // gRPC must not retry, because it does not know which calls are idempotent.
   'grpc.enable_retries': 0,
   // A node that comes back is to be used at once.
   'grpc.initial_reconnect_backoff_ms': 50,
@@ -25,7 +25,10 @@ const channelOptions = {
 export const makeNodeChannels = (credentials: () => ChannelCredentials, ports: ChannelPorts): Channels =>
   new Channels(channelOptions, credentials, ports);
 
-/** For streams of answers. A forwarded tail whose client does not read makes this node hold its window, so that is one message. */
+/**
+ * These channels carry streamed responses. A forwarded tail whose client does not read makes this node hold its window,
+ * so the window is the size of one message.
+ */
 export const makeStreamChannels = (credentials: () => ChannelCredentials, ports: ChannelPorts): Channels =>
   new Channels(
     { ...channelOptions, 'grpc-node.flow_control_window': 256 * 1024, [connectionWindowOption]: 4 * 1024 * 1024 },

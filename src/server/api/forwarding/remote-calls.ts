@@ -1,6 +1,6 @@
 /**
- * Calls to other nodes, bytes in and bytes out: deadline and cancellation go along, answers and errors come back as they
- * were given, details included.
+ * Makes encoded calls to other nodes. Deadlines and cancellation propagate, and responses and errors return unchanged,
+ * with their details.
  */
 import type { EventEmitter } from 'node:events';
 import { Metadata, status } from '@grpc/grpc-js';
@@ -26,14 +26,13 @@ const passThrough = (bytes: Buffer): Buffer => bytes;
 export interface ForwardedCall {
   readonly path: string;
   readonly partitionId: PartitionId;
-  /** Whether to do it twice is no more than to do it once. */
   readonly isIdempotent: boolean;
-  /** Whether its answer is waited for also when another node has come to lead. */
+  /** Whether to keep waiting for the response after another node has become leader. */
   readonly outlivesLeadership: boolean;
   /** Marks a unary call that waits long. Many such calls must not fill the connection that all calls share. */
   readonly isLasting?: boolean;
   readonly signal: AbortSignal;
-  /** Milliseconds since the Unix epoch; Infinity when there is none. */
+  /** The deadline is Infinity if there is none. */
   readonly deadlineUnixMs: number;
   readonly authorization: string | undefined;
   /** How long a stream that begins at once may take to its first message. An attempt to connect has no time limit of its own. */
@@ -43,7 +42,7 @@ export interface ForwardedCall {
 export interface RemoteCallsParts {
   readonly nodeId: number;
   readonly channels: Channels;
-  /** For `stream`. */
+  /** The channels that `stream` uses. */
   readonly streamChannels: Channels;
   readonly leaders: Leaders;
   readonly clock: Clock;
@@ -65,7 +64,7 @@ export class RemoteCalls {
     return this.#parts.channels.lasting(node.address, make);
   }
 
-  /** @param authorization of whoever made the call: the other node checks it again, and trusts nobody's word for it */
+  /** @param authorization the original caller's token, which the other node checks again */
   headers(authorization: string | undefined): Metadata {
     const metadata = new Metadata();
     metadata.set(forwardedHeader, String(this.#parts.nodeId));
@@ -141,7 +140,7 @@ export class RemoteCalls {
     }
   }
 
-  /** What the caller is told of a failed call: the other node's own words, or that it cannot be reached. */
+  /** Returns the error for the caller: the other node's own error, or one that says that the node is unreachable. */
   failureOf(error: ServiceError, node: RemoteNode, call: Pick<ForwardedCall, 'partitionId' | 'isIdempotent'>): Error {
     if (typeof error.code !== 'number') return error;
     const [trailer] = error.metadata?.get(statusTrailer) ?? [];
@@ -166,7 +165,10 @@ export class RemoteCalls {
     );
   }
 
-  /** Ends with the caller, and some time after another node has come to lead: the old one may answer nothing any more. */
+  /**
+   * The signal aborts with the caller's, and some time after a change of leader, because the old leader may never
+   * respond.
+   */
   #ending(
     node: RemoteNode,
     { partitionId, signal, outlivesLeadership }: ForwardedCall,
@@ -221,7 +223,7 @@ function limitReadAhead(stream: ClientReadableStream<Buffer>): void {
   if (state) state.highWaterMark = 1;
 }
 
-/** Takes the operating system's error out of what grpc-js says of a call that never got a connection. */
+/** Extracts the operating system's error from the message of grpc-js about a call that never got a connection. */
 function causeIn(details: string): string {
   return /Last error: (?:Error: )?(.*?)\.?(?: Resolution note:.*)?$/s.exec(details)?.[1] ?? details;
 }

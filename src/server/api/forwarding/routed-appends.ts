@@ -1,10 +1,10 @@
 /**
- * Appends of one session, each carried out where the leader of its stream's partition is. The order of the session is
- * kept: an append leaves this node only after those before it were proposed here or have left.
+ * Routes each append of one session to the leader of its stream's partition. The order of the session is kept: an
+ * append leaves this node only after those before it were proposed here or have left.
  *
- * A session may append to streams of several partitions, and a refused append does not end it; so there is one session to
- * each node that leads one of them. When a leader is lost, the appends that it has not answered are answered as of
- * unknown outcome, and later ones go to its successor, where record numbers and conditions tell whether they fit.
+ * A session may append to streams of several partitions, and a refused append does not end it; so there is one session
+ * to each node that leads one of them. When a leader is lost, its pending appends fail with an unknown outcome, and
+ * later ones go to its successor, where record numbers and conditions tell whether they fit.
  */
 import { encodeAppendSessionError } from '../wire/responses.js';
 import { isSameRoute, lateAnswerMs, leaderWaitMs } from '../../cluster/leadership/leaders.js';
@@ -47,7 +47,7 @@ export class RoutedAppends implements SessionAppends {
     const partitionId = partitionOf(stream);
     if (leaders.routeOf(partitionId)?.type === 'local') return local.answer(request, signal, turn);
     let release: (() => void) | undefined;
-    // From its arrival, not from its turn: the waits of those before it would add up.
+    // The timeout counts from the append's arrival. Otherwise the waits of the appends queued before it would add up.
     const untilMs = clock.monotonicMs() + leaderWaitMs;
     try {
       await turn.previous;
@@ -90,7 +90,7 @@ export class RoutedAppends implements SessionAppends {
     return upstream;
   }
 
-  /** The node that led may never answer: it can be cut off, or stand still. */
+  /** The former leader may never respond, because it may be cut off or frozen. */
   #onLeaderChange(partitionId: PartitionId): void {
     const { clock, leaders } = this.#parts;
     const before = leaders.routeOf(partitionId);
@@ -98,7 +98,7 @@ export class RoutedAppends implements SessionAppends {
       this.#timers.delete(timer);
       const route = leaders.routeOf(partitionId);
       if (route === undefined) return;
-      // It has moved since, perhaps this instant: what was told of then was an election, or another partition.
+      // The leader has changed since the notification, perhaps just now, so the wait starts again.
       if (!isSameRoute(route, before)) return this.#onLeaderChange(partitionId);
       const leader = route.type === 'local' ? undefined : route.nodeId;
       for (const [nodeId, upstream] of this.#upstreams) if (nodeId !== leader) upstream.giveUp(partitionId);

@@ -17,15 +17,15 @@ interface Pending {
 }
 
 /**
- * An AppendSession to another node, which answers in the order of the requests. What is in flight is bounded by the
- * session in front of it. Every request gets an answer: the other node's, or that the outcome is not known here.
+ * An AppendSession to another node, which responds in the order of the requests. The client's session bounds the
+ * appends in flight. Every request gets a response: the other node's, or an error with an unknown outcome.
  */
 export class UpstreamSession {
   readonly #remote: RemoteCalls;
   readonly #node: RemoteNode;
   readonly #call: ClientDuplexStream<Buffer, Buffer>;
   readonly #onEnd: () => void;
-  /** Without an answer of the other node, in the order sent; given up ones among them. */
+  /** The requests that the other node has not responded to, in the order sent, including those that were given up. */
   readonly #pending: Pending[] = [];
   #hasEnded = false;
 
@@ -43,7 +43,7 @@ export class UpstreamSession {
     );
     this.#call.on('data', (answer: Buffer) => this.#pending.shift()?.resolve(answer));
     this.#call.on('error', (error: ServiceError) => this.#end(error));
-    // An error has come before.
+    // If the call has failed, the `error` event came first.
     this.#call.on('end', () => this.#end(undefined));
   }
 
@@ -54,14 +54,17 @@ export class UpstreamSession {
     });
   }
 
-  /** Answers what waits for a partition that somebody else leads now. */
+  /** Fails the pending appends of a partition that another node leads now. */
   giveUp(partitionId: PartitionId): void {
     for (const pending of this.#pending) {
       if (pending.partitionId === partitionId) this.#fail(pending, this.#outcomeUnknown(partitionId));
     }
   }
 
-  /** The session in front of it is gone. What waits is answered all the same: it holds a share of the node's memory. */
+  /**
+   * Runs when the client's session is gone. Pending appends are still failed, because they hold a share of the node's
+   * memory.
+   */
   end(): void {
     this.#end(undefined);
     this.#call.cancel();

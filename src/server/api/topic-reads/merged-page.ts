@@ -1,8 +1,9 @@
 /**
- * One page of a topic, merged from pages of its shards. No record is decoded: slices are ordered by what they say of their batch.
+ * One page of a topic, merged from pages of its shards. No record is decoded: slices are ordered by their batch's
+ * metadata.
  *
- * A shard is first asked for its share of the page, and for twice as much whenever it runs out. A position tells when the shard's
- * next record was appended, so on later pages a shard is not read before it is its turn.
+ * A shard is first asked for its share of the page, and for twice as much whenever it runs out. A position tells when
+ * the shard's next record was appended, so on later pages a shard is not read before its records are next.
  */
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import type { BatchSliceMessage } from '../../../lib/proto/hot-messages.js';
@@ -13,7 +14,7 @@ import { firstOf, ShardQueue, sliceBytes } from './shard-queue.js';
 import type { ReadShard, ShardPage, ShardPosition, ShardStart } from './shard-queue.js';
 
 export interface MergeRequest {
-  /** One for each shard. */
+  /** There is one start for each shard. */
   readonly starts: readonly ShardStart[];
   readonly direction: Direction;
   readonly limit: number;
@@ -26,11 +27,11 @@ export interface MergedPage {
   readonly isAtEnd: boolean;
 }
 
-/** Less is not worth a read. */
+/** A smaller share is not worth a read. */
 const shareRecordsMin = 32;
 /** A compressed batch that does not fit into a page has to be decompressed, and most are smaller than this. */
 const shareBytesMin = 512 * 1024;
-/** What the queues may hold, in pages. */
+/** The capacity of all queues together, in pages. */
 export const queuedPagesMax = 2;
 
 export async function readMergedPage(read: ReadShard, request: MergeRequest): Promise<MergedPage> {
@@ -82,7 +83,7 @@ function withWholeBatches(page: ShardPage, direction: Direction): ShardPage {
   return { ...page, batches: page.batches.with(-1, { ...last, windowOffset: from, windowCount: to - from }) };
 }
 
-/** Bounds what the queues hold, at the cost of those whose turn comes last. */
+/** Bounds the size of the queues by dropping those whose records come last. */
 function dropLatest(queues: readonly ShardQueue[], direction: Direction, bytesMax: number): void {
   let holding = queues.filter((queue) => queue.bytes > 0);
   while (holding.length > 1 && holding.reduce((sum, queue) => sum + queue.bytes, 0) > bytesMax) {

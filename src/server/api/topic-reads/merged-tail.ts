@@ -1,12 +1,12 @@
 /**
- * The tail of a topic, merged from a tail of each shard. A shard's next message is taken when its last one was passed on, so a
- * slow reader costs one message a shard.
+ * The tail of a topic, merged from a tail of each shard. A shard's next message is taken when its last one was passed
+ * on, so a slow reader costs one message per shard.
  *
- * While a shard has a backlog, the others wait for it, and the order is that of a read. Shards that have caught up are not waited
- * for: their new records go out as they come.
+ * While a shard has a backlog, the others wait for it, and the order is that of a read. Shards that have caught up are
+ * not waited for: their new records go out as they come.
  *
- * A large message holds a share of the read budget, which the shard whose turn it is may need for its own. So a large message that
- * has waited for a while is given up, and its shard is followed again when its turn has come.
+ * A large message holds a share of the read budget, which the next shard in the merge order may need for its own. So a
+ * large message that has waited for a while is given up, and its shard is followed again when its records are next.
  */
 import { linkAbort } from '../../../lib/async/abort.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -23,7 +23,7 @@ export interface TailMessage {
 export interface MergedTailParts {
   readonly clock: Clock;
   readonly maxBytes: number;
-  /** A message with more holds a share of the read budget until it is taken. */
+  /** A larger message holds a share of the read budget until it is taken. */
   readonly unreservedBytesMax: number;
   readonly keepaliveMs: number;
   /** Lasts until it fails or the signal aborts, and waits for `take` before it gives the next page. */
@@ -37,7 +37,7 @@ export interface MergedTailParts {
   readonly send: (message: TailMessage) => Promise<void>;
 }
 
-/** How often a tail looks whether its topic has grown. */
+/** How often a tail checks whether its topic has grown. */
 export const growthCheckMs = 1000;
 const largeMessageWaitsMs = 100;
 
@@ -114,7 +114,7 @@ export class MergedTail {
     this.#followed[queue.shard]?.resume?.();
   }
 
-  /** The slices whose turn it is, up to the first shard that has more on the way. */
+  /** Takes slices in merge order, until the next one belongs to a shard whose message has not arrived yet. */
   #take(): BatchSliceMessage[] {
     const batches: BatchSliceMessage[] = [];
     let bytesLeft = this.#parts.maxBytes;

@@ -1,8 +1,9 @@
 /**
- * Where the newest N records of a topic begin, found without reading them: a selection from sorted sequences.
+ * Finds where the newest N records of a topic begin, without reading them: a selection from sorted sequences.
  *
- * With S shards and N records to go, look `step` ≤ ⌈N / S⌉ records back in each. Fewer than N records lie behind the latest of
- * those, so the `step` records of its shard belong to the N. That takes about S · log(N / S) reads of one batch.
+ * With S shards and N records to go, look `step` ≤ ⌈N / S⌉ records back in each. Fewer than N records lie behind the
+ * latest of those, so the `step` records of its shard belong to the N. That takes about S · log(N / S) reads of one
+ * batch.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
@@ -10,11 +11,11 @@ import { readLimits, type Direction } from '../../../core/streams/index.js';
 import { shardsAtOnce, shardIndexes } from './each-shard.js';
 import type { ReadShard, ShardPage, ShardPosition } from './shard-queue.js';
 
-/** How often the search begins anew because retention was faster. */
+/** How often the search restarts because retention has deleted records meanwhile. */
 const restartsMax = 3;
 const probe = { direction: 'forward', limit: 1, maxBytes: readLimits.bytesDefault, isProbe: true } as const;
 
-/** The positions from which the newest `count` records are read. */
+/** Returns the positions from which the newest `count` records are read. */
 export async function positionsOfNewest(
   read: ReadShard,
   shardCount: number,
@@ -44,7 +45,7 @@ async function select(shards: readonly Search[], count: number): Promise<void> {
       for (const shard of open) shard.take(left);
       return;
     }
-    // A power of two stays the same for many turns, in which only the shard that has moved is read again.
+    // A power of two stays the same for many iterations, in which only the shard that has moved is read again.
     const step = 2 ** Math.floor(Math.log2(Math.ceil(left / open.length)));
     const times = await inParallel(open, { width: shardsAtOnce }, (shard, signal) => shard.timeBack(step, signal));
     left -= open[times.lastIndexOf(Math.max(...times))]?.take(step) ?? left;
@@ -71,7 +72,7 @@ class Search {
     return this.#seq - this.#end.firstSeq;
   }
 
-  /** Answers how many it had. */
+  /** Returns how many records were taken. */
   take(count: number): number {
     const taken = Math.min(count, this.remaining);
     this.#seq -= taken;

@@ -1,4 +1,4 @@
-/** Read and Tail of a topic's shards, on behalf of one call: with its token, wherever each shard is led. */
+/** Calls Read and Tail on a topic's shards, on behalf of one call: with its token, wherever each shard is led. */
 import { withAnySignal } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
@@ -32,16 +32,17 @@ export class ShardCalls {
   constructor(parts: ShardCallsParts, request: TailRequest, context: CallContext) {
     this.#parts = parts;
     this.#request = request;
-    // A shard's page gives its share of the read budget back at once: to hold some while waiting for more could last for ever.
+    // A shard's page releases its share of the read budget at once, because holding one share while waiting for another
+    // could deadlock.
     this.#context = { ...context, isForwarded: false, onFinished: (release) => release() };
   }
 
-  /** @param isStale what any replica knows will do */
+  /** @param isStale accepts the state of any replica */
   async shardCount({ isStale = false } = {}): Promise<number> {
     const { request, response } = methods.GetStream;
     const bytes = request.encode({ name: this.#request.stream, bound: isStale ? { stale: true } : this.#bound() });
     const { stream } = response.decode(await this.#parts.getStream(bytes, this.#context));
-    // A node of the first release tells none.
+    // A node of the first release reports no count.
     this.#shardCount = Math.max(1, stream?.shardCount ?? 1);
     return this.#shardCount;
   }
@@ -97,7 +98,8 @@ export class ShardCalls {
       last: start.type === 'last' ? start.count : undefined,
       pageToken: start.type === 'position' ? encodeTopicToken(scope, [start.position]) : undefined,
       acceptCodecs,
-      // An epoch and an LSN are those of the first shard: a tail that began with them may outlive its being the only one.
+      // An epoch and an LSN apply only to the first shard. A tail that began with them may continue after the topic has
+      // gained shards.
       expectedEpoch: shard === 0 ? expectedEpoch : undefined,
       bound: shard === 0 || bound === undefined ? bound : { stale: true },
     };

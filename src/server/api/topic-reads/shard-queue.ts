@@ -1,10 +1,10 @@
-/** What was read of one shard and is not yet handed out, and the order in which such queues are merged. */
+/** Queues the slices that were read from one shard, and defines the order in which such queues are merged. */
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { BatchSliceMessage } from '../../../lib/proto/hot-messages.js';
 import { recordOffsets, sliceRecords } from '../../../lib/records/windows.js';
 import type { Direction, ReadStart } from '../../../core/streams/index.js';
 
-/** Where a reader stands in one shard; `seq` and `boundSeq` are those of a stream's ReadPosition. */
+/** A reader's position in one shard; `seq` and `boundSeq` are those of a stream's ReadPosition. */
 export interface ShardPosition {
   readonly epoch: number;
   readonly seq: number;
@@ -15,10 +15,10 @@ export interface ShardPosition {
 
 export type ShardStart = ReadStart | { readonly type: 'position'; readonly position: ShardPosition };
 
-/** An answer of Read, or a message of Tail. */
+/** A response of Read, or a message of Tail. */
 export interface ShardPage {
   readonly batches: readonly BatchSliceMessage[];
-  /** Before the page's first record. */
+  /** The position before the page's first record. */
   readonly start: ShardPosition;
   readonly firstSeq: number;
   readonly nextSeq: number;
@@ -32,7 +32,7 @@ export interface ShardRequest {
   readonly direction: Direction;
   readonly limit: number;
   readonly maxBytes: number;
-  /** Only positions and times are looked at, so any codec will do. */
+  /** A probe uses only positions and times, so any codec will do. */
   readonly isProbe?: boolean;
 }
 
@@ -47,7 +47,7 @@ export const sliceBytes = ({ batch }: BatchSliceMessage): number =>
 export class ShardQueue {
   readonly shard: number;
   readonly #isBackward: boolean;
-  /** The next one last. */
+  /** The slices are in reverse order, so the next one is last. */
   #slices: BatchSliceMessage[] = [];
   #start: ShardStart;
   #nextTimeMs: number | undefined;
@@ -72,26 +72,27 @@ export class ShardQueue {
     return this.#bytes;
   }
 
-  /** Nothing is left of what the shard had when it was last read. */
+  /** Whether all records that the shard had at its last read have been taken. */
   get isDone(): boolean {
     return this.#slices.length === 0 && !this.#hasUnread;
   }
 
-  /** The time of the next record, or a time before it in reading order. Undefined when nothing is known. */
+  /** The time of the next record, or a time before it in reading order. It is undefined when nothing is known. */
   get nextTimeMs(): number | undefined {
     return this.isDone ? undefined : (this.head?.appendTimeUnixMs ?? this.#nextTimeMs);
   }
 
-  /** Behind what was taken. */
+  /** The position after the records that were taken. */
   get start(): ShardStart {
     return this.#start;
   }
 
-  /** As `start`, once that is a position. */
+  /** Returns `start` as a position, and throws if it is not one yet. */
   get position(): ShardPosition {
     if (this.#start.type !== 'position') throw new Error(`shard ${this.shard} was not read yet`);
     const { epoch, seq, boundSeq } = this.#start.position;
-    // Bound to where it ended, a shard that was read to its oldest record cannot be overtaken by retention.
+    // A shard that was read back to its oldest record gets a bound there, so that retention cannot invalidate its
+    // position.
     return { epoch, seq, boundSeq: this.#isBackward && this.isDone ? seq : boundSeq, nextTimeMs: this.nextTimeMs };
   }
 
@@ -106,7 +107,7 @@ export class ShardQueue {
       : start.seq + count < nextSeq;
   }
 
-  /** Forgets its slices, which are read again when it is their turn. */
+  /** Drops the queued slices, which are read again when they are needed. */
   drop(): void {
     this.#nextTimeMs = this.nextTimeMs;
     this.#hasUnread ||= this.#slices.length > 0;
@@ -114,13 +115,13 @@ export class ShardQueue {
     this.#bytes = 0;
   }
 
-  /** Its next slice. When that has more than `recordsMax` records, the rest is read again. */
+  /** Takes the next slice. When that has more than `recordsMax` records, the rest is read again. */
   take(recordsMax: number): BatchSliceMessage {
     const { head } = this;
     if (head === undefined) throw new Error(`shard ${this.shard} has nothing to take`);
     const { epoch, boundSeq } = this.position;
     const count = Math.min(head.windowCount, recordsMax);
-    // Not from the position before: the archive of a filtered export has holes between its slices.
+    // The seq comes from the slice, because the archive of a filtered export has holes between its slices.
     const seq = head.firstSeq + head.windowOffset + (this.#isBackward ? head.windowCount - count : count);
     this.#start = { type: 'position', position: { epoch, boundSeq, seq } };
     this.#nextTimeMs = head.appendTimeUnixMs;
@@ -137,7 +138,7 @@ export class ShardQueue {
 export const recordsOf = (slices: readonly BatchSliceMessage[]): number =>
   slices.reduce((sum, slice) => sum + slice.windowCount, 0);
 
-/** The queue whose turn it is: by append time, then by shard. One of which nothing is known comes first. */
+/** Returns the queue that is next by append time, then by shard. A queue with an unknown time comes first. */
 export function firstOf(queues: readonly ShardQueue[], direction: Direction): ShardQueue | undefined {
   let first: ShardQueue | undefined;
   let firstTimeMs = 0;
@@ -152,7 +153,10 @@ export function firstOf(queues: readonly ShardQueue[], direction: Direction): Sh
   return first;
 }
 
-/** `count` records of a slice's window, after `skipped` of them. A slice without a codec holds nothing beside its window. */
+/**
+ * Returns `count` records of a slice's window, after `skipped` of them. A slice without a codec holds nothing beside
+ * its window.
+ */
 function narrowed(slice: BatchSliceMessage, skipped: number, count: number): BatchSliceMessage {
   const { batch, producer } = slice;
   if (batch?.codec !== Codec.none || batch.records === undefined) {

@@ -1,4 +1,4 @@
-/** The methods of StreamService that a topic is read with, in encoded messages, each with its way to the node that carries it out. */
+/** The encoded methods of StreamService that a topic is read with. Each forwards its request when necessary. */
 import { methods } from '../../../lib/proto/methods.js';
 import type { StreamMethod, UnaryMethod } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';

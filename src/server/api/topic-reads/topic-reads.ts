@@ -1,4 +1,7 @@
-/** ReadTopic and TailTopic. The node that is asked merges; the shards are read where they are. */
+/**
+ * Implements ReadTopic and TailTopic. The node that gets the call merges the pages, which it reads from the shards'
+ * nodes.
+ */
 import { setMaxListeners } from 'node:events';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -36,7 +39,10 @@ const oneShard = readTopicResponse.encode({ shardCount: 1 });
 
 export class TopicReads {
   readonly #parts: TopicReadsParts;
-  /** Bounds the pages that are being merged. It is not the read budget, because they wait for that while they hold this. */
+  /**
+   * Bounds the pages that are being merged. It is separate from the read budget, because a merge holds this budget
+   * while it waits for that one.
+   */
   readonly #merging: Lanes;
 
   constructor(parts: TopicReadsParts) {

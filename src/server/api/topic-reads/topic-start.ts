@@ -1,11 +1,11 @@
-/** From where a caller wants to begin to where each shard is read from. */
+/** Translates the start of a topic read into a start for each shard. */
 import type { ReadStart } from '../../../core/streams/index.js';
 import { shardIndexes } from './each-shard.js';
 import { positionsOfNewest } from './newest-records.js';
 import type { ReadShard, ShardPosition, ShardStart } from './shard-queue.js';
 import { decodeTopicToken, type TokenScope } from './topic-token.js';
 
-/** Not "the oldest that is left": what retention took of a new shard before the reader came is a gap, and is told. */
+/** A new shard is read from seq 0, so that records which retention deleted before the reader came are reported as a gap. */
 export const startOfAddedShard: ShardStart = { type: 'seq', seq: 0 };
 
 const at = (position: ShardPosition): ShardStart => ({ type: 'position', position });
@@ -18,7 +18,7 @@ export async function shardStarts(
 ): Promise<ShardStart[]> {
   if (start.type === 'token') {
     const starts = decodeTopicToken(scope, start.token).map(at);
-    // Backward, what shards got that were added later is newer than where the read began.
+    // A backward read skips shards that were added later, because their records are newer than its start.
     while (scope.direction === 'forward' && starts.length < shardCount) starts.push(startOfAddedShard);
     return starts;
   }

@@ -20,7 +20,7 @@ const headBytes = 6;
 const checksumBytes = 4;
 const directions = ['forward', 'backward'] as const;
 
-/** What a token belongs to. */
+/** The read that a token is valid for. */
 export interface TokenScope {
   readonly name: string;
   readonly direction: Direction;
@@ -48,7 +48,8 @@ export function encodeTopicToken({ name, direction, crc32 }: TokenScope, positio
 }
 
 /**
- * The positions of the shards that the topic had when the token was made. Each shard checks its own when it is read.
+ * Returns the positions of the shards that the topic had when the token was made. Each shard checks its own when it is
+ * read.
  *
  * @throws LogboomError PAGE_TOKEN_INVALID, PAGE_TOKEN_WRONG_STREAM, PAGE_TOKEN_WRONG_DIRECTION
  */
