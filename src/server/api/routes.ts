@@ -1,4 +1,4 @@
-/** Which node carries out a unary method. */
+/** A route decides which node executes a unary method. */
 import { withAnySignal } from '../../lib/async/abort.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { asPartitionId } from '../../lib/base/ids.js';
@@ -16,7 +16,7 @@ import { encodeColdResponse } from './wire/cold-responses.js';
 
 type Encoded = UnaryMethod<Buffer, Buffer>;
 
-/** Wraps `local`, which carries the request out on this node, in the way to the node that is to do so. */
+/** Wraps `local`, which executes the request on this node, in a function that routes the request to the right node. */
 export type Route<Request> = (services: Services, name: MethodName, local: Encoded, request: Request) => Encoded;
 
 type Forwarded = Omit<ForwardedMethod, 'name'>;
@@ -25,16 +25,16 @@ interface OfPartition {
   readonly partition: number;
 }
 
-/** The node that was asked; the method may ask others itself. */
+/** Runs on the node that got the call. The method may ask others itself. */
 export const thisNode: Route<unknown> = (_services, _name, local) => local;
 
-/** The leader of the partition of the stream that the request names in field 1. */
+/** Routes to the leader of the partition of the stream that the request names in field 1. */
 export const streamLeader =
   (how: Forwarded): Route<unknown> =>
   ({ forwarding }, name, local) =>
     forwarding.bytes({ name, ...how }, local);
 
-/** The same for a topic. `instead` serves when that leader knows no topics. */
+/** Routes like `streamLeader`. `instead` serves the request if the leader's release has no topics. */
 export const topicLeader =
   <Request>(
     how: Forwarded,
@@ -66,7 +66,7 @@ export const checkingConfig =
     return route(services, name, local, request)(bytes, context);
   };
 
-/** The same for a deletion of records, which a leader of an earlier release would pass over, and report as done. */
+/** Checks the feature level for a deletion of records, which a leader of an earlier release would ignore and report as done. */
 export const checkingDeletion =
   <Request extends { readonly deleteBeforeSeq?: number | undefined }>(route: Route<Request>): Route<Request> =>
   (services, name, local, request) =>
@@ -76,11 +76,11 @@ export const checkingDeletion =
     return route(services, name, local, request)(bytes, context);
   };
 
-/** The stream's leader for an append, which counts against this node's limits while it is passed on. */
+/** Routes an append to the stream's leader. It counts against this node's limits while it is forwarded. */
 export const appendLeader: Route<Buffer> = ({ forwarding, admission }, name, local) =>
   forwarding.bytes({ name, isIdempotent: false, reserve: (bytes) => admission.admit(bytes.length) }, local);
 
-/** The same for a page, which counts against this node's read budget. With a bound, the replica here answers if it can. */
+/** Routes a read to the stream's leader, within this node's read budget. With a bound, the local replica serves it if it can. */
 export const pageSource =
   (decode: (bytes: Buffer) => { readonly maxBytes: number | undefined }): Route<Buffer> =>
   ({ forwarding, reads }, name, local) => {
@@ -88,7 +88,7 @@ export const pageSource =
     return forwarding.bytes({ name, isIdempotent: true, takesBound: true, holdPage }, local);
   };
 
-/** The same for a page of a checkpoint, which only the leader answers. */
+/** Routes the read of a checkpoint, which only the leader may serve, within this node's read budget. */
 export const checkpointLeader: Route<unknown> = ({ forwarding, reads }, name, local) => {
   const holdPage: Forwarded['holdPage'] = (_bytes, ...rest) => reads.holdForwarded(checkpointPageBytesMax, ...rest);
   return forwarding.bytes({ name, isIdempotent: true, holdPage }, local);
@@ -99,7 +99,7 @@ export const partitionLeader =
   ({ forwarding }, name, local, { partition }) =>
     forwarding.ofPartition({ name, ...how }, asPartitionId(partition), local);
 
-/** This node if it has a replica of the partition, otherwise the leader. For methods that change nothing. */
+/** Routes a read-only method to this node if it has a replica of the partition, and otherwise to the leader. */
 export const anyReplica: Route<OfPartition> = (services, name, local, request) =>
   services.hasReplica(asPartitionId(request.partition))
     ? local
@@ -116,16 +116,16 @@ const systemLeader =
   ({ forwarding, router }, name, local) =>
     forwarding.ofPartition({ name, ...how }, router.partitionOf(stream), local);
 
-/** The leader of the system stream that holds the pipelines. */
+/** Routes to the leader of the system stream that holds the pipelines. */
 export const pipelinesLeader = systemLeader(systemStreams.pipelines);
 
-/** The leader of the system stream that holds the consumer groups. */
+/** Routes to the leader of the system stream that holds the consumer groups. */
 export const groupCoordinator = systemLeader(systemStreams.groups);
 
-/** The leader of the system stream that holds the rules, which evaluates them. */
+/** Routes to the leader of the system stream that holds the rules, which evaluates them. */
 export const alertsLeader = systemLeader(systemStreams.alerts);
 
-/** The leader of the system stream that holds the erasures. Below level 3 it may not know the method, so this node answers. */
+/** Routes to the leader of the system stream that holds the erasures. Below level 3 it may not know the method, so this node responds. */
 export const erasuresLeader =
   (how: Forwarded): Route<unknown> =>
   (services, name, local, request) =>
@@ -133,7 +133,7 @@ export const erasuresLeader =
       ? local
       : systemLeader(systemStreams.erasures)(how)(services, name, local, request);
 
-/** One of these for a heartbeat or a flush, whose wait must not hold up a node that drains. */
+/** Wraps the route of a heartbeat or a flush, whose wait must not hold up a node that drains. */
 export const heartbeatTo =
   (leader: (how: Forwarded) => Route<unknown>): Route<unknown> =>
   (services, name, local, request) =>
