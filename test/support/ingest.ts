@@ -1,7 +1,7 @@
 // Runs a format as the workers do, without a thread, and gives what it wrote as plain records.
 import { ProtobufReader } from '../../src/lib/base/protobuf.js';
 import { LogboomError } from '../../src/lib/base/errors.js';
-import { decodeTask, type Decoded } from '../../src/services/ingest/decode-task.js';
+import { decodeTask, type DecodedGroup } from '../../src/services/ingest/decode-task.js';
 import type { Format } from '../../src/services/ingest/format.js';
 import type { IngestLimits } from '../../src/services/ingest/limits.js';
 import type { Timing } from '../../src/services/ingest/record-times.js';
@@ -33,7 +33,8 @@ export function decodeRecords<Options, Report = void>(
     encodings?: string[];
     timing?: Partial<Timing>;
   } = {},
-): Remarks & Pick<Decoded, 'shards'> & { records: PlainRecord[]; accepted: number; rejected: number; report: Report } {
+): Remarks &
+  Pick<DecodedGroup, 'shards'> & { records: PlainRecord[]; accepted: number; rejected: number; report: Report } {
   const bytes = Buffer.from(body);
   const { defaultShard = 0, ...routing } = more.routing ?? {};
   const request = { format: format.name, options: structuredClone(options), encodings: more.encodings, defaultShard };
@@ -42,8 +43,8 @@ export function decodeRecords<Options, Report = void>(
     requests: [{ ...request, bodyBytes: bytes.length, nowMs: Date.now(), ...more.timing }],
     limits: { ...testLimits, ...more.limits },
     routing: { shardCount: 1, isPinned: false, hasLabelCodec: true, ...routing },
-  }) as Decoded;
-  const outcome = outcomes[0] as Decoded['outcomes'][number];
+  }) as DecodedGroup;
+  const outcome = outcomes[0] as DecodedGroup['outcomes'][number];
   if ('refusal' in outcome) throw new LogboomError(outcome.refusal.reason, outcome.refusal.message, outcome.refusal);
   const { accepted, report, remarks = noRemarks() } = outcome;
   const records = shards.flatMap(({ shard, batches }) => batches.flatMap((batch) => recordsOf(batch, shard)));

@@ -63,7 +63,7 @@ export class TestSink {
     return this.budget.acquire(bytes, signal);
   }
 
-  turn(): undefined {}
+  waitForRateLimit(): undefined {}
 
   refused(_protocol: string, { reason, message }: LogboomError): void {
     this.refusals.push(`${reason}: ${message}`);

@@ -36,7 +36,7 @@ export class BatchMaker {
     return spares.pop() ?? new RecordSetWriter(16 * 1024);
   }
 
-  hasRoom(writer: RecordSetWriter, bytes: number, records: number): boolean {
+  hasCapacity(writer: RecordSetWriter, bytes: number, records: number): boolean {
     return (
       writer.payloadBytes + bytes <= this.#bytesMax && writer.recordCount + records <= this.#limits.batchRecordsMax
     );

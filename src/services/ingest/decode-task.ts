@@ -44,7 +44,7 @@ export interface RefusedRequest {
   readonly refusal: Pick<LogboomError, 'reason' | 'message' | 'facts'>;
 }
 
-export interface Decoded {
+export interface DecodedGroup {
   /** The body is returned to the sink, which may have to route it again. */
   readonly body: Uint8Array;
   /** The outcomes of the first requests, at least one. The remaining requests are left for another task. */
@@ -52,7 +52,7 @@ export interface Decoded {
   readonly shards: readonly BatchesOfShard[];
 }
 
-export type DecodeTask = Task<DecodeJob, Decoded> & { readonly name: 'decode' };
+export type DecodeTask = Task<DecodeJob, DecodedGroup> & { readonly name: 'decode' };
 
 /** A small body may unpack to a large one. A task begins no further request once it has handled this many bytes. */
 const taskBytesMax = 8 * 2 ** 20;
@@ -82,7 +82,7 @@ class GroupDecoder {
     this.#batches = new GroupBatches(maker);
   }
 
-  decode(): Decoded {
+  decode(): DecodedGroup {
     const { body, requests } = this.#job;
     const outcomes: (DecodedRequest | RefusedRequest)[] = [];
     let start = 0;

@@ -20,7 +20,7 @@ export function bodyTooLarge(bytesMax: number, state: '' | 'decompressed ' = '')
 }
 
 /** The sender has seldom set a deadline itself, so "the deadline has passed" would tell it nothing. */
-export function notConfirmed(cause: LogboomError): LogboomError {
+export function writeNotConfirmed(cause: LogboomError): LogboomError {
   const message =
     'the cluster did not confirm the write in time (ingest.waitMs): it may lack a leader or be overloaded; see `logboom status`, and send again';
   return new LogboomError('DEADLINE_EXCEEDED', message, { facts: cause.facts, cause });

@@ -42,7 +42,7 @@ export class GroupBatches {
     this.bytes += full.reduce((sum, batch) => sum + batch.uncompressedBytes, payloadBytes);
     const { open } = shard;
     const bytes = payloadBytes + renumberingBytesMax * recordCount;
-    if (open !== undefined && full.length === 0 && maker.hasRoom(open.writer, bytes, recordCount)) {
+    if (open !== undefined && full.length === 0 && maker.hasCapacity(open.writer, bytes, recordCount)) {
       open.writer.writeAll(writer);
       open.requests.push(request);
       return maker.release(writer);

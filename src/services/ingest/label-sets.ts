@@ -16,14 +16,14 @@ export interface LabelSet {
 }
 
 /** The cache is cleared at these limits, because a request may have a different set for each record. */
-const rememberedMax = 4096;
-const rememberedBytesMax = 4 * 2 ** 20;
+const cachedSetsMax = 4096;
+const cachedBytesMax = 4 * 2 ** 20;
 
 export class LabelSets {
   readonly #shardCount: number;
   readonly #byEncoding = new Map<string, LabelSet>();
   readonly #scratch = new ByteBuffer(1024);
-  #rememberedBytes = 0;
+  #cachedBytes = 0;
 
   constructor(shardCount: number) {
     this.#shardCount = shardCount;
@@ -37,14 +37,14 @@ export class LabelSets {
     const identity = scratch.bytes.toString('latin1', 0, scratch.length);
     const known = this.#byEncoding.get(identity);
     if (known !== undefined) return known;
-    if (this.#byEncoding.size >= rememberedMax || this.#rememberedBytes >= rememberedBytesMax) {
+    if (this.#byEncoding.size >= cachedSetsMax || this.#cachedBytes >= cachedBytesMax) {
       this.#byEncoding.clear();
-      this.#rememberedBytes = 0;
+      this.#cachedBytes = 0;
     }
     const encoded = Buffer.from(scratch.written);
     const set = { encoded, count: list.length, textBytes, shard: shardOfKey(encoded, this.#shardCount) };
     this.#byEncoding.set(identity, set);
-    this.#rememberedBytes += encoded.length;
+    this.#cachedBytes += encoded.length;
     return set;
   }
 }

@@ -36,7 +36,7 @@ export interface Routing {
   readonly hasLabelCodec: boolean;
 }
 
-export interface Problem {
+export interface RecordProblem {
   readonly reason: Reason;
   readonly message: string;
   /** The line number in the body, for formats that have lines. */
@@ -46,7 +46,7 @@ export interface Problem {
 /** The aspect of a record that could not be stored as the sender intended. */
 export type MarkKind = 'syntax' | 'time' | 'size';
 
-export interface Mark extends Omit<Problem, 'reason'> {
+export interface Mark extends Omit<RecordProblem, 'reason'> {
   readonly kind: MarkKind;
 }
 
@@ -54,7 +54,7 @@ export interface Mark extends Omit<Problem, 'reason'> {
 export interface Remarks {
   readonly rejectedByReason: ReadonlyMap<Reason, number>;
   /** The problems of the first few rejected records. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly RecordProblem[];
   /** Marked records are among the accepted ones. Each counts once, by its first mark. */
   readonly markedByKind: ReadonlyMap<MarkKind, number>;
   /** The marks of the first few marked records. */
@@ -91,7 +91,7 @@ export class RecordWriter {
   readonly #maker: BatchMaker;
   readonly #shards: ShardBatches[] = [];
   readonly #rejected = new Map<Reason, number>();
-  readonly #problems: Problem[] = [];
+  readonly #problems: RecordProblem[] = [];
   readonly #marked = new Map<MarkKind, number>();
   readonly #marks: Mark[] = [];
   readonly #fields: ByteBuffer;
@@ -213,7 +213,7 @@ export class RecordWriter {
     this.#lastSource = source;
     this.#isTimeSettled = true;
     const isFound = finder.findInLine(bytes, start, end);
-    if (isFound && this.#hasRoom(0)) this.timestampWords(finder.low, finder.high);
+    if (isFound && this.#hasCapacity(0)) this.timestampWords(finder.low, finder.high);
     else if (finder.problem !== undefined && this.#mark?.kind !== 'time') this.mark('time', finder.problem);
     return isFound;
   }
@@ -235,7 +235,7 @@ export class RecordWriter {
   }
 
   /** Returns the reason for which the open record, as written so far, would be rejected. */
-  problemWith(labelSet: LabelSet | undefined): Problem | undefined {
+  problemWith(labelSet: LabelSet | undefined): RecordProblem | undefined {
     const labels = this.#routing.hasLabelCodec && labelSet?.count !== 0 ? labelSet : undefined;
     return this.#labelsProblem(labels) ?? this.#sizeProblem(labels) ?? this.#attributesProblem();
   }
@@ -274,7 +274,7 @@ export class RecordWriter {
    * Works like `end`, but returns the problem of a record that exceeds a limit. The caller may then write it again in a
    * smaller form.
    */
-  tryEnd(labelSet?: LabelSet, key?: string | Uint8Array): Problem | undefined {
+  tryEnd(labelSet?: LabelSet, key?: string | Uint8Array): RecordProblem | undefined {
     if (this.times.isAuto && !this.#isTimeSettled) this.findTime(labelSet);
     const source = labelSet?.count === 0 ? undefined : labelSet;
     const labels = this.#routing.hasLabelCodec ? source : undefined;
@@ -340,7 +340,7 @@ export class RecordWriter {
     if (this.#marks.length < problemsMax) this.#marks.push({ kind, ...this.#located(cause) });
   }
 
-  #located(message: string): Omit<Problem, 'reason'> {
+  #located(message: string): Omit<RecordProblem, 'reason'> {
     const { line } = this;
     return line > 0 ? { message: `line ${line}: ${message}`, line } : { message: `record ${this.#seen}: ${message}` };
   }
@@ -349,14 +349,14 @@ export class RecordWriter {
   #writeMark(cause: string): void {
     const bytes = parseErrorKey.length + utf8Bytes(cause);
     if (
-      this.#hasRoom(bytes) &&
+      this.#hasCapacity(bytes) &&
       this.#attributesProblem(this.#attributes + 1, this.#attributeBytes + bytes) === undefined
     )
       this.attribute(parseErrorKey, cause);
   }
 
   /** The margin covers four field headers: three for an attribute, and one for the reference to the labels. */
-  #hasRoom(bytes: number): boolean {
+  #hasCapacity(bytes: number): boolean {
     return this.#fields.length + bytes + 4 * fieldHeadBytesMax <= this.limits.records.recordBytesMax;
   }
 
@@ -393,7 +393,7 @@ export class RecordWriter {
     );
   }
 
-  #labelsProblem(labels: LabelSet | undefined): Problem | undefined {
+  #labelsProblem(labels: LabelSet | undefined): RecordProblem | undefined {
     if (labels === undefined) return undefined;
     const { labelsPerSetMax, labelBytesPerSetMax } = this.limits.records;
     if (labels.count > labelsPerSetMax) return tooMany(labels.count, 'labels', labelsPerSetMax);
@@ -402,7 +402,7 @@ export class RecordWriter {
     return undefined;
   }
 
-  #sizeProblem(labels: LabelSet | undefined): Problem | undefined {
+  #sizeProblem(labels: LabelSet | undefined): RecordProblem | undefined {
     const { recordBytesMax, batchBytesMax } = this.limits.records;
     const bytes = this.#fields.length + this.#excessBytes + (labels === undefined ? 0 : fieldHeadBytesMax);
     if (bytes > recordBytesMax) {
@@ -413,7 +413,7 @@ export class RecordWriter {
     return { reason: 'RECORD_TOO_LARGE', message: `it takes ${inBatch} bytes, limits.batchBytes is ${batchBytesMax}` };
   }
 
-  #attributesProblem(count = this.#attributes, bytes = this.#attributeBytes): Problem | undefined {
+  #attributesProblem(count = this.#attributes, bytes = this.#attributeBytes): RecordProblem | undefined {
     const { attributesPerRecordMax, attributeBytesPerRecordMax, labelledAttributesPerRecordMax } = this.limits.records;
     const { hasLabelCodec } = this.#routing;
     const countMax = hasLabelCodec ? labelledAttributesPerRecordMax : attributesPerRecordMax;
@@ -429,7 +429,7 @@ export class RecordWriter {
   }
 }
 
-function tooMany(count: number, what: string, max: number): Problem {
+function tooMany(count: number, what: string, max: number): RecordProblem {
   return { reason: 'ATTRIBUTES_TOO_LARGE', message: `it has ${count} ${what}, the limit is ${max}` };
 }
 

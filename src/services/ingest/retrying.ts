@@ -3,7 +3,7 @@ import { shuttingDown } from '../../server/api/common/admission.js';
 import { jitteredBackoffMs } from '../../lib/async/backoff.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { sleep } from '../../lib/base/ports/clock.js';
-import { notConfirmed } from './errors.js';
+import { writeNotConfirmed } from './errors.js';
 import type { RequestContext } from '../../server/api/api.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 
@@ -34,7 +34,7 @@ export async function retrying<Result>(
       if (!isLogboomError(error) || !error.retryable || error.reason === 'DISK_FULL') throw error;
       const delayMs = jitteredBackoffMs(retryBackoff, failures, random);
       if (clock.wallMs() + delayMs >= deadlineUnixMs)
-        throw error.reason === 'DEADLINE_EXCEEDED' ? notConfirmed(error) : error;
+        throw error.reason === 'DEADLINE_EXCEEDED' ? writeNotConfirmed(error) : error;
       await sleep(clock, delayMs, context.signal);
     }
   }

@@ -22,7 +22,7 @@ export class ShardBatches {
    */
   add(fields: ByteBuffer, labels: LabelSet | undefined): number {
     const { open } = this;
-    if (open.recordCount > 0 && !this.#maker.hasRoom(open, batchBytesOf(fields.length, labels), 1))
+    if (open.recordCount > 0 && !this.#maker.hasCapacity(open, batchBytesOf(fields.length, labels), 1))
       this.full.push(this.#maker.cut(open));
     const setsBefore = open.labelSetCount;
     const number = labels === undefined ? 0 : open.labelSet(labels.encoded);

@@ -26,8 +26,8 @@ import type { Format } from './format.js';
 import type { StoredRequest } from './ingest-metrics.js';
 import type { IngestLimits } from './limits.js';
 import type { TimeSetting } from './record-times.js';
-import type { Mark, Problem, RecordWriter } from './record-writer.js';
-import type { Body, IngestProducer, Write } from './write.js';
+import type { Mark, RecordProblem, RecordWriter } from './record-writer.js';
+import type { WriteBody, IngestProducer, Write } from './write.js';
 
 export interface SinkParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'metrics' | 'random'>;
@@ -76,7 +76,7 @@ export interface IngestResult<Report = unknown> {
   readonly accepted: number;
   readonly rejected: number;
   /** The problems of the first few rejected records. */
-  readonly problems: readonly Problem[];
+  readonly problems: readonly RecordProblem[];
   /** The number of accepted records that the producer had stored before. */
   readonly repeated: number;
   /** The number of accepted records that have a mark. */
@@ -88,7 +88,7 @@ export interface IngestResult<Report = unknown> {
 }
 
 /** A throttled sender checks at this interval whether its limit has changed. */
-const turnCheckMs = 1000;
+const limitCheckMs = 1000;
 
 const noBytes = new Uint8Array(0);
 
@@ -140,9 +140,9 @@ export class Sink {
    * Resolves when the rate limits allow this sender to continue, or when the signal aborts. The caller must hold no
    * memory reservation meanwhile, because other senders need it. Returns undefined if no sender is throttled.
    */
-  turn(topic: string, context: RequestContext): Promise<void> | undefined {
+  waitForRateLimit(topic: string, context: RequestContext): Promise<void> | undefined {
     // An error is ignored here, because the next write meets it too and reports it.
-    return this.#throttles.isEmpty ? undefined : this.#awaitTurn(topic, context).catch(() => {});
+    return this.#throttles.isEmpty ? undefined : this.#awaitThrottleEnd(topic, context).catch(() => {});
   }
 
   /** Records a throttle that a listener received from an append that bypassed the sink. */
@@ -243,21 +243,21 @@ export class Sink {
     this.#stop.abort(shuttingDown());
   }
 
-  async #awaitTurn(topic: string, context: RequestContext): Promise<void> {
+  async #awaitThrottleEnd(topic: string, context: RequestContext): Promise<void> {
     const { clock } = this.#parts.environment;
     while (!this.#isClosed && context.signal?.aborted !== true) {
       const { name: token, rateLimit: tokenLimit } = this.authorize(topic, context);
       if (!this.#throttles.has({ topic, token })) return;
-      const known = await this.#topics.peek(topic, { ...context, deadlineUnixMs: clock.wallMs() + turnCheckMs });
+      const known = await this.#topics.peek(topic, { ...context, deadlineUnixMs: clock.wallMs() + limitCheckMs });
       const waitMs = known && this.#throttles.waitMsOf({ topic, token, topicLimit: known.rateLimit, tokenLimit });
       if (!waitMs) return;
-      await sleep(clock, Math.min(waitMs, turnCheckMs), context.signal);
+      await sleep(clock, Math.min(waitMs, limitCheckMs), context.signal);
     }
   }
 
   async #store<Options, Report>(
     request: IngestRequest<Options, Report>,
-    body: Body,
+    body: WriteBody,
     context: RequestContext,
     sender: Pick<Caller, 'name' | 'rateLimit'>,
   ): Promise<IngestResult<Report>> {
@@ -295,7 +295,7 @@ export class Sink {
 
   #queue<Options, Report>(
     { topic, format, options, encodings, producer, shardChoice, time: given }: IngestRequest<Options, Report>,
-    body: Body,
+    body: WriteBody,
     { destination: { shardCount, pinnedShard, time }, flow }: { destination: Destination; flow: Flow },
     context: RequestContext,
   ): Promise<{ decoded: DecodedRequest; repeated: number }> {
@@ -304,10 +304,10 @@ export class Sink {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       const onAbort = (): void => write.onLeft?.();
-      const answer = <Value>(settle: (value: Value) => void, value: Value): void => {
+      const finish = <Value>(settle: (value: Value) => void, value: Value): void => {
         signal?.removeEventListener('abort', onAbort);
-        write.onAnswered?.();
-        write.onAnswered = undefined;
+        write.onSettled?.();
+        write.onSettled = undefined;
         settle(value);
       };
       const write: Write = {
@@ -327,10 +327,10 @@ export class Sink {
         context,
         onlyShards: undefined,
         onLeft: undefined,
-        onAnswered: undefined,
+        onSettled: undefined,
         onThrottled: (throttleMs) => this.#throttles.note(flow, throttleMs),
-        resolve: (decoded, repeated) => answer(resolve, { decoded, repeated }),
-        reject: (error) => answer(reject, error),
+        resolve: (decoded, repeated) => finish(resolve, { decoded, repeated }),
+        reject: (error) => finish(reject, error),
       };
       signal?.addEventListener('abort', onAbort);
       this.#queues.add(write);

@@ -14,12 +14,12 @@ import { retrying, type RetryParts } from './retrying.js';
 import type { Api, RequestContext } from '../../server/api/api.js';
 import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
-import type { Decoded, DecodedRequest, DecodeJob, RequestJob } from './decode-task.js';
+import type { DecodedGroup, DecodedRequest, DecodeJob, RequestJob } from './decode-task.js';
 import type { BatchesOfShard, GroupBatch } from './group-batches.js';
 import type { IngestLimits } from './limits.js';
 import type { IngestProducer, Write } from './write.js';
 
-export interface GroupParts extends RetryParts {
+export interface WriteGroupParts extends RetryParts {
   readonly api: Api;
   readonly workers: Workers;
   readonly limits: IngestLimits;
@@ -45,10 +45,10 @@ interface Member {
  * Decoding a group takes milliseconds. If it takes this long, one request is stalling the worker, and the others must
  * not wait for it.
  */
-const patienceMs = 3000;
+const decodeTimeoutMs = 3000;
 
 export class WriteGroup {
-  readonly #parts: GroupParts;
+  readonly #parts: WriteGroupParts;
   /**
    * The writes that are neither settled nor passed on. The memory budget does not count other writes, so the group
    * keeps no reference to them.
@@ -59,7 +59,7 @@ export class WriteGroup {
   readonly #members: (Member | undefined)[] = [];
 
   /** @param writes must have the same topic, token and routing */
-  constructor(parts: GroupParts, writes: readonly Write[]) {
+  constructor(parts: WriteGroupParts, writes: readonly Write[]) {
     this.#parts = parts;
     const onLeft = (): void => this.#endIfAllLeft();
     for (const write of writes) {
@@ -77,9 +77,9 @@ export class WriteGroup {
    *
    * @param releasePermit is called when the worker is free, and the batches have their memory
    */
-  async run(endTurn: () => void): Promise<void> {
+  async run(releasePermit: () => void): Promise<void> {
     const [first] = this.#writes;
-    if (first === undefined) return endTurn();
+    if (first === undefined) return releasePermit();
     const unlink = linkAbort(this.#ended, this.#parts.stop);
     let release: (() => void) | undefined;
     try {
@@ -88,7 +88,7 @@ export class WriteGroup {
         shards = await this.#decode(first);
         release = await this.#reserveGrowth(shards);
       } finally {
-        endTurn();
+        releasePermit();
       }
       await Promise.all(shards.map((shard) => this.#appendAll(first, shard)));
     } catch (error) {
@@ -102,7 +102,7 @@ export class WriteGroup {
   /** Settles the writes that need no append, passes on those that were not decoded, and makes members of the others. */
   async #decode(first: Write): Promise<readonly BatchesOfShard[]> {
     const writes = [...this.#writes];
-    let decoded: Decoded;
+    let decoded: DecodedGroup;
     try {
       decoded = await this.#runTask(first, writes);
     } catch (error) {
@@ -125,7 +125,7 @@ export class WriteGroup {
     });
     for (const { batches } of shards)
       for (const batch of batches) for (const member of this.#membersOf(batch)) member.batchesLeft += 1;
-    for (const member of this.#members) if (member?.batchesLeft === 0) this.#answer(member);
+    for (const member of this.#members) if (member?.batchesLeft === 0) this.#settle(member);
     return shards;
   }
 
@@ -133,7 +133,7 @@ export class WriteGroup {
    * The task is awaited even when the senders have left: a body counts against its reservation until a worker has taken
    * it.
    */
-  async #runTask(first: Write, writes: readonly Write[]): Promise<Decoded> {
+  async #runTask(first: Write, writes: readonly Write[]): Promise<DecodedGroup> {
     const { workers, limits, environment } = this.#parts;
     const { routing } = first;
     // The shard is random, because a counter shared by all topics would give alternating senders the same shards every
@@ -143,10 +143,10 @@ export class WriteGroup {
     const isMoved = writes.length === 1 && first.body.isOwned;
     const body = isMoved ? first.body.bytes : joined(writes);
     const late = writes.length > 1 ? new AbortController() : undefined;
-    const timer = late && environment.clock.setTimer(patienceMs, () => late.abort());
+    const timer = late && environment.clock.setTimer(decodeTimeoutMs, () => late.abort());
     const job = { body, requests, limits, routing };
     const decoded = await workers
-      .run<DecodeJob, Decoded>({ name: 'decode' }, job, [body.buffer as ArrayBuffer], late?.signal)
+      .run<DecodeJob, DecodedGroup>({ name: 'decode' }, job, [body.buffer as ArrayBuffer], late?.signal)
       .finally(() => timer?.cancel());
     if (isMoved) first.body.bytes = decoded.body;
     else freeBytes(decoded.body);
@@ -185,7 +185,7 @@ export class WriteGroup {
         else member.failure ??= failed;
         if (isRepeated) member.repeated += batch.recordCount;
         member.batchesLeft -= 1;
-        if (member.batchesLeft === 0) this.#answer(member);
+        if (member.batchesLeft === 0) this.#settle(member);
       }
     }
   }
@@ -218,7 +218,7 @@ export class WriteGroup {
     return requests.map((place) => this.#members[place] as Member);
   }
 
-  #answer({ place, write, decoded, repeated, failure, doubtfulShards }: Member): void {
+  #settle({ place, write, decoded, repeated, failure, doubtfulShards }: Member): void {
     this.#members[place] = undefined;
     this.#writes.delete(write);
     this.#endIfAllLeft();

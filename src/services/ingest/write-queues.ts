@@ -4,11 +4,11 @@
  */
 import { withAnySignal } from '../../lib/async/abort.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
-import { WriteGroup, type GroupParts } from './write-group.js';
+import { WriteGroup, type WriteGroupParts } from './write-group.js';
 import type { Timer } from '../../lib/base/ports/clock.js';
 import type { Write } from './write.js';
 
-export interface QueuesParts extends Omit<GroupParts, 'growth' | 'sendAgain'> {
+export interface QueuesParts extends Omit<WriteGroupParts, 'growth' | 'sendAgain'> {
   readonly workerThreads: number;
   readonly inFlightBytes: number;
 }
@@ -42,8 +42,8 @@ const groupEveryMs = 20;
 const isReady = ({ writes, bytes, expected }: Queue): boolean => bytes >= groupBytes || writes.length >= expected;
 
 export class WriteQueues {
-  readonly #parts: GroupParts;
-  readonly #turns: Semaphore;
+  readonly #parts: WriteGroupParts;
+  readonly #workerPermits: Semaphore;
   readonly #queues = new Map<string, Queue>();
 
   constructor(parts: QueuesParts) {
@@ -52,7 +52,7 @@ export class WriteQueues {
       growth: new Semaphore(parts.inFlightBytes),
       sendAgain: (writes) => void this.#send(writes),
     };
-    this.#turns = new Semaphore(parts.workerThreads);
+    this.#workerPermits = new Semaphore(parts.workerThreads);
     parts.stop.addEventListener('abort', () => this.#queues.forEach((queue) => queue.wake?.()));
   }
 
@@ -69,7 +69,7 @@ export class WriteQueues {
     queue.bytes += body.bytes.length;
     queue.open += 1;
     queue.openMax = Math.max(queue.openMax, queue.open);
-    write.onAnswered = () => (queue.open -= 1);
+    write.onSettled = () => (queue.open -= 1);
     write.onLeft = () => {
       queue.writes.splice(queue.writes.indexOf(write), 1);
       queue.bytes -= body.bytes.length;
@@ -85,8 +85,8 @@ export class WriteQueues {
     try {
       while (queue.writes.length > 0) {
         stop.throwIfAborted();
-        const endTurn = this.#turns.tryAcquire(1) ?? (await this.#turns.acquire(1, stop));
-        await this.#gather(queue, new WriteGroup(this.#parts, takeGroup(queue)).run(endTurn));
+        const releasePermit = this.#workerPermits.tryAcquire(1) ?? (await this.#workerPermits.acquire(1, stop));
+        await this.#gather(queue, new WriteGroup(this.#parts, takeGroup(queue)).run(releasePermit));
       }
     } catch (error) {
       for (const write of queue.writes) write.reject(error);
@@ -124,8 +124,10 @@ export class WriteQueues {
     for (const write of writes) write.onLeft = undefined;
     const signal = writes.length === 1 ? writes[0]?.context.signal : undefined;
     try {
-      const endTurn = await withAnySignal(signal ? [stop, signal] : [stop], (any) => this.#turns.acquire(1, any));
-      await new WriteGroup(this.#parts, writes).run(endTurn);
+      const releasePermit = await withAnySignal(signal ? [stop, signal] : [stop], (any) =>
+        this.#workerPermits.acquire(1, any),
+      );
+      await new WriteGroup(this.#parts, writes).run(releasePermit);
     } catch (error) {
       for (const write of writes) write.reject(error);
     }

@@ -11,7 +11,7 @@ export interface IngestProducer {
   readonly firstRecordNumber: number;
 }
 
-export interface Body {
+export interface WriteBody {
   /** This view is replaced when a worker transfers the memory back. */
   bytes: Uint8Array;
   /** The sink owns the memory, and can transfer it to a worker without a copy. */
@@ -22,7 +22,7 @@ export interface Write {
   readonly topic: string;
   readonly format: string;
   readonly options: unknown;
-  readonly body: Body;
+  readonly body: WriteBody;
   readonly encodings: readonly string[] | undefined;
   readonly producer: IngestProducer | undefined;
   readonly routing: Omit<Routing, 'defaultShard'>;
@@ -35,7 +35,7 @@ export interface Write {
   /** The queue or group that holds the write sets this callback, to learn that the sender has left. */
   onLeft: (() => void) | undefined;
   /** The write's queue sets this callback, to learn before the sender does that the write has settled. */
-  onAnswered: (() => void) | undefined;
+  onSettled: (() => void) | undefined;
   /** Reports that the API has throttled the sender for this long. */
   readonly onThrottled: (throttleMs: number) => void;
   /** @param repeated how many of the records the producer had stored before */

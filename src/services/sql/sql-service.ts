@@ -8,12 +8,20 @@ import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/prot
 import type { SegmentIndex } from '../query/common/segments.js';
 import { isInRepository } from '../query/fan-out/open-shard.js';
 import { invalidField } from '../query/fan-out/requests.js';
-import type { Description, Encoding, Execution, Parameter, Sql, SqlEvent, Statement } from './common/sql.js';
+import type {
+  StatementDescription,
+  RowEncoding,
+  Execution,
+  Parameter,
+  Sql,
+  SqlEvent,
+  Statement,
+} from './common/sql.js';
 import { loadBytes, LocalShards } from './feed/local-shards.js';
 import type { TableParts } from './feed/tables.js';
 import { Statements } from './statements.js';
 
-const encodings: Readonly<Partial<Record<number, Encoding>>> = {
+const encodings: Readonly<Partial<Record<number, RowEncoding>>> = {
   [SqlFormat.SQL_FORMAT_ROWS]: { kind: 'rows' },
   [SqlFormat.SQL_FORMAT_JSON]: { kind: 'json' },
   [SqlFormat.SQL_FORMAT_CSV]: { kind: 'csv', isSpreadsheetSafe: true },
@@ -48,7 +56,7 @@ export class SqlService implements Sql {
     };
   }
 
-  describe(statement: Statement, request: RequestContext): Promise<Description> {
+  describe(statement: Statement, request: RequestContext): Promise<StatementDescription> {
     return this.#call(request, async (context) => {
       const outcome = await this.#statements.run({ ...statement, type: 'describe' }, context, () => Promise.resolve());
       assert(outcome.type === 'described', () => `a statement was ${outcome.type}, not described`);

@@ -26,7 +26,7 @@ export class Statements {
   readonly #parts: TableParts;
   readonly #local: LocalShards;
   readonly #pool: EnginePool;
-  readonly #turns: Semaphore;
+  readonly #slots: Semaphore;
   readonly #count: Counter;
   readonly #seconds: Histogram;
   readonly #scannedBytes: Counter;
@@ -38,7 +38,7 @@ export class Statements {
     this.#parts = parts;
     this.#local = local;
     this.#pool = new EnginePool(parts);
-    this.#turns = new Semaphore(concurrent, { max: waiting, setting: 'sql.waiting', what: 'statements' });
+    this.#slots = new Semaphore(concurrent, { max: waiting, setting: 'sql.waiting', what: 'statements' });
     this.#count = metrics.counter(
       'logboom_sql_statements_total',
       'SQL statements that were described or executed, by outcome: complete, partial, or the reason of the error.',
@@ -70,7 +70,7 @@ export class Statements {
       const tables = new Tables(this.#parts, this.#local, context, job.type === 'execute' && job.allowPartial === true);
       const emitInTime: Emit = (event) => orAborted(emit(event), context.signal);
       const conversation = new Conversation(this.#parts, tables, context, emitInTime);
-      const outcome = await this.#inTurn(job, conversation, context).finally(() =>
+      const outcome = await this.#runInSlot(job, conversation, context).finally(() =>
         this.#scannedBytes.add(tables.work.bytesScanned),
       );
       const { gaps } = tables;
@@ -97,9 +97,9 @@ export class Statements {
     return this.#pool.stop();
   }
 
-  async #inTurn(job: Job, conversation: Conversation, { signal, authorization }: CallContext): Promise<Outcome> {
-    const release = await this.#turns.acquire(1, signal);
-    this.#running.set(this.#turns.used);
+  async #runInSlot(job: Job, conversation: Conversation, { signal, authorization }: CallContext): Promise<Outcome> {
+    const release = await this.#slots.acquire(1, signal);
+    this.#running.set(this.#slots.used);
     let engine: EngineProcess | undefined;
     let isReusable = false;
     try {
@@ -115,7 +115,7 @@ export class Statements {
       if (engine !== undefined && isReusable) this.#pool.keep(engine, authorization);
       else engine?.kill();
       release();
-      this.#running.set(this.#turns.used);
+      this.#running.set(this.#slots.used);
     }
   }
 }
@@ -159,7 +159,7 @@ class Conversation {
           continue;
         }
         try {
-          engine.send({ value: await this.#answer(message) });
+          engine.send({ value: await this.#serve(message) });
         } catch (error) {
           this.refusal ??= error as Error;
           engine.send({ isRefused: true });
@@ -170,19 +170,19 @@ class Conversation {
     }
   }
 
-  async #answer(question: Exclude<Question, { type: 'columns' | 'rows' }>): Promise<unknown> {
-    switch (question.type) {
+  async #serve(request: Exclude<Question, { type: 'columns' | 'rows' }>): Promise<unknown> {
+    switch (request.type) {
       case 'resolve': {
         const numbers: number[] = [];
-        for (const name of question.value) numbers.push(await this.#tables.resolve(name));
+        for (const name of request.value) numbers.push(await this.#tables.resolve(name));
         return numbers;
       }
       case 'list':
         return listTables(this.#parts, this.#context);
       case 'open':
-        return this.#scans.open(this.#tables.scan(question.value));
+        return this.#scans.open(this.#tables.scan(request.value));
       case 'next':
-        return this.#scans.next(question.value);
+        return this.#scans.next(request.value);
     }
   }
 }

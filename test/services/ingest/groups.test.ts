@@ -16,7 +16,7 @@ import { WorkerPool } from '../../../src/lib/platform/worker-pool.js';
 import { ServerZstd } from '../../../src/lib/zstd/server-zstd.js';
 import { decompressZstd } from '../../../src/lib/zstd/sync.js';
 import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
-import { decodeTask, type Decoded, type DecodeJob } from '../../../src/services/ingest/decode-task.js';
+import { decodeTask, type DecodedGroup, type DecodeJob } from '../../../src/services/ingest/decode-task.js';
 import { Sink, type IngestRequest, type SinkParts } from '../../../src/services/ingest/sink.js';
 import { decodeRecords, recordsOf, testLimits } from '../../support/ingest.js';
 import { ManualClock } from '../../support/manual-clock.js';
@@ -61,7 +61,7 @@ function world(more: Partial<SinkParts> = {}, shardCount = 1) {
     stored.push(append);
     return { repeated: false };
   };
-  const run = async (_task: unknown, job: DecodeJob, transfer: ArrayBuffer[]): Promise<Decoded> => {
+  const run = async (_task: unknown, job: DecodeJob, transfer: ArrayBuffer[]): Promise<DecodedGroup> => {
     tasks.push(job.requests.length);
     const copy = structuredClone(job, { transfer });
     await nextTurn();
@@ -167,7 +167,7 @@ describe('gathering', () => {
         out.end();
       },
     };
-    const run = async (_task: unknown, job: DecodeJob): Promise<Decoded> => decodeTask([lines]).run(job);
+    const run = async (_task: unknown, job: DecodeJob): Promise<DecodedGroup> => decodeTask([lines]).run(job);
     const { write, behindOne, stored } = world({ workers: { run } as SinkParts['workers'] }, 8);
     await behindOne(() => Promise.all([write('x', { shardChoice: 11 }), ...[...'abcdef'].map((text) => write(text))]));
     expect(stored.find(({ text }) => text.startsWith('x'))?.stream).toBe(shardName('t', 3));
@@ -383,7 +383,7 @@ test('a group has the records of its requests alone, in batches that an append w
     const { shards } = await decodeTask([words]).run({ body: Buffer.from(bodies.join('')), requests, limits, routing });
     const alone = bodies.map((text) => decodeRecords(words, text, undefined, { limits, routing }));
     for (let shard = 0; shard < shardCount; shard += 1) {
-      const batchesOf = (all: Decoded['shards']) => all.find((each) => each.shard === shard)?.batches ?? [];
+      const batchesOf = (all: DecodedGroup['shards']) => all.find((each) => each.shard === shard)?.batches ?? [];
       const batches = batchesOf(shards);
       const expected = alone.flatMap(({ records }) => records.filter((record) => record.shard === shard));
       expect(batches.flatMap((batch) => recordsOf(batch, shard))).toEqual(expected);

@@ -7,7 +7,7 @@ import { lokiJson } from '../../../src/services/protocols/loki/json-format.js';
 import { lokiProtobuf } from '../../../src/services/protocols/loki/protobuf-format.js';
 import { lumberjackFormat } from '../../../src/services/protocols/lumberjack/format.js';
 import { otlpJson } from '../../../src/services/protocols/otlp/json-format.js';
-import { entryBytes, syslogFormat, writeEntry } from '../../../src/services/protocols/syslog/format.js';
+import { entryBytes, syslogFormat, writeSyslogEntry } from '../../../src/services/protocols/syslog/format.js';
 import { decodeRecords, type PlainRecord } from '../../support/ingest.js';
 import { snappyPush } from '../protocols/loki/requests.js';
 import { eventFrame } from '../../support/tcp-listeners.js';
@@ -22,7 +22,7 @@ const otlp = (record: object): string => JSON.stringify({ resourceLogs: [{ scope
 function fromSyslog(message: string, timing?: Partial<Timing>) {
   const entry = { message: Buffer.from(message), missingBytes: 0, peer: '192.0.2.7' };
   const body = Buffer.alloc(entryBytes(entry));
-  writeEntry(entry, body, 0);
+  writeSyslogEntry(entry, body, 0);
   return decodeRecords(syslogFormat, body, { timeZone: 'UTC', nowMs }, timed(timing));
 }
 

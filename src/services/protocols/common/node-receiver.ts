@@ -20,7 +20,7 @@ export function nodeReceiver(
     reserve: (bytes, signal) => sink.reserve(bytes, signal),
     write: (format, options, body) =>
       sink.write({ protocol, topic: identity.topic, format, options, body, isPaced: true }, identity.context),
-    turn: (signal) => sink.turn(identity.topic, { ...identity.context, signal }),
+    waitForRateLimit: (signal) => sink.waitForRateLimit(identity.topic, { ...identity.context, signal }),
     refused: (error, peer) => sink.refused(protocol, withPeer(error, peer)),
     dropped: (messages, _bytes, error) => sink.dropped(protocol, messages, error),
   };

@@ -33,7 +33,7 @@ export interface ReceiverSink {
   /** Resolves when the records are durable on a quorum. The sink reports a failure itself. */
   write<Options>(format: Format<Options, MessageOutput>, options: Options, body: Buffer): Promise<unknown>;
   /** Resolves when the rate limits allow the senders to continue. Returns undefined if they need not wait. */
-  turn?(signal: AbortSignal): Promise<void> | undefined;
+  waitForRateLimit?(signal: AbortSignal): Promise<void> | undefined;
   /** Reports a connection that was closed for a fault. */
   refused(error: unknown, peer?: string): void;
   /** Reports messages that were received and will not be stored. */

@@ -22,7 +22,7 @@ const arrivalMs = 200;
 export const peerName = (address: string): string => address.replace(/^::ffff:(?=\d+\.)/, '');
 
 /** Bytes are read on demand, so TCP applies backpressure to the sender while `read` is not called. */
-export class Connection {
+export class TcpConnection {
   readonly socket: Socket;
   readonly peer: string;
   readonly #clock: Clock;
@@ -137,12 +137,12 @@ export class TcpServer {
   readonly #server: Server;
   /** All open sockets, including those in a TLS handshake. */
   readonly #sockets = new Set<Socket>();
-  readonly #served = new Map<Connection, Promise<void>>();
+  readonly #served = new Map<TcpConnection, Promise<void>>();
   #accepted = 0;
-  #onDrain: ((connection: Connection) => void) | undefined;
+  #onDrain: ((connection: TcpConnection) => void) | undefined;
 
   /** @param serve the connection is closed when it settles; a rejection is counted and logged */
-  constructor(parts: TcpServerParts, name: string, serve: (connection: Connection) => Promise<void>) {
+  constructor(parts: TcpServerParts, name: string, serve: (connection: TcpConnection) => Promise<void>) {
     this.#parts = parts;
     this.#name = name;
     const { connections, receiveTimeoutMs, tls } = parts;
@@ -150,7 +150,7 @@ export class TcpServer {
       // A sender that has half-closed still gets its responses. This is set only now, because a half-open handshake
       // would last until its timeout.
       socket.allowHalfOpen = true;
-      const connection = new Connection(socket, parts.clock, receiveTimeoutMs);
+      const connection = new TcpConnection(socket, parts.clock, receiveTimeoutMs);
       const served = serve(connection)
         .catch((error: unknown) => this.#refuse(connection.peer, error))
         .finally(() => {
@@ -207,7 +207,7 @@ export class TcpServer {
    * @param acceptMs limits the time for accepting the connections that the kernel has queued. A busy process accepts
    *   only one per turn of the event loop
    */
-  async drain(onDrain: (connection: Connection) => void, acceptMs = arrivalMs): Promise<void> {
+  async drain(onDrain: (connection: TcpConnection) => void, acceptMs = arrivalMs): Promise<void> {
     const { clock } = this.#parts;
     await emptyKernelQueue(() => this.#accepted, clock, acceptMs);
     this.#server.close();

@@ -6,7 +6,7 @@ import type { ListenerParts } from '../common/listener.js';
 import type { Exchange, Route } from './server/exchange.js';
 import { parsedBody, route } from './server/json-route.js';
 import { Verbatim } from './server/proto-names.js';
-import { Query } from './server/query.js';
+import { UrlParameters } from './server/query.js';
 
 const bodyBytesMax = 256 * 1024;
 
@@ -52,7 +52,7 @@ export function agentRoutes(parts: ListenerParts): Route[] {
       method: 'POST',
       path: '/v1/parse',
       async handle(exchange) {
-        new Query(exchange.query, []);
+        new UrlParameters(exchange.query, []);
         const body = new Uint8Array(await authorizedBody(parts, exchange));
         const task = { name: 'preview-parsing' };
         const content = await parts.queryWorkers.run<Uint8Array, string>(task, body, [body.buffer], exchange.signal);

@@ -1,10 +1,10 @@
 /** `/v1/erasures`: the methods of ErasureService. The query comes in the body, because proxies log URLs. */
 import { z } from 'zod';
 import type { ListenerParts } from '../common/listener.js';
-import { timeOf, timeParameters } from './search/time-range.js';
+import { requestedTimeOf, timeParameters } from './search/time-range.js';
 import type { Route } from './server/exchange.js';
 import { parsedBody, route } from './server/json-route.js';
-import { Query } from './server/query.js';
+import { UrlParameters } from './server/query.js';
 
 /** The limit is high because a scope token names every shard. */
 const bodyBytesMax = 1024 * 1024;
@@ -37,7 +37,7 @@ export function erasureRoutes({ api, environment }: ListenerParts): Route[] {
       exchange.release();
       const times = new URLSearchParams();
       for (const name of timeParameters) if (body[name] !== undefined) times.set(name, body[name]);
-      const { fields } = timeOf(new Query(times, timeParameters), environment.clock.wallMs());
+      const { fields } = requestedTimeOf(new UrlParameters(times, timeParameters), environment.clock.wallMs());
       const { query, topics, allow_missing_topics: allowMissingTopics, dry_run: dryRun } = body;
       const request = {
         query,
@@ -48,12 +48,12 @@ export function erasureRoutes({ api, environment }: ListenerParts): Route[] {
         scopeToken: body.scope_token,
         purgeOnly: body.purge_only,
       };
-      const answer = await api.call('Erase', request, exchange.context);
-      const samples = answer.samples.map(({ topic, shard, seq, timeUnixNanos, line }) => ({
+      const response = await api.call('Erase', request, exchange.context);
+      const samples = response.samples.map(({ topic, shard, seq, timeUnixNanos, line }) => ({
         ...{ topic, shard, seq, timeUnixNanos },
         value: line.toString('utf8'),
       }));
-      return [dryRun ? 200 : 201, { ...answer, samples }];
+      return [dryRun ? 200 : 201, { ...response, samples }];
     }),
   ];
 }

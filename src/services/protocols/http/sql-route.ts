@@ -9,7 +9,7 @@ import { errorJson } from './server/errors.js';
 import type { Exchange, Route } from './server/exchange.js';
 import { parsedBody } from './server/json-route.js';
 import { withProtoNames } from './server/proto-names.js';
-import { badParameter, Query } from './server/query.js';
+import { badParameter, UrlParameters } from './server/query.js';
 import { write } from './server/sending.js';
 
 /** The limit is low because the body is parsed on the thread that runs consensus. */
@@ -41,7 +41,7 @@ export function sqlRoute(parts: ListenerParts): Route {
     method: 'POST',
     path: '/v1/sql',
     async handle(exchange) {
-      const query = new Query(exchange.query, ['format', 'allow_partial', 'no_pushdown']);
+      const query = new UrlParameters(exchange.query, ['format', 'allow_partial', 'no_pushdown']);
       const name = query.text('format') ?? 'json';
       if (!Object.hasOwn(formats, name)) throw badParameter('format', 'must be json, jsonl, csv or raw_csv');
       const format = formats[name as keyof typeof formats];

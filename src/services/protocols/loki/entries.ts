@@ -5,19 +5,19 @@ import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../common/fitt
 import { causeBytes } from '../common/malformed.js';
 import { parseSelector } from './selector.js';
 
-export interface Source {
+export interface PushSource {
   readonly labels: LabelSet;
   /** A problem with the labels, with which each entry of the stream is marked. */
   readonly problem?: string;
 }
 
-export function sourceOfSelector(selector: string, out: RecordWriter): Source {
+export function sourceOfSelector(selector: string, out: RecordWriter): PushSource {
   const pairs = parseSelector(selector);
   return pairs === undefined ? unparsedSource(selector, 'expected {name="value"}', out) : { labels: out.labels(pairs) };
 }
 
 /** Some senders escape nothing in values, and their lines matter more than their labels. */
-export function unparsedSource(text: string, why: string, out: RecordWriter): Source {
+export function unparsedSource(text: string, why: string, out: RecordWriter): PushSource {
   return { labels: out.labels([['unparsed_labels', text]]), problem: `the labels of its stream are malformed: ${why}` };
 }
 
@@ -29,7 +29,7 @@ export function writeTime(count: bigint, out: RecordWriter): void {
 export type EntryContent = Pick<RecordWriter, 'value' | 'rawAttribute'>;
 
 /** Returns false for an entry over a limit, which is left to `keepOversize`. */
-export function endEntry({ labels, problem }: Source, out: RecordWriter): boolean {
+export function endEntry({ labels, problem }: PushSource, out: RecordWriter): boolean {
   if (problem !== undefined) out.mark('syntax', problem);
   return out.tryEnd(labels) === undefined;
 }
@@ -39,7 +39,7 @@ export function endEntry({ labels, problem }: Source, out: RecordWriter): boolea
  *
  * @param read begins the record again, and writes its time
  */
-export function keepOversize(source: Source, out: RecordWriter, read: (content: EntryContent) => void): void {
+export function keepOversize(source: PushSource, out: RecordWriter, read: (content: EntryContent) => void): void {
   const excess = out.problemWith(source.labels)?.message;
   out.begin();
   const labelsFit =

@@ -12,9 +12,9 @@ import {
   unparsedSource,
   writeTime,
   type EntryContent,
-  type Source,
+  type PushSource,
 } from './entries.js';
-import type { Label } from './selector.js';
+import type { StreamLabel } from './selector.js';
 
 export const lokiJson: Format<undefined> = {
   name: 'loki-json',
@@ -89,8 +89,8 @@ class PushDecoder {
     const scanner = this.#scanner;
     const isObject = scanner.peek() === 'object';
     const start = scanner.position;
-    let source: Source | undefined;
-    let oldSource: Source | undefined;
+    let source: PushSource | undefined;
+    let oldSource: PushSource | undefined;
     let hasValues = false;
     /** These are the positions of entry lists that came before their labels. */
     const postponed: number[] = [];
@@ -123,7 +123,7 @@ class PushDecoder {
     keepUnread(this.#out, this.#body.subarray(start, end), 'a stream has no array "values"', source.labels);
   }
 
-  #source(): Source {
+  #source(): PushSource {
     const [scanner, fields, out] = [this.#scanner, this.#fields, this.#out];
     if (scanner.peek() !== 'object') {
       scanner.readValue();
@@ -131,11 +131,11 @@ class PushDecoder {
     }
     const error = this.#isolated(() => fields.read());
     if (error !== undefined) return unparsedSource(scanner.text(), error.message, out);
-    const labelAt = (_: unknown, index: number): Label => [fields.keyText(index), fields.valueText(index)];
+    const labelAt = (_: unknown, index: number): StreamLabel => [fields.keyText(index), fields.valueText(index)];
     return { labels: out.labels(Array.from({ length: fields.count }, labelAt)) };
   }
 
-  #entries(source: Source): void {
+  #entries(source: PushSource): void {
     const scanner = this.#scanner;
     for (scanner.enterArray(); scanner.nextItem();) {
       const read = scanner.peek() === 'object' ? this.#oldEntry : this.#entry;

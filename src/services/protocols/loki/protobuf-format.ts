@@ -10,7 +10,7 @@ import { bodyTooLarge } from '../../ingest/errors.js';
 import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
-import { endEntry, keepOversize, sourceOfSelector, writeTime, type EntryContent, type Source } from './entries.js';
+import { endEntry, keepOversize, sourceOfSelector, writeTime, type EntryContent, type PushSource } from './entries.js';
 
 export const lokiProtobuf: Format<undefined> = {
   name: 'loki-protobuf',
@@ -58,7 +58,7 @@ function decodeStream(bytes: Buffer, start: number, end: number, out: RecordWrit
   }
 }
 
-function decodeEntry(bytes: Buffer, start: number, end: number, source: Source, out: RecordWriter): void {
+function decodeEntry(bytes: Buffer, start: number, end: number, source: PushSource, out: RecordWriter): void {
   try {
     readEntry(bytes, start, end, out, out);
   } catch (error) {

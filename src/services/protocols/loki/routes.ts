@@ -25,7 +25,7 @@ export function lokiRoutes(parts: ListenerParts): Route[] {
     // Protobuf is always in snappy, whether the header says so or not.
     const encodings = exchange.encodings.filter((name) => name !== 'snappy');
     const body = await exchange.readBody();
-    answer(
+    respond(
       exchange,
       await sink.write({ protocol, topic, format, options: undefined, body, givesBody: true, encodings }, context),
     );
@@ -46,7 +46,7 @@ export function lokiRoutes(parts: ListenerParts): Route[] {
  * The protocol has no partial success, and senders count all entries as lost on 400. So 400 is sent only if all entries
  * were rejected.
  */
-function answer(
+function respond(
   exchange: Exchange,
   { accepted, rejected, problems: [first], marked, marks: [mark] }: IngestResult,
 ): void {

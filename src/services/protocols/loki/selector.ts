@@ -1,6 +1,6 @@
 /** The labels of a stream as Loki's protobuf senders write them: `{app="web", "service.name"="shop"}`. */
 
-export type Label = readonly [name: string, value: string];
+export type StreamLabel = readonly [name: string, value: string];
 
 /** This limit is above the size that a record's labels may have, and bounds the stack use of the regular expressions. */
 const charactersMax = 1024 * 1024;
@@ -11,11 +11,11 @@ const escape = /\\(?:x([0-9a-fA-F]{2})|([0-3][0-7]{2})|u([0-9a-fA-F]{4})|U([0-9a
 const controls: Readonly<Record<string, string>> = { a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v' };
 
 /** Returns undefined if the text is not a list of labels. */
-export function parseSelector(text: string): Label[] | undefined {
+export function parseSelector(text: string): StreamLabel[] | undefined {
   const trimmed = text.trim();
   if (trimmed === '') return [];
   if (!trimmed.startsWith('{') || trimmed.length > charactersMax) return undefined;
-  const labels: Label[] = [];
+  const labels: StreamLabel[] = [];
   let position = 1;
   pair.lastIndex = position;
   for (let match = pair.exec(trimmed); match !== null; match = pair.exec(trimmed)) {

@@ -12,11 +12,11 @@ import type { Task } from '../../../lib/platform/worker-pool.js';
 
 export const frameTypes = { window: 0x3257, event: 0x324a, compressed: 0x3243, ack: 0x3241 } as const;
 /** The size of the type and the first number, which every frame has. */
-export const headerBytes = 6;
+export const lumberjackHeaderBytes = 6;
 export const eventHeaderBytes = 10;
 
 export function ackFrame(sequence: number): Buffer {
-  const frame = Buffer.alloc(headerBytes);
+  const frame = Buffer.alloc(lumberjackHeaderBytes);
   frame.writeUInt16BE(frameTypes.ack);
   frame.writeUInt32BE(sequence, 2);
   return frame;
@@ -51,7 +51,7 @@ export function forEachEvent(frames: Buffer, bytesMax: number, onEvent: OnEvent)
       const type = at + 2 <= bytes.length ? bytes.readUInt16BE(at) : 0;
       const isEvent = type === frameTypes.event;
       if (!isEvent && (isInflated || type !== frameTypes.compressed)) throw unexpectedFrame(bytes, at, 'an event');
-      const start = at + (isEvent ? eventHeaderBytes : headerBytes);
+      const start = at + (isEvent ? eventHeaderBytes : lumberjackHeaderBytes);
       end = start > bytes.length ? start : start + bytes.readUInt32BE(start - 4);
       if (end > bytes.length) throw new LogboomError('INVALID_ARGUMENT', 'a frame is shorter than its length says');
       if (!isEvent) {

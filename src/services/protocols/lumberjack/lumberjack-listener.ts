@@ -15,7 +15,7 @@ import { WindowReader } from './window-reader.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Listener } from '../common/listener.js';
 import type { ReceiverParts } from '../common/receiver.js';
-import type { Connection } from '../common/tcp-server.js';
+import type { TcpConnection } from '../common/tcp-server.js';
 import type { CountJob, EventCount } from './frames.js';
 
 /** Beats give up on a server that is silent for 30 s. */
@@ -52,7 +52,7 @@ export class LumberjackListener implements Listener {
   }
 
   /** Stores one window at a time. Windows that a sender pipelines wait in the socket, and so keep their order. */
-  async #serve(connection: Connection): Promise<void> {
+  async #serve(connection: TcpConnection): Promise<void> {
     const { clock, sink, workers } = this.#parts;
     const { socket } = connection;
     const bytesMax = sink.bodyBytes;
@@ -93,7 +93,7 @@ export class LumberjackListener implements Listener {
         stallWatch.stop();
         memory.release();
         // The sender waits for a rate limit as it does for a slow disk, and is kept alive.
-        await sink.turn?.(this.#draining.signal);
+        await sink.waitForRateLimit?.(this.#draining.signal);
         acknowledge(sequence);
         connection.restartTimeout();
       }

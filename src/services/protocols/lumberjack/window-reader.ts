@@ -1,9 +1,9 @@
 /** Cuts the bytes of a connection into whole windows. It reads the headers of frames, and no event. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { eventHeaderBytes, frameTypes, headerBytes, unexpectedFrame, windowTooLarge } from './frames.js';
+import { eventHeaderBytes, frameTypes, lumberjackHeaderBytes, unexpectedFrame, windowTooLarge } from './frames.js';
 import type { EventCount } from './frames.js';
 
-export interface Window {
+export interface EventWindow {
   /** Event frames and compressed frames, as they arrived. */
   readonly frames: Buffer;
   /**
@@ -42,22 +42,22 @@ export class WindowReader {
    *
    * @throws LogboomError if the window is malformed or too large
    */
-  async next(): Promise<Window | undefined> {
+  async next(): Promise<EventWindow | undefined> {
     const { read, count, bytesMax } = this.#parts;
     if (this.#unread.length === 0) this.#unread = (await read(false)) ?? nothing;
     if (this.#unread.length === 0) return undefined;
     this.#window = Buffer.allocUnsafeSlow(firstBytes);
     this.#length = 0;
-    await this.#take(headerBytes);
+    await this.#take(lumberjackHeaderBytes);
     if (this.#window.readUInt16BE(0) !== frameTypes.window) throw unexpectedFrame(this.#window, 0, 'a window');
     const announced = this.#window.readUInt32BE(2);
     this.#length = 0;
     let [events, lastSequence, inflatedBytes] = [0, 0, 0];
     while (events < announced) {
       const at = this.#length;
-      await this.#take(headerBytes);
+      await this.#take(lumberjackHeaderBytes);
       const type = this.#window.readUInt16BE(at);
-      if (type === frameTypes.event) await this.#take(eventHeaderBytes - headerBytes);
+      if (type === frameTypes.event) await this.#take(eventHeaderBytes - lumberjackHeaderBytes);
       else if (type !== frameTypes.compressed) throw unexpectedFrame(this.#window, at, 'an event');
       await this.#take(this.#window.readUInt32BE(this.#length - 4));
       const found =

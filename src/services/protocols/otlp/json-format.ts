@@ -12,11 +12,11 @@ import {
   exportRequest,
   resourceLogs,
   scopeLogs,
-  scalarOf,
+  parseJsonScalar,
   type JsonField,
   type JsonMessage,
 } from './json-schema.js';
-import { decodeExport, type Unread } from './protobuf-format.js';
+import { decodeExport, type UnparsedPart } from './protobuf-format.js';
 import { AnyValue } from './values.js';
 
 export const otlpJson: Format<undefined> = {
@@ -38,7 +38,7 @@ const descriptionCharactersMax = 4096;
 
 class Transcoder {
   /** The key is the offset in the protobuf at which the LogRecord, ScopeLogs or ResourceLogs starts. */
-  readonly unread = new Map<number, Unread>();
+  readonly unread = new Map<number, UnparsedPart>();
   readonly #out: RecordWriter;
   readonly #requestScanner = new JsonScanner(jsonNestingMax);
   /**
@@ -124,7 +124,7 @@ class Transcoder {
     if (cause === undefined) return;
     const whole = scanner.input.subarray(position, scanner.position);
     const start = this.#open(field.number);
-    const attributes: Unread['attributes'] = [];
+    const attributes: UnparsedPart['attributes'] = [];
     let value: Buffer | undefined = whole;
     scanner.position = position;
     if (scanner.peek() !== 'object') scanner.readValue();
@@ -179,7 +179,7 @@ class Transcoder {
     }
     const kind = scanner.readValue();
     if (type === 'string' && kind === 'string') return this.#bytes(number, scanner.bytes, scanner.start, scanner.end);
-    const value = scalarOf(type, scanner.text());
+    const value = parseJsonScalar(type, scanner.text());
     if (value === undefined || kind === 'object' || kind === 'array') {
       throw new JsonError('syntax', `${field.name} is no valid ${type}`, scanner.position);
     }

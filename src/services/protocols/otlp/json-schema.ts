@@ -82,7 +82,7 @@ export const exportRequest: JsonMessage = new JsonMessage().with(1, 'resourceLog
  * Converts the text of a JSON string, number or boolean to bytes, a double or an integer. Returns undefined if the text
  * is not valid for the type.
  */
-export function scalarOf(type: Scalar, text: string): Buffer | number | bigint | undefined {
+export function parseJsonScalar(type: Scalar, text: string): Buffer | number | bigint | undefined {
   switch (type) {
     case 'string':
       return Buffer.from(text);

@@ -8,8 +8,8 @@ import type { Format } from '../../ingest/format.js';
 import type { LabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
-import { RecordFields } from './record-fields.js';
-import { AnyValue, Values, type Pair } from './values.js';
+import { LogRecordFields } from './record-fields.js';
+import { AnyValue, AnyValueReader, type AttributePair } from './values.js';
 
 export const otlpProtobuf: Format<undefined> = {
   name: 'otlp-protobuf',
@@ -20,27 +20,27 @@ export const otlpProtobuf: Format<undefined> = {
 export const oldScopeLogsField = 1000;
 
 /** The parts of a JSON record, scope or resource that could not be converted to protobuf. */
-export interface Unread {
+export interface UnparsedPart {
   readonly cause: string;
-  readonly attributes: Pair[];
+  readonly attributes: AttributePair[];
   /** This value replaces the record's body. */
   readonly value?: Buffer | undefined;
 }
 
 interface Description {
-  readonly pairs: Pair[];
-  readonly unread: Unread[];
+  readonly pairs: AttributePair[];
+  readonly unread: UnparsedPart[];
 }
 
 /** The fields that all records of a ScopeLogs share. */
 interface Group {
   readonly labels: LabelSet;
   readonly attributes: readonly (readonly [Buffer, Buffer])[];
-  readonly unread: readonly Unread[];
+  readonly unread: readonly UnparsedPart[];
 }
 
 /** @param unread is indexed by the offset at which the LogRecord, ScopeLogs or ResourceLogs starts */
-export function decodeExport(body: Buffer, out: RecordWriter, unread: ReadonlyMap<number, Unread>): void {
+export function decodeExport(body: Buffer, out: RecordWriter, unread: ReadonlyMap<number, UnparsedPart>): void {
   try {
     new ExportDecoder(body, out, unread).request();
   } catch (error) {
@@ -62,16 +62,16 @@ function causeOf(error: unknown, where: string): string {
 class ExportDecoder {
   readonly #bytes: Buffer;
   readonly #out: RecordWriter;
-  readonly #values: Values;
-  readonly #fields: RecordFields;
-  readonly #unread: ReadonlyMap<number, Unread>;
+  readonly #values: AnyValueReader;
+  readonly #fields: LogRecordFields;
+  readonly #unread: ReadonlyMap<number, UnparsedPart>;
 
-  constructor(bytes: Buffer, out: RecordWriter, unread: ReadonlyMap<number, Unread>) {
+  constructor(bytes: Buffer, out: RecordWriter, unread: ReadonlyMap<number, UnparsedPart>) {
     this.#unread = unread;
     this.#bytes = bytes;
     this.#out = out;
-    this.#values = new Values(bytes, out.limits.nesting);
-    this.#fields = new RecordFields(bytes, out);
+    this.#values = new AnyValueReader(bytes, out.limits.nesting);
+    this.#fields = new LogRecordFields(bytes, out);
   }
 
   request(): void {
@@ -108,7 +108,7 @@ class ExportDecoder {
   #describe(start: number, end: number, names: Names): Description {
     const known = this.#unread.get(start);
     const unread = known === undefined ? [] : [known];
-    const pairs: Pair[] = [];
+    const pairs: AttributePair[] = [];
     const texts = new Map<string, string>();
     const keep = (name: string, text: string): void => void (text === '' ? texts.delete(name) : texts.set(name, text));
     // The size limit of labels applies to a scope too, because each of its records repeats it.
@@ -165,7 +165,7 @@ class ExportDecoder {
     out.end(group.labels);
   }
 
-  #mark({ cause, attributes }: Unread): void {
+  #mark({ cause, attributes }: UnparsedPart): void {
     this.#out.mark('syntax', cause);
     for (const [key, value] of attributes) this.#out.attribute(key, value);
   }
@@ -196,7 +196,7 @@ class ExportDecoder {
       this.#out.rawAttribute(bytes, keyStart, keyEnd, bytes, values.start, values.end);
       return;
     }
-    const pairs: Pair[] = [];
+    const pairs: AttributePair[] = [];
     values.flatten(start, end, '', pairs);
     for (const [key, value] of pairs) this.#out.attribute(key, value);
   }

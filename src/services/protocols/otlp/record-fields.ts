@@ -51,7 +51,7 @@ class Range {
  * For each record, call `reset`, then `read` and `noteKey` in any order, then `write`. The class avoids making strings,
  * because it does most of the decoding work.
  */
-export class RecordFields {
+export class LogRecordFields {
   readonly #bytes: Buffer;
   readonly #view: DataView;
   readonly #out: RecordWriter;

@@ -4,10 +4,10 @@ import { ProtobufReader } from '../../../lib/base/protobuf.js';
 
 export const AnyValue = { none: 0, string: 1, bool: 2, int: 3, double: 4, array: 5, map: 6, bytes: 7 } as const;
 
-export type Pair = readonly [key: string, value: string];
+export type AttributePair = readonly [key: string, value: string];
 
 /** Reads values of one request. Methods throw ProtobufError, and LogboomError beyond a limit. */
-export class Values {
+export class AnyValueReader {
   /** The member of AnyValue that `locate` found. For strings and bytes, `start` and `end` give its range. */
   kind: number = AnyValue.none;
   start = 0;
@@ -81,7 +81,7 @@ export class Values {
   }
 
   /** Adds the KeyValue in this range to `pairs`. The members of a map are added one by one, with dots in their keys. */
-  flatten(start: number, end: number, prefix: string, pairs: Pair[], depth = 0): void {
+  flatten(start: number, end: number, prefix: string, pairs: AttributePair[], depth = 0): void {
     const key = prefix + this.#locatePair(start, end);
     if (this.kind !== AnyValue.map || this.start === this.end) {
       const text = this.text(depth);

@@ -1,9 +1,9 @@
 /** Separates the statements that concern the session from queries, which go to the SQL engine. */
-import { textOf } from '../../sql/catalog/tokens.js';
+import { textOfTokens } from '../../sql/catalog/tokens.js';
 import { parseCopy, type Copy } from './copy.js';
-import { Parser } from './parser.js';
+import { CommandParser } from './parser.js';
 import { notSupported } from './wire/sql-state.js';
-import type { Token } from '../../sql/catalog/tokens.js';
+import type { SqlToken } from '../../sql/catalog/tokens.js';
 
 /** An undefined name stands for ALL. */
 export type Command =
@@ -19,7 +19,7 @@ export type Command =
   | { readonly type: 'declare'; readonly name: string; readonly sql: string; readonly isBinary: boolean }
   | { readonly type: 'fetch' | 'move'; readonly name: string; readonly rows: number };
 
-function settingName(parser: Parser): string {
+function settingName(parser: CommandParser): string {
   if (parser.take('time zone')) return 'timezone';
   if (parser.take('transaction isolation level')) return 'transaction_isolation';
   const name = parser.name();
@@ -30,7 +30,7 @@ function settingName(parser: Parser): string {
  * Returns the isolation level. READ WRITE is accepted, because it is the default of drivers, and each write is refused
  * anyway.
  */
-function transactionModes(parser: Parser): string {
+function transactionModes(parser: CommandParser): string {
   let isolation = 'read committed';
   while (parser.next !== undefined) {
     if (parser.take(',', 'read only', 'read write', 'deferrable', 'not deferrable')) continue;
@@ -40,7 +40,7 @@ function transactionModes(parser: Parser): string {
   return isolation;
 }
 
-function set(parser: Parser): Command {
+function set(parser: CommandParser): Command {
   if (parser.take('transaction', 'session characteristics as transaction')) {
     return { type: 'set transaction', isolation: transactionModes(parser) };
   }
@@ -55,13 +55,13 @@ function set(parser: Parser): Command {
   return { type: 'set', name, value: tokens.map(({ value }) => value).join(''), isLocal };
 }
 
-function end(parser: Parser, type: 'commit' | 'rollback'): Command {
+function end(parser: CommandParser, type: 'commit' | 'rollback'): Command {
   parser.take('work', 'transaction');
   if (type === 'rollback' && parser.take('to savepoint', 'to')) return { type: 'rollback to', name: parser.name() };
   return { type, isChained: parser.take('and chain', 'and no chain') === 'and chain' };
 }
 
-function declare(parser: Parser): Command {
+function declare(parser: CommandParser): Command {
   const name = parser.name();
   const isBinary = parser.take('binary') !== undefined;
   parser.take('asensitive', 'insensitive');
@@ -69,10 +69,10 @@ function declare(parser: Parser): Command {
     throw notSupported('a cursor can only move forward: leave out SCROLL');
   if (parser.take('cursor with hold')) throw notSupported('a cursor ends with its transaction: leave out WITH HOLD');
   if (!parser.take('cursor for', 'cursor without hold for')) parser.fail();
-  return { type: 'declare', name, sql: textOf(parser.rest()), isBinary };
+  return { type: 'declare', name, sql: textOfTokens(parser.rest()), isBinary };
 }
 
-function fetch(parser: Parser, type: 'fetch' | 'move'): Command {
+function fetch(parser: CommandParser, type: 'fetch' | 'move'): Command {
   const backward = parser.take('prior', 'first', 'last', 'absolute', 'relative', 'backward', '-', 'forward -');
   parser.take('next', 'forward');
   const count = parser.next?.kind === 'number' ? Math.floor(Number(parser.token().text)) : 1;
@@ -83,9 +83,9 @@ function fetch(parser: Parser, type: 'fetch' | 'move'): Command {
   return { type, name: parser.name(), rows };
 }
 
-const nameOrAll = (parser: Parser): string | undefined => (parser.take('all') ? undefined : parser.name());
+const nameOrAll = (parser: CommandParser): string | undefined => (parser.take('all') ? undefined : parser.name());
 
-function sessionCommand(parser: Parser): Command | undefined {
+function sessionCommand(parser: CommandParser): Command | undefined {
   if (parser.take('set')) return set(parser);
   if (parser.take('begin work', 'begin transaction', 'begin', 'start transaction')) {
     return { type: 'begin', isolation: transactionModes(parser) };
@@ -106,10 +106,10 @@ function sessionCommand(parser: Parser): Command | undefined {
 }
 
 /** @throws PostgresError */
-export function parseCommand(tokens: readonly Token[]): Command {
+export function parseCommand(tokens: readonly SqlToken[]): Command {
   if (tokens.length === 0) return { type: 'empty' };
-  const parser = new Parser(tokens);
+  const parser = new CommandParser(tokens);
   const command = parser.take('show tables') ? undefined : sessionCommand(parser);
-  if (command === undefined) return { type: 'query', sql: textOf(tokens) };
+  if (command === undefined) return { type: 'query', sql: textOfTokens(tokens) };
   return parser.next === undefined ? command : parser.fail();
 }

@@ -1,13 +1,13 @@
 /** `COPY ... TO STDOUT`, by which psql's `\copy`, connectorx and ADBC read. */
-import { isKey, textOf } from '../../sql/catalog/tokens.js';
+import { isKey, textOfTokens } from '../../sql/catalog/tokens.js';
 import { unescaped } from '../../sql/dialect/spelling.js';
 import { copyHeader, copyTrailer } from '../../sql/postgres/copy.js';
 import { commandComplete, copyData, copyDone, copyOutResponse } from './wire/backend.js';
 import { notSupported, PostgresError, shown, SqlState } from './wire/sql-state.js';
-import type { Token } from '../../sql/catalog/tokens.js';
+import type { SqlToken } from '../../sql/catalog/tokens.js';
 import type { CopyOptions } from '../../sql/common/sql.js';
-import type { Parser } from './parser.js';
-import type { Rows } from './rows.js';
+import type { CommandParser } from './parser.js';
+import type { ResultRows } from './rows.js';
 import type { Channel } from './wire/channel.js';
 
 export interface Copy {
@@ -17,24 +17,24 @@ export interface Copy {
 }
 
 /** Reads the text up to the parenthesis that closes the one just taken. */
-function enclosed(parser: Parser): string {
-  const tokens: Token[] = [];
+function enclosed(parser: CommandParser): string {
+  const tokens: SqlToken[] = [];
   for (let depth = 1; ;) {
     const token = parser.token();
     depth += Number(isKey(token, '(')) - Number(isKey(token, ')'));
-    if (depth === 0) return textOf(tokens);
+    if (depth === 0) return textOfTokens(tokens);
     tokens.push(token);
   }
 }
 
-function queryOf(parser: Parser): string {
+function queryOf(parser: CommandParser): string {
   if (parser.take('(')) return enclosed(parser);
   const names = [parser.token()];
   while (parser.take('.')) names.push(parser.token());
   return `SELECT ${parser.take('(') ? enclosed(parser) : '*'} FROM ${names.map(({ text }) => text).join('.')}`;
 }
 
-function stringOf(parser: Parser): string {
+function stringOf(parser: CommandParser): string {
   parser.take('as');
   if (parser.next?.kind !== 'string') parser.fail();
   const token = parser.token();
@@ -42,7 +42,7 @@ function stringOf(parser: Parser): string {
 }
 
 /** Reads options in parentheses, or in the older notation without them. */
-function writtenOptions(parser: Parser): Map<string, string> {
+function writtenOptions(parser: CommandParser): Map<string, string> {
   const options = new Map<string, string>();
   parser.take('with');
   const isList = parser.take('(') !== undefined;
@@ -75,7 +75,7 @@ function optionsOf(written: ReadonlyMap<string, string>): CopyOptions {
 }
 
 /** Parses the rest of the statement after the word COPY. */
-export function parseCopy(parser: Parser): Copy {
+export function parseCopy(parser: CommandParser): Copy {
   const sql = queryOf(parser);
   if (!parser.take('to stdout')) {
     const message = 'COPY only reads, and only for the client: write COPY ... TO STDOUT, or \\copy in psql';
@@ -86,7 +86,7 @@ export function parseCopy(parser: Parser): Copy {
 
 export async function sendCopy(
   channel: Channel,
-  rows: Rows,
+  rows: ResultRows,
   { format, hasHeader }: CopyOptions,
   signal: AbortSignal,
 ): Promise<void> {

@@ -10,9 +10,9 @@ import type { Parameter } from '../../sql/common/sql.js';
 import type { Command } from './commands.js';
 import type { Portal } from './portals.js';
 import type { Queries } from './queries.js';
-import type { Rows } from './rows.js';
+import type { ResultRows } from './rows.js';
 import type { Transaction } from './transaction.js';
-import type { Field } from './wire/backend.js';
+import type { ResultField } from './wire/backend.js';
 import type { Channel } from './wire/channel.js';
 import type { Formats } from './wire/frontend.js';
 
@@ -28,9 +28,9 @@ type SessionCommand = Command & {
   readonly type: Exclude<Command['type'], 'empty' | 'query' | 'copy' | 'fetch' | 'move'>;
 };
 
-const textFields = (...names: readonly string[]): Field[] =>
+const textFields = (...names: readonly string[]): ResultField[] =>
   names.map((name) => ({ name, type: postgresType('text') }));
-const oidsOf = (fields: readonly Field[]): string => fields.map(({ type }) => type.oid).join();
+const oidsOf = (fields: readonly ResultField[]): string => fields.map(({ type }) => type.oid).join();
 
 export class Executor {
   readonly statements = preparedStatements();
@@ -68,7 +68,7 @@ export class Executor {
    * @throws PostgresError if the session's own cursors hold every slot, so that another query would wait for them in
    *   vain
    */
-  requireTurn(): void {
+  requireSlot(): void {
     const { runningMax } = this.#parts;
     if (this.portals.running < runningMax) return;
     const message = `the session has as many unfinished queries as sql.concurrent (${runningMax}) allows: close a cursor`;
@@ -82,7 +82,7 @@ export class Executor {
   async describe(
     { command, rows }: Pick<Portal, 'command' | 'rows'>,
     signal: AbortSignal,
-  ): Promise<readonly Field[] | undefined> {
+  ): Promise<readonly ResultField[] | undefined> {
     this.admit(command);
     if (command.type === 'copy') return undefined;
     if (rows !== undefined) return this.#start(rows, signal);
@@ -119,15 +119,15 @@ export class Executor {
     channel.send(commandComplete(`${command.type.toUpperCase()} ${count}`));
   }
 
-  async #start(rows: Rows, signal: AbortSignal): Promise<readonly Field[]> {
-    if (rows.state === 'new') this.requireTurn();
+  async #start(rows: ResultRows, signal: AbortSignal): Promise<readonly ResultField[]> {
+    if (rows.state === 'new') this.requireSlot();
     const fields = await rows.fields(signal);
     const { length } = rows.formats;
     if (length <= 1 || length === fields.length) return fields;
     throw protocolViolation(`the query has ${fields.length} columns, and ${length} formats were given`);
   }
 
-  #cursor(name: string): Rows {
+  #cursor(name: string): ResultRows {
     const { command, rows } = this.portals.get(name);
     if (rows === undefined || command.type === 'copy')
       throw new PostgresError(SqlState.wrongState, `the portal ${shown(name)} has no query`);

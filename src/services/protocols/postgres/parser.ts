@@ -1,7 +1,7 @@
 /** Reads the tokens of a statement that the listener runs itself. */
-import { isKey, nameOf } from '../../sql/catalog/tokens.js';
+import { isKey, identifierOf } from '../../sql/catalog/tokens.js';
 import { PostgresError, shown, SqlState } from './wire/sql-state.js';
-import type { Token } from '../../sql/catalog/tokens.js';
+import type { SqlToken } from '../../sql/catalog/tokens.js';
 
 /** PostgreSQL's own limit is 63. */
 const nameLengthMax = 255;
@@ -11,15 +11,15 @@ export function checkedName(name: string): string {
   throw new PostgresError(SqlState.limitExceeded, `the name ${shown(name)} is longer than ${nameLengthMax} characters`);
 }
 
-export class Parser {
-  readonly #tokens: readonly Token[];
+export class CommandParser {
+  readonly #tokens: readonly SqlToken[];
   #at = 0;
 
-  constructor(tokens: readonly Token[]) {
+  constructor(tokens: readonly SqlToken[]) {
     this.#tokens = tokens;
   }
 
-  get next(): Token | undefined {
+  get next(): SqlToken | undefined {
     return this.#tokens[this.#at];
   }
 
@@ -32,19 +32,19 @@ export class Parser {
     return found;
   }
 
-  token(): Token {
+  token(): SqlToken {
     const token = this.next ?? this.fail();
     this.#at += 1;
     return token;
   }
 
   name(): string {
-    const name = checkedName(nameOf(this.next) ?? this.fail());
+    const name = checkedName(identifierOf(this.next) ?? this.fail());
     this.#at += 1;
     return name;
   }
 
-  rest(): Token[] {
+  rest(): SqlToken[] {
     const rest = this.#tokens.slice(this.#at);
     this.#at = this.#tokens.length;
     return rest;

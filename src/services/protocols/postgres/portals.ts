@@ -3,8 +3,8 @@ import { checkedName } from './parser.js';
 import { PostgresError, shown, SqlState } from './wire/sql-state.js';
 import type { Parameter } from '../../sql/common/sql.js';
 import type { Command } from './commands.js';
-import type { Rows } from './rows.js';
-import type { Field } from './wire/backend.js';
+import type { ResultRows } from './rows.js';
+import type { ResultField } from './wire/backend.js';
 import type { Formats } from './wire/frontend.js';
 
 export interface Prepared {
@@ -14,7 +14,7 @@ export interface Prepared {
   /** The type OID of each parameter, or 0 while the type is unknown. */
   oids: readonly number[];
   /** The columns that Describe has returned. */
-  fields?: readonly Field[] | undefined;
+  fields?: readonly ResultField[] | undefined;
 }
 
 export interface Portal {
@@ -23,9 +23,9 @@ export interface Portal {
   readonly parameters: readonly Parameter[];
   readonly formats: Formats;
   /** Only a query or a COPY has rows. */
-  readonly rows: Rows | undefined;
+  readonly rows: ResultRows | undefined;
   /** The columns that were last described to the client. */
-  fields?: readonly Field[] | undefined;
+  fields?: readonly ResultField[] | undefined;
 }
 
 interface Kind {
@@ -37,7 +37,7 @@ interface Kind {
 }
 
 /** The entry with the empty name is replaced without notice. */
-export class NameRegistry<Entry extends { readonly bytes: number; readonly rows?: Rows | undefined }> {
+export class NameRegistry<Entry extends { readonly bytes: number; readonly rows?: ResultRows | undefined }> {
   readonly #kind: Kind;
   readonly #entries = new Map<string, Entry>();
   #bytes = 0;

@@ -8,9 +8,9 @@ import { listenerAddress } from '../../../server/config/index.js';
 import { formatAddress } from '../../../lib/platform/listen.js';
 import { databaseName } from '../../sql/common/sql.js';
 import { withPeer } from '../common/node-receiver.js';
-import { Connection, TcpServer } from '../common/tcp-server.js';
+import { TcpConnection, TcpServer } from '../common/tcp-server.js';
 import { PostgresMetrics } from './postgres-metrics.js';
-import { Session } from './session.js';
+import { PostgresSession } from './session.js';
 import { askForToken, negotiate, settingsOf } from './startup.js';
 import { TlsUpgrade } from './tls-upgrade.js';
 import { authenticationOk, backendKey, report } from './wire/backend.js';
@@ -29,7 +29,7 @@ export class PostgresListener implements Listener {
   readonly #tls: TlsUpgrade | undefined;
   readonly #metrics: PostgresMetrics;
   /** The sessions are indexed by the id that a client sends in a cancel request. */
-  readonly #sessions = new Map<number, { readonly secret: number; readonly session: Session }>();
+  readonly #sessions = new Map<number, { readonly secret: number; readonly session: PostgresSession }>();
   readonly #draining = new AbortController();
 
   constructor(parts: ListenerParts) {
@@ -68,7 +68,7 @@ export class PostgresListener implements Listener {
   }
 
   /** Rejects if the connection ends with a fault, which is also reported to the client. */
-  async #serve(connection: Connection, isSecure: boolean): Promise<void> {
+  async #serve(connection: TcpConnection, isSecure: boolean): Promise<void> {
     const { environment, configuration } = this.#parts;
     const channel = new Channel(connection, environment.clock, configuration.ingest.receiveTimeoutMs);
     const closing = new AbortController();
@@ -125,13 +125,13 @@ export class PostgresListener implements Listener {
   }
 
   /** This method never rejects, because an error must not be written to the plain socket once TLS has begun. */
-  async #serveSecurely(plain: Connection, tls: TlsUpgrade): Promise<void> {
+  async #serveSecurely(plain: TcpConnection, tls: TlsUpgrade): Promise<void> {
     const { environment, configuration, sink } = this.#parts;
     plain.socket.write('S');
     const socket = await tls.secure(plain.socket);
     if (socket === undefined) return;
     const closed = new Promise((resolve) => socket.once('close', resolve));
-    const connection = new Connection(socket, environment.clock, configuration.ingest.receiveTimeoutMs);
+    const connection = new TcpConnection(socket, environment.clock, configuration.ingest.receiveTimeoutMs);
     await this.#serve(connection, true).catch((error: unknown) =>
       sink.refused('postgres', withPeer(error, plain.peer)),
     );
@@ -160,7 +160,7 @@ export class PostgresListener implements Listener {
       const user = caller.name ?? startup.parameters.get('user')?.slice(0, 63) ?? '';
       const [id, secret] = [this.#freeId(), randomInt(keyMax)];
       const facts = { id, user, authorization, settings: settingsOf(startup), ended: ended.signal };
-      const session = new Session({ ...this.#parts, ...facts, metrics: this.#metrics, channel });
+      const session = new PostgresSession({ ...this.#parts, ...facts, metrics: this.#metrics, channel });
       this.#metrics.sessions.set(this.#sessions.set(id, { secret, session }).size);
       channel.send(authenticationOk, backendKey(id, secret));
       await session.run().finally(() => {

@@ -1,13 +1,13 @@
 /** Calls the SQL engine for a session, with its token and with PostgreSQL's dialect and catalog. */
-import { isKey, tokenize } from '../../sql/catalog/tokens.js';
+import { isKey, tokenizeSql } from '../../sql/catalog/tokens.js';
 import { needsTranslation } from '../../sql/dialect/translate.js';
 import { postgresType } from '../../sql/postgres/types.js';
-import { Rows } from './rows.js';
-import type { Token } from '../../sql/catalog/tokens.js';
+import { ResultRows } from './rows.js';
+import type { SqlToken } from '../../sql/catalog/tokens.js';
 import type {
   CopyOptions,
-  Description,
-  Encoding,
+  StatementDescription,
+  RowEncoding,
   Parameter,
   SessionFacts,
   Sql,
@@ -17,7 +17,7 @@ import type {
 import type { Formats } from './wire/frontend.js';
 
 /** Returns the highest n of any `$n`. */
-export const parameterCountOf = (tokens: readonly Token[]): number =>
+export const parameterCountOf = (tokens: readonly SqlToken[]): number =>
   tokens.reduce((count, { kind, text }) => (kind === 'parameter' ? Math.max(count, Number(text.slice(1))) : count), 0);
 
 /**
@@ -26,7 +26,7 @@ export const parameterCountOf = (tokens: readonly Token[]): number =>
  * dialect, `ANY($n)` has no type.
  */
 export function writtenTypesOf(sql: string, dialect: string | undefined): Map<number, number> {
-  const tokens = tokenize(sql);
+  const tokens = tokenizeSql(sql);
   const isOfDuckdb = !needsTranslation(tokens, dialect);
   const typeAt = (at: number): number | undefined => {
     const cast = tokens.slice(at + 1, at + 7).map(({ value }) => value);
@@ -54,15 +54,15 @@ export class Queries {
     this.#facts = facts;
   }
 
-  describe(text: string, parameters: readonly Parameter[], signal: AbortSignal): Promise<Description> {
+  describe(text: string, parameters: readonly Parameter[], signal: AbortSignal): Promise<StatementDescription> {
     const context = { authorization: this.#authorization, signal };
     return this.#sql.describe(this.#statement(text, parameters), context);
   }
 
-  open(text: string, parameters: readonly Parameter[], formats: Formats, copy?: CopyOptions): Rows {
-    const encoding: Encoding = copy ? { kind: 'copy', options: copy } : { kind: 'postgres', binary: formats };
+  open(text: string, parameters: readonly Parameter[], formats: Formats, copy?: CopyOptions): ResultRows {
+    const encoding: RowEncoding = copy ? { kind: 'copy', options: copy } : { kind: 'postgres', binary: formats };
     const allowsPartial = this.#facts().settings.get('allow_partial') === 'on';
-    return new Rows(formats, allowsPartial, (signal) =>
+    return new ResultRows(formats, allowsPartial, (signal) =>
       this.#execute(text, parameters, { encoding, allowPartial: allowsPartial }, signal),
     );
   }
@@ -70,7 +70,7 @@ export class Queries {
   async *#execute(
     text: string,
     parameters: readonly Parameter[],
-    how: { readonly encoding: Encoding; readonly allowPartial: boolean },
+    how: { readonly encoding: RowEncoding; readonly allowPartial: boolean },
     signal: AbortSignal,
   ): AsyncGenerator<SqlEvent, void, void> {
     const context = { authorization: this.#authorization, signal };
@@ -80,6 +80,6 @@ export class Queries {
 
   #statement(text: string, given: readonly Parameter[]): Statement {
     // A client may declare more parameters than the statement uses.
-    return { text, parameters: given.slice(0, parameterCountOf(tokenize(text))), session: this.#facts() };
+    return { text, parameters: given.slice(0, parameterCountOf(tokenizeSql(text))), session: this.#facts() };
   }
 }

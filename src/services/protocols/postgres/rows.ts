@@ -4,22 +4,22 @@ import { gapText } from '../../../lib/base/shards.js';
 import { typeOfDuckdb } from '../../sql/postgres/types.js';
 import { report } from './wire/backend.js';
 import { PostgresError, SqlState } from './wire/sql-state.js';
-import type { Description, SqlEvent } from '../../sql/common/sql.js';
-import type { Field } from './wire/backend.js';
+import type { StatementDescription, SqlEvent } from '../../sql/common/sql.js';
+import type { ResultField } from './wire/backend.js';
 import type { Channel } from './wire/channel.js';
 import type { Formats } from './wire/frontend.js';
 
-export const fieldsOf = ({ columns }: Pick<Description, 'columns'>): Field[] =>
+export const resultFieldsOf = ({ columns }: Pick<StatementDescription, 'columns'>): ResultField[] =>
   columns.map(({ name, type }) => ({ name, type: typeOfDuckdb(type) }));
 
 type State = 'new' | 'running' | 'over';
 
-export class Rows {
+export class ResultRows {
   readonly formats: Formats;
   readonly #allowsPartial: boolean;
   readonly #ended = new AbortController();
   readonly #events: AsyncGenerator<SqlEvent, void, void>;
-  #fields: readonly Field[] | undefined;
+  #fields: readonly ResultField[] | undefined;
   /** The buffer holds whole DataRow or CopyData messages. */
   #unsent: Buffer = Buffer.alloc(0);
   #state: State = 'new';
@@ -40,11 +40,11 @@ export class Rows {
   }
 
   /** Starts the query, if it has not started. */
-  async fields(signal: AbortSignal): Promise<readonly Field[]> {
+  async fields(signal: AbortSignal): Promise<readonly ResultField[]> {
     if (this.#state === 'new') {
       this.#state = 'running';
       const event = await this.#until(signal, () => this.#next());
-      if (event?.type === 'columns') this.#fields = fieldsOf(event);
+      if (event?.type === 'columns') this.#fields = resultFieldsOf(event);
     }
     this.#ended.signal.throwIfAborted();
     return this.#fields ?? [];

@@ -1,13 +1,13 @@
 /** The requests of an authenticated client, one after the other: simple and extended queries. */
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { linkAbort } from '../../../lib/async/abort.js';
-import { splitStatements, tokenize } from '../../sql/catalog/tokens.js';
+import { splitAtSemicolons, tokenizeSql } from '../../sql/catalog/tokens.js';
 import { postgresType, typeOfDuckdb } from '../../sql/postgres/types.js';
 import { parseCommand } from './commands.js';
 import { Executor } from './executor.js';
 import { parameterCountOf, Queries, writtenTypesOf } from './queries.js';
-import { fieldsOf } from './rows.js';
-import { durationMsOf, reportedChanges, versionText } from './settings.js';
+import { resultFieldsOf } from './rows.js';
+import { settingDurationMs, reportedChanges, versionText } from './settings.js';
 import { Transaction } from './transaction.js';
 import * as backend from './wire/backend.js';
 import { decodeRequest, isBinaryAt } from './wire/frontend.js';
@@ -17,10 +17,10 @@ import type { ListenerParts } from '../common/listener.js';
 import type { Portal, Prepared } from './portals.js';
 import type { PostgresMetrics } from './postgres-metrics.js';
 import type { Settings } from './settings.js';
-import type { Channel, Frame } from './wire/channel.js';
+import type { Channel, PostgresFrame } from './wire/channel.js';
 import type { Bind, Request } from './wire/frontend.js';
 
-export interface SessionParts extends Pick<ListenerParts, 'environment' | 'configuration' | 'sql' | 'version'> {
+export interface PostgresSessionParts extends Pick<ListenerParts, 'environment' | 'configuration' | 'sql' | 'version'> {
   readonly metrics: PostgresMetrics;
   readonly channel: Channel;
   readonly id: number;
@@ -32,22 +32,22 @@ export interface SessionParts extends Pick<ListenerParts, 'environment' | 'confi
 }
 
 /** A session yields to the event loop this often, even if its client sends requests without a pause. */
-const turnMs = 2;
+const timeSliceMs = 2;
 /** The protocol counts parameters in 16 bits. */
 const parametersMax = 65_535;
 
-export class Session {
-  readonly #parts: SessionParts;
+export class PostgresSession {
+  readonly #parts: PostgresSessionParts;
   readonly #transaction: Transaction;
   readonly #queries: Queries;
   readonly #executor: Executor;
   #reported: Settings = new Map();
   #running: AbortController | undefined;
-  #turnEndMs = 0;
+  #sliceEndMs = 0;
   /** The unnamed statement, if the last request made it. */
   #justParsed: Prepared | undefined;
 
-  constructor(parts: SessionParts) {
+  constructor(parts: PostgresSessionParts) {
     const { channel, id, user, configuration } = parts;
     const transaction = new Transaction(parts.settings);
     const version = versionText(parts.version);
@@ -93,7 +93,7 @@ export class Session {
   }
 
   /** Returns whether the request succeeded. */
-  async #serve({ type, body, bytes }: Frame): Promise<boolean> {
+  async #serve({ type, body, bytes }: PostgresFrame): Promise<boolean> {
     const { channel, configuration, ended, metrics, environment } = this.#parts;
     try {
       if (body === undefined) {
@@ -160,7 +160,7 @@ export class Session {
   async #query(sql: string, bytes: number): Promise<void> {
     const executor = this.#executor;
     executor.statements.delete('');
-    const statements = splitStatements(tokenize(sql));
+    const statements = splitAtSemicolons(tokenizeSql(sql));
     for (const tokens of statements.length === 0 ? [[]] : statements) {
       const command = parseCommand(tokens);
       const formats = command.type === 'fetch' ? executor.portals.get(command.name).formats : [];
@@ -177,7 +177,7 @@ export class Session {
 
   /** The engine sees the statement only at Describe or Execute, which saves it a run. */
   #prepare(sql: string, declared: readonly number[], bytes: number): Prepared {
-    const [tokens = [], ...more] = splitStatements(tokenize(sql));
+    const [tokens = [], ...more] = splitAtSemicolons(tokenizeSql(sql));
     if (more.length > 0) throw new PostgresError(SqlState.syntaxError, 'a prepared statement must be one statement');
     const command = parseCommand(tokens);
     this.#executor.admit(command);
@@ -191,7 +191,7 @@ export class Session {
     const { command } = statement;
     statement.fields = await this.#executor.describe({ command, rows: undefined }, signal);
     if (command.type !== 'query' && command.type !== 'declare') return;
-    this.#executor.requireTurn();
+    this.#executor.requireSlot();
     const written = writtenTypesOf(command.sql, this.#transaction.settings.get('dialect'));
     const oids = statement.oids.map((oid, index) => oid || (written.get(index + 1) ?? 0));
     const nulls = oids.map((oid, index) => decodeParameter(oid, null, false, index + 1));
@@ -200,7 +200,7 @@ export class Session {
       const type = description.parameterTypes[index];
       return oid !== 0 || type === undefined ? oid : typeOfDuckdb(type).oid;
     });
-    if (command.type === 'query') statement.fields = fieldsOf(description);
+    if (command.type === 'query') statement.fields = resultFieldsOf(description);
   }
 
   async #bind(
@@ -239,7 +239,7 @@ export class Session {
   async #cancellable(work: (signal: AbortSignal) => Promise<void>): Promise<void> {
     const running = new AbortController();
     const unlink = linkAbort(running, this.#parts.ended);
-    const timeoutMs = durationMsOf(this.#transaction.settings.get('statement_timeout') ?? '0');
+    const timeoutMs = settingDurationMs(this.#transaction.settings.get('statement_timeout') ?? '0');
     const onTimeout = (): void =>
       running.abort(
         new PostgresError(
@@ -280,8 +280,8 @@ export class Session {
       environment: { clock },
     } = this.#parts;
     await channel.flushIfFull();
-    if (clock.monotonicMs() < this.#turnEndMs) return;
+    if (clock.monotonicMs() < this.#sliceEndMs) return;
     await nextTurn();
-    this.#turnEndMs = clock.monotonicMs() + turnMs;
+    this.#sliceEndMs = clock.monotonicMs() + timeSliceMs;
   }
 }

@@ -32,7 +32,7 @@ const reported = (definition: Definition): Definition => ({ ...definition, isRep
 /** Each statement sees the records that were stored when it began, so no stronger level can be promised. */
 const isolation = only('read committed', /^read (un)?committed$/i);
 
-export function durationMsOf(value: string): number {
+export function settingDurationMs(value: string): number {
   const [, count, unit = 'ms'] = /^(\d+) *(ms|s|min|h|d)?$/.exec(value) ?? [];
   return Number(count) * (unitMs[unit] ?? 1);
 }
@@ -79,7 +79,7 @@ const definitions: Readonly<Record<string, Definition>> = {
   statement_timeout: {
     initial: '0',
     accept(value, name) {
-      if (durationMsOf(value) < 2 ** 31) return value;
+      if (settingDurationMs(value) < 2 ** 31) return value;
       throw invalid(name, value, 'write milliseconds, or a time such as 30s, below 24 days');
     },
   },

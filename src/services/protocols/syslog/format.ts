@@ -16,7 +16,7 @@ import type { MessageOutput } from '../common/fitting.js';
 import type { SyslogContext } from '../../../lib/parsers/syslog/time.js';
 import type { TimeZone } from '../../../lib/parsers/time/time-zone.js';
 
-export interface Entry {
+export interface SyslogEntry {
   readonly message: Buffer;
   readonly missingBytes: number;
   /** The connection was cut before the end of the line. */
@@ -28,10 +28,14 @@ export interface Entry {
 const headerBytes = 10;
 export const entryOverheadBytesMax = headerBytes + 255;
 
-export const entryBytes = ({ message, peer }: Entry): number => headerBytes + peer.length + message.length;
+export const entryBytes = ({ message, peer }: SyslogEntry): number => headerBytes + peer.length + message.length;
 
 /** Returns the offset after the entry. */
-export function writeEntry({ message, missingBytes, isUnfinished, peer }: Entry, body: Buffer, at: number): number {
+export function writeSyslogEntry(
+  { message, missingBytes, isUnfinished, peer }: SyslogEntry,
+  body: Buffer,
+  at: number,
+): number {
   body.writeUInt32LE(message.length, at);
   body.writeUInt32LE(Math.min(missingBytes, 0xffff_ffff), at + 4);
   body[at + 8] = isUnfinished ? 1 : 0;
@@ -78,7 +82,7 @@ class MessageWriter {
     this.#context = context;
   }
 
-  write(entry: Entry): void {
+  write(entry: SyslogEntry): void {
     const out = this.#out;
     const parsed = parseSyslog(entry.message, this.#context);
     if (
@@ -111,7 +115,7 @@ class MessageWriter {
     out.end(labels);
   }
 
-  #writeWhole({ message, missingBytes, isUnfinished, peer }: Entry, why: string): void {
+  #writeWhole({ message, missingBytes, isUnfinished, peer }: SyslogEntry, why: string): void {
     const labels = this.#labels(peer, undefined);
     this.#out.begin();
     writeFittingValue(this.#out, message, labels.encoded.length + wholeMarkBytes, missingBytes);

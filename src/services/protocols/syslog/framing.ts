@@ -2,8 +2,8 @@
 import { isAscii } from 'node:buffer';
 import { OctetCounts } from './octet-count.js';
 import { countAt, endOfPlainLine, startOfCounted } from './plain-frames.js';
-import { findMessageStarts, findNextMessage, headerAt, headerBytesMax } from './undelimited.js';
-import type { Outlook } from './octet-count.js';
+import { findMessageStarts, findNextMessage, syslogHeaderAt, headerBytesMax } from './undelimited.js';
+import type { InputState } from './octet-count.js';
 import type { Header } from './undelimited.js';
 
 /**
@@ -186,7 +186,7 @@ export class SyslogFramer {
     return at;
   }
 
-  #outlook(text: string): Outlook {
+  #inputState(text: string): InputState {
     const isFull = text.length === this.#windowBytes;
     const hasEnded = this.#ending !== undefined;
     return {
@@ -201,7 +201,7 @@ export class SyslogFramer {
     const count = countPattern.exec(text)?.[0];
     if (count === undefined) return this.#takeLine(text, this.#counts.wasCounted);
     const start = count.length;
-    const end = this.#counts.findEnd(text, start, parseInt(count, 10), this.#outlook(text));
+    const end = this.#counts.findEnd(text, start, parseInt(count, 10), this.#inputState(text));
     if (end === undefined) return 0;
     if (end === 'no count' || start === text.length)
       return this.#takeLine(text, this.#counts.wasCounted || priorityPattern.test(text.slice(start)));
@@ -242,7 +242,7 @@ export class SyslogFramer {
     if (this.#delimiter === 'unknown' || this.#delimiter === 'none') {
       const starts = findMessageStarts(text.slice(0, end), end);
       // One header in a line may be quoted. Several are messages, of which the last happens to end with a line feed.
-      if (this.#delimiter === 'none' || (starts.length > 1 && headerAt(text, 0)?.host !== undefined))
+      if (this.#delimiter === 'none' || (starts.length > 1 && syslogHeaderAt(text, 0)?.host !== undefined))
         return this.#takeUndelimited([...starts, end]) + 1;
     }
     return this.#takeLines(text, end);
@@ -252,15 +252,17 @@ export class SyslogFramer {
     blockEndPattern.lastIndex = 0;
     for (let match; (match = blockEndPattern.exec(text)) !== null;) {
       const isQuoted =
-        this.#delimiter === 'nul' && match[1] !== undefined && Number(match[1]) >> 3 !== headerAt(text, 0)?.facility;
+        this.#delimiter === 'nul' &&
+        match[1] !== undefined &&
+        Number(match[1]) >> 3 !== syslogHeaderAt(text, 0)?.facility;
       if (!isQuoted) return match.index;
     }
-    const isWhole = this.#delimiter !== 'nul' && this.#outlook(text).isQuiet && text.endsWith('\n');
+    const isWhole = this.#delimiter !== 'nul' && this.#inputState(text).isQuiet && text.endsWith('\n');
     return isWhole ? text.length - 1 : -1;
   }
 
   #takeOpenBlock(text: string): number {
-    const { isQuiet, isOverdue, isFinal } = this.#outlook(text);
+    const { isQuiet, isOverdue, isFinal } = this.#inputState(text);
     const isFull = text.length === this.#windowBytes;
     if (!isFinal && !isOverdue && !(isQuiet && this.#delimiter === 'none') && !this.#isSilenceAnEnd) return 0;
     if (this.#delimiter === 'nul' && (isFull ? /\n<\d{1,3}>/.test(text) : text.endsWith('\n'))) {
@@ -307,7 +309,7 @@ export class SyslogFramer {
   }
 
   #beginLong(text: string): number {
-    this.#long = { kept: Buffer.from(this.#bytes(0, text.length)), header: headerAt(text, 0), missingBytes: 0 };
+    this.#long = { kept: Buffer.from(this.#bytes(0, text.length)), header: syslogHeaderAt(text, 0), missingBytes: 0 };
     return this.#bytesMax;
   }
 

@@ -2,10 +2,10 @@
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import { entryBytes, writeEntry } from './format.js';
+import { entryBytes, writeSyslogEntry } from './format.js';
 import type { LogboomError, Reason } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import type { Entry } from './format.js';
+import type { SyslogEntry } from './format.js';
 
 export interface MessageQueueParts {
   readonly clock: Clock;
@@ -13,7 +13,7 @@ export interface MessageQueueParts {
   readonly bodyBytes: number;
   readonly write: (body: Buffer) => Promise<unknown>;
   /** See `ReceiverSink.waitForRateLimit`. */
-  readonly turn?: () => Promise<void> | undefined;
+  readonly waitForRateLimit?: () => Promise<void> | undefined;
   readonly onDropped: (messages: number, bytes: number, error: LogboomError) => void;
 }
 
@@ -51,7 +51,7 @@ export class MessageQueue {
   }
 
   /** Copies the message. Callers bound the queue by looking at `bytes`. */
-  add(entry: Entry): void {
+  add(entry: SyslogEntry): void {
     if (this.#stopReason !== undefined) return this.#parts.onDropped(1, entry.message.length, this.#stopReason);
     const size = entryBytes(entry);
     if (this.#open === undefined || this.#open.length + size > this.#open.bytes.length) {
@@ -60,7 +60,7 @@ export class MessageQueue {
       this.#spare = undefined;
       this.#batches.push(this.#open);
     }
-    this.#open.length = writeEntry(entry, this.#open.bytes, this.#open.length);
+    this.#open.length = writeSyslogEntry(entry, this.#open.bytes, this.#open.length);
     this.#open.messages += 1;
     this.#open.messageBytes += entry.message.length;
     this.bytes += size;
@@ -86,8 +86,8 @@ export class MessageQueue {
 
   async #writeAll(): Promise<void> {
     for (let batch = this.#batches[0]; batch !== undefined; batch = this.#batches[0]) {
-      const turn = this.#parts.turn?.();
-      if (turn !== undefined) await turn;
+      const throttleEnd = this.#parts.waitForRateLimit?.();
+      if (throttleEnd !== undefined) await throttleEnd;
       if (batch === this.#open) this.#open = undefined;
       await this.#write(batch);
       if (this.#stopReason !== undefined) return;

@@ -8,7 +8,7 @@ const units = ['bytes', 'code points', 'UTF-16'] as const;
 type Unit = (typeof units)[number];
 
 /** The framer's knowledge about bytes that may follow the text. */
-export interface Outlook {
+export interface InputState {
   /** No more bytes are in flight, so the end of the text may be the end of a message. */
   readonly isQuiet: boolean;
   /** The frame has been incomplete for long enough to doubt its count. */
@@ -46,11 +46,11 @@ export class OctetCounts {
    *
    * @param start the start of the message, after the count
    */
-  findEnd(text: string, start: number, count: number, outlook: Outlook): number | 'no count' | undefined {
+  findEnd(text: string, start: number, count: number, input: InputState): number | 'no count' | undefined {
     const hasPriority = matchesAt(priorityPattern, text, start);
-    if (!hasPriority && !outlook.isFinal && /^(?:<\d{0,3})?$/.test(text.slice(start))) return undefined;
+    if (!hasPriority && !input.isFinal && /^(?:<\d{0,3})?$/.test(text.slice(start))) return undefined;
     if (!hasPriority && !this.wasCounted && text[start] !== '<') return 'no count';
-    const end = this.#findEnd(text, start, count, hasPriority, outlook);
+    const end = this.#findEnd(text, start, count, hasPriority, input);
     // After a wrong count, no count may span another frame. Each further wrong count then delays only until the next
     // frame.
     if (end === 'no count' && (hasPriority || this.wasCounted)) this.#hasMiscounted = true;
@@ -62,7 +62,7 @@ export class OctetCounts {
     start: number,
     count: number,
     hasPriority: boolean,
-    outlook: Outlook,
+    input: InputState,
   ): number | 'no count' | undefined {
     const end = start + count;
     const message = text.slice(start, end);
@@ -71,10 +71,10 @@ export class OctetCounts {
     const spansLines = !(this.wasCounted && hasPriority) && /[\n\0](?:\d{1,9} )?<\d{1,3}>/.test(message);
     if (end > text.length) {
       const isText = spansLines || (!hasPriority && /[\n\0]/.test(message));
-      if (isText && (outlook.isOverdue || outlook.isFinal)) return 'no count';
-      return outlook.isFinal ? end : undefined;
+      if (isText && (input.isOverdue || input.isFinal)) return 'no count';
+      return input.isFinal ? end : undefined;
     }
-    const proven = this.#provenEnd(text, start, count, outlook);
+    const proven = this.#provenEnd(text, start, count, input);
     if (proven === undefined) return undefined;
     if (spansLines) return proven < 0 || matchesAt(/[\r\n\0]*</y, text, proven) ? 'no count' : proven;
     if (!hasPriority && !this.wasCounted)
@@ -85,22 +85,22 @@ export class OctetCounts {
   }
 
   /** Returns -1 if the count points at no frame in any unit, and undefined if more bytes are needed. */
-  #provenEnd(text: string, start: number, count: number, outlook: Outlook): number | undefined {
+  #provenEnd(text: string, start: number, count: number, input: InputState): number | undefined {
     if (this.#units.length === 1 || !/[\x80-\xff]/.test(text.slice(start, start + count))) {
       const end = endOf(text, start, count, this.#units.length === 1 ? (this.#units[0] as Unit) : 'bytes');
-      const isEnd = endsFrame(text, end, outlook);
+      const isEnd = endsFrame(text, end, input);
       return isEnd === undefined ? undefined : isEnd ? end : -1;
     }
     const ends = this.#units.map((unit) => endOf(text, start, count, unit));
-    let verdicts = ends.map((end) => endsFrame(text, end, outlook));
+    let verdicts = ends.map((end) => endsFrame(text, end, input));
     // Silence after one of the candidate ends supports that end, but does not prove the unit.
-    if (verdicts.includes(undefined)) return outlook.isQuiet ? ends[verdicts.indexOf(true)] : undefined;
+    if (verdicts.includes(undefined)) return input.isQuiet ? ends[verdicts.indexOf(true)] : undefined;
     if (new Set(ends.filter((_, index) => verdicts[index])).size > 1) {
       // The last digits of a message can pass for the first of the next count. The next frame shows where they belong.
       const next = this.#units.map(
-        (unit, index) => verdicts[index] && isCountRight(text, ends[index] as number, unit, outlook),
+        (unit, index) => verdicts[index] && isCountRight(text, ends[index] as number, unit, input),
       );
-      if (next[0] !== true && next.includes(undefined) && !(outlook.isQuiet && next.includes(true))) return undefined;
+      if (next[0] !== true && next.includes(undefined) && !(input.isQuiet && next.includes(true))) return undefined;
       if (next[0] === true) return ends[0];
       if (next.includes(true)) verdicts = next;
     }
@@ -110,14 +110,14 @@ export class OctetCounts {
 }
 
 /** Returns undefined if more bytes are needed to decide. */
-function endsFrame(text: string, at: number, { isQuiet, isFinal }: Outlook): boolean | undefined {
+function endsFrame(text: string, at: number, { isQuiet, isFinal }: InputState): boolean | undefined {
   if (matchesAt(nextFramePattern, text, at) || (isQuiet && matchesAt(trailerPattern, text, at))) return true;
   return !isFinal && (at > text.length || matchesAt(frameBeginningPattern, text, at)) ? undefined : false;
 }
 
-function isCountRight(text: string, at: number, unit: Unit, outlook: Outlook): boolean | undefined {
+function isCountRight(text: string, at: number, unit: Unit, input: InputState): boolean | undefined {
   const match = countPattern.exec(text.slice(at));
-  return match !== null && endsFrame(text, endOf(text, at + match[0].length, Number(match[1]), unit), outlook);
+  return match !== null && endsFrame(text, endOf(text, at + match[0].length, Number(match[1]), unit), input);
 }
 
 function endOf(text: string, start: number, count: number, unit: Unit): number {

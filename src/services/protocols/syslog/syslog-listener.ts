@@ -12,7 +12,7 @@ import type { Socket } from 'node:dgram';
 import type { AddressInfo } from 'node:net';
 import type { Listener } from '../common/listener.js';
 import type { ReceiverParts } from '../common/receiver.js';
-import type { Connection } from '../common/tcp-server.js';
+import type { TcpConnection } from '../common/tcp-server.js';
 
 export interface SyslogOptions {
   /** `auto` enables UDP unless TCP uses TLS. */
@@ -58,7 +58,7 @@ export class SyslogListener implements Listener {
       clock,
       bodyBytes,
       write: (body) => sink.write(syslogFormat, { timeZone, nowMs: clock.wallMs() }, body),
-      turn: () => sink.turn?.(this.#draining.signal),
+      waitForRateLimit: () => sink.waitForRateLimit?.(this.#draining.signal),
       onDropped: (messages, bytes, error) => sink.dropped(messages, bytes, error),
     });
   }
@@ -97,7 +97,7 @@ export class SyslogListener implements Listener {
     this.#closeUdp();
   }
 
-  async #serve(connection: Connection): Promise<void> {
+  async #serve(connection: TcpConnection): Promise<void> {
     const queue = this.#queue;
     const { clock } = this.#parts;
     const { peer } = connection;

@@ -11,7 +11,7 @@ export interface Header {
   readonly host: string | undefined;
 }
 
-export function headerAt(text: string, at: number): Header | undefined {
+export function syslogHeaderAt(text: string, at: number): Header | undefined {
   const match = headerPattern.exec(text.slice(at, at + headerBytesMax));
   return match === null ? undefined : { facility: Number(match[1]) >> 3, host: match[2] };
 }
@@ -22,7 +22,7 @@ export function headerAt(text: string, at: number): Header | undefined {
  */
 export function findNextMessage(text: string, from: number, to: number, own: Header): number {
   for (let at = text.indexOf('<', from); at >= 0 && at < to; at = text.indexOf('<', at + 1)) {
-    const header = headerAt(text, at);
+    const header = syslogHeaderAt(text, at);
     if (header === undefined) continue;
     const before = text.charAt(at - 1);
     const isNext =
@@ -37,7 +37,7 @@ export function findNextMessage(text: string, from: number, to: number, own: Hea
 /** Returns the start of each message before `to`, except for the message that begins the text. */
 export function findMessageStarts(text: string, to: number): number[] {
   const starts: number[] = [];
-  for (let at = 0, own; (own = headerAt(text, at)) !== undefined; starts.push(at)) {
+  for (let at = 0, own; (own = syslogHeaderAt(text, at)) !== undefined; starts.push(at)) {
     at = findNextMessage(text, at + 1, to, own);
     if (at < 0) break;
   }

@@ -9,20 +9,20 @@ import type { Tree } from '@lezer/common';
 import { invalidQuery } from '../common/errors.js';
 import { withoutMode } from '../common/loki-mode.js';
 import { syntaxError } from './syntax-error.js';
-import { type Token, tokenize } from './tokens.js';
-import { comparisons, keywords, listWords, stageWords } from './words.js';
+import { type LogqlToken, tokenize } from './tokens.js';
+import { comparisonOperators, keywords, listWords, stageWords } from './words.js';
 
-export interface Node {
+export interface GrammarNode {
   /** The name of the node's type in the grammar. */
   readonly name: string;
   /** The first token that the node covers. */
-  readonly token: Token;
-  readonly children: readonly Node[];
+  readonly token: LogqlToken;
+  readonly children: readonly GrammarNode[];
 }
 
 interface StandIn {
   readonly text: string;
-  readonly token: Token;
+  readonly token: LogqlToken;
 }
 
 const strictParser = parser.configure({ strict: true });
@@ -31,12 +31,12 @@ const anyName = 'x';
 const beforeName = new Set([',', '=', '--strict', '--keep-empty', 'drop', 'keep', 'json', 'logfmt', 'unwrap']);
 const bareStages = new Set(['json', 'logfmt', 'unpack', 'decolorize']);
 
-export function syntaxTree(whole: string): Node {
+export function syntaxTree(whole: string): GrammarNode {
   const query = withoutMode(whole);
   const tokens = tokenize(query);
   if (tokens.length === 0) throw invalidQuery(query, 0, 'The query is empty. {} selects all records.');
   const standIns = withRangesFirst(standInsOf(tokens));
-  const tokenAt = new Map<number, Token>();
+  const tokenAt = new Map<number, LogqlToken>();
   let text = '';
   for (const standIn of standIns) {
     tokenAt.set(text.length, standIn.token);
@@ -50,21 +50,21 @@ export function syntaxTree(whole: string): Node {
     const offset = Number(/\d+$/.exec(error.message)?.[0]);
     throw syntaxError(query, tokens, [...tokenAt].find(([start]) => start >= offset)?.[1]);
   }
-  const open: Node[][] = [[]];
-  let token = tokens[0] as Token;
+  const open: GrammarNode[][] = [[]];
+  let token = tokens[0] as LogqlToken;
   tree.iterate({
     enter: ({ name, from }) => {
-      const children: Node[] = [];
+      const children: GrammarNode[] = [];
       token = tokenAt.get(from) ?? token;
       open.at(-1)?.push({ name, token, children });
       open.push(children);
     },
     leave: () => void open.pop(),
   });
-  return open[0]?.[0] as Node;
+  return open[0]?.[0] as GrammarNode;
 }
 
-function standInsOf(tokens: readonly Token[]): StandIn[] {
+function standInsOf(tokens: readonly LogqlToken[]): StandIn[] {
   const standIns: StandIn[] = [];
   let isInNames = false;
   let isInLabelFilter = false;
@@ -80,7 +80,11 @@ function standInsOf(tokens: readonly Token[]): StandIn[] {
     if (text === '}' && previous === '{') standIns.push({ text: `${anyName}=""`, token });
     // `| a="1" b="2"` means `and`.
     const endsFilter = previous === ')' || Object.values(standInOfKind).includes(previous);
-    if (isInLabelFilter && endsFilter && (text === '(' || (text === anyName && comparisons.has(next?.text ?? '')))) {
+    if (
+      isInLabelFilter &&
+      endsFilter &&
+      (text === '(' || (text === anyName && comparisonOperators.has(next?.text ?? '')))
+    ) {
       standIns.push({ text: ',', token });
     }
 
@@ -94,17 +98,17 @@ function standInsOf(tokens: readonly Token[]): StandIn[] {
 }
 
 /** The grammar reserves words such as `offset` and `pattern`, but records have labels of any name. */
-function standInOfWord(word: string, previous: string, next?: Token, afterNext?: Token): string {
+function standInOfWord(word: string, previous: string, next?: LogqlToken, afterNext?: LogqlToken): string {
   const keyword = word.toLowerCase();
   const following = next?.text.toLowerCase() ?? '';
   if (!keywords.has(keyword)) return anyName;
   if (previous === '|') {
     const isLineFilterNext = (following === '!=' || following === '!~') && afterNext?.kind === 'string';
     if (bareStages.has(keyword) && isLineFilterNext) return keyword;
-    return stageWords.has(keyword) && !comparisons.has(following) ? keyword : anyName;
+    return stageWords.has(keyword) && !comparisonOperators.has(following) ? keyword : anyName;
   }
   if (following === '(' || following === 'by' || following === 'without') return keyword;
-  return comparisons.has(following) || following === ')' || beforeName.has(previous) ? anyName : keyword;
+  return comparisonOperators.has(following) || following === ')' || beforeName.has(previous) ? anyName : keyword;
 }
 
 /**
@@ -135,20 +139,20 @@ function withRangesFirst(standIns: StandIn[]): StandIn[] {
   return standIns;
 }
 
-export function child(node: Node, name: string): Node | undefined {
+export function child(node: GrammarNode, name: string): GrammarNode | undefined {
   return node.children.find((each) => each.name === name);
 }
 
 /** Returns a child whose existence the grammar guarantees. */
-export function childAt(node: Node, index: number): Node {
+export function childAt(node: GrammarNode, index: number): GrammarNode {
   const found = node.children.at(index);
   if (!found) throw new Error(`${node.name} has no child ${index}`);
   return found;
 }
 
 /** Returns the outermost nodes that have one of these names, from left to right. */
-export function all(node: Node | undefined, ...names: string[]): Node[] {
-  const found: Node[] = [];
+export function all(node: GrammarNode | undefined, ...names: string[]): GrammarNode[] {
+  const found: GrammarNode[] = [];
   const pending = node ? [node] : [];
   for (let next = pending.pop(); next; next = pending.pop()) {
     if (names.includes(next.name)) found.push(next);
@@ -157,17 +161,17 @@ export function all(node: Node | undefined, ...names: string[]): Node[] {
   return found;
 }
 
-export function stringOf({ token }: Node): string {
+export function stringOf({ token }: GrammarNode): string {
   return token.kind === 'string' ? token.value : token.text;
 }
 
 /** Returns the value of a Number, Bytes or LiteralExpr node. */
-export function numberOf(node: Node): number {
+export function numberOf(node: GrammarNode): number {
   const { token } = node.children.at(-1) ?? node;
   const value = 'value' in token ? Number(token.value) : NaN;
   return child(node, 'Sub') ? -value : value;
 }
 
-export function nanosOf({ token }: Node): bigint {
+export function durationNanosOf({ token }: GrammarNode): bigint {
   return token.kind === 'duration' ? token.value : 0n;
 }

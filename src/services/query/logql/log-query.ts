@@ -12,10 +12,10 @@ import type {
   StageKind,
   Stage,
 } from '../common/syntax.js';
-import { type Node, all, child, childAt, nanosOf, numberOf, stringOf } from './grammar.js';
+import { type GrammarNode, all, child, childAt, durationNanosOf, numberOf, stringOf } from './grammar.js';
 
 /** @param node has the Selector and the PipelineExpr as its children */
-export function logQuery(query: string, node: Node): LogQuery {
+export function logQuery(query: string, node: GrammarNode): LogQuery {
   for (const { token } of all(node, 'Matcher').flatMap((each) => all(each, 'String'))) {
     if (token.kind !== 'string' || token.scope === undefined) continue;
     const problem = `${token.scope} belongs to a line filter, and this compares a label. Remove the word.`;
@@ -38,7 +38,7 @@ export function logQuery(query: string, node: Node): LogQuery {
   };
 }
 
-function matcher(node: Node): Matcher {
+function matcher(node: GrammarNode): Matcher {
   return {
     name: node.token.text,
     operator: childAt(node, 1).token.text as MatchOperator,
@@ -46,7 +46,7 @@ function matcher(node: Node): Matcher {
   };
 }
 
-function lineFilters(query: string, node: Node): Stage[] {
+function lineFilters(query: string, node: GrammarNode): Stage[] {
   const filters: { operator: string; position: number; values: string[]; networks?: string[]; scope?: FilterScope }[] =
     [];
   const parts = all(node, 'Filter', 'Ip', 'String');
@@ -71,7 +71,7 @@ function lineFilters(query: string, node: Node): Stage[] {
   }));
 }
 
-function pipeStage(query: string, node: Node): StageKind {
+function pipeStage(query: string, node: GrammarNode): StageKind {
   if (node.name === 'LabelFilter') return { type: 'label-filter', filter: labelFilter(node) };
   const type = node.token.text.toLowerCase();
   switch (type) {
@@ -103,14 +103,14 @@ function pipeStage(query: string, node: Node): StageKind {
   }
 }
 
-function extractions(node: Node): Extraction[] {
+function extractions(node: GrammarNode): Extraction[] {
   return all(node, 'LabelExtractionExpression').map((each) => ({
     name: each.token.text,
     expression: stringOf(childAt(each, -1)),
   }));
 }
 
-function assignments(query: string, node: Node): LabelAssignment[] {
+function assignments(query: string, node: GrammarNode): LabelAssignment[] {
   const names = new Set<string>();
   return all(node, 'LabelFormatMatcher').map((each) => {
     const { text: name, position } = each.token;
@@ -126,7 +126,7 @@ function assignments(query: string, node: Node): LabelAssignment[] {
   });
 }
 
-export function labelFilter(node: Node): LabelFilter {
+export function labelFilter(node: GrammarNode): LabelFilter {
   const first = childAt(node, 0);
   if (node.children.length > 1) {
     return { type: child(node, 'Or') ? 'or' : 'and', left: labelFilter(first), right: labelFilter(childAt(node, -1)) };
@@ -140,6 +140,7 @@ export function labelFilter(node: Node): LabelFilter {
   if (isIp) return { type: 'ip', name, isNegated: text === '!=', network: stringOf(last) };
   const operator = (text === '=' ? '==' : text) as Comparison;
   const value = childAt(first, 2);
-  if (value.name === 'Duration') return { type: 'duration', name, operator, value: Number(nanosOf(value)) / 1e9 };
+  if (value.name === 'Duration')
+    return { type: 'duration', name, operator, value: Number(durationNanosOf(value)) / 1e9 };
   return { type: value.name === 'Bytes' ? 'bytes' : 'number', name, operator, value: numberOf(value) };
 }

@@ -12,7 +12,7 @@ import type {
   VectorMatching,
   VectorOperation,
 } from '../common/syntax.js';
-import { type Node, all, child, childAt, nanosOf, numberOf, stringOf, syntaxTree } from './grammar.js';
+import { type GrammarNode, all, child, childAt, durationNanosOf, numberOf, stringOf, syntaxTree } from './grammar.js';
 import { labelFilter, logQuery } from './log-query.js';
 import { precedence } from './words.js';
 
@@ -28,7 +28,7 @@ export function parseQuery(text: string): Query {
   return logQuery(text, node);
 }
 
-function metricQuery(query: string, node: Node): MetricQuery {
+function metricQuery(query: string, node: GrammarNode): MetricQuery {
   switch (node.name) {
     case 'Expr':
     case 'MetricExpr':
@@ -67,7 +67,7 @@ function metricQuery(query: string, node: Node): MetricQuery {
   }
 }
 
-function rangeAggregation(query: string, node: Node): RangeAggregation {
+function rangeAggregation(query: string, node: GrammarNode): RangeAggregation {
   const { position } = node.token;
   const operation = node.token.text.toLowerCase() as RangeOperation;
   const refuse = (problem: string): Error => invalidQuery(query, position, `${operation} ${problem}`);
@@ -75,7 +75,7 @@ function rangeAggregation(query: string, node: Node): RangeAggregation {
   for (let inner = child(node, 'LogRangeExpr'); inner; inner = child(inner, 'LogRangeExpr')) range = inner;
   const log = logQuery(query, range);
   const [duration, offset] = ['Range', 'OffsetExpr'].map((name) => all(child(range, name), 'Duration')[0]);
-  const rangeNanos = duration ? nanosOf(duration) : 0n;
+  const rangeNanos = duration ? durationNanosOf(duration) : 0n;
   if (rangeNanos <= 0n) throw invalidQuery(query, (duration ?? node).token.position, 'A range must be longer than 0.');
 
   const unwrap = unwrapOf(child(range, 'UnwrapExpr'));
@@ -93,11 +93,11 @@ function rangeAggregation(query: string, node: Node): RangeAggregation {
   if (grouping && ungroupedOperations.includes(operation)) {
     throw refuse(`takes no "${grouping.mode}". Write sum ${grouping.mode} (...) (${operation}(...)).`);
   }
-  const offsetNanos = offset ? nanosOf(offset) : 0n;
+  const offsetNanos = offset ? durationNanosOf(offset) : 0n;
   return { type: 'range', operation, log, unwrap, rangeNanos, offsetNanos, parameter, grouping, position };
 }
 
-function unwrapOf(node: Node | undefined): Unwrap | undefined {
+function unwrapOf(node: GrammarNode | undefined): Unwrap | undefined {
   const [name, ...filters] = all(node, 'Identifier', 'LabelFilter');
   if (!name) return undefined;
   const conversion = all(node, 'ConvOp')[0]?.token.text.toLowerCase();
@@ -112,19 +112,19 @@ function unwrapOf(node: Node | undefined): Unwrap | undefined {
   };
 }
 
-function parameterOf(node: Node): number | undefined {
+function parameterOf(node: GrammarNode): number | undefined {
   const parameter = child(node, 'Number');
   return parameter && numberOf(parameter);
 }
 
-function groupingOf(node: Node): Grouping | undefined {
+function groupingOf(node: GrammarNode): Grouping | undefined {
   const grouping = child(node, 'Grouping');
   return (
     grouping && { mode: child(grouping, 'By') ? 'by' : 'without', names: all(grouping, 'Identifier').map(stringOf) }
   );
 }
 
-function vectorAggregation(query: string, node: Node): VectorAggregation {
+function vectorAggregation(query: string, node: GrammarNode): VectorAggregation {
   const { position } = node.token;
   const operation = node.token.text.toLowerCase() as VectorOperation;
   const refuse = (problem: string): Error => invalidQuery(query, position, `${operation} ${problem}`);
@@ -139,8 +139,8 @@ function vectorAggregation(query: string, node: Node): VectorAggregation {
   return { type: 'aggregation', operation, operand: vectorOperand(query, node), parameter, grouping, position };
 }
 
-function vectorOperand(query: string, call: Node): MetricQuery {
-  const node = child(call, 'MetricExpr') as Node;
+function vectorOperand(query: string, call: GrammarNode): MetricQuery {
+  const node = child(call, 'MetricExpr') as GrammarNode;
   const operand = metricQuery(query, node);
   if (!isScalar(operand)) return operand;
   throw invalidQuery(
@@ -158,7 +158,7 @@ function isScalar(query: MetricQuery): boolean {
  * Flattens nested binary operations into [operand, operator, modifier, operand, ...]. An expression in parentheses
  * stays one operand.
  */
-function chainOf(node: Node): Node[] {
+function chainOf(node: GrammarNode): GrammarNode[] {
   return node.children.flatMap((part) => {
     const inner = part.name === 'Expr' ? childAt(childAt(part, 0), 0) : part;
     return inner.name === 'BinOpExpr' ? chainOf(inner) : [part];
@@ -166,14 +166,14 @@ function chainOf(node: Node): Node[] {
 }
 
 /** The grammar's own precedence is not LogQL's: it reads 1 + 2 * 3 as (1 + 2) * 3. */
-function byPrecedence(query: string, chain: readonly Node[]): MetricQuery {
+function byPrecedence(query: string, chain: readonly GrammarNode[]): MetricQuery {
   let loosest = { index: 0, level: precedence.length };
   for (let index = 1; index < chain.length; index += 3) {
     const operator = chain[index]?.token.text.toLowerCase() ?? '';
     const level = precedence.findIndex((operators) => operators.includes(operator));
     if (level < loosest.level || (level === loosest.level && operator !== '^')) loosest = { index, level };
   }
-  const [node, modifier] = chain.slice(loosest.index) as [Node, Node | undefined];
+  const [node, modifier] = chain.slice(loosest.index) as [GrammarNode, GrammarNode | undefined];
   if (!modifier) return metricQuery(query, node);
   const operation: BinaryOperation = {
     type: 'binary',
@@ -189,7 +189,7 @@ function byPrecedence(query: string, chain: readonly Node[]): MetricQuery {
   return operation;
 }
 
-function matchingOf(modifier: Node): VectorMatching | undefined {
+function matchingOf(modifier: GrammarNode): VectorMatching | undefined {
   const on = child(modifier, 'OnOrIgnoringModifier');
   if (!on) return undefined;
   const side = child(modifier, 'GroupLeft') ? 'left' : child(modifier, 'GroupRight') ? 'right' : undefined;

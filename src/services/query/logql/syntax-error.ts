@@ -1,8 +1,8 @@
 /** Explains why parsing stopped at a token, and suggests a correction. */
 import type { LogboomError } from '../../../lib/base/errors.js';
 import { invalidQuery } from '../common/errors.js';
-import { type Token, excerpt } from './tokens.js';
-import { comparisons, keywords, rangeFunctions, stageWords, vectorFunctions } from './words.js';
+import { type LogqlToken, quotedExcerpt } from './tokens.js';
+import { comparisonOperators, keywords, rangeFunctions, stageWords, vectorFunctions } from './words.js';
 
 const lineFilters = new Set(['|=', '!=', '|~', '!~', '|>', '!>']);
 const unsupportedFunctions = new Map([
@@ -11,7 +11,7 @@ const unsupportedFunctions = new Map([
 ]);
 
 /** @param stop the token at which parsing stopped, or undefined if it stopped at the end of the query */
-export function syntaxError(query: string, tokens: readonly Token[], stop: Token | undefined): LogboomError {
+export function syntaxError(query: string, tokens: readonly LogqlToken[], stop: LogqlToken | undefined): LogboomError {
   // A query that is only a function's name, such as count, is treated as a word that the user wants to search for.
   const found = tokens.length === 1 && tokens[0]?.kind === 'word' ? tokens[0] : stop;
   const index = found ? tokens.indexOf(found) : tokens.length;
@@ -20,11 +20,11 @@ export function syntaxError(query: string, tokens: readonly Token[], stop: Token
   if (found && instead !== undefined) {
     return invalidQuery(query, position, `${found.text} is not supported. ${instead}`, 'QUERY_NOT_SUPPORTED');
   }
-  const what = found?.kind === 'string' ? `string ${excerpt(found.value)}` : found && excerpt(found.text);
+  const what = found?.kind === 'string' ? `string ${quotedExcerpt(found.value)}` : found && quotedExcerpt(found.text);
   return invalidQuery(query, position, `Unexpected ${what ?? 'end of the query'}. ${advice(query, tokens, index)}`);
 }
 
-function advice(query: string, tokens: readonly Token[], index: number): string {
+function advice(query: string, tokens: readonly LogqlToken[], index: number): string {
   const at = (offset: number): string => tokens[index + offset]?.text.toLowerCase() ?? '';
   const found = tokens[index];
   const before = tokens.slice(0, index).map(({ text }) => text.toLowerCase());
@@ -38,9 +38,9 @@ function advice(query: string, tokens: readonly Token[], index: number): string 
   if (found?.kind === 'word' && at(1) === '(' && !keywords.has(at(0))) return 'LogQL has no function of this name.';
   if (index === 0) {
     if (at(0) === '|' || lineFilters.has(at(0))) return 'A query begins with a selector. {} selects all records.';
-    if (comparisons.has(at(1))) return 'A selector goes in braces: {name="value"}.';
+    if (comparisonOperators.has(at(1))) return 'A selector goes in braces: {name="value"}.';
     const text = tokens.length === 1 && found?.kind === 'string' ? found.value : query.trim();
-    return `A query begins with a selector. To search for text, write {} |= ${text.length > 40 ? '"text"' : excerpt(text)}.`;
+    return `A query begins with a selector. To search for text, write {} |= ${text.length > 40 ? '"text"' : quotedExcerpt(text)}.`;
   }
   if (isAfter('{', '}')) return 'A selector is written {name="value", other=~"regexp"}, with =, !=, =~ or !~.';
   if (isAfter('[', ']')) return 'A range is a duration in brackets, such as [5m].';
@@ -51,14 +51,14 @@ function advice(query: string, tokens: readonly Token[], index: number): string 
     return 'A log query cannot be an operand. Count its records first: sum(count_over_time({} [5m])).';
   }
   if (lacksRange && before.lastIndexOf('{') < rangeFunction) return 'This function takes a log query, such as {} [5m].';
-  if (at(-2) === '|' && !stageWords.has(at(-1)) && !comparisons.has(at(0))) {
-    return `${excerpt(at(-1))} is not a stage. A label filter is written | name="value", a line filter |= "text".`;
+  if (at(-2) === '|' && !stageWords.has(at(-1)) && !comparisonOperators.has(at(0))) {
+    return `${quotedExcerpt(at(-1))} is not a stage. A label filter is written | name="value", a line filter |= "text".`;
   }
   if (at(-1) === '|') return 'A stage such as json or a label filter follows "|". A line filter is written |= "text".';
   if (lineFilters.has(at(-1)) || ['=', '=~', 'pattern', 'regexp', 'line_format'].includes(at(-1))) {
     return 'Write a string here: "text" or `text`.';
   }
-  if (found?.kind === 'string' && comparisons.has(at(-1))) {
+  if (found?.kind === 'string' && comparisonOperators.has(at(-1))) {
     return 'Text is compared with =, !=, =~ or !~. A number has no quotes: status >= 500.';
   }
   if (lacksRange && (at(0) === ')' || !found)) return `${before[rangeFunction]} needs a range, such as [5m].`;
@@ -67,7 +67,7 @@ function advice(query: string, tokens: readonly Token[], index: number): string 
   if (found?.kind === 'string') return 'A line filter is written |= "text".';
   if (at(-1) === 'by' || at(-1) === 'without') return 'The names go in parentheses: by (name, other).';
   if (vectorFunctions.has(at(-1))) return 'Its argument goes in parentheses.';
-  if (found?.kind === 'word' && at(-1) === '}') return `To search for text, write |= ${excerpt(at(0))}.`;
+  if (found?.kind === 'word' && at(-1) === '}') return `To search for text, write |= ${quotedExcerpt(at(0))}.`;
   const count = (text: string): number => before.filter((each) => each === text).length;
   if (!found && count('(') > count(')')) return 'A ")" is missing.';
   return 'See docs/read/logql.md for the syntax.';

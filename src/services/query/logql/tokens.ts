@@ -6,7 +6,7 @@ import type { FilterScope } from '../common/syntax.js';
 /** These limits bound the depth of the tree. Not far above them, Lezer gives up on long chains of operators. */
 const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
 
-export type Token = { readonly text: string; readonly position: number } & (
+export type LogqlToken = { readonly text: string; readonly position: number } & (
   | { readonly kind: 'word' | 'symbol' }
   | { readonly kind: 'string'; readonly value: string; readonly scope?: FilterScope; readonly isIp?: true }
   | { readonly kind: 'number' | 'bytes'; readonly value: number }
@@ -22,15 +22,15 @@ const patterns = {
   string: /"(?:[^"\\\n]|\\.)*"|`[^`]*`/y,
 };
 
-export function excerpt(text: string): string {
+export function quotedExcerpt(text: string): string {
   return JSON.stringify(text.length > 40 ? `${text.slice(0, 40)}...` : text);
 }
 
-export function tokenize(query: string): Token[] {
+export function tokenize(query: string): LogqlToken[] {
   if (query.length > limits.characters) {
     throw invalidQuery(query, 0, `The query is longer than ${limits.characters} characters. Shorten it.`);
   }
-  const tokens: Token[] = [];
+  const tokens: LogqlToken[] = [];
   let [opened, closed] = [0, 0];
   let operators = 0;
   for (let position = 0; position < query.length;) {
@@ -64,7 +64,7 @@ export function tokenize(query: string): Token[] {
 }
 
 /** Loki's grammar lacks the word in `|= anywhere "text"`, so it becomes a part of the string's token. */
-function takeScope(tokens: Token[]): FilterScope | undefined {
+function takeScope(tokens: LogqlToken[]): FilterScope | undefined {
   const word = tokens.at(-1)?.text.toLowerCase();
   if ((word !== 'anywhere' && word !== 'decoded') || !/^[|!][=~>]$/.test(tokens.at(-2)?.text ?? '')) return undefined;
   tokens.pop();
@@ -72,7 +72,7 @@ function takeScope(tokens: Token[]): FilterScope | undefined {
 }
 
 /** The grammar refuses `ip("network")` in some chains of line filters, and takes a string in all of them. */
-function foldIp(tokens: Token[]): void {
+function foldIp(tokens: LogqlToken[]): void {
   const [before, ip, open, network] = tokens.slice(-5);
   const isIt = /^(?:[|!]=|or)$/i.test(before?.text ?? '') && ip?.text.toLowerCase() === 'ip' && open?.text === '(';
   if (isIt && network?.kind === 'string') tokens.splice(-4, 4, { ...network, position: ip.position, isIp: true });
@@ -83,12 +83,12 @@ function matchAt(pattern: RegExp, query: string, position: number): string | und
   return pattern.exec(query)?.[0];
 }
 
-function tokenAt(query: string, position: number): Token {
+function tokenAt(query: string, position: number): LogqlToken {
   let text = matchAt(patterns.word, query, position);
   if (text !== undefined) {
     const dotted = matchAt(/\w+(?:\.\w+)+(?=\s*[=!<>,)|[]|\s*$)/y, query, position);
     if (dotted === undefined) return { kind: 'word', text, position };
-    const problem = `A label name has no dots: write ${excerpt(dotted)} as ${dotted.slice(0, 80).replaceAll('.', '_')}.`;
+    const problem = `A label name has no dots: write ${quotedExcerpt(dotted)} as ${dotted.slice(0, 80).replaceAll('.', '_')}.`;
     throw invalidQuery(query, position, `${problem} Text to search for goes in quotes: {} |= "text".`);
   }
   text = matchAt(patterns.string, query, position);
@@ -108,9 +108,9 @@ function strayCharacter(query: string, position: number): string {
   if (/[“”„‘’«»＂]/.test(character)) return `${character} is a typographic quote. Write "text" with plain quotes.`;
   const variable = matchAt(/\$(?:\w+|\{\w+\})/y, query, position);
   if (variable !== undefined) {
-    return `${excerpt(variable)} is a variable that Grafana did not replace. Write its value, such as 5m for a range.`;
+    return `${quotedExcerpt(variable)} is a variable that Grafana did not replace. Write its value, such as 5m for a range.`;
   }
-  return `Unexpected ${excerpt(character)}. Text to search for goes in quotes: {} |= "text".`;
+  return `Unexpected ${quotedExcerpt(character)}. Text to search for goes in quotes: {} |= "text".`;
 }
 
 const namedEscapes: Readonly<Record<string, string>> = {
@@ -165,7 +165,7 @@ const nanosOfUnit: Readonly<Record<string, bigint>> = {
   y: 365n * 86_400n * second,
 };
 
-function quantity(query: string, position: number, text: string): Token {
+function quantity(query: string, position: number, text: string): LogqlToken {
   if (text.length <= 400) {
     if (Number.isFinite(Number(text)) && !/^0[bo]/i.test(text)) {
       return { kind: 'number', text, position, value: Number(text) };
@@ -184,7 +184,7 @@ function quantity(query: string, position: number, text: string): Token {
       return { kind: 'duration', text, position, value: text.startsWith('-') ? -nanos : nanos };
     }
   }
-  const problem = `${excerpt(text)} is not a number, a duration (250ms, 1h30m) or a size (20KB, 1MiB).`;
+  const problem = `${quotedExcerpt(text)} is not a number, a duration (250ms, 1h30m) or a size (20KB, 1MiB).`;
   throw invalidQuery(query, position, `${problem} Text goes in quotes.`);
 }
 

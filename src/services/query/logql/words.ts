@@ -4,7 +4,7 @@ function setOf(words: string): ReadonlySet<string> {
   return new Set(words.split(/\s+/));
 }
 
-export const comparisons = setOf('= == != =~ !~ < <= > >=');
+export const comparisonOperators = setOf('= == != =~ !~ < <= > >=');
 /** Binary operators, from the loosest to the tightest. */
 export const precedence: readonly (readonly string[])[] = [
   ['or'],

@@ -2,7 +2,7 @@
 import type { RecordView } from '../common/records.js';
 import { topicLabel } from '../common/records.js';
 import type { RangeAggregation } from '../common/syntax.js';
-import { exactOf, exactSum, exactSumOfSquares, plus, rounded, times } from './exact.js';
+import { exactOf, exactSum, exactSumOfSquares, plus, rounded, exactProduct } from './exact.js';
 import type { Exact } from './exact.js';
 import { slidingQuantile } from './quantiles.js';
 import { slidingMerge } from './sliding.js';
@@ -91,7 +91,7 @@ function moments(valueOf: (state: Moments) => number, hasSquares = false): Accum
       bytes: () => (hasSquares ? 96 : 64),
       of(value) {
         const sum = exactOf(value);
-        return { count: 1, sum, squares: hasSquares ? times(sum, sum) : zero };
+        return { count: 1, sum, squares: hasSquares ? exactProduct(sum, sum) : zero };
       },
       ofAll: (values) => ({
         count: values.length,
@@ -116,7 +116,10 @@ function moments(valueOf: (state: Moments) => number, hasSquares = false): Accum
 
 /** Computes (n Σx² - (Σx)²) / n² exactly. With doubles the subtraction would cancel the significant digits. */
 function variance({ count, sum, squares }: Moments): number {
-  return rounded(plus(times(exactOf(count), squares), times(exactOf(-1), times(sum, sum))), BigInt(count) ** 2n);
+  return rounded(
+    plus(exactProduct(exactOf(count), squares), exactProduct(exactOf(-1), exactProduct(sum, sum))),
+    BigInt(count) ** 2n,
+  );
 }
 
 /** A sample with the fields by which hits are ordered. */

@@ -1,8 +1,8 @@
 /** Aggregations over the series of one step. */
 import type { VectorAggregation, VectorOperation } from '../common/syntax.js';
 import { greater, lesser } from './accumulators.js';
-import { compareLabelSets, grouped, noLabels, remembered } from './label-sets.js';
-import type { LabelSet } from './label-sets.js';
+import { compareLabelSets, grouped, noLabels, memoized } from './label-sets.js';
+import type { SeriesLabels } from './label-sets.js';
 import { oneGroup } from './push-down.js';
 import type { Sample, Vector } from './range-vector.js';
 
@@ -55,13 +55,13 @@ function firstOf(samples: Vector, count: number, order: (a: Sample, b: Sample) =
 /** @param intern returns the same object for equal label sets */
 export function compileAggregation(
   { operation, parameter = 0, grouping = oneGroup }: VectorAggregation,
-  intern: (labels: LabelSet) => LabelSet,
+  intern: (labels: SeriesLabels) => SeriesLabels,
 ): (vector: Vector) => Vector {
-  const groupOf = remembered((labels) => intern(grouped(labels, grouping)));
+  const groupOf = memoized((labels) => intern(grouped(labels, grouping)));
   const isOneGroup = grouping.mode === 'by' && grouping.names.length === 0;
-  const groupsOf = (vector: Vector): [LabelSet, Vector][] => {
+  const groupsOf = (vector: Vector): [SeriesLabels, Vector][] => {
     if (isOneGroup) return vector.length === 0 ? [] : [[noLabels, vector]];
-    const groups = new Map<LabelSet, Sample[]>();
+    const groups = new Map<SeriesLabels, Sample[]>();
     for (const sample of vector) {
       const labels = groupOf(sample.labels);
       const group = groups.get(labels);

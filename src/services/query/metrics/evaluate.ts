@@ -7,15 +7,15 @@ import { compilationOf } from '../pipeline/stage.js';
 import { compileAggregation } from './aggregations.js';
 import { compileLabelReplace } from './label-replace.js';
 import { compareLabelSets, noLabels } from './label-sets.js';
-import type { LabelSet } from './label-sets.js';
+import type { SeriesLabels } from './label-sets.js';
 import { compileMatching, compileWithScalar, scalarOperator } from './operators.js';
-import { pushedDown, type Leaf } from './push-down.js';
+import { pushedDown, type PushedDownLeaf } from './push-down.js';
 import { rangeEvaluator } from './range-vector.js';
 import type { Evaluator } from './range-vector.js';
 import { intermediateFactor, SampleTable, tooManySamples, tooManySeries } from './sample-table.js';
 import type { SampleLimits } from './sample-table.js';
 
-export interface Evaluation {
+export interface MetricEvaluation {
   readonly steps: Steps;
   readonly limits: SampleLimits;
   /** The partial result of each range aggregation, from left to right. */
@@ -23,7 +23,7 @@ export interface Evaluation {
 }
 
 export interface ResultSeries {
-  readonly labels: LabelSet;
+  readonly labels: SeriesLabels;
   /** The step of each value, in ascending order. */
   readonly steps: number[];
   readonly values: number[];
@@ -51,7 +51,7 @@ export function scalarOf(query: MetricQuery, asLoki = false): number | undefined
  *
  * @throws LogboomError QUERY_FAILED, QUERY_INVALID, QUERY_LIMIT_EXCEEDED
  */
-export function evaluate(text: string, query: MetricQuery, evaluation: Evaluation): ResultSeries[] {
+export function evaluate(text: string, query: MetricQuery, evaluation: MetricEvaluation): ResultSeries[] {
   const { steps, limits } = evaluation;
   const vectorAt = compile(text, query, evaluation);
   const result = new Map<string, ResultSeries>();
@@ -81,8 +81,8 @@ function isSorted(query: MetricQuery): boolean {
 }
 
 /** Returns a function that interns the label sets of one operator, and applies the limits on series to them. */
-function interning(limits: SampleLimits, operands = 1): (labels: LabelSet) => LabelSet {
-  const known = new Map<string, LabelSet>();
+function interning(limits: SampleLimits, operands = 1): (labels: SeriesLabels) => SeriesLabels {
+  const known = new Map<string, SeriesLabels>();
   let bytes = 0;
   return (labels) => {
     const same = known.get(labels.key);
@@ -95,7 +95,7 @@ function interning(limits: SampleLimits, operands = 1): (labels: LabelSet) => La
   };
 }
 
-function compile(text: string, root: MetricQuery, { steps, limits, partials }: Evaluation): Evaluator {
+function compile(text: string, root: MetricQuery, { steps, limits, partials }: MetricEvaluation): Evaluator {
   const compilation = compilationOf(text);
   const asLoki = isLokiMode(text);
   const pushed = pushedDown(root);
@@ -115,7 +115,7 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: E
       case 'vector':
         return constant(query.value);
       case 'range': {
-        const { range } = pushed[leaves] as Leaf;
+        const { range } = pushed[leaves] as PushedDownLeaf;
         const partial = partials[leaves++];
         assert(partial !== undefined, () => `${partials.length} partial results are too few`);
         const table = new SampleTable(range, limits);

@@ -30,7 +30,7 @@ export function plus(a: Exact, b: Exact): Exact {
 }
 
 /** The product is NaN unless both factors are finite. */
-export function times(a: Exact, b: Exact): Exact {
+export function exactProduct(a: Exact, b: Exact): Exact {
   const nonFinite = a.nonFinite === 0 && b.nonFinite === 0 ? 0 : NaN;
   return { mantissa: a.mantissa * b.mantissa, exponent: a.exponent + b.exponent, nonFinite };
 }
@@ -94,7 +94,7 @@ export function exactSumOfSquares(values: Float64Array): Exact {
       if (low === 0) continue;
       sum.add(2 * high * low);
       sum.add(low * low);
-    } else if (value !== 0) sum.addExact(times(exactOf(value), exactOf(value)));
+    } else if (value !== 0) sum.addExact(exactProduct(exactOf(value), exactOf(value)));
   }
   return sum.total;
 }

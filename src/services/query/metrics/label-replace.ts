@@ -1,8 +1,8 @@
 import type { LabelReplace } from '../common/syntax.js';
 import { compileRegexp } from '../pipeline/regexp.js';
 import type { Compilation } from '../pipeline/stage.js';
-import { remembered, valueOfLabel, withLabels } from './label-sets.js';
-import type { LabelSet } from './label-sets.js';
+import { memoized, valueOfLabel, withLabels } from './label-sets.js';
+import type { SeriesLabels } from './label-sets.js';
 import { sameLabels } from './operators.js';
 import type { Vector } from './range-vector.js';
 import { tooManySamples } from './sample-table.js';
@@ -18,10 +18,10 @@ export function compileLabelReplace(
   compilation: Compilation,
   query: LabelReplace,
   limits: SampleLimits,
-  intern: (labels: LabelSet) => LabelSet,
+  intern: (labels: SeriesLabels) => SeriesLabels,
 ): (vector: Vector) => Vector {
   const regexp = compileRegexp(query.regexp, { ...compilation, position: query.position }, 'whole');
-  const replaced = remembered((labels) => {
+  const replaced = memoized((labels) => {
     const groups = regexp.exec(valueOfLabel(labels, query.source));
     if (groups === undefined) return intern(labels);
     // Each level of nesting can multiply the length of a value.
@@ -33,7 +33,7 @@ export function compileLabelReplace(
     return intern(withLabels(labels, [[query.target, value]]));
   });
   return (vector) => {
-    const seen = new Set<LabelSet>();
+    const seen = new Set<SeriesLabels>();
     return vector.map((sample) => {
       const labels = replaced(sample.labels);
       if (seen.has(labels)) throw sameLabels('label_replace', labels);

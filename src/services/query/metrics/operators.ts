@@ -1,8 +1,8 @@
 /** Binary operators, and how they match the series of two vectors. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { BinaryOperation, Comparison } from '../common/syntax.js';
-import { formatLabels, grouped, remembered, valueOfLabel, withLabels } from './label-sets.js';
-import type { LabelSet, Pair } from './label-sets.js';
+import { formatLabels, grouped, memoized, valueOfLabel, withLabels } from './label-sets.js';
+import type { SeriesLabels, SeriesLabel } from './label-sets.js';
 import type { Sample, Vector } from './range-vector.js';
 
 type Operator = BinaryOperation['operator'];
@@ -68,12 +68,12 @@ export function compileWithScalar(
  */
 export function compileMatching(
   query: BinaryOperation,
-  intern: (labels: LabelSet) => LabelSet,
+  intern: (labels: SeriesLabels) => SeriesLabels,
   isLokiMode: boolean,
 ): (left: Vector, right: Vector) => Vector {
   const { operator, matching } = query;
   const grouping = { mode: matching?.mode === 'on' ? 'by' : 'without', names: matching?.names ?? [] } as const;
-  const signatureOf = remembered((labels) => intern(grouped(labels, grouping)));
+  const signatureOf = memoized((labels) => intern(grouped(labels, grouping)));
   const select = (vector: Vector, other: Vector, isMatched: boolean): Vector => {
     const signatures = new Set(other.map(({ labels }) => signatureOf(labels)));
     return vector.filter(({ labels }) => signatures.has(signatureOf(labels)) === isMatched);
@@ -85,11 +85,11 @@ export function compileMatching(
   const apply = sampleOperator(query, isLokiMode);
   const group = matching?.group;
   const isSwapped = group?.side === 'right';
-  const copiedOf = remembered((one) => {
-    const copied = group?.names.map((name): Pair => [name, valueOfLabel(one, name)]) ?? [];
-    return remembered((many) => intern(withLabels(many, copied)));
+  const copiedOf = memoized((one) => {
+    const copied = group?.names.map((name): SeriesLabel => [name, valueOfLabel(one, name)]) ?? [];
+    return memoized((many) => intern(withLabels(many, copied)));
   });
-  const ambiguous = (side: string, labels: LabelSet): LogboomError => {
+  const ambiguous = (side: string, labels: SeriesLabels): LogboomError => {
     const advice = group === undefined ? 'use group_left or group_right' : 'aggregate that side';
     const problem = `Several series on the ${side} of "${operator}" match ${formatLabels(labels)}`;
     return new LogboomError('QUERY_FAILED', `${problem}. Match on more labels, or ${advice}.`);
@@ -97,14 +97,14 @@ export function compileMatching(
 
   return (left, right) => {
     if (left.length === 0 || right.length === 0) return [];
-    const ones = new Map<LabelSet, Sample>();
+    const ones = new Map<SeriesLabels, Sample>();
     for (const sample of isSwapped ? left : right) {
       const signature = signatureOf(sample.labels);
       if (ones.has(signature)) throw ambiguous(isSwapped ? 'left' : 'right', signature);
       ones.set(signature, sample);
     }
     const result: Sample[] = [];
-    const seen = new Set<LabelSet>();
+    const seen = new Set<SeriesLabels>();
     for (const many of isSwapped ? right : left) {
       const signature = signatureOf(many.labels);
       const one = ones.get(signature);
@@ -122,7 +122,7 @@ export function compileMatching(
   };
 }
 
-export function sameLabels(cause: string, labels: LabelSet): LogboomError {
+export function sameLabels(cause: string, labels: SeriesLabels): LogboomError {
   const problem = `After ${cause}, several series have the labels ${formatLabels(labels)}`;
   return new LogboomError('QUERY_FAILED', `${problem}. Keep a label that tells them apart, or aggregate them first.`);
 }

@@ -16,22 +16,22 @@ import { assert } from '../../../lib/base/assert.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import type { Accumulator } from './accumulators.js';
 import { labelSetOf, labelSetOfKey } from './label-sets.js';
-import type { LabelSet, Pair } from './label-sets.js';
+import type { SeriesLabels, SeriesLabel } from './label-sets.js';
 import { ValueList } from './value-list.js';
 
 export interface Row {
-  readonly labels: LabelSet;
+  readonly labels: SeriesLabels;
   /** The state of each interval, indexed by `Interval.key`. */
   readonly states: Map<number, unknown>;
 }
 
 interface Table {
   readonly accumulator: Accumulator;
-  rowOf(labels: LabelSet): Row;
+  rowOf(labels: SeriesLabels): Row;
   add(row: Row, interval: number, state: unknown): void;
 }
 
-type SavedRow = [labels: readonly Pair[], intervals: number[], states: unknown[]];
+type SavedRow = [labels: readonly SeriesLabel[], intervals: number[], states: unknown[]];
 
 /** The first byte of the mark cannot begin a JSON text, which distinguishes the two formats. */
 const mark = 0x4c42_5001;

@@ -10,7 +10,7 @@ export interface LeafRange extends RangeAggregation {
   readonly isReduced?: boolean;
 }
 
-export interface Leaf {
+export interface PushedDownLeaf {
   readonly range: LeafRange;
   /**
    * The range aggregation's own grouping, narrowed by the enclosing aggregations where that does not change their
@@ -57,7 +57,7 @@ function ownGrouping({ operation, grouping, unwrap }: RangeAggregation): Groupin
 }
 
 /** @param outers the aggregations that enclose the query with no other operator between, innermost first */
-function leavesUnder(query: MetricQuery, outers: readonly Outer[], isReduced: boolean): Leaf[] {
+function leavesUnder(query: MetricQuery, outers: readonly Outer[], isReduced: boolean): PushedDownLeaf[] {
   switch (query.type) {
     case 'range': {
       const firstOther = outers.findIndex(({ operation }) => operation !== combinedBy[query.operation]);
@@ -83,10 +83,10 @@ function leavesUnder(query: MetricQuery, outers: readonly Outer[], isReduced: bo
 const reduces = ({ operation }: Outer): boolean => operation !== 'sort' && operation !== 'sort_desc';
 
 /** Returns the query's range aggregations from left to right. */
-export const pushedDown = (query: MetricQuery): Leaf[] => leavesUnder(query, [], false);
+export const pushedDown = (query: MetricQuery): PushedDownLeaf[] => leavesUnder(query, [], false);
 
 /** @param index the position among the query's range aggregations, counted from the left and from 0 */
-export function leafAt(query: MetricQuery, index: number): Leaf {
+export function leafAt(query: MetricQuery, index: number): PushedDownLeaf {
   const leaf = pushedDown(query)[index];
   assert(leaf !== undefined, () => `the query has no range aggregation ${index}`);
   return leaf;

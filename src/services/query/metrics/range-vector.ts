@@ -3,13 +3,13 @@ import type { Steps } from '../common/shard-search.js';
 import type { RangeAggregation } from '../common/syntax.js';
 import type { WindowSlider } from './accumulators.js';
 import { compareLabelSets, labelSetOf } from './label-sets.js';
-import type { LabelSet, Pair } from './label-sets.js';
+import type { SeriesLabels, SeriesLabel } from './label-sets.js';
 import { tooManySamples } from './sample-table.js';
 import type { SampleLimits, SampleTable } from './sample-table.js';
 import { firstStepOf, lastStepOf } from './windows.js';
 
 export interface Sample {
-  readonly labels: LabelSet;
+  readonly labels: SeriesLabels;
   readonly value: number;
 }
 
@@ -23,7 +23,7 @@ export type Vector = readonly Sample[];
 export type Evaluator = (step: number) => Vector;
 
 interface Cursor {
-  readonly labels: LabelSet;
+  readonly labels: SeriesLabels;
   /** The keys of the series' intervals, in ascending order. */
   readonly keys: readonly number[];
   readonly slider: WindowSlider;
@@ -112,10 +112,10 @@ function stepsWithValues(keys: readonly number[], steps: Steps): number {
 }
 
 /** Returns the labels whose only matcher in the selector is an `=`. */
-function labelsOfSelector({ log: { selector } }: RangeAggregation): LabelSet {
+function labelsOfSelector({ log: { selector } }: RangeAggregation): SeriesLabels {
   return labelSetOf(
     selector
       .filter(({ name, operator }) => operator === '=' && selector.filter((other) => other.name === name).length === 1)
-      .map(({ name, value }): Pair => [name, value]),
+      .map(({ name, value }): SeriesLabel => [name, value]),
   );
 }

@@ -3,7 +3,7 @@ import type { LogboomError } from '../../../lib/base/errors.js';
 import { limitExceeded } from '../common/errors.js';
 import { accumulatorOf } from './accumulators.js';
 import type { Accumulator } from './accumulators.js';
-import type { LabelSet } from './label-sets.js';
+import type { SeriesLabels } from './label-sets.js';
 import { addPartialTo, encodePartial, type Row } from './partial-format.js';
 import type { LeafRange } from './push-down.js';
 
@@ -65,7 +65,7 @@ export class SampleTable {
   }
 
   /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
-  rowOf(labels: LabelSet): Row {
+  rowOf(labels: SeriesLabels): Row {
     let row = this.#rows.get(labels.key);
     if (row === undefined) {
       const factor = this.#leaf.isReduced === true ? intermediateFactor : 1;

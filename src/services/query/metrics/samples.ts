@@ -11,7 +11,7 @@ import { partlyRead } from '../pipeline/json.js';
 import { compileLabelFilter } from '../pipeline/pipeline.js';
 import { checkLength } from '../pipeline/plain-entry.js';
 import { errorDetailsLabel, errorLabel } from '../pipeline/stage.js';
-import { parseBytes, parseDurationSeconds, parseNumber } from '../pipeline/units.js';
+import { parseLogqlBytes, parseDurationSeconds, parseNumber } from '../pipeline/units.js';
 import { excerpt, labelSetOf } from './label-sets.js';
 import { leafAt } from './push-down.js';
 import { SampleTable } from './sample-table.js';
@@ -28,7 +28,7 @@ export const unwrapConversions: Record<
 > = {
   number: { parse: parseNumber, noun: 'a number' },
   duration: { parse: parseDurationSeconds, noun: 'a duration' },
-  bytes: { parse: parseBytes, noun: 'a size in bytes' },
+  bytes: { parse: parseLogqlBytes, noun: 'a size in bytes' },
 };
 
 /** A trie of a record's label values, which finds its row without sorting them or building a key. */

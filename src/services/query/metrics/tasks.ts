@@ -8,8 +8,8 @@ import type { Steps } from '../common/shard-search.js';
 import type { MetricQuery } from '../common/syntax.js';
 import { parseQuery } from '../logql/parse.js';
 import { evaluate, sampleBytes, scalarOf } from './evaluate.js';
-import type { Evaluation } from './evaluate.js';
-import { compareLabelSets, labelSetOf, type LabelSet } from './label-sets.js';
+import type { MetricEvaluation } from './evaluate.js';
+import { compareLabelSets, labelSetOf, type SeriesLabels } from './label-sets.js';
 import { encodeJsonPartial } from './partial-format.js';
 import { leafAt } from './push-down.js';
 import { SampleTable, tooManySamples, tooManySeries } from './sample-table.js';
@@ -25,7 +25,7 @@ interface MergeSamplesInput {
   readonly asJson?: boolean;
 }
 
-interface EvaluateInput extends Evaluation {
+interface EvaluateInput extends MetricEvaluation {
   readonly query: string;
   readonly isInstant: boolean;
 }
@@ -37,7 +37,7 @@ interface EvaluateOutput {
 }
 
 interface TimedSeries {
-  readonly labels: LabelSet;
+  readonly labels: SeriesLabels;
   readonly timesUnixMs: number[];
   readonly values: number[];
 }

@@ -6,25 +6,25 @@
 /** A growable list of doubles. The list never writes to the array that its constructor was given. */
 class Doubles {
   #length: number;
-  #room: Float64Array;
+  #buffer: Float64Array;
 
   constructor(values: Float64Array) {
-    this.#room = values;
+    this.#buffer = values;
     this.#length = values.length;
   }
 
   get values(): Float64Array {
-    return this.#length === this.#room.length ? this.#room : this.#room.subarray(0, this.#length);
+    return this.#length === this.#buffer.length ? this.#buffer : this.#buffer.subarray(0, this.#length);
   }
 
   append(values: Float64Array): void {
     const length = this.#length + values.length;
-    if (length > this.#room.length) {
+    if (length > this.#buffer.length) {
       const larger = new Float64Array(Math.max(length, 2 * this.#length));
       larger.set(this.values);
-      this.#room = larger;
+      this.#buffer = larger;
     }
-    this.#room.set(values, this.#length);
+    this.#buffer.set(values, this.#length);
     this.#length = length;
   }
 }

@@ -1,5 +1,5 @@
 /** Finds the rows that are new, gone or surging, and ranks them. */
-import { levelOf, shownLines, trendOf, weightOf, type Line, type Row } from './rows.js';
+import { levelOf, shownLines, trendOf, totalWeightOf, type SampledLine, type PatternRow } from './rows.js';
 
 export interface Lengths {
   readonly nowMs: number;
@@ -8,7 +8,7 @@ export interface Lengths {
 }
 
 export interface Change {
-  readonly row: Row;
+  readonly row: PatternRow;
   readonly change: 'new' | 'gone' | 'surging';
   /** The count that the row would have at its usual rate in the earlier period. */
   readonly expected: number;
@@ -26,7 +26,7 @@ const stepsBefore = 20;
 const burstLines = 5;
 const severities: Readonly<Record<string, number>> = { fatal: 16, critical: 16, error: 8, warn: 3 };
 
-export function changesOf(rows: readonly Row[], lengths: Lengths): Change[] {
+export function changesOf(rows: readonly PatternRow[], lengths: Lengths): Change[] {
   if (lengths.beforeMs === 0 || lengths.nowMs === 0) return [];
   const usual = {
     now: meanWeight(rows.flatMap(({ lines }) => lines)) ?? 1,
@@ -36,11 +36,11 @@ export function changesOf(rows: readonly Row[], lengths: Lengths): Change[] {
   return withCauseFirst(changes.sort((a, b) => b.score - a.score || (a.row.pattern < b.row.pattern ? -1 : 1)));
 }
 
-const meanWeight = (lines: readonly Line[]): number | undefined =>
-  lines.length === 0 ? undefined : weightOf(lines) / lines.length;
+const meanWeight = (lines: readonly SampledLine[]): number | undefined =>
+  lines.length === 0 ? undefined : totalWeightOf(lines) / lines.length;
 
 /** The evidence is computed from the lines that were read, because scaling a sample up does not make it more certain. */
-function changeOf(row: Row, lengths: Lengths, usual: { now: number; before: number }): Change | undefined {
+function changeOf(row: PatternRow, lengths: Lengths, usual: { now: number; before: number }): Change | undefined {
   const { lines, linesBefore } = row;
   const { nowMs, beforeMs } = lengths;
   const level = levelOf(shownLines(row));
@@ -61,7 +61,7 @@ function changeOf(row: Row, lengths: Lengths, usual: { now: number; before: numb
   const median = steps[stepsBefore / 2 - 1] as number;
   if (lines.length === 0) {
     // The median rate must give evidence too, so that a burst that has ended is not reported as gone.
-    const { expected, ratio } = against(weightOf(linesBefore), beforeMs);
+    const { expected, ratio } = against(totalWeightOf(linesBefore), beforeMs);
     const isGone = Math.min(ratio, (median * exposure) / stepMs) >= evidence.gone;
     return isGone ? { row, change: 'gone', expected, score: ratio } : undefined;
   }
@@ -71,7 +71,7 @@ function changeOf(row: Row, lengths: Lengths, usual: { now: number; before: numb
     severity === 1 ? steps : steps.filter((count) => count <= surgeFactor * median + burstLines * weightBefore);
   const calmCount = calm.reduce((sum, count) => sum + count, 0);
   const { expected, ratio } = against(Math.max(weightBefore, calmCount), calm.length * stepMs);
-  const isSurging = weightOf(lines) >= surgeFactor * expected && ratio >= evidence.surging;
+  const isSurging = totalWeightOf(lines) >= surgeFactor * expected && ratio >= evidence.surging;
   return isSurging ? { row, change: 'surging', expected, score: ratio * severity } : undefined;
 }
 

@@ -16,9 +16,9 @@ import { withProgress } from '../fan-out/progress.js';
 import type { QueryRun } from '../fan-out/query-run.js';
 import { invalidField, timeOf } from '../fan-out/requests.js';
 import type * as folding from './fold-task.js';
-import { outermostNanos, readCells, type Holdings, type Source } from './reading.js';
+import { outermostNanos, readCells, type ReadUsage, type PatternSource } from './reading.js';
 import { planOf } from './sampling.js';
-import { lengthMsOf, nanosOf, usualStepMs, widened } from './steps.js';
+import { lengthMsOf, msToNanos, usualStepMs, widened } from './steps.js';
 
 const foldTask: TaskName<typeof folding.foldTask> = { name: 'fold-patterns' };
 
@@ -34,14 +34,14 @@ export function findPatterns(parts: QueryParts, runs: QueryRuns): ServiceMethods
       const { messages, summary, shards } = await withProgress(
         { clock: parts.environment.clock, signal },
         () => write({ stats: run.stats, done: false }),
-        () => run.attempt(() => answer(parts, run, request)),
+        () => run.attempt(() => computePatterns(parts, run, request)),
       );
       for (const message of messages) await write(Buffer.from(message.buffer, message.byteOffset, message.length));
       await write({ stats: { ...run.stats, shards }, done: true, summary, gaps: run.gaps });
     });
 }
 
-async function answer(
+async function computePatterns(
   parts: QueryParts,
   run: QueryRun,
   request: FindPatternsRequest,
@@ -62,7 +62,7 @@ async function answer(
   const source = { run, limits, query, shards };
 
   // The end is exclusive, and records of this millisecond may be there already.
-  const nowNanos = nanosOf(Math.floor(parts.environment.clock.wallMs()) + 1);
+  const nowNanos = msToNanos(Math.floor(parts.environment.clock.wallMs()) + 1);
   const ranges =
     request.compareMs > 0
       ? await comparedRanges(source, asked, nowNanos, request.compareMs)
@@ -86,7 +86,7 @@ const floorTo = (nanos: bigint, unit: bigint): bigint => nanos - (((nanos % unit
  * Replaces a missing bound with the time of the oldest or newest record. A range that has only a start extends at least
  * to the present.
  */
-async function boundedRange(source: Source, asked: TimeRange, nowNanos: bigint): Promise<TimeRange> {
+async function boundedRange(source: PatternSource, asked: TimeRange, nowNanos: bigint): Promise<TimeRange> {
   let { startNanos, endNanos } = asked;
   const hasStart = startNanos > allTime.startNanos;
   if (endNanos === allTime.endNanos) {
@@ -94,7 +94,10 @@ async function boundedRange(source: Source, asked: TimeRange, nowNanos: bigint):
     endNanos = least(allTime.endNanos - 1n, hasStart ? most(lastNanos + 1n, nowNanos) : lastNanos + 1n);
   }
   if (!hasStart)
-    startNanos = most(startNanos, floorTo((await outermostNanos(source, asked, 'forward')) ?? endNanos, nanosOf(1000)));
+    startNanos = most(
+      startNanos,
+      floorTo((await outermostNanos(source, asked, 'forward')) ?? endNanos, msToNanos(1000)),
+    );
   return { startNanos, endNanos: most(startNanos, endNanos) };
 }
 
@@ -102,11 +105,16 @@ async function boundedRange(source: Source, asked: TimeRange, nowNanos: bigint):
  * Chooses the two periods of a comparison. They exclude the future and the time before the first record, which would
  * make rates look too low.
  */
-async function comparedRanges(source: Source, asked: TimeRange, nowNanos: bigint, compareMs: number): Promise<Ranges> {
+async function comparedRanges(
+  source: PatternSource,
+  asked: TimeRange,
+  nowNanos: bigint,
+  compareMs: number,
+): Promise<Ranges> {
   const endNanos = least(asked.endNanos, nowNanos);
   const hasStart = asked.startNanos > allTime.startNanos;
-  const startNanos = hasStart ? asked.startNanos : most(allTime.startNanos, endNanos - nanosOf(compareMs));
-  const wanted = { startNanos: most(allTime.startNanos, startNanos - nanosOf(compareMs)), endNanos: startNanos };
+  const startNanos = hasStart ? asked.startNanos : most(allTime.startNanos, endNanos - msToNanos(compareMs));
+  const wanted = { startNanos: most(allTime.startNanos, startNanos - msToNanos(compareMs)), endNanos: startNanos };
   // The oldest record of all may be in the repository, so this looks for the nearest ones.
   const hasEarlier =
     (await outermostNanos(source, { ...allTime, endNanos: wanted.startNanos }, 'backward')) !== undefined;
@@ -114,28 +122,32 @@ async function comparedRanges(source: Source, asked: TimeRange, nowNanos: bigint
   if (hasEarlier) return { range, before: wanted };
   const firstNanos = await outermostNanos(source, { ...wanted, endNanos: range.endNanos }, 'forward');
   if (firstNanos === undefined) return { range, before: { startNanos, endNanos: startNanos } };
-  if (hasStart || startNanos - firstNanos >= nanosOf(compareMs) / 4n)
+  if (hasStart || startNanos - firstNanos >= msToNanos(compareMs) / 4n)
     return { range, before: { startNanos: least(firstNanos, startNanos), endNanos: startNanos } };
   // The topics are too young for two such periods, and the caller has chosen no start. Each period gets half of the
   // available time.
-  const middleNanos = most(firstNanos, floorTo((firstNanos + endNanos) / 2n, nanosOf(1000)));
+  const middleNanos = most(firstNanos, floorTo((firstNanos + endNanos) / 2n, msToNanos(1000)));
   return { range: { startNanos: middleNanos, endNanos }, before: { startNanos: firstNanos, endNanos: middleNanos } };
 }
 
 /** Starts again with a smaller sample if the lines exceed the memory limit, as long and distinct lines can. */
-async function readWithinLimits(source: Source, ranges: Ranges, request: FindPatternsRequest): Promise<folding.Read> {
+async function readWithinLimits(
+  source: PatternSource,
+  ranges: Ranges,
+  request: FindPatternsRequest,
+): Promise<folding.PatternPeriods> {
   const { patternRecords, resultBytes } = source.limits;
   const { range, before } = ranges;
   const stepMs = request.stepMs || usualStepMs(lengthMsOf(range));
   for (let budget = patternRecords; ;) {
-    const holdings: Holdings = { bytesMax: Math.max(heldBytesMin, resultBytes), bytes: 0, records: 0 };
-    const read = async (time: TimeRange, step: number, records: number): Promise<folding.Period> => {
+    const usage: ReadUsage = { bytesMax: Math.max(heldBytesMin, resultBytes), bytes: 0, records: 0 };
+    const read = async (time: TimeRange, step: number, records: number): Promise<folding.PatternPeriod> => {
       const lengthMs = lengthMsOf(time);
       const sliceMs = widened(step, lengthMs, stepsMax.sampled);
       if (lengthMs === 0) return { cells: [], lengthMs, stepMs: step, isSampled: false };
       const { cells, isSampled } = await planOf(source, time, sliceMs, Math.max(1, records));
       if (isSampled && request.each) throw tooManyForEach(budget === patternRecords, source.limits);
-      const found = await readCells(source, cells, range.startNanos, holdings);
+      const found = await readCells(source, cells, range.startNanos, usage);
       return {
         cells: found,
         lengthMs,
@@ -144,17 +156,17 @@ async function readWithinLimits(source: Source, ranges: Ranges, request: FindPat
       };
     };
     const now = await read(range, stepMs, before === undefined ? budget : Math.ceil(budget / 2));
-    const earlier = before && (await read(before, usualStepMs(lengthMsOf(before)), budget - holdings.records));
-    if (holdings.bytes <= holdings.bytesMax)
-      return { now, before: earlier, startUnixMs: Number(floorTo(range.startNanos, nanosOf(1)) / nanosOf(1)) };
+    const earlier = before && (await read(before, usualStepMs(lengthMsOf(before)), budget - usage.records));
+    if (usage.bytes <= usage.bytesMax)
+      return { now, before: earlier, startUnixMs: Number(floorTo(range.startNanos, msToNanos(1)) / msToNanos(1)) };
     if (budget === 1) throw limitExceeded('query.resultBytes', resultBytes, 'The records have too many labels', narrow);
-    budget = Math.max(1, Math.floor(Math.min(budget, holdings.records) / 2));
+    budget = Math.max(1, Math.floor(Math.min(budget, usage.records) / 2));
   }
 }
 
 const narrow = 'Narrow the time range or the query, or raise the setting.';
 
-function tooManyForEach(isByCount: boolean, { patternRecords, resultBytes }: Source['limits']): Error {
+function tooManyForEach(isByCount: boolean, { patternRecords, resultBytes }: PatternSource['limits']): Error {
   const problem = 'There are too many records to list each';
   return isByCount
     ? limitExceeded('query.patternRecords', patternRecords, problem, narrow)

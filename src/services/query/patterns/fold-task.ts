@@ -8,20 +8,29 @@ import { changesOf } from './changes.js';
 import { labelShares } from './label-shares.js';
 import { overlapsOf } from './overlaps.js';
 import type { ReadCell } from './reading.js';
-import { exampleOf, levelOf, rowsOf, shownLines, trendOf, weightOf, type Row, type RowOptions } from './rows.js';
+import {
+  exampleOf,
+  levelOf,
+  patternRowsOf,
+  shownLines,
+  trendOf,
+  totalWeightOf,
+  type PatternRow,
+  type RowOptions,
+} from './rows.js';
 import { widened } from './steps.js';
 
-export interface Period {
+export interface PatternPeriod {
   readonly cells: readonly ReadCell[];
   readonly lengthMs: number;
   readonly stepMs: number;
   readonly isSampled: boolean;
 }
 
-export interface Read {
-  readonly now: Period;
+export interface PatternPeriods {
+  readonly now: PatternPeriod;
   /** The earlier period, if the request is a comparison. */
-  readonly before: Period | undefined;
+  readonly before: PatternPeriod | undefined;
   readonly startUnixMs: number;
 }
 
@@ -35,11 +44,11 @@ export interface Folded {
 const trendValuesMax = 2_000_000;
 const field = { patterns: 2, records: 3 };
 
-export const foldTask: Task<Read & RowOptions & { readonly each: boolean }, Folded> = {
+export const foldTask: Task<PatternPeriods & RowOptions & { readonly each: boolean }, Folded> = {
   name: 'fold-patterns',
   run({ now, before, startUnixMs, each, byLevel, needsByte }) {
     const isByLevel = byLevel || before !== undefined;
-    const rows = rowsOf(now.cells, before?.cells ?? [], { byLevel: isByLevel, needsByte });
+    const rows = patternRowsOf(now.cells, before?.cells ?? [], { byLevel: isByLevel, needsByte });
     const stepMs = widened(
       now.stepMs,
       now.lengthMs,
@@ -65,10 +74,15 @@ export const foldTask: Task<Read & RowOptions & { readonly each: boolean }, Fold
   },
 };
 
-const recordsOf = ({ cells }: Period): number =>
+const recordsOf = ({ cells }: PatternPeriod): number =>
   Math.round(cells.reduce((sum, { records, weight }) => sum + records * weight, 0));
 
-function describing(rows: readonly Row[], stepMs: number, steps: number, needsByte: boolean): (row: Row) => Pattern {
+function describing(
+  rows: readonly PatternRow[],
+  stepMs: number,
+  steps: number,
+  needsByte: boolean,
+): (row: PatternRow) => Pattern {
   const overlaps = overlapsOf(rows, needsByte);
   const rowsOfPattern = new Map<string, number>();
   for (const { pattern } of rows) rowsOfPattern.set(pattern, (rowsOfPattern.get(pattern) ?? 0) + 1);
@@ -80,7 +94,7 @@ function describing(rows: readonly Row[], stepMs: number, steps: number, needsBy
     return Pattern.create({
       pattern,
       filter: `|> ${quoted(pattern)}${withoutOthers}${ofLevel}`,
-      count: Math.round(weightOf(lines)),
+      count: Math.round(totalWeightOf(lines)),
       level,
       trend: trendOf(lines, 0, stepMs, steps).map(Math.round),
       example: exampleOf(shownLines(row), level),
@@ -92,24 +106,24 @@ const quoted = (text: string): string =>
   /["\\]/.test(text) && !/[`\r]/.test(text) ? `\`${text}\`` : JSON.stringify(text);
 
 function changedPatterns(
-  rows: readonly Row[],
-  describe: (row: Row) => Pattern,
-  now: Period,
-  before: Period,
+  rows: readonly PatternRow[],
+  describe: (row: PatternRow) => Pattern,
+  now: PatternPeriod,
+  before: PatternPeriod,
 ): Pattern[] {
   const sharesOf = labelShares(rows.flatMap(({ lines, linesBefore }) => [...lines, ...linesBefore]));
   const lengths = { nowMs: now.lengthMs, beforeMs: before.lengthMs, isBeforeSampled: before.isSampled };
   return changesOf(rows, lengths).map(({ row, change, expected }) => ({
     ...describe(row),
     change,
-    countBefore: Math.round(weightOf(row.linesBefore)),
+    countBefore: Math.round(totalWeightOf(row.linesBefore)),
     expected,
     labels: sharesOf(shownLines(row)),
   }));
 }
 
 /** Returns the records sorted by topic, shard and seq. */
-function encodedRecords(rows: readonly Row[]): Uint8Array[] {
+function encodedRecords(rows: readonly PatternRow[]): Uint8Array[] {
   return rows
     .flatMap(({ pattern, lines }) => lines.map(({ cell: { topic, shard }, seq }) => ({ topic, shard, seq, pattern })))
     .sort((a, b) => (a.topic === b.topic ? a.shard - b.shard || a.seq - b.seq : a.topic < b.topic ? -1 : 1))

@@ -1,7 +1,7 @@
 /** Finds the label values in which the lines of a pattern are concentrated. */
 import type { LabelShare } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { LabelSet } from '../common/masked-pages.js';
-import { weightOf, type Line } from './rows.js';
+import { totalWeightOf, type SampledLine } from './rows.js';
 
 const shareMin = 0.75;
 /** A label is reported only if its share among the other lines is smaller by at least this factor. */
@@ -9,10 +9,10 @@ const contrast = 1.5;
 const labelsMax = 3;
 
 /** Returns a function that finds the distinctive labels of one row's lines. */
-export function labelShares(all: readonly Line[]): (lines: readonly Line[]) => LabelShare[] {
-  const [totals, total] = [weightsByLabel(all), weightOf(all)];
+export function labelShares(all: readonly SampledLine[]): (lines: readonly SampledLine[]) => LabelShare[] {
+  const [totals, total] = [weightsByLabel(all), totalWeightOf(all)];
   return (lines) => {
-    const weight = weightOf(lines);
+    const weight = totalWeightOf(lines);
     const found = [...weightsByLabel(lines)].flatMap(([label, own]) => {
       const share = Math.min(1, own / weight);
       const elsewhere = ((totals.get(label) ?? 0) - own) / Math.max(1, total - weight);
@@ -30,7 +30,7 @@ export function labelShares(all: readonly Line[]): (lines: readonly Line[]) => L
 }
 
 /** The keys are `name=value`, which is unambiguous because a name has no `=`. */
-function weightsByLabel(lines: readonly Line[]): Map<string, number> {
+function weightsByLabel(lines: readonly SampledLine[]): Map<string, number> {
   const bySet = new Map<LabelSet, number>();
   for (const { labels, cell } of lines) bySet.set(labels, (bySet.get(labels) ?? 0) + cell.weight);
   const weights = new Map<string, number>();

@@ -3,7 +3,7 @@ import { inLokiMode } from '../common/loki-mode.js';
 import type { Line } from '../pipeline/needle.js';
 import { compilePatternFilter } from '../pipeline/pattern.js';
 import { compilationOf } from '../pipeline/stage.js';
-import type { Row } from './rows.js';
+import type { PatternRow } from './rows.js';
 
 /** The limits on the patterns that one filter excludes: their number and their total length. */
 const excludedMax = { patterns: 32, characters: 8192 };
@@ -31,7 +31,7 @@ function lineOf(text: string): Line {
  * Returns, for each pattern, the other patterns whose lines match it. Another pattern that also matches the first one's
  * lines is omitted, because excluding it would lose those lines.
  */
-export function overlapsOf(rows: readonly Row[], needsByte: boolean): Map<string, string[]> {
+export function overlapsOf(rows: readonly PatternRow[], needsByte: boolean): Map<string, string[]> {
   const all = knownOf(rows);
   const byWord = byWordOf(all);
   const place = { ...compilationOf(needsByte ? inLokiMode('') : ''), position: 0 };
@@ -64,7 +64,7 @@ export function overlapsOf(rows: readonly Row[], needsByte: boolean): Map<string
 }
 
 /** Returns the distinct patterns, most frequent first. */
-function knownOf(rows: readonly Row[]): Known[] {
+function knownOf(rows: readonly PatternRow[]): Known[] {
   const byPattern = new Map<string, Known>();
   for (const { pattern, lines, linesBefore, kinds } of rows) {
     const known: Known = byPattern.get(pattern) ?? { pattern, lines: 0, texts: new Map() };

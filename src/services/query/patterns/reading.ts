@@ -17,20 +17,20 @@ import type { QueryRun, ShardJob } from '../fan-out/query-run.js';
 import type { PinnedShard } from '../fan-out/shards.js';
 import { evaluateTask } from '../shard/pool-tasks.js';
 import type * as masking from './mask-task.js';
-import { lengthMsOf, nanosOf } from './steps.js';
+import { lengthMsOf, msToNanos } from './steps.js';
 
 const maskTask: TaskName<typeof masking.maskTask> = { name: 'mask-hits' };
 /** Pages are limited to this size, because those of many shards are in flight at once. */
 const pageBytes = 4 * 2 ** 20;
 
-export interface Source {
+export interface PatternSource {
   readonly run: QueryRun;
   readonly limits: QueryParts['configuration']['query'];
   readonly query: string;
   readonly shards: readonly PinnedShard[];
 }
 
-export type Scan = Pick<ShapesSearch, 'time' | 'leftOut'>;
+export type ShapeScan = Pick<ShapesSearch, 'time' | 'leftOut'>;
 
 /** Hits of one shard that are to be read: all in the spans, or the first `quota` of `count`. */
 export interface Cell {
@@ -41,7 +41,7 @@ export interface Cell {
    * A faster way to get about as many hits: the shard masks the hits of this time range itself, and omits a fraction of
    * them.
    */
-  readonly scan: Scan | undefined;
+  readonly scan: ShapeScan | undefined;
   /** The number of hits that the cell represents. If it is undefined, the cell represents only the hits that are read. */
   readonly count?: number;
 }
@@ -58,7 +58,7 @@ export interface ReadCell {
 
 /** Returns the time of the shards' oldest or newest record in the range, whether it matches the query or not. */
 export async function outermostNanos(
-  { run, shards }: Source,
+  { run, shards }: PatternSource,
   time: TimeRange,
   direction: Direction,
 ): Promise<bigint | undefined> {
@@ -77,9 +77,9 @@ export async function outermostNanos(
 }
 
 /** Returns the number of hits by step and shard. The last step may be shorter than the others. */
-export async function countsOf(source: Source, range: TimeRange, stepMs: number): Promise<number[][]> {
+export async function countsOf(source: PatternSource, range: TimeRange, stepMs: number): Promise<number[][]> {
   const { run, shards } = source;
-  const whole = Number((range.endNanos - range.startNanos) / nanosOf(stepMs));
+  const whole = Number((range.endNanos - range.startNanos) / msToNanos(stepMs));
   const restMs = lengthMsOf(range) - whole * stepMs;
   const counts = Array.from({ length: whole + (restMs > 0 ? 1 : 0) }, () => shards.map(() => 0));
   const jobsOf = (first: number, count: number, windowMs: number, endNanos: bigint): ShardJob[] => {
@@ -87,7 +87,7 @@ export async function countsOf(source: Source, range: TimeRange, stepMs: number)
     const text = `sum(count_over_time(${withoutMode(source.query)}\n| drop __error__, __error_details__ [${windowMs}ms]))`;
     const query = isLokiMode(source.query) ? inLokiMode(text) : text;
     // A window includes its end and excludes its start.
-    const steps = { firstNanos: endNanos - 1n, stepNanos: nanosOf(windowMs), count };
+    const steps = { firstNanos: endNanos - 1n, stepNanos: msToNanos(windowMs), count };
     const limits = { series: source.limits.series, resultBytes: source.limits.resultBytes };
     return shards.map((shard, rank) => ({
       shard,
@@ -106,14 +106,14 @@ export async function countsOf(source: Source, range: TimeRange, stepMs: number)
     }));
   };
   await run.search([
-    ...(whole > 0 ? jobsOf(0, whole, stepMs, range.startNanos + nanosOf(stepMs)) : []),
+    ...(whole > 0 ? jobsOf(0, whole, stepMs, range.startNanos + msToNanos(stepMs)) : []),
     ...(restMs > 0 ? jobsOf(whole, 1, restMs, range.endNanos) : []),
   ]);
   return counts;
 }
 
 /** The amount that has been read for one response, and its limit. */
-export interface Holdings {
+export interface ReadUsage {
   readonly bytesMax: number;
   bytes: number;
   records: number;
@@ -121,15 +121,15 @@ export interface Holdings {
 
 /** Stops early once more than `bytesMax` has been read. */
 export async function readCells(
-  source: Source,
+  source: PatternSource,
   cells: readonly Cell[],
   originNanos: bigint,
-  holdings: Holdings,
+  usage: ReadUsage,
 ): Promise<ReadCell[]> {
-  const scanned = await scanCells(source, cells, originNanos, holdings);
+  const scanned = await scanCells(source, cells, originNanos, usage);
   const paged = scanned === undefined ? cells : cells.filter(({ scan }) => scan === undefined);
-  const cursors = paged.map((cell) => new Cursor(source, cell, originNanos, holdings));
-  for (let open = cursors; open.length > 0 && holdings.bytes <= holdings.bytesMax;) {
+  const cursors = paged.map((cell) => new Cursor(source, cell, originNanos, usage));
+  for (let open = cursors; open.length > 0 && usage.bytes <= usage.bytesMax;) {
     await source.run.search(open.map((cursor) => cursor.nextPage()));
     open = open.filter(({ hasMore }) => hasMore);
   }
@@ -141,19 +141,19 @@ export async function readCells(
  * serves one of the shards.
  */
 async function scanCells(
-  { run, query }: Source,
+  { run, query }: PatternSource,
   cells: readonly Cell[],
   originNanos: bigint,
-  holdings: Holdings,
+  usage: ReadUsage,
 ): Promise<ReadCell[] | undefined> {
   const scans = cells.flatMap((cell) => (cell.scan ? [{ cell, scan: cell.scan, pages: [] as Uint8Array[] }] : []));
-  const bytesMax = Math.floor(holdings.bytesMax / shardsAtOnce);
-  let { bytes, records } = holdings;
+  const bytesMax = Math.floor(usage.bytesMax / shardsAtOnce);
+  let { bytes, records } = usage;
   const jobs = scans.map(({ cell, scan, pages }): ShardJob => ({
     shard: cell.shard,
     search: () => ({ type: 'shapes', query, ...scan, originNanos, bytesMax }),
     take({ partial }) {
-      pages.push(withinLimit(partial, holdings.bytesMax - bytes));
+      pages.push(withinLimit(partial, usage.bytesMax - bytes));
       bytes += partial.length;
       records += hitsIn(partial);
     },
@@ -166,7 +166,7 @@ async function scanCells(
     if (isLogboomError(error, 'QUERY_LIMIT_EXCEEDED') && error.facts['limit'] === 'max_bytes') return undefined;
     throw error;
   }
-  Object.assign(holdings, { bytes, records });
+  Object.assign(usage, { bytes, records });
   return scans.map(({ cell, pages }) => readCellOf(cell, pages));
 }
 
@@ -179,21 +179,21 @@ function readCellOf({ shard, count }: Cell, pages: Uint8Array[]): ReadCell {
 class Cursor {
   /** This is also false if the shard did not respond, which the run has recorded as a gap. */
   hasMore = true;
-  readonly #source: Source;
+  readonly #source: PatternSource;
   readonly #cell: Cell;
   readonly #originNanos: bigint;
-  readonly #holdings: Holdings;
+  readonly #usage: ReadUsage;
   readonly #pages: Uint8Array[] = [];
   #records = 0;
   #span = 0;
   #after: HitKey | undefined;
   #fromSeq: number;
 
-  constructor(source: Source, cell: Cell, originNanos: bigint, holdings: Holdings) {
+  constructor(source: PatternSource, cell: Cell, originNanos: bigint, usage: ReadUsage) {
     this.#source = source;
     this.#cell = cell;
     this.#originNanos = originNanos;
-    this.#holdings = holdings;
+    this.#usage = usage;
     this.#fromSeq = cell.shard.firstSeq;
   }
 
@@ -218,18 +218,18 @@ class Cursor {
   async #take({ hits, hasMore, restFromSeq, trimmed }: ShardResult): Promise<void> {
     const { run } = this.#source;
     const { shard, spans, quota } = this.#cell;
-    const holdings = this.#holdings;
+    const usage = this.#usage;
     // Records deleted from the start of a shard before the first page are no gap: a query a moment later would not have
     // seen them either.
     for (const range of trimmed)
       if (this.#after !== undefined || range.fromSeq > shard.firstSeq) run.lose(shard, range);
-    if (hits.length > 0 && holdings.bytes <= holdings.bytesMax) {
+    if (hits.length > 0 && usage.bytes <= usage.bytesMax) {
       const input = { hits: encodeHits(hits), originNanos: this.#originNanos };
       const page = await run.turn.workers.run(maskTask, input, [], run.context.signal);
       this.#pages.push(page);
       this.#records += hits.length;
-      holdings.bytes += page.length;
-      holdings.records += hits.length;
+      usage.bytes += page.length;
+      usage.records += hits.length;
     }
     const last = hasMore ? hits.at(-1) : undefined;
     this.#after = last && { timeNanos: last.timeNanos, seq: last.seq };

@@ -4,15 +4,15 @@ import { decodePages, type Kind, type LabelSet, type MaskedPage } from '../commo
 import type { ReadCell } from './reading.js';
 
 /** A pattern, or its lines of one level. */
-export interface Row {
+export interface PatternRow {
   readonly pattern: string;
-  readonly lines: Line[];
-  readonly linesBefore: Line[];
+  readonly lines: SampledLine[];
+  readonly linesBefore: SampledLine[];
   /** The kinds of `lines` and `linesBefore`. The list may have duplicates. */
   readonly kinds: Kind[];
 }
 
-export interface Line {
+export interface SampledLine {
   readonly cell: ReadCell;
   readonly kind: Kind;
   readonly labels: LabelSet;
@@ -27,9 +27,14 @@ export interface RowOptions {
   readonly needsByte: boolean;
 }
 
-export const weightOf = (lines: readonly Line[]): number => lines.reduce((sum, { cell }) => sum + cell.weight, 0);
+export const totalWeightOf = (lines: readonly SampledLine[]): number =>
+  lines.reduce((sum, { cell }) => sum + cell.weight, 0);
 
-export function rowsOf(now: readonly ReadCell[], before: readonly ReadCell[], options: RowOptions): Row[] {
+export function patternRowsOf(
+  now: readonly ReadCell[],
+  before: readonly ReadCell[],
+  options: RowOptions,
+): PatternRow[] {
   const miner = new OrderedMiner();
   const pages = [...now, ...before].flatMap((cell, index) =>
     cell.pages.flatMap(decodePages).map((page) => {
@@ -44,7 +49,7 @@ export function rowsOf(now: readonly ReadCell[], before: readonly ReadCell[], op
     }),
   );
   const { patterns, patternOfShape } = miner.finish(options.needsByte);
-  const rows = new Map<string, Row>();
+  const rows = new Map<string, PatternRow>();
   for (const { cell, page, isBefore, shapes } of pages) {
     const linesOfKind = page.kinds.map((kind, at) => {
       const index = patternOfShape[shapes[at] as number] as number;
@@ -59,7 +64,7 @@ export function rowsOf(now: readonly ReadCell[], before: readonly ReadCell[], op
   return [...rows.values()];
 }
 
-function lineOf(cell: ReadCell, page: MaskedPage, hit: number): Line {
+function lineOf(cell: ReadCell, page: MaskedPage, hit: number): SampledLine {
   return {
     cell,
     kind: page.kinds[page.kindOf[hit] as number] as Kind,
@@ -70,10 +75,11 @@ function lineOf(cell: ReadCell, page: MaskedPage, hit: number): Line {
 }
 
 /** Returns the lines that represent the row: those of the current period, or those of the earlier one if there are none. */
-export const shownLines = ({ lines, linesBefore }: Row): Line[] => (lines.length > 0 ? lines : linesBefore);
+export const shownLines = ({ lines, linesBefore }: PatternRow): SampledLine[] =>
+  lines.length > 0 ? lines : linesBefore;
 
 /** Returns the most frequent level of the lines. */
-export function levelOf(lines: readonly Line[]): string {
+export function levelOf(lines: readonly SampledLine[]): string {
   const weights = new Map<string, number>();
   for (const { kind, cell } of lines) weights.set(kind.level, (weights.get(kind.level) ?? 0) + cell.weight);
   return [...weights].reduce((best, each) =>
@@ -82,13 +88,13 @@ export function levelOf(lines: readonly Line[]): string {
 }
 
 /** Returns the example text of the oldest line that has the level. */
-export function exampleOf(lines: readonly Line[], level: string): string {
+export function exampleOf(lines: readonly SampledLine[], level: string): string {
   const ofLevel = lines.filter(({ kind }) => kind.level === level);
   return ofLevel.reduce((oldest, line) => (line.offsetMs < oldest.offsetMs ? line : oldest)).kind.example;
 }
 
 /** Returns the weight of the lines in each of `count` steps from `startMs` on. */
-export function trendOf(lines: readonly Line[], startMs: number, stepMs: number, count: number): number[] {
+export function trendOf(lines: readonly SampledLine[], startMs: number, stepMs: number, count: number): number[] {
   const trend = new Array<number>(count).fill(0);
   for (const { offsetMs, cell } of lines) {
     const step = Math.max(0, Math.min(count - 1, Math.floor((offsetMs - startMs) / stepMs)));

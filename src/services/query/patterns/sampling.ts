@@ -5,8 +5,8 @@
  */
 import type { TimeRange } from '../common/records.js';
 import type { PinnedShard } from '../fan-out/shards.js';
-import { countsOf, type Cell, type Scan, type Source } from './reading.js';
-import { lengthMsOf, nanosOf } from './steps.js';
+import { countsOf, type Cell, type ShapeScan, type PatternSource } from './reading.js';
+import { lengthMsOf, msToNanos } from './steps.js';
 
 /** A slice is sampled from at most this many shards, because each of them costs a search. */
 const shardsOfSliceMax = 16;
@@ -19,14 +19,19 @@ const slicing = { usual: 60, least: 4, depthMax: 4 };
 const thinning = { factorMax: 4, quotaMin: 100 };
 const goldenRatio = (Math.sqrt(5) - 1) / 2;
 
-export interface Plan {
+export interface SamplingPlan {
   readonly cells: readonly Cell[];
   readonly isSampled: boolean;
 }
 
 const sumOf = (numbers: readonly number[]): number => numbers.reduce((sum, each) => sum + each, 0);
 
-export async function planOf(source: Source, range: TimeRange, stepMs: number, budget: number): Promise<Plan> {
+export async function planOf(
+  source: PatternSource,
+  range: TimeRange,
+  stepMs: number,
+  budget: number,
+): Promise<SamplingPlan> {
   const all = { spans: [range], quota: Infinity, scan: { time: range, leftOut: 0 } };
   const whole = { cells: source.shards.map((shard) => ({ shard, ...all })), isSampled: false };
   if (sumOf(source.shards.map(({ firstSeq, nextSeq }) => nextSeq - firstSeq)) <= budget) return whole;
@@ -46,13 +51,19 @@ interface Slices {
   readonly depth: number;
 }
 
-async function cellsOf(source: Source, { range, stepMs, counts, budget, runRecords, depth }: Slices): Promise<Cell[]> {
+async function cellsOf(
+  source: PatternSource,
+  { range, stepMs, counts, budget, runRecords, depth }: Slices,
+): Promise<Cell[]> {
   const cells: Cell[] = [];
   const totals = counts.map(sumOf);
   for (const [index, quota] of fairShares(totals, budget).entries()) {
     if (quota === 0) continue;
-    const startNanos = range.startNanos + BigInt(index) * nanosOf(stepMs);
-    const slice = { startNanos, endNanos: index === counts.length - 1 ? range.endNanos : startNanos + nanosOf(stepMs) };
+    const startNanos = range.startNanos + BigInt(index) * msToNanos(stepMs);
+    const slice = {
+      startNanos,
+      endNanos: index === counts.length - 1 ? range.endNanos : startNanos + msToNanos(stepMs),
+    };
     const pieces = Math.min(lengthMsOf(slice), Math.floor(quota / runRecords));
     if (quota < (totals[index] as number) && pieces >= slicing.least && depth < slicing.depthMax) {
       const finer = { range: slice, stepMs: Math.ceil(lengthMsOf(slice) / pieces), budget: quota, runRecords };
@@ -92,7 +103,7 @@ function cellsOfSlice(
 }
 
 /** Aims a little below the quota, because the number of hits that a scan keeps is random. */
-function scanOf(time: TimeRange, quota: number, count: number): Scan | undefined {
+function scanOf(time: TimeRange, quota: number, count: number): ShapeScan | undefined {
   if (quota === count) return { time, leftOut: 0 };
   if (quota < thinning.quotaMin || count > thinning.factorMax * quota) return undefined;
   return { time, leftOut: 1 - (quota - 3 * Math.sqrt(quota)) / count };

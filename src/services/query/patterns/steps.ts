@@ -10,7 +10,7 @@ const roundStepsMs = [
 const dayMs = 24 * hourMs;
 const usualSteps = 60;
 
-export const nanosOf = (ms: number): bigint => BigInt(ms) * 1_000_000n;
+export const msToNanos = (ms: number): bigint => BigInt(ms) * 1_000_000n;
 
 /** The length is rounded up to whole milliseconds. */
 export const lengthMsOf = ({ startNanos, endNanos }: TimeRange): number =>

@@ -1,7 +1,7 @@
 /** Implements `| drop a, b="x"` and `| keep a, b="x"`. */
 import type { Stage } from '../common/syntax.js';
 import { compileMatcher } from './matcher.js';
-import type { CompiledStage, Fields, Known, Place, View } from './stage.js';
+import type { CompiledStage, StageFields, Known, Place, View } from './stage.js';
 import { errorDetailsLabel, errorLabel, isErrorLabel, Layer } from './stage.js';
 
 type Label = (name: string) => string;
@@ -56,9 +56,9 @@ export function compileDropOrKeep(
 
 class RemovingLayer extends Layer {
   readonly #label: Label;
-  readonly #remove: (fields: Fields) => void;
+  readonly #remove: (fields: StageFields) => void;
 
-  constructor(input: View, label: Label, remove: (fields: Fields) => void) {
+  constructor(input: View, label: Label, remove: (fields: StageFields) => void) {
     super(input);
     this.#label = label;
     this.#remove = remove;
@@ -68,7 +68,7 @@ class RemovingLayer extends Layer {
     return this.#label(name);
   }
 
-  override fields(): Fields {
+  override fields(): StageFields {
     const fields = this.input.fields();
     this.#remove(fields);
     return fields;

@@ -9,7 +9,7 @@ import { invalidQuery } from '../common/errors.js';
 import type { LabelAssignment } from '../common/syntax.js';
 import type { Line } from './needle.js';
 import { lineOf } from './needle.js';
-import type { CompiledStage, Failure, Fields, Known, Place, View } from './stage.js';
+import type { CompiledStage, StageFailure, StageFields, Known, Place, View } from './stage.js';
 import { addFailure, errorDetailsLabel, errorLabel, failureLabel, isErrorLabel, Layer, removeField } from './stage.js';
 import { compileTemplate } from './templates/template.js';
 
@@ -17,8 +17,8 @@ class FormatLayer extends Layer {
   newLine: Line | undefined;
   /** '' removes a label. */
   readonly changes = new Map<string, string>();
-  failure: Failure | undefined;
-  readonly #failure = (): Failure | undefined => this.failure;
+  failure: StageFailure | undefined;
+  readonly #failure = (): StageFailure | undefined => this.failure;
 
   override line(): Line {
     return this.newLine ?? this.input.line();
@@ -35,7 +35,7 @@ class FormatLayer extends Layer {
     return !this.changes.has(name) && this.input.yields(name);
   }
 
-  override fields(): Fields {
+  override fields(): StageFields {
     const fields = addFailure(this.input.fields(), this.failure);
     for (const [name, value] of this.changes) {
       removeField(fields, name);
@@ -84,7 +84,7 @@ export function compileLabelFormat(assignments: readonly LabelAssignment[], plac
     enter() {
       output.changes.clear();
       output.failure = undefined;
-      let results: (string | Failure | undefined)[] | undefined;
+      let results: (string | StageFailure | undefined)[] | undefined;
       for (const [index, assignment] of assignments.entries()) {
         if ('from' in assignment) {
           rename(assignment.from, assignment.name);

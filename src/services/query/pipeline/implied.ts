@@ -12,7 +12,7 @@ import { serviceLabel, serviceOf } from '../common/service-name.js';
 import type { LogQuery } from '../common/syntax.js';
 import { tokenize } from '../logql/tokens.js';
 import { detectedLevelLabel } from './detected-level.js';
-import type { Fields } from './stage.js';
+import type { StageFields } from './stage.js';
 import { extractedSuffix, isErrorLabel } from './stage.js';
 
 /**
@@ -48,7 +48,7 @@ let last: { readonly text: string; readonly names: ReadonlySet<string> } | undef
  * Returns every word of the query that may be a label name. The result is cached, because each range aggregation asks
  * for it.
  */
-export function namesIn(text: string): ReadonlySet<string> {
+export function labelNamesIn(text: string): ReadonlySet<string> {
   if (last?.text === text) return last.names;
   const tokens = tokenize(withoutMode(text));
   const replacesLabels = tokens.some((token) => token.text.toLowerCase() === 'label_replace');
@@ -64,7 +64,7 @@ export function namesIn(text: string): ReadonlySet<string> {
 
 /** Returns undefined outside Loki mode. */
 export function impliedNamesOf(text: string, selector: LogQuery['selector'] = []): ImpliedNames | undefined {
-  return isLokiMode(text) ? new ImpliedNames(namesIn(text), selector) : undefined;
+  return isLokiMode(text) ? new ImpliedNames(labelNamesIn(text), selector) : undefined;
 }
 
 /** Derives implied values. The methods apply only to names that the record does not store. */
@@ -115,7 +115,7 @@ export class ImpliedNames {
     return [serviceLabel, ...storedAs.keys(), ...scoped.map((name) => name.slice(scopePrefix.length))];
   }
 
-  addTo({ labels, attributes }: Fields, record: RecordView): void {
+  addTo({ labels, attributes }: StageFields, record: RecordView): void {
     const add = (to: Map<string, string>, name: string): void => {
       const value = labels.has(name) || attributes.has(name) ? '' : this.of(record, name);
       if (value !== '') to.set(name, value);

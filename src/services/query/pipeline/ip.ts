@@ -2,7 +2,7 @@
 import { isIPv4, isIPv6 } from 'node:net';
 import { invalidQuery } from '../common/errors.js';
 import type { Literal } from '../common/records.js';
-import { excerpt } from '../logql/tokens.js';
+import { quotedExcerpt } from '../logql/tokens.js';
 import type { Line } from './needle.js';
 import { literalOf } from './needle.js';
 import type { Place } from './stage.js';
@@ -36,7 +36,7 @@ export function compileIp(
   const range = rangeOf(pattern);
   if (range === undefined) {
     const forms = 'an address, a network such as 10.0.0.0/8, or a rising range such as 10.0.0.5-10.0.0.9';
-    throw invalidQuery(text, position, `ip() cannot read ${excerpt(pattern)}. Write ${forms}.`);
+    throw invalidQuery(text, position, `ip() cannot read ${quotedExcerpt(pattern)}. Write ${forms}.`);
   }
   if (range.bits === 128) return { testLine: (line) => hasIpv6(line, range), required: [], matchesEverything: false };
   const [first, last] = [Number(range.first), Number(range.last)];

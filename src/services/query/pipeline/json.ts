@@ -9,16 +9,16 @@ import { isLokiMode } from '../common/loki-mode.js';
 import { labelName } from '../common/records.js';
 import type { Extraction } from '../common/syntax.js';
 import type { Line } from './needle.js';
-import type { BytesParser, Parser } from './parser.js';
-import { isKeyOf, nameOfKey, show, textStart } from './parser.js';
-import type { Failure, Place } from './stage.js';
+import type { BytesParser, StageParser } from './parser.js';
+import { isKeyOf, nameOfKey, setLineRange, textStart } from './parser.js';
+import type { StageFailure, Place } from './stage.js';
 
 const nestingMax = 200;
-export const notAnObject: Failure = { error: 'JSONParserErr', details: 'the line is not a JSON object' };
+export const notAnObject: StageFailure = { error: 'JSONParserErr', details: 'the line is not a JSON object' };
 /** The details become a label of series, so they say nothing that differs from line to line. */
-const invalidJson: Failure = { error: 'JSONParserErr', details: 'the line is not valid JSON' };
+const invalidJson: StageFailure = { error: 'JSONParserErr', details: 'the line is not valid JSON' };
 /** Unlike other failures, this one does not fail a metric query, which uses the fields that were read. */
-export const partlyRead: Failure = { error: 'JSONParserErr', details: 'the line is not valid JSON to its end' };
+export const partlyRead: StageFailure = { error: 'JSONParserErr', details: 'the line is not valid JSON to its end' };
 
 interface Leniency {
   readonly allowsArray?: boolean;
@@ -27,7 +27,7 @@ interface Leniency {
 }
 
 /** Calls `read` with the scanner at the start of the line. */
-function scan(scanner: JsonScanner, line: Line, read: () => void, leniency?: Leniency): Failure | undefined {
+function scan(scanner: JsonScanner, line: Line, read: () => void, leniency?: Leniency): StageFailure | undefined {
   const { bytes, end } = line;
   scanner.reset(bytes, textStart(line), end);
   // Plain text is recognized by its first character, because an exception costs more than parsing a line of JSON.
@@ -69,10 +69,10 @@ export function jsonParser({ text }: Pick<Place, 'text'>): BytesParser {
     name: (index) => nameOfKey(fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     hasName: (index, name) => isKeyOf(name, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     value: (index) => (isSkipped(index) ? '' : fields.valueText(index)),
-    showKey: (index, into) => show(into, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
+    showKey: (index, into) => setLineRange(into, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     showValue(index, into) {
       const start = fields.valueStart(index);
-      show(into, fields.valueBytes(index), start, isSkipped(index) ? start : fields.valueEnd(index));
+      setLineRange(into, fields.valueBytes(index), start, isSkipped(index) ? start : fields.valueEnd(index));
     },
   };
 }
@@ -86,7 +86,7 @@ interface PathNode {
 }
 
 /** An extracted array or object keeps its original JSON text. */
-export function jsonExtractor(extractions: readonly Extraction[], place: Place): Parser {
+export function jsonExtractor(extractions: readonly Extraction[], place: Place): StageParser {
   const names = extractions.map(({ name }) => name);
   const root = pathTree(extractions.map(({ expression }) => parsePath(expression, place)));
   const scanner = new JsonScanner(nestingMax);
@@ -174,7 +174,7 @@ function parsePath(expression: string, { text, position }: Place): (string | num
 }
 
 /** Undoes Promtail's `pack`: `_entry` becomes the line, and the other strings labels. Without `_entry` nothing changes. */
-export function unpackParser(): Parser {
+export function unpackParser(): StageParser {
   const scanner = new JsonScanner(nestingMax);
   let fields: (readonly [name: string, value: string])[] = [];
   let entry: Line | undefined;

@@ -4,15 +4,15 @@ import { textOfField } from '../common/searched-text.js';
 import type { Comparison, LabelFilter, Stage } from '../common/syntax.js';
 import { compileIp } from './ip.js';
 import { partlyRead } from './json.js';
-import { both, compileMatcher, equalitiesOf } from './matcher.js';
-import type { CompiledStage, Failure, Fields, Known, Place, Verdict, View } from './stage.js';
+import { bothVerdicts, compileMatcher, equalitiesOf } from './matcher.js';
+import type { CompiledStage, StageFailure, StageFields, Known, Place, MatchVerdict, View } from './stage.js';
 import { addFailure, compilationOf, errorDetailsLabel, failureLabel, isErrorLabel, Layer } from './stage.js';
-import { parseBytes, parseDurationSeconds, parseNumber } from './units.js';
+import { parseLogqlBytes, parseDurationSeconds, parseNumber } from './units.js';
 
 const conversions = {
   number: { parse: parseNumber, what: 'a number' },
   duration: { parse: parseDurationSeconds, what: 'a duration such as 1.5s' },
-  bytes: { parse: parseBytes, what: 'a size such as 20KB' },
+  bytes: { parse: parseLogqlBytes, what: 'a size such as 20KB' },
 };
 
 export const comparisons: Readonly<Record<Comparison, (left: number, right: number) => boolean>> = {
@@ -27,20 +27,20 @@ export const comparisons: Readonly<Record<Comparison, (left: number, right: numb
 /** The record as a condition sees it. The condition calls `fail` for a value that it cannot convert. */
 interface Subject {
   label(name: string): string;
-  fail(failure: Failure): void;
+  fail(failure: StageFailure): void;
 }
 
 interface Condition {
   holds(subject: Subject): boolean;
-  judge(known: Known): Verdict;
+  judge(known: Known): MatchVerdict;
   readonly canFail: boolean;
 }
 
 class FilterLayer extends Layer implements Subject {
-  failure: Failure | undefined;
-  readonly #failure = (): Failure | undefined => this.failure;
+  failure: StageFailure | undefined;
+  readonly #failure = (): StageFailure | undefined => this.failure;
 
-  fail(failure: Failure): void {
+  fail(failure: StageFailure): void {
     this.failure ??= failure;
   }
 
@@ -48,7 +48,7 @@ class FilterLayer extends Layer implements Subject {
     return isErrorLabel(name) ? failureLabel(this.input, name, this.#failure) : this.input.label(name);
   }
 
-  override fields(): Fields {
+  override fields(): StageFields {
     return addFailure(this.input.fields(), this.failure);
   }
 }
@@ -132,7 +132,7 @@ function combine(operator: 'and' | 'or', left: Condition, right: Condition): Con
       const first = left.judge(known);
       const mayHaveFailed = left.canFail && first !== 'all';
       const second = right.judge(mayHaveFailed ? withUnknownFailure(known) : known);
-      if (operator === 'and') return both(first, second);
+      if (operator === 'and') return bothVerdicts(first, second);
       if (first === 'all' || (second === 'all' && !mayHaveFailed)) return 'all';
       return first === 'none' && second === 'none' ? 'none' : 'some';
     },

@@ -13,7 +13,7 @@ import type { CompiledStage, Place, View } from './stage.js';
 
 type LineFilter = Stage & { readonly type: 'line-filter' };
 
-export interface LineTest {
+export interface LineMatcher {
   testLine(line: Line): boolean;
   /** A line that passes contains one literal of each group. The most selective group is first. */
   readonly required: readonly (readonly Literal[])[];
@@ -46,7 +46,7 @@ export function compileLineFilter(filter: LineFilter, place: Place, input: View)
  */
 function compileWideFilter(
   { values, isNegated, scope }: LineFilter,
-  tests: readonly LineTest[],
+  tests: readonly LineMatcher[],
   input: View,
 ): CompiledStage {
   const reach: Literal['reach'] = scope === 'decoded' ? scope : values.some(namesField) ? 'pairs' : 'values';
@@ -73,7 +73,7 @@ function compileWideFilter(
   };
 }
 
-function compileTest(kind: LineFilter['kind'], value: string, place: Place): LineTest {
+function compileTest(kind: LineFilter['kind'], value: string, place: Place): LineMatcher {
   if (kind === 'regexp') return compileRegexp(value, place);
   if (kind === 'pattern') return compilePatternFilter(value, place);
   const literal = literalOf(value);
@@ -85,7 +85,7 @@ function compileTest(kind: LineFilter['kind'], value: string, place: Place): Lin
   };
 }
 
-function requiredByAny(tests: readonly LineTest[]): LineTest['required'] {
+function requiredByAny(tests: readonly LineMatcher[]): LineMatcher['required'] {
   if (tests.length === 1) return tests.flatMap(({ required }) => required);
   if (tests.some(({ required }) => required.length === 0)) return [];
   return [tests.flatMap(({ required }) => required[0] ?? [])];

@@ -4,14 +4,14 @@ import { LogfmtPairs } from '../../../lib/parsers/common/logfmt.js';
 import { labelName } from '../common/records.js';
 import type { Stage } from '../common/syntax.js';
 import { lineOf } from './needle.js';
-import type { BytesParser, Parser } from './parser.js';
-import { isKeyOf, nameOfKey, show, textStart } from './parser.js';
+import type { BytesParser, StageParser } from './parser.js';
+import { isKeyOf, nameOfKey, setLineRange, textStart } from './parser.js';
 
 const quote = 0x22;
 const backslash = 0x5c;
 
 /** A malformed pair is skipped; a strict parser ends the line there with a failure. */
-export function logfmtPairsParser(isStrict: boolean): BytesParser & Required<Pick<Parser, 'hasName'>> {
+export function logfmtPairsParser(isStrict: boolean): BytesParser & Required<Pick<StageParser, 'hasName'>> {
   const pairs = new LogfmtPairs(isStrict ? 'strict' : 'skipping');
   return {
     canFail: isStrict,
@@ -23,20 +23,20 @@ export function logfmtPairsParser(isStrict: boolean): BytesParser & Required<Pic
     name: (index) => nameOfKey(pairs.bytes, pairs.keyStart(index), pairs.keyEnd(index)),
     hasName: (index, name) => isKeyOf(name, pairs.bytes, pairs.keyStart(index), pairs.keyEnd(index)),
     value: (index) => pairs.value(index),
-    showKey: (index, into) => show(into, pairs.bytes, pairs.keyStart(index), pairs.keyEnd(index)),
+    showKey: (index, into) => setLineRange(into, pairs.bytes, pairs.keyStart(index), pairs.keyEnd(index)),
     showValue(index, into) {
       const { bytes } = pairs;
       const start = pairs.keyEnd(index) + 1;
       const end = pairs.valueEnd(index);
-      if (bytes[start] !== quote) show(into, bytes, start, end);
-      else if (indexOfByte(bytes, backslash, start, end) < 0) show(into, bytes, start + 1, end - 1);
+      if (bytes[start] !== quote) setLineRange(into, bytes, start, end);
+      else if (indexOfByte(bytes, backslash, start, end) < 0) setLineRange(into, bytes, start + 1, end - 1);
       else Object.assign(into, lineOf(pairs.value(index)));
     },
   };
 }
 
 /** `--keep-empty` changes nothing, because an empty value is the same as none. */
-export function logfmtParser({ extractions, isStrict }: Stage & { readonly type: 'logfmt' }): Parser {
+export function logfmtParser({ extractions, isStrict }: Stage & { readonly type: 'logfmt' }): StageParser {
   const pairs = logfmtPairsParser(isStrict);
   if (extractions.length === 0) return pairs;
   const names = extractions.map(({ name }) => name);

@@ -3,17 +3,17 @@ import type { Requirements } from '../common/records.js';
 import type { Matcher } from '../common/syntax.js';
 import { detectedLevelLabel } from './detected-level.js';
 import { compileRegexp } from './regexp.js';
-import type { Known, Place, Verdict } from './stage.js';
+import type { Known, Place, MatchVerdict } from './stage.js';
 import { isErrorLabel } from './stage.js';
 
 /** Results are cached, because labels have few values and a lookup is much cheaper than a match. */
-const rememberedValuesMax = 1024;
-const rememberedLengthMax = 128;
+const cachedValuesMax = 1024;
+const cachedLengthMax = 128;
 
 export interface CompiledMatcher {
   readonly name: string;
   matches(value: string): boolean;
-  judge(known: Known): Verdict;
+  judge(known: Known): MatchVerdict;
 }
 
 export function compileMatcher({ name, operator, value }: Matcher, place: Place): CompiledMatcher {
@@ -38,10 +38,10 @@ function wholeMatch(source: string, place: Place): (value: string) => boolean {
   const regexp = compileRegexp(source, place, 'whole');
   const results = new Map<string, boolean>();
   return (value) => {
-    if (value.length > rememberedLengthMax) return regexp.test(value);
+    if (value.length > cachedLengthMax) return regexp.test(value);
     let result = results.get(value);
     if (result === undefined) {
-      if (results.size >= rememberedValuesMax) results.clear();
+      if (results.size >= cachedValuesMax) results.clear();
       result = regexp.test(value);
       results.set(value, result);
     }
@@ -56,7 +56,7 @@ export function equalitiesOf({ name, operator, value }: Matcher): Requirements['
   return isEquality && isStored ? [{ name, value }] : [];
 }
 
-export function both(first: Verdict, second: Verdict): Verdict {
+export function bothVerdicts(first: MatchVerdict, second: MatchVerdict): MatchVerdict {
   if (first === 'none' || second === 'none') return 'none';
   return first === 'all' && second === 'all' ? 'all' : 'some';
 }

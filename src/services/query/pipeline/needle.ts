@@ -14,7 +14,7 @@ export function lineOf(text: string): Line {
 }
 
 /** Returns a plain view, which is cheaper than `Buffer.subarray`. */
-export function bytesOf({ bytes, start, end }: Line): Uint8Array {
+export function bytesOfLine({ bytes, start, end }: Line): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
 }
 

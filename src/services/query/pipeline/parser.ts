@@ -3,15 +3,15 @@ import { labelName } from '../common/records.js';
 import { detectedLevelLabel } from './detected-level.js';
 import type { ImpliedNames } from './implied.js';
 import type { Line } from './needle.js';
-import type { CompiledStage, Failure, Fields, View } from './stage.js';
+import type { CompiledStage, StageFailure, StageFields, View } from './stage.js';
 import { addFailure, extractedSuffix as suffix, failureLabel, isErrorLabel, Layer, removeField } from './stage.js';
 
 /** Reads one line at a time into numbered fields. A name may occur twice. */
-export interface Parser {
+export interface StageParser {
   /** All names that the parser can extract. The list is absent if they depend on the line. */
   readonly names?: readonly string[];
   readonly canFail: boolean;
-  read(line: Line): Failure | undefined;
+  read(line: Line): StageFailure | undefined;
   count(): number;
   name(index: number): string;
   /** Returns `name(index) === name`, but is faster. */
@@ -28,14 +28,14 @@ export type LineRoom = { -readonly [Field in keyof Line]: Line[Field] };
  * A parser that also exposes its fields as bytes, from which a segment's columns are made. The bytes are valid until
  * the parser's next call.
  */
-export interface BytesParser extends Parser {
+export interface BytesParser extends StageParser {
   /** Points `into` at the raw key, which `nameOfKey` turns into the field's name. */
   showKey(index: number, into: LineRoom): void;
   /** Points `into` at the bytes of `value(index)`. */
   showValue(index: number, into: LineRoom): void;
 }
 
-export function show(into: LineRoom, bytes: Buffer, start: number, end: number): void {
+export function setLineRange(into: LineRoom, bytes: Buffer, start: number, end: number): void {
   into.bytes = bytes;
   into.start = start;
   into.end = end;
@@ -47,7 +47,7 @@ export function textStart({ bytes, start, end }: Line): number {
   return isMarked ? start + 3 : start;
 }
 
-export function parserStage(parser: Parser, input: View, implied: ImpliedNames | undefined): CompiledStage {
+export function parserStage(parser: StageParser, input: View, implied: ImpliedNames | undefined): CompiledStage {
   const output = new ParserLayer(parser, input, implied);
   const maySet = (name: string): boolean => (isErrorLabel(name) ? parser.canFail : mayGive(parser, name));
   return {
@@ -64,17 +64,17 @@ export function parserStage(parser: Parser, input: View, implied: ImpliedNames |
   };
 }
 
-function mayGive(parser: Parser, name: string): boolean {
+function mayGive(parser: StageParser, name: string): boolean {
   return parser.names === undefined || parser.names.includes(name) || name.endsWith(suffix);
 }
 
 class ParserLayer extends Layer {
-  readonly #parser: Parser;
+  readonly #parser: StageParser;
   readonly #implied: ImpliedNames | undefined;
   #isRead = false;
-  #failure: Failure | undefined;
+  #failure: StageFailure | undefined;
 
-  constructor(parser: Parser, input: View, implied: ImpliedNames | undefined) {
+  constructor(parser: StageParser, input: View, implied: ImpliedNames | undefined) {
     super(input);
     this.#implied = implied;
     this.#parser = parser;
@@ -85,7 +85,7 @@ class ParserLayer extends Layer {
     return true;
   }
 
-  readonly #read = (): Failure | undefined => {
+  readonly #read = (): StageFailure | undefined => {
     if (!this.#isRead) this.#failure = this.#parser.read(this.input.line());
     this.#isRead = true;
     return this.#failure;
@@ -123,7 +123,7 @@ class ParserLayer extends Layer {
     return '';
   }
 
-  override fields(): Fields {
+  override fields(): StageFields {
     const fields = addFailure(this.input.fields(), this.#read());
     const { labels, attributes, parsed } = fields;
     for (let index = 0, count = this.#parser.count(); index < count; index += 1) {

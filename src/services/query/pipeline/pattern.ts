@@ -4,7 +4,7 @@ import { isLokiMode } from '../common/loki-mode.js';
 import type { Literal } from '../common/records.js';
 import type { Line } from './needle.js';
 import { literalOf, Needle } from './needle.js';
-import type { Parser } from './parser.js';
+import type { StageParser } from './parser.js';
 import type { Place } from './stage.js';
 
 const unnamed = '_';
@@ -31,7 +31,7 @@ function parsePattern(expression: string, place: Place): Pattern {
  * A capture ends where the next literal first occurs. If the literal is missing, the capture takes the rest of the line
  * and is the last.
  */
-export function patternParser(expression: string, place: Place): Parser {
+export function patternParser(expression: string, place: Place): StageParser {
   const { literals, captures } = parsePattern(expression, place);
   const names = captures.filter((name) => name !== unnamed);
   if (names.length === 0) throw invalidPattern(place, 'has no named capture. Add one, such as <status>.');

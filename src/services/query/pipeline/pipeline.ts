@@ -12,14 +12,14 @@ import { jsonExtractor, jsonParser, unpackParser } from './json.js';
 import { compileLabelFilterStage } from './label-filter.js';
 import { compileLineFilter } from './line-filter.js';
 import { logfmtParser } from './logfmt.js';
-import { both } from './matcher.js';
-import type { Parser } from './parser.js';
+import { bothVerdicts } from './matcher.js';
+import type { StageParser } from './parser.js';
 import { parserStage } from './parser.js';
 import { patternParser } from './pattern.js';
 import { StoredView, ViewEntry } from './plain-entry.js';
 import { regexpParser } from './regexp-parser.js';
 import { compileSelector } from './selector.js';
-import type { Compilation, CompiledStage, Known, Place, Verdict, View } from './stage.js';
+import type { Compilation, CompiledStage, Known, Place, MatchVerdict, View } from './stage.js';
 import { compilationOf, errorDetailsLabel, errorLabel, isErrorLabel } from './stage.js';
 
 export { compileLabelFilter } from './label-filter.js';
@@ -78,7 +78,7 @@ class CompiledPipeline implements QueryPipeline {
     );
   }
 
-  judge(labels: Labels, mayHaveAttribute: (name: string) => boolean): Verdict {
+  judge(labels: Labels, mayHaveAttribute: (name: string) => boolean): MatchVerdict {
     let known: Known = (name) => {
       if (isErrorLabel(name)) return '';
       const stored = labels.get(name);
@@ -88,9 +88,9 @@ class CompiledPipeline implements QueryPipeline {
       return implied !== '' && this.#hasParser && !this.#implied.isFirm(name) ? undefined : implied;
     };
     // A stored error label is hidden. That changes the record, so the verdict cannot be `all`.
-    let verdict: Verdict = labels.has(errorLabel) || labels.has(errorDetailsLabel) ? 'some' : 'all';
+    let verdict: MatchVerdict = labels.has(errorLabel) || labels.has(errorDetailsLabel) ? 'some' : 'all';
     for (const stage of this.#stages) {
-      verdict = both(verdict, stage.judge(known));
+      verdict = bothVerdicts(verdict, stage.judge(known));
       if (verdict === 'none') break;
       known = stage.knownAfter?.(known) ?? known;
     }
@@ -110,7 +110,7 @@ function before(stages: CompiledStage[], isEnd: (stage: CompiledStage) => boolea
 }
 
 function compileStage(stage: Stage, place: Place, input: View, implied: ImpliedNames | undefined): CompiledStage {
-  const parsing = (parser: Parser): CompiledStage => parserStage(parser, input, implied);
+  const parsing = (parser: StageParser): CompiledStage => parserStage(parser, input, implied);
   switch (stage.type) {
     case 'line-filter':
       return compileLineFilter(stage, place, input);

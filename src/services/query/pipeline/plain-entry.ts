@@ -5,8 +5,8 @@ import type { Entry, RecordView } from '../common/records.js';
 import { detectedLevelLabel, detectLevel } from './detected-level.js';
 import type { ImpliedNames } from './implied.js';
 import type { Line } from './needle.js';
-import { bytesOf } from './needle.js';
-import type { Fields, View } from './stage.js';
+import { bytesOfLine } from './needle.js';
+import type { StageFields, View } from './stage.js';
 import { errorDetailsLabel, errorLabel, isErrorLabel, removeField } from './stage.js';
 import { Budget } from './templates/values.js';
 
@@ -59,7 +59,7 @@ export class StoredView implements View {
     return this.#implied?.isFirm(name) === false && this.#implied.of(record, name) !== '';
   }
 
-  fields(): Fields {
+  fields(): StageFields {
     const record = this.record();
     const fields = { labels: new Map(record.labels), attributes: new Map(record.attributes()), parsed: new Map() };
     removeField(fields, errorLabel);
@@ -88,7 +88,7 @@ export class ViewEntry implements Entry {
   }
 
   line(): Uint8Array {
-    return bytesOf(this.#view.line());
+    return bytesOfLine(this.#view.line());
   }
 
   lineBytes(): number {
@@ -100,7 +100,7 @@ export class ViewEntry implements Entry {
     return this.#view.label(name);
   }
 
-  fields(): Fields {
+  fields(): StageFields {
     const fields = this.#view.fields();
     if (fields.parsed.size > 0) checkLength(this.record, fields.parsed.values());
     return fields;

@@ -1,19 +1,19 @@
 /** Implements `| regexp "(?P<name>...)"`. */
 import { invalidQuery } from '../common/errors.js';
 import { labelName } from '../common/records.js';
-import type { Parser } from './parser.js';
-import type { Groups } from './regexp.js';
+import type { StageParser } from './parser.js';
+import type { CaptureGroups } from './regexp.js';
 import { compileRegexp } from './regexp.js';
 import type { Place } from './stage.js';
 
-export function regexpParser(expression: string, place: Place): Parser {
+export function regexpParser(expression: string, place: Place): StageParser {
   const regexp = compileRegexp(expression, place);
   const named = [...regexp.groupNumbers].sort(([, a], [, b]) => a - b);
   if (named.length === 0)
     throw invalidQuery(place.text, place.position, 'The regexp parser needs a named group, such as (?P<status>\\d+).');
   const names = named.map(([name]) => labelName(name));
   const numbers = named.map(([, number]) => number);
-  let groups: Groups | undefined;
+  let groups: CaptureGroups | undefined;
   return {
     names,
     canFail: false,

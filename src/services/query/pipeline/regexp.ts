@@ -5,7 +5,7 @@ import { parseRegexp } from '../../../lib/parsers/regexp-tree.js';
 import { invalidQuery } from '../common/errors.js';
 import type { Literal } from '../common/records.js';
 import type { Line } from './needle.js';
-import { bytesOf, Needle } from './needle.js';
+import { bytesOfLine, Needle } from './needle.js';
 import { literalsOfRegexp } from './regexp-literals.js';
 import type { Place } from './stage.js';
 
@@ -26,12 +26,12 @@ const smallCacheBytes = 256 * 1024;
 const unanchored = 0;
 
 /** The whole match, followed by the groups. A group that did not participate is ''. */
-export type Groups = readonly string[];
+export type CaptureGroups = readonly string[];
 
-export interface Match {
+export interface RegexpMatch {
   readonly start: number;
   readonly end: number;
-  readonly groups: Groups;
+  readonly groups: CaptureGroups;
 }
 
 /**
@@ -110,11 +110,11 @@ export class Regexp {
       for (const needle of this.#needles) if (needle.find(bytes, start, end) >= 0) return true;
       if (!this.#hasWideForms || !mayHaveWideForm(bytes, start, end)) return false;
     }
-    return this.#isWhole ? this.#engine.testExact(bytesOf(line)) : this.#engine.test(bytesOf(line));
+    return this.#isWhole ? this.#engine.testExact(bytesOfLine(line)) : this.#engine.test(bytesOfLine(line));
   }
 
   /** Returns the first match. */
-  exec(text: string): Groups | undefined {
+  exec(text: string): CaptureGroups | undefined {
     if (this.#isWhole) {
       const matcher = this.#engine.matcher(text);
       if (!matcher.matches()) return undefined;
@@ -128,7 +128,7 @@ export class Regexp {
    * Yields all non-overlapping matches from left to right. As in Go, an empty match directly after another does not
    * count. Each search may read the rest of the text, so the caller must limit how many matches it takes.
    */
-  *matches(text: string): Generator<Match> {
+  *matches(text: string): Generator<RegexpMatch> {
     const input = MatcherInput.utf16(text);
     const groupCount = this.groupCount + 1;
     for (let from = 0, lastEnd = -1; from <= text.length;) {
@@ -145,7 +145,7 @@ export class Regexp {
   }
 
   /** Puts groups in place of `$1`, `${1}`, `$name` and `${name}`, and `$` in place of `$$`. An unknown group is ''. */
-  expand(replacement: string, groups: Groups, onPart?: (part: string) => void): string {
+  expand(replacement: string, groups: CaptureGroups, onPart?: (part: string) => void): string {
     return replacement.replaceAll(/\$(?:\$|(\w+)|\{(\w+)\})/g, (_, bare?: string, braced?: string) => {
       const name = bare ?? braced;
       if (name === undefined) return '$';
@@ -159,7 +159,7 @@ export class Regexp {
 /** The start and end offset of each group, or -1 for a group that did not participate. */
 type Places = ArrayLike<number>;
 
-function groupsAt(text: string, places: Places): Groups {
+function groupsAt(text: string, places: Places): CaptureGroups {
   const groups: string[] = [];
   for (let at = 0; at < places.length; at += 2) groups.push(text.slice(places[at], places[at + 1]));
   return groups;

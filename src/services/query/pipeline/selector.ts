@@ -2,8 +2,8 @@
 import type { Labels } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import type { CompiledMatcher } from './matcher.js';
-import { both, compileMatcher, equalitiesOf } from './matcher.js';
-import type { Compilation, CompiledStage, Verdict, View } from './stage.js';
+import { bothVerdicts, compileMatcher, equalitiesOf } from './matcher.js';
+import type { Compilation, CompiledStage, MatchVerdict, View } from './stage.js';
 import { isErrorLabel } from './stage.js';
 
 export function compileSelector(selector: LogQuery['selector'], query: Compilation, input: View): CompiledStage {
@@ -35,7 +35,8 @@ export function compileSelector(selector: LogQuery['selector'], query: Compilati
       for (const matcher of lastRemaining) if (!matcher.matches(input.label(matcher.name))) return false;
       return true;
     },
-    judge: (known) => matchers.reduce<Verdict>((verdict, matcher) => both(verdict, matcher.judge(known)), 'all'),
+    judge: (known) =>
+      matchers.reduce<MatchVerdict>((verdict, matcher) => bothVerdicts(verdict, matcher.judge(known)), 'all'),
     equalities: selector.flatMap(equalitiesOf),
   };
 }

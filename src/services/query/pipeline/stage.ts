@@ -20,12 +20,12 @@ export function isErrorLabel(name: string): boolean {
 }
 
 /** The values of `__error__` and `__error_details__`. */
-export interface Failure {
+export interface StageFailure {
   readonly error: 'JSONParserErr' | 'LogfmtParserErr' | 'LabelFilterErr' | 'TemplateFormatErr';
   readonly details: string;
 }
 
-export type Fields = Readonly<Record<'labels' | 'attributes' | 'parsed', Map<string, string>>>;
+export type StageFields = Readonly<Record<'labels' | 'attributes' | 'parsed', Map<string, string>>>;
 
 /** The current record as the stages so far have left it. */
 export interface View {
@@ -39,7 +39,7 @@ export interface View {
    */
   yields(name: string): boolean;
   /** Returns new maps, which the caller may modify. Their values agree with `label`. */
-  fields(): Fields;
+  fields(): StageFields;
   /** Returns the budget that all templates share for this record. */
   budget(): Budget;
 }
@@ -68,7 +68,7 @@ export abstract class Layer implements View {
     return this.input.yields(name);
   }
 
-  fields(): Fields {
+  fields(): StageFields {
     return this.input.fields();
   }
 
@@ -77,26 +77,26 @@ export abstract class Layer implements View {
   }
 }
 
-export function removeField(fields: Fields, name: string): void {
+export function removeField(fields: StageFields, name: string): void {
   fields.labels.delete(name);
   fields.attributes.delete(name);
   fields.parsed.delete(name);
 }
 
 /** A record keeps its first failure. */
-export function failureLabel(input: View, name: string, failure: () => Failure | undefined): string {
+export function failureLabel(input: View, name: string, failure: () => StageFailure | undefined): string {
   const earlier = input.label(errorLabel);
   if (earlier !== '') return name === errorLabel ? earlier : input.label(name);
   return failure()?.[name === errorLabel ? 'error' : 'details'] ?? '';
 }
 
-export function addFailure(fields: Fields, failure: Failure | undefined): Fields {
+export function addFailure(fields: StageFields, failure: StageFailure | undefined): StageFields {
   if (failure !== undefined && !fields.parsed.has(errorLabel))
     fields.parsed.set(errorLabel, failure.error).set(errorDetailsLabel, failure.details);
   return fields;
 }
 
-export type Verdict = 'none' | 'some' | 'all';
+export type MatchVerdict = 'none' | 'some' | 'all';
 
 /**
  * Returns the value that a label has in all records of a group: '' if all lack it, and undefined if it is unknown or
@@ -113,7 +113,7 @@ export interface CompiledStage {
    */
   enter(): boolean;
   /** Judges a group of records for this stage alone; see `Pipeline.judge`. */
-  judge(known: Known): Verdict;
+  judge(known: Known): MatchVerdict;
   /** Returns the label values that are known after the stage. A stage that changes no label omits this method. */
   knownAfter?(known: Known): Known;
   /** A line that passes the stage contains one literal of each group. */

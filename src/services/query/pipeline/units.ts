@@ -41,7 +41,7 @@ const size = /^(\d[\d,]*(?:\.\d*)?|\.\d+) *(?:([kmgtpe])(i?))?b?$/i;
  * Parses sizes such as `20B`, `42 MB` or `1.5KiB`, ignoring case, and rounds down to whole bytes. A bare number means
  * bytes.
  */
-export function parseBytes(text: string): number | undefined {
+export function parseLogqlBytes(text: string): number | undefined {
   const [, amount, prefix, binary] = size.exec(text) ?? [];
   if (amount === undefined) return undefined;
   const power = prefix === undefined ? 0 : 'kmgtpe'.indexOf(prefix.toLowerCase()) + 1;

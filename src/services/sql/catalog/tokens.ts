@@ -1,7 +1,7 @@
 /** Cuts SQL into tokens, by PostgreSQL's lexical rules. It accepts any text: DuckDB reports what is wrong with it. */
 import { LogboomError } from '../../../lib/base/errors.js';
 
-export interface Token {
+export interface SqlToken {
   readonly kind: 'word' | 'quoted' | 'string' | 'number' | 'parameter' | 'symbol';
   /** The token as it is written. */
   readonly text: string;
@@ -25,8 +25,8 @@ const patterns = [
 ] as const;
 
 /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
-export function tokenize(sql: string): Token[] {
-  const tokens: Token[] = [];
+export function tokenizeSql(sql: string): SqlToken[] {
+  const tokens: SqlToken[] = [];
   for (let at = 0; ;) {
     const start = skipSpace(sql, at);
     if (start >= sql.length) return tokens;
@@ -41,8 +41,8 @@ export function tokenize(sql: string): Token[] {
 }
 
 /** Splits at semicolons, and drops empty statements. */
-export function splitStatements(tokens: readonly Token[]): Token[][] {
-  const statements: Token[][] = [[]];
+export function splitAtSemicolons(tokens: readonly SqlToken[]): SqlToken[][] {
+  const statements: SqlToken[][] = [[]];
   for (const token of tokens) {
     if (isKey(token, ';')) statements.push([]);
     else statements.at(-1)?.push(token);
@@ -50,14 +50,14 @@ export function splitStatements(tokens: readonly Token[]): Token[][] {
   return statements.filter((statement) => statement.length > 0);
 }
 
-export const textOf = (tokens: readonly Token[]): string =>
+export const textOfTokens = (tokens: readonly SqlToken[]): string =>
   tokens.map(({ lead, text }, index) => (index === 0 ? text : lead + text)).join('');
 
 /** Whether the token is one of these keywords or symbols, and not a string or a quoted name that reads the same. */
-export const isKey = (token: Token | undefined, ...keys: readonly string[]): boolean =>
+export const isKey = (token: SqlToken | undefined, ...keys: readonly string[]): boolean =>
   (token?.kind === 'word' || token?.kind === 'symbol') && keys.includes(token.value);
 
-export const nameOf = (token: Token | undefined): string | undefined =>
+export const identifierOf = (token: SqlToken | undefined): string | undefined =>
   token?.kind === 'word' || token?.kind === 'quoted' ? token.value : undefined;
 
 export const quoteString = (text: string): string => `'${text.replaceAll("'", "''")}'`;
@@ -86,9 +86,9 @@ function commentEnd(sql: string, at: number): number | undefined {
   }
 }
 
-function tokenAt(sql: string, at: number, lead: string): Token {
-  const token = (kind: Token['kind'], text: string, value = text): Token => ({ kind, text, lead, value });
-  const unfinished = (): Token => token('symbol', sql.slice(at));
+function tokenAt(sql: string, at: number, lead: string): SqlToken {
+  const token = (kind: SqlToken['kind'], text: string, value = text): SqlToken => ({ kind, text, lead, value });
+  const unfinished = (): SqlToken => token('symbol', sql.slice(at));
   if (sql.startsWith('/*', at)) return unfinished();
   const hasEscapes = /^e'$/i.test(sql.slice(at, at + 2));
   const open = at + Number(hasEscapes);

@@ -5,10 +5,10 @@ import { pipelineOf } from '../../query/scan/compiled.js';
 import type { WantedColumns } from '../../query/scan/row-columns.js';
 import { decodeBatches } from '../common/batches.js';
 import type { BatchesPage } from '../common/messages.js';
-import { appendTimes, attributes, hasRoomAfter, lines, setSeq, times, type PageRows } from './chunk.js';
+import { appendTimes, attributes, hasCapacityAfter, lines, setSeq, times, type PageRows } from './chunk.js';
 
 /** The candidates whose batch is currently in the thread's shared decompression buffer. */
-let roomOwner: Candidates | undefined;
+let bufferOwner: Candidates | undefined;
 
 export class BatchRows implements PageRows {
   readonly #wanted: WantedColumns;
@@ -27,7 +27,11 @@ export class BatchRows implements PageRows {
 
   fill(): number {
     let rows = 0;
-    for (let batch = this.#batches.at(-1); batch !== undefined && hasRoomAfter(rows); batch = this.#batches.at(-1)) {
+    for (
+      let batch = this.#batches.at(-1);
+      batch !== undefined && hasCapacityAfter(rows);
+      batch = this.#batches.at(-1)
+    ) {
       const from = rows;
       rows = this.#decode(batch, rows);
       appendTimes.fill(BigInt(batch.appendTimeMs) * 1000n, from, rows);
@@ -42,14 +46,14 @@ export class BatchRows implements PageRows {
   #decode(batch: Batch, first: number): number {
     const candidates = this.#candidates;
     const { reader } = candidates;
-    if (roomOwner !== candidates) candidates.open(batch);
-    roomOwner = candidates;
+    if (bufferOwner !== candidates) candidates.open(batch);
+    bufferOwner = candidates;
     const wanted = this.#wanted;
     let row = first;
-    for (; hasRoomAfter(row); row++) {
+    for (; hasCapacityAfter(row); row++) {
       if (!candidates.next()) {
         this.#batches.pop();
-        roomOwner = undefined;
+        bufferOwner = undefined;
         return row;
       }
       setSeq(row, reader.seq);

@@ -3,7 +3,7 @@ import { readSync, writeSync } from 'node:fs';
 import { deserialize } from 'node:v8';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { channelDescriptor, frameOf, lengthBytes } from '../common/messages.js';
-import type { Answer, Job, Outcome, Question, Questions } from '../common/messages.js';
+import type { Answer, Job, Outcome, Question, ChildRequests } from '../common/messages.js';
 
 /** An ordinary exit would wait for DuckDB's threads, which may wait for this one. */
 function die(): never {
@@ -28,12 +28,12 @@ export function send(message: Question | Outcome): void {
 export const nextJob = (): Job => receive() as Job;
 
 /** @throws LogboomError CANCELLED when the node refuses */
-export function ask<Type extends keyof Questions>(
+export function ask<Type extends keyof ChildRequests>(
   type: Type,
-  value: Parameters<Questions[Type]>[0],
-): ReturnType<Questions[Type]> {
+  value: Parameters<ChildRequests[Type]>[0],
+): ReturnType<ChildRequests[Type]> {
   send({ type, value } as Question);
-  const answer = receive() as Answer;
-  if ('isRefused' in answer) throw new LogboomError('CANCELLED', 'the node has refused');
-  return answer.value as ReturnType<Questions[Type]>;
+  const response = receive() as Answer;
+  if ('isRefused' in response) throw new LogboomError('CANCELLED', 'the node has refused');
+  return response.value as ReturnType<ChildRequests[Type]>;
 }

@@ -15,7 +15,7 @@ export const attributes = new AttributesColumn();
 
 const seqWords = new Uint32Array(seqs.buffer);
 
-export const hasRoomAfter = (rows: number): boolean =>
+export const hasCapacityAfter = (rows: number): boolean =>
   rows < chunkRows && lines.size + attributes.text.size < chunkTextBytes;
 
 export function setSeq(row: number, seq: number): void {

@@ -3,7 +3,7 @@ import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import { recordsIn } from '../../query/common/spans.js';
 import { textOf, type Attributes, type Lines, type RowColumns } from '../../query/scan/row-columns.js';
 import type { ColumnsPage } from '../common/messages.js';
-import { appendTimes, attributes, hasRoomAfter, lines, setSeq, times, type PageRows } from './chunk.js';
+import { appendTimes, attributes, hasCapacityAfter, lines, setSeq, times, type PageRows } from './chunk.js';
 
 const timeWords = new Int32Array(times.buffer);
 const appendTimeWords = new Int32Array(appendTimes.buffer);
@@ -37,7 +37,7 @@ export class ColumnRows implements PageRows {
     const numbers = this.#numbers;
     let row = 0;
     let next = this.#next;
-    for (; next < numbers.length && hasRoomAfter(row); next += 1) {
+    for (; next < numbers.length && hasCapacityAfter(row); next += 1) {
       const number = numbers[next] as number;
       if (number === 0) continue;
       setSeq(row, this.#fromSeq + next);

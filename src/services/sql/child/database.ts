@@ -7,10 +7,10 @@
 import { DuckDBInstance } from '@duckdb/node-api';
 import type { DuckDBConnection, DuckDBPreparedStatement, DuckDBTableFunction, DuckDBValue } from '@duckdb/node-api';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { invalidStatement, notAllowed, outOfMemory } from '../common/errors.js';
+import { invalidStatement, sqlNotAllowed, outOfMemory } from '../common/errors.js';
 import type { ChildOptions } from '../common/messages.js';
 import { databaseName } from '../common/sql.js';
-import { serialized, type Node } from '../syntax/tree.js';
+import { serialized, type SqlNode } from '../syntax/tree.js';
 
 /** The memory that Node.js, the library and the buffers of a scan use in addition to DuckDB's own. */
 const overheadBytes = 192 * 2 ** 20;
@@ -18,7 +18,7 @@ const overheadBytes = 192 * 2 ** 20;
 const messageLengthMax = 1500;
 
 interface Parsed {
-  readonly statements?: readonly { readonly node: Node }[];
+  readonly statements?: readonly { readonly node: SqlNode }[];
   readonly error_type?: string;
   readonly error_message?: string;
   readonly position?: string;
@@ -87,7 +87,7 @@ export class Database {
   }
 
   /** @throws LogboomError SQL_INVALID, SQL_NOT_ALLOWED */
-  async parse(text: string): Promise<Node> {
+  async parse(text: string): Promise<SqlNode> {
     const [row] = await this.rows('SELECT json_serialize_sql($1::VARCHAR)', [text]);
     const {
       statements,
@@ -96,7 +96,7 @@ export class Database {
       position,
     } = JSON.parse(String(row?.[0])) as Parsed;
     // Only a SELECT has a tree.
-    if (type === 'not implemented') throw notAllowed('This kind of statement is not allowed.');
+    if (type === 'not implemented') throw sqlNotAllowed('This kind of statement is not allowed.');
     if (statements === undefined)
       throw errorOf({ exception_type: 'Parser', exception_message: message, position }, text);
     const [first, second] = statements;
@@ -105,7 +105,7 @@ export class Database {
     return first.node;
   }
 
-  async textOf(root: Node): Promise<string> {
+  async textOf(root: SqlNode): Promise<string> {
     const [row] = await this.rows('SELECT json_deserialize_sql($1::JSON)', [serialized(root)]);
     return String(row?.[0]);
   }
@@ -131,7 +131,7 @@ export function explained(error: unknown, text: string | undefined, memoryBytes:
   if (json === undefined) return undefined;
   const parsed = JSON.parse(json) as DuckDbError;
   if (parsed.exception_type === 'Out of Memory') return outOfMemory(memoryBytes);
-  if (parsed.exception_type === 'Permission') return notAllowed('Files and extensions are not allowed.');
+  if (parsed.exception_type === 'Permission') return sqlNotAllowed('Files and extensions are not allowed.');
   return errorOf(parsed, text);
 }
 

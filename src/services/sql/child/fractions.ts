@@ -2,7 +2,7 @@
 import { DuckDBTypeId, quotedString } from '@duckdb/node-api';
 import { numericTypeOf } from '../postgres/scalars.js';
 import { withParametersReplaced } from '../syntax/parameters.js';
-import { nodesOf, plainCallOf, type Node } from '../syntax/tree.js';
+import { nodesOf, plainCallOf, type SqlNode } from '../syntax/tree.js';
 import type { Parameter, Statement } from '../common/sql.js';
 import type { Database } from './database.js';
 
@@ -21,13 +21,13 @@ export const isFraction = ({ value, type }: Parameter): boolean =>
 async function roundingOf(database: Database, text: string): Promise<(boolean | undefined)[]> {
   // An error is ignored here, because running the statement reports it.
   const prepared = await database.prepare(text).catch(() => undefined);
-  const answers = Array.from({ length: prepared?.parameterCount ?? 0 }, (_, index) => {
+  const results = Array.from({ length: prepared?.parameterCount ?? 0 }, (_, index) => {
     const name = DuckDBTypeId[prepared?.parameterTypeId(index + 1) ?? DuckDBTypeId.INVALID];
     return name === 'INVALID' || name === 'ANY' ? undefined : rounding.test(name);
   });
   // A statement with many parameters is prepared as many times, and each plan takes memory.
   prepared?.destroySync();
-  return answers;
+  return results;
 }
 
 /**
@@ -38,11 +38,11 @@ async function roundingOf(database: Database, text: string): Promise<(boolean | 
 export async function withExactFractions(
   database: Database,
   { text, parameters }: Statement,
-  root: Node,
+  root: SqlNode,
 ): Promise<string> {
-  const indexOf = (node: Node): number => Number(node.identifier) - 1;
-  const valueOf = (node: Node): Parameter['value'] => parameters[indexOf(node)]?.value ?? null;
-  const literalOf = (node: Node): string => {
+  const indexOf = (node: SqlNode): number => Number(node.identifier) - 1;
+  const valueOf = (node: SqlNode): Parameter['value'] => parameters[indexOf(node)]?.value ?? null;
+  const literalOf = (node: SqlNode): string => {
     const value = valueOf(node);
     return typeof value === 'string' ? quotedString(value) : 'NULL';
   };

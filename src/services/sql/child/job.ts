@@ -3,13 +3,13 @@ import { DuckDBTypeId, quotedIdentifier, quotedString } from '@duckdb/node-api';
 import type { DuckDBPreparedStatement, DuckDBType } from '@duckdb/node-api';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { oidType } from '../catalog/columns.js';
-import { tokenize } from '../catalog/tokens.js';
+import { tokenizeSql } from '../catalog/tokens.js';
 import { invalidStatement } from '../common/errors.js';
 import type { ChildOptions, Job, Outcome } from '../common/messages.js';
 import { tableColumns } from '../common/sql.js';
-import type { Description, Execution, Parameter, SessionFacts, Statement, TableName } from '../common/sql.js';
+import type { StatementDescription, Execution, Parameter, SessionFacts, Statement, TableName } from '../common/sql.js';
 import { respelled } from '../dialect/spelling.js';
-import { definitionsOf, isOfCatalog, needsTranslation, translated } from '../dialect/translate.js';
+import { catalogDefinitionsOf, isOfCatalog, needsTranslation, translated } from '../dialect/translate.js';
 import { encoderOf } from '../encoding/encoders.js';
 import { attributeNamesOf } from '../syntax/attributes.js';
 import { either, filterOf, unbounded } from '../syntax/bounds.js';
@@ -18,7 +18,7 @@ import { isShowTables, requireReadOnly } from '../syntax/guard.js';
 import { withParameterTypes, withPlainSpaces } from '../syntax/parameters.js';
 import { boundsOfTables, hasPlainLimit } from '../syntax/pushdown.js';
 import { tablesOf, type TableUse } from '../syntax/tables.js';
-import { nodesOf, type Node } from '../syntax/tree.js';
+import { nodesOf, type SqlNode } from '../syntax/tree.js';
 import { ask } from './channel.js';
 import { explained, type Database } from './database.js';
 import { isFraction, withExactFractions } from './fractions.js';
@@ -63,7 +63,7 @@ class Run {
   readonly #session: SessionFacts | undefined;
   /** The types of parameters by their numbers, for those that DuckDB leaves open, as in `seq / $1`. */
   readonly #wanted = new Map<number, string>();
-  #root: Node = {};
+  #root: SqlNode = {};
   #isOnCatalog = false;
   #uses: readonly TableUse[] = [];
   /** For each of `#uses`, the node's number of the table. */
@@ -80,7 +80,7 @@ class Run {
   /** Checks the statement, and makes a view for each table that it names. */
   async plan(): Promise<void> {
     const [database, parameters, session] = [this.#database, this.#parameters, this.#session];
-    const tokens = session === undefined ? [] : tokenize(this.text);
+    const tokens = session === undefined ? [] : tokenizeSql(this.text);
     const isOfPostgres = session !== undefined && needsTranslation(tokens, session.settings.get('dialect'));
     if (isOfPostgres) this.text = respelled(tokens);
     this.#root = await database.parse(this.text);
@@ -95,10 +95,10 @@ class Run {
       await this.#replace(await database.textOf(root));
     }
     requireReadOnly(this.#root);
-    const isProvided = (table: Node): boolean => isOfPostgres && isOfCatalog(table);
+    const isProvided = (table: SqlNode): boolean => isOfPostgres && isOfCatalog(table);
     this.#uses = tablesOf(this.#root, isProvided);
     this.#isOnCatalog = isOfPostgres && nodesOf(this.#root).some(isOfCatalog);
-    const definitions = isOfPostgres ? definitionsOf(this.#root, session, () => ask('list', undefined)) : [];
+    const definitions = isOfPostgres ? catalogDefinitionsOf(this.#root, session, () => ask('list', undefined)) : [];
     const scan = scanFunction(
       (table) => this.#pushdowns[table],
       (error) => (this.scanFailure ??= error),
@@ -120,12 +120,12 @@ class Run {
   }
 
   /** Returns a tree in which the parameters' byte offsets are correct. */
-  async #placed(): Promise<Node> {
+  async #placed(): Promise<SqlNode> {
     const plain = this.#parameters.length === 0 ? this.text : withPlainSpaces(this.text);
     return plain === this.text ? this.#root : this.#database.parse(plain);
   }
 
-  async describe(): Promise<Description> {
+  async describe(): Promise<StatementDescription> {
     const prepared = await this.#database.prepare(this.text);
     const isKnown = (id: DuckDBTypeId): boolean => id !== DuckDBTypeId.INVALID && id !== DuckDBTypeId.ANY;
     const parameterTypes = Array.from({ length: prepared.parameterCount }, (_, index) =>
@@ -218,8 +218,8 @@ class Run {
   }
 
   /** Evaluates constants in the statement's transaction, so that `now()` has the same value in both. */
-  async #evaluate(nodes: readonly Node[]): Promise<Map<Node, Constant>> {
-    const constants = new Map<Node, Constant>();
+  async #evaluate(nodes: readonly SqlNode[]): Promise<Map<SqlNode, Constant>> {
+    const constants = new Map<SqlNode, Constant>();
     if (nodes.length === 0) return constants;
     const database = this.#database;
     const names = nodes.map((_, index) => `c${index}`);

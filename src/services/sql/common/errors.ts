@@ -1,7 +1,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { limitExceeded } from '../../query/common/errors.js';
 
-export const notAllowed = (what: string): LogboomError =>
+export const sqlNotAllowed = (what: string): LogboomError =>
   new LogboomError('SQL_NOT_ALLOWED', `${what} SQL only reads topics: use SELECT, DESCRIBE, SUMMARIZE or SHOW TABLES.`);
 
 /** @param errorClass one of DuckDB's error classes */

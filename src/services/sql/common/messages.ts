@@ -8,7 +8,7 @@ import type { WatchOptions } from '../../../lib/platform/watched-child.js';
 import type { SqlColumn } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import type { SeqRange, TimeRange } from '../../query/common/records.js';
 import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
-import type { Description, Execution, Statement, TableName } from './sql.js';
+import type { StatementDescription, Execution, Statement, TableName } from './sql.js';
 
 /** The channel avoids standard output, to which a native library may print. */
 export const channelDescriptor = 3;
@@ -55,7 +55,7 @@ export interface ScanRequest {
   readonly mayEndEarly: boolean;
 }
 
-export interface Questions {
+export interface ChildRequests {
   /** Returns the number of the table that each name stands for. */
   resolve(names: readonly TableName[]): number[];
   list(nothing: undefined): TableName[];
@@ -68,14 +68,14 @@ export interface Questions {
 }
 
 export type Question = {
-  [Type in keyof Questions]: { readonly type: Type; readonly value: Parameters<Questions[Type]>[0] };
-}[keyof Questions];
+  [Type in keyof ChildRequests]: { readonly type: Type; readonly value: Parameters<ChildRequests[Type]>[0] };
+}[keyof ChildRequests];
 
 /** The node keeps the cause of a refusal, and reports it when the child has given up. */
 export type Answer = { readonly value: unknown } | { readonly isRefused: true };
 
 export type Outcome = { readonly isReusable: boolean } & (
-  | { readonly type: 'described'; readonly description: Description }
+  | { readonly type: 'described'; readonly description: StatementDescription }
   | { readonly type: 'executed'; readonly rows: number }
   | { readonly type: 'failed'; readonly reason: Reason; readonly message: string; readonly facts: ErrorFacts }
 );

@@ -58,7 +58,7 @@ export interface CopyOptions {
 }
 
 /** How the child process encodes rows: see encoding/encoders.ts. */
-export type Encoding =
+export type RowEncoding =
   | { readonly kind: 'rows' | 'json' }
   | { readonly kind: 'csv'; readonly isSpreadsheetSafe: boolean }
   /** `binary` has no entry (all are text), one for all columns, or one for each. */
@@ -66,13 +66,13 @@ export type Encoding =
   | { readonly kind: 'copy'; readonly options: CopyOptions };
 
 export interface Execution extends Statement {
-  readonly encoding: Encoding;
+  readonly encoding: RowEncoding;
   readonly noPushdown?: boolean;
   /** This field has the same meaning as in ExecuteSqlRequest. */
   readonly allowPartial?: boolean;
 }
 
-export interface Description {
+export interface StatementDescription {
   /** An entry is undefined if the statement does not determine that type. */
   readonly parameterTypes: readonly (string | undefined)[];
   readonly columns: readonly SqlColumn[];
@@ -95,7 +95,7 @@ export interface Sql {
    * Describes a statement without reading records. Only the types of the parameters are used, and some parameters may
    * be missing.
    */
-  describe(statement: Statement, context: RequestContext): Promise<Description>;
+  describe(statement: Statement, context: RequestContext): Promise<StatementDescription>;
   /**
    * The statement starts at the first `next`, and produces rows as they are consumed. Leaving the loop ends it. Until
    * then it holds a slot of `sql.concurrent`, and `sql.timeoutMs` runs.

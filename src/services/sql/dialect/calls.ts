@@ -1,16 +1,26 @@
 /** Calls and operators whose translation depends on their operands. */
 import { each } from '../catalog/functions.js';
-import { folded, type Node } from '../syntax/tree.js';
+import { folded, type SqlNode } from '../syntax/tree.js';
 import { coerced, printed, withLetters } from './casts.js';
 import { containment, jsonField, jsonPath } from './json.js';
-import { arrayOf, commonKind, elementOf, isArray, isWhole, kindOf, kindOfCall, withKind, type Kind } from './kinds.js';
+import {
+  arrayOf,
+  commonKind,
+  elementOf,
+  isArray,
+  isWhole,
+  kindOf,
+  kindOfCall,
+  withKind,
+  type SqlKind,
+} from './kinds.js';
 import { functions, setFunctions } from './macros.js';
 import {
   call,
   cast,
   converted,
   integer,
-  integerOf,
+  integerLiteralOf,
   knownText,
   macro,
   operandsOf,
@@ -19,16 +29,16 @@ import {
   withOperands,
 } from './nodes.js';
 import { groupCountOf, parsingFormatOf, regexpOfSimilar, timeFormatOf } from './patterns.js';
-import { extracting, flagged, grouped, regexp, requireFlags, separator } from './regexp-operands.js';
+import { extracting, flagged, captureOperands, regexp, requireFlags, separator } from './regexp-operands.js';
 import { jsonOperators, writtenMark } from './spelling.js';
 
 /** A rule returns undefined to leave the call unchanged. `operands` holds all operands, including `first` and `second`. */
-type Rule = (first: Node, second: Node, operands: readonly Node[], node: Node) => Node | undefined;
+type Rule = (first: SqlNode, second: SqlNode, operands: readonly SqlNode[], node: SqlNode) => SqlNode | undefined;
 
-const isText = (node: Node): boolean => kindOf(node) === 'text' || kindOf(node) === 'literal';
-const negation = (node: Node): Node => ({ class: 'OPERATOR', type: 'OPERATOR_NOT', children: [node] });
+const isText = (node: SqlNode): boolean => kindOf(node) === 'text' || kindOf(node) === 'literal';
+const negation = (node: SqlNode): SqlNode => ({ class: 'OPERATOR', type: 'OPERATOR_NOT', children: [node] });
 
-export const renamedCall = (node: Node, name: string): Node => ({
+export const renamedCall = (node: SqlNode, name: string): SqlNode => ({
   ...node,
   function_name: name,
   qualified_name: { path: [name] },
@@ -48,10 +58,15 @@ const substring: Rule = (text, start, [, , length]) => {
     isText(start) &&
     !/^\s*-?\d+\s*$/.test((start.class === 'PARAMETER' && knownText(start)) || '')
   ) {
-    return macro('regexp_group', ...grouped(text, start), integer(Math.min(1, groupCountOf(knownText(start) ?? ''))));
+    return macro(
+      'regexp_group',
+      ...captureOperands(text, start),
+      integer(Math.min(1, groupCountOf(knownText(start) ?? ''))),
+    );
   }
-  if ((integerOf(start) ?? 0) > 0 && (length === undefined || (integerOf(length) ?? -1) >= 0)) return undefined;
-  const whole = (node: Node): Node => (kindOf(node) === 'literal' ? cast(node, 'INTEGER') : node);
+  if ((integerLiteralOf(start) ?? 0) > 0 && (length === undefined || (integerLiteralOf(length) ?? -1) >= 0))
+    return undefined;
+  const whole = (node: SqlNode): SqlNode => (kindOf(node) === 'literal' ? cast(node, 'INTEGER') : node);
   return length
     ? macro('substring_for', text, whole(start), whole(length))
     : macro('substring_from', text, whole(start));
@@ -59,7 +74,7 @@ const substring: Rule = (text, start, [, , length]) => {
 
 const round: Rule = (value, digits, operands) => {
   if (operands.length === 1) return kindOf(value) === 'float' ? call('round_even', value, integer(0)) : undefined;
-  const scale = integerOf(digits) ?? -1;
+  const scale = integerLiteralOf(digits) ?? -1;
   if (kindOf(value) === 'float' || kindOf(value) === 'unknown' || scale < 0 || scale > 18) return undefined;
   return cast(cast(value, 'VARCHAR'), 'DECIMAL', 38, scale);
 };
@@ -68,7 +83,7 @@ const secondParts = new Map(
   Object.entries({ ...each('second seconds sec secs s', '0.000001'), ...each('millisecond milliseconds ms', '0.001') }),
 );
 
-function partOf(node: Node): string {
+function partOf(node: SqlNode): string {
   const part = knownText(node);
   if (part === undefined)
     throw unsupported('A part of a time that is computed', 'Write it as a string or a parameter.');
@@ -108,7 +123,7 @@ const format: Rule = (template, _, [, ...values]) => {
 };
 
 /** Prints a value as a result column shows it. A cast to text would spell a boolean out. */
-const shown = (node: Node): Node => (kindOf(node) === 'boolean' ? macro('boolean_letter', node) : printed(node));
+const shown = (node: SqlNode): SqlNode => (kindOf(node) === 'boolean' ? macro('boolean_letter', node) : printed(node));
 
 const concatenation: Rule = (left, right, operands, node) => {
   const kind = operands.map(kindOf).find(isArray);
@@ -118,7 +133,7 @@ const concatenation: Rule = (left, right, operands, node) => {
       operands.some((each) => kindOf(each) === 'bytea') && !operands.some((each) => kindOf(each) === 'text');
     return withOperands(node, ...operands.map((each) => (isBytes ? coerced(each, 'bytea') : printed(each))));
   }
-  const list = (each: Node): Node =>
+  const list = (each: SqlNode): SqlNode =>
     isArray(kindOf(each)) || ['literal', 'unknown'].includes(kindOf(each))
       ? coerced(each, kind)
       : call('list_value', each);
@@ -131,7 +146,7 @@ const alike: Rule = (_, __, operands, node) => {
 };
 
 /** Beside a constant, DuckDB cannot choose the type of a parameter. A fraction beside an integer is left to child/fractions.ts. */
-function typedBeside(node: Node, other: Node): Node {
+function typedBeside(node: SqlNode, other: SqlNode): SqlNode {
   if (node.class !== 'PARAMETER' || kindOf(node) !== 'literal' || other.class !== 'CONSTANT') return node;
   const text = knownText(node) ?? '0';
   if (isWhole(kindOf(other)) && /^-?\d{1,18}$/.test(text)) return withKind(cast(node, 'BIGINT'), 'bigint');
@@ -156,13 +171,13 @@ const arithmetic: Rule = (left, right, given, node) => {
 };
 
 /** PostgreSQL sorts the values to find the distinct ones, and queries rely on that. */
-function sortedIfDistinct(node: Node): Node {
+function sortedIfDistinct(node: SqlNode): SqlNode {
   if (node.distinct !== true || node.class !== 'FUNCTION' || (node.order_bys?.orders?.length ?? 0) > 0) return node;
   const order = { type: 'ASCENDING', null_order: 'NULLS_LAST', expression: operandsOf(node)[0] ?? {} };
   return { ...node, order_bys: { type: 'ORDER_MODIFIER', orders: [order] } };
 }
 
-const inJson = (node: Node): Node => (kindOf(node) === 'timestamp' ? macro('time_json', node) : node);
+const inJson = (node: SqlNode): SqlNode => (kindOf(node) === 'timestamp' ? macro('time_json', node) : node);
 
 const rules = new Map(
   Object.entries<Rule>({
@@ -228,7 +243,7 @@ const rules = new Map(
     regexp_match: (text, pattern, [, , flags]) => {
       const count = groupCountOf(knownText(pattern) ?? '');
       const groups = count === 0 ? [0] : Array.from({ length: count }, (_, index) => index + 1);
-      return macro('regexp_groups', ...grouped(text, pattern, flags), ...groups.map(integer));
+      return macro('regexp_groups', ...captureOperands(text, pattern, flags), ...groups.map(integer));
     },
     regexp_replace: (text, pattern, [, , replacement = {}, ...flags], node) => {
       requireFlags(flags[0], /^[gic]*$/);
@@ -299,11 +314,11 @@ const rules = new Map(
   }),
 );
 
-const parsedTime = (text: Node, pattern: Node): Node =>
+const parsedTime = (text: SqlNode, pattern: SqlNode): SqlNode =>
   call('strptime', text, converted(pattern, 'A format', parsingFormatOf));
 
 /** PostgreSQL counts an offset westward, and takes an abbreviation such as CET for one without summer time. */
-function requireZone(zone: Node): Node {
+function requireZone(zone: SqlNode): SqlNode {
   const name = knownText(zone);
   if (typeof name !== 'string' || /^(utc|gmt|z)$|\/|^[a-z-]{5,}$/i.test(name)) return zone;
   throw unsupported(
@@ -313,7 +328,7 @@ function requireZone(zone: Node): Node {
 }
 
 /** Restores a JSON operator that spelling.ts disguised for the parser. */
-function writtenCall(node: Node): Node {
+function writtenCall(node: SqlNode): SqlNode {
   const [left, right = {}] = operandsOf(node);
   const [json, marker] = node.function_name === '->>' && left?.function_name === '->>' ? operandsOf(left) : [];
   const operator = marker?.column_names?.[0] ?? '';
@@ -325,7 +340,7 @@ function writtenCall(node: Node): Node {
 export const isSetFunction = (name: string): boolean => Object.hasOwn(setFunctions, name);
 
 /** Translates a call. A set-returning function becomes one that returns a list. */
-export function translateCallAsList(given: Node): Node {
+export function translateCallAsList(given: SqlNode): SqlNode {
   const node = writtenCall(given);
   const name = folded(node.function_name ?? '');
   const operands = operandsOf(node);
@@ -345,7 +360,7 @@ export function translateCallAsList(given: Node): Node {
 }
 
 /** DuckDB keeps the scale of a decimal, and so cuts the interpolated value. */
-function continuousPercentile(node: Node, kind: Kind): Node {
+function continuousPercentile(node: SqlNode, kind: SqlKind): SqlNode {
   const orders = (node.order_bys?.orders ?? []).map(({ expression = {}, ...order }) => ({
     ...order,
     expression: kindOf(expression) === 'numeric' ? cast(expression, 'DOUBLE') : expression,
@@ -354,7 +369,7 @@ function continuousPercentile(node: Node, kind: Kind): Node {
   return withKind({ ...node, order_bys: { ...node.order_bys, orders } }, result);
 }
 
-export function translateCall(node: Node): Node {
+export function translateCall(node: SqlNode): SqlNode {
   const result = translateCallAsList(node);
   const isSet = isSetFunction(folded(node.function_name ?? ''));
   return isSet ? withKind(call('unnest', result), elementOf(kindOf(result))) : result;

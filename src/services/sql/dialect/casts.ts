@@ -1,9 +1,9 @@
 /** Casts, written or implied, with PostgreSQL's results. */
 import { invalidStatement } from '../common/errors.js';
-import { arrayElementsOf, listText } from '../postgres/arrays.js';
-import { folded, type Node } from '../syntax/tree.js';
-import { arrayOf, elementOf, isArray, isWhole, kindOf, kindOfType, withKind, type Kind } from './kinds.js';
-import { call, cast, converted, integer, integerOf, knownText, macro, typeNode, unsupported } from './nodes.js';
+import { arrayElementsOf, duckdbListText } from '../postgres/arrays.js';
+import { folded, type SqlNode } from '../syntax/tree.js';
+import { arrayOf, elementOf, isArray, isWhole, kindOf, kindOfType, withKind, type SqlKind } from './kinds.js';
+import { call, cast, converted, integer, integerLiteralOf, knownText, macro, typeNode, unsupported } from './nodes.js';
 
 /**
  * A `numeric` without a scale has as many digits as it needs, and DuckDB's has three. Two decimals of this scale can
@@ -21,21 +21,21 @@ const objectTypes = new Map([
   ['regproc', ['pg_regproc_name', 'pg_regproc_name']],
 ] as const);
 
-const texts: Partial<Record<Kind, string>> = {
+const texts: Partial<Record<SqlKind, string>> = {
   float: 'float_text',
   numeric: 'numeric_text',
   interval: 'interval_text',
   bytea: 'bytea_text',
 };
 
-const numberTypes: Partial<Record<Kind, string>> = {
+const numberTypes: Partial<Record<SqlKind, string>> = {
   integer: 'INTEGER',
   bigint: 'BIGINT',
   numeric: 'DECIMAL',
   float: 'DOUBLE',
 };
 
-const duckdbTypes: Partial<Record<Kind, string>> = {
+const duckdbTypes: Partial<Record<SqlKind, string>> = {
   ...numberTypes,
   numeric: 'DOUBLE',
   boolean: 'BOOLEAN',
@@ -45,14 +45,15 @@ const duckdbTypes: Partial<Record<Kind, string>> = {
 };
 
 /** Converts a value to text as PostgreSQL prints it, where DuckDB would print it in another way. */
-export function printed(node: Node): Node {
+export function printed(node: SqlNode): SqlNode {
   const kind = kindOf(node);
   const name = isArray(kind) ? 'array_text' : texts[kind];
   return name === undefined ? node : withKind(macro(name, withLetters(node)), 'text');
 }
 
 /** PostgreSQL prints the booleans of an array as letters. */
-export const withLetters = (node: Node): Node => (kindOf(node) === 'boolean[]' ? macro('boolean_letters', node) : node);
+export const withLetters = (node: SqlNode): SqlNode =>
+  kindOf(node) === 'boolean[]' ? macro('boolean_letters', node) : node;
 
 /** PostgreSQL counts the offset in `UTC+2` westward, and takes an abbreviation such as CET for one without summer time. */
 function requirePlainZone(text: string | null | undefined): void {
@@ -64,13 +65,13 @@ function requirePlainZone(text: string | null | undefined): void {
     );
 }
 
-function listOf(text: string, element: Kind): string {
+function listOf(text: string, element: SqlKind): string {
   // This is DuckDB's own list notation, which no array of PostgreSQL has.
   if (/^\s*\[[^=]*$/.test(text)) return text;
   const items = text.trim().startsWith('{') ? arrayElementsOf(text) : undefined;
   if (items === undefined) throw unsupported(`The array ${JSON.stringify(text.slice(0, 100))}`, 'Write ARRAY[...].');
   if (isWhole(element)) items.forEach(requireWhole);
-  return listText(items);
+  return duckdbListText(items);
 }
 
 function requireWhole(text: string | null | undefined): void {
@@ -79,7 +80,7 @@ function requireWhole(text: string | null | undefined): void {
 }
 
 /** Coerces a string literal or an untyped parameter to `kind`. Other nodes are unchanged. */
-export function coerced(node: Node, kind: Kind): Node {
+export function coerced(node: SqlNode, kind: SqlKind): SqlNode {
   if (kindOf(node) !== 'literal') return node;
   const text = node.class === 'CONSTANT' ? knownText(node) : undefined;
   if (isWhole(kind)) requireWhole(text);
@@ -92,13 +93,13 @@ export function coerced(node: Node, kind: Kind): Node {
   return { ...withKind(cast(list, `${duckdbTypes[element] ?? 'VARCHAR'}[]`), kind), written: () => node };
 }
 
-const toBytes = (node: Node): Node =>
+const toBytes = (node: SqlNode): SqlNode =>
   cast(
     converted(node, 'A bytea', (text) => (/^\\x[\da-f]*$/i.test(text) ? text.slice(2).replace(/../g, '\\x$&') : text)),
     'BLOB',
   );
 
-function toNumeric(child: Node): Node {
+function toNumeric(child: SqlNode): SqlNode {
   const kind = kindOf(child);
   if (kind === 'numeric' || kind === 'float') return withKind(child, 'numeric');
   const digits = /^\s*[+-]?\d*(?:\.(\d{0,30}))?\s*$/.exec((child.class === 'CONSTANT' && knownText(child)) || 'other');
@@ -106,7 +107,7 @@ function toNumeric(child: Node): Node {
   return withKind(cast(child, 'DECIMAL', 38, scale), 'numeric');
 }
 
-function toWhole(child: Node, isTry: boolean): Node {
+function toWhole(child: SqlNode, isTry: boolean): SqlNode {
   const kind = kindOf(child);
   // A double that stands for a `numeric` would be rounded to even.
   if (kind === 'numeric') return macro('whole_of_numeric', child);
@@ -115,14 +116,14 @@ function toWhole(child: Node, isTry: boolean): Node {
 }
 
 /** An OID that came from a name is shown as the name again, and the other way round. */
-function toObject(child: Node, [toOid, toName]: readonly [string, string]): Node {
+function toObject(child: SqlNode, [toOid, toName]: readonly [string, string]): SqlNode {
   const isName = ['literal', 'text'].includes(kindOf(child));
   const node = macro(isName ? toOid : toName, child);
   const [oid, name] = isName ? [node, macro(toName, node)] : [child, node];
   return { ...withKind(node, isName && toOid !== toName ? 'integer' : 'text'), object: () => ({ oid, name }) };
 }
 
-function toArray(node: Node, child: Node, element: Node): Node {
+function toArray(node: SqlNode, child: SqlNode, element: SqlNode): SqlNode {
   const name = folded(element.type_name ?? '');
   const kind = arrayOf(kindOfType(name));
   const isBare = name === 'decimal' && element.children?.length === 0;
@@ -135,7 +136,7 @@ function toArray(node: Node, child: Node, element: Node): Node {
   );
 }
 
-export function translateCast(node: Node): Node {
+export function translateCast(node: SqlNode): SqlNode {
   const { child = {}, type_expr: type = {} } = node;
   const name = folded(type.type_name ?? '');
   const [modifier] = type.children ?? [];
@@ -146,7 +147,7 @@ export function translateCast(node: Node): Node {
   if (to === 'timestamp') requirePlainZone(knownText(child));
   if (name === 'list' && modifier !== undefined) return toArray(node, child, modifier);
   const replacement = renamed.get(name);
-  const of = (operand: Node): Node =>
+  const of = (operand: SqlNode): SqlNode =>
     withKind({ ...node, child: operand, type_expr: replacement ? typeNode(replacement) : type }, to);
   switch (to) {
     case 'integer':
@@ -159,7 +160,7 @@ export function translateCast(node: Node): Node {
       return of(from === 'float' || from === 'numeric' ? cast(child, 'VARCHAR') : child);
     case 'text': {
       const text = of(child.object?.().name ?? printed(child));
-      const length = integerOf(modifier);
+      const length = integerLiteralOf(modifier);
       return length === undefined ? text : withKind(call('left', text, integer(length)), to);
     }
     case 'bytea':

@@ -3,7 +3,7 @@
  * would change the result that it has always had: `count_if(failed) / count(*)` would be 0. No sign of DuckDB may occur
  * in valid PostgreSQL.
  */
-import type { Token } from '../catalog/tokens.js';
+import type { SqlToken } from '../catalog/tokens.js';
 
 const anyOf = (patterns: string): string => `(?:${patterns.trim().split(/\s+/).join('|')})`;
 
@@ -46,9 +46,9 @@ const signsOfPostgres = new RegExp(
     regexp_(?:like|count|match) jsonb_\w+ json_(?:agg|build_\w+|object_keys|array_elements\w*|each_text|typeof)`)} \(`,
 );
 
-const placeholders: Partial<Record<Token['kind'], string>> = { string: "'", quoted: '"', number: '0' };
+const placeholders: Partial<Record<SqlToken['kind'], string>> = { string: "'", quoted: '"', number: '0' };
 
-export function isWrittenForDuckdb(tokens: readonly Token[]): boolean {
+export function isWrittenForDuckdb(tokens: readonly SqlToken[]): boolean {
   const outline = ` ${tokens.map(({ kind, value }) => `${placeholders[kind] ?? value} `).join('')}`;
   // In PostgreSQL text has no fields, but the statement may give that name to a JSON value.
   const readsFieldOfText = outline.includes(' line - > > ') && !/ as line | json /.test(outline);

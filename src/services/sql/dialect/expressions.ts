@@ -1,36 +1,36 @@
 /** Translates one expression whose operands are translated already. */
 import { translateCall } from './calls.js';
 import { coerced, translateCast } from './casts.js';
-import { arrayOf, commonKind, elementOf, isArray, kindOf, settled, withKind, type Kind } from './kinds.js';
-import { call, cast, integerOf, macro, operandsOf, string, unsupported, withOperands } from './nodes.js';
-import type { Node } from '../syntax/tree.js';
+import { arrayOf, commonKind, elementOf, isArray, kindOf, settled, withKind, type SqlKind } from './kinds.js';
+import { call, cast, integerLiteralOf, macro, operandsOf, string, unsupported, withOperands } from './nodes.js';
+import type { SqlNode } from '../syntax/tree.js';
 
-function kindOfConstant({ literal }: Node): Kind {
+function kindOfConstant({ literal }: SqlNode): SqlKind {
   if (literal?.kind === 'INTEGER') return Math.abs(Number(literal.text)) < 2 ** 31 ? 'integer' : 'bigint';
   return ({ NUMERIC: 'numeric', STRING: 'literal', BOOLEAN: 'boolean' } as const)[literal?.kind ?? ''] ?? 'unknown';
 }
 
 /** DuckDB takes `1e9` for a double. */
-function constant(node: Node): Node {
+function constant(node: SqlNode): SqlNode {
   const { kind, text = '' } = node.literal ?? {};
   const isWholePower = kind === 'NUMERIC' && /^-?\d+e\+?\d+$/i.test(text) && Number.isSafeInteger(Number(text));
   return withKind(isWholePower ? cast(node, 'DECIMAL', 38, 0) : node, kindOfConstant(node));
 }
 
-const isProcedure = (node: Node): boolean =>
+const isProcedure = (node: SqlNode): boolean =>
   kindOf(node) === 'text' &&
   /^typ(input|output|receive|send|modin|modout|analyze)$/.test(node.column_names?.at(-1) ?? '');
 
 /** DuckDB would compare the texts, in which 9 comes after 10. */
-export function requireOrdered(node: Node): void {
+export function requireOrdered(node: SqlNode): void {
   if (kindOf(node) === 'json') throw unsupported('An order of JSON values', 'Take the value with ->> and cast it.');
 }
 
 /** Converts operands to the form in which they are compared. */
-function comparable(operands: readonly Node[], type = ''): Node[] {
+function comparable(operands: readonly SqlNode[], type = ''): SqlNode[] {
   const [first = {}, second] = operands;
   // The catalog has the names of a type's functions as text, and drivers compare them with OID 0, which means none.
-  if (operands.length === 2 && isProcedure(first) && integerOf(second) === 0)
+  if (operands.length === 2 && isProcedure(first) && integerLiteralOf(second) === 0)
     return [call('ifnull', first, string('-')), string('-')];
   const kind = commonKind(operands.map(kindOf));
   if (kind !== 'json') return operands.map((each) => coerced(each, kind));
@@ -39,7 +39,7 @@ function comparable(operands: readonly Node[], type = ''): Node[] {
   return operands.map((each) => (kindOf(each) === 'text' ? each : call('json_normalize', each)));
 }
 
-function subquery(node: Node): Node {
+function subquery(node: SqlNode): SqlNode {
   const query = node.subquery?.node ?? {};
   const [first = {}] = query.select_list ?? [];
   if (node.subquery_type === 'SCALAR') return withKind(node, settled(kindOf(first)));
@@ -50,7 +50,7 @@ function subquery(node: Node): Node {
   return withKind({ ...node, subquery: { ...node.subquery, node: { ...query, select_list: [typed] } } }, 'boolean');
 }
 
-function operator(node: Node): Node {
+function operator(node: SqlNode): SqlNode {
   const children = node.children ?? [];
   const [first = {}, ...others] = children;
   const common = commonKind(children.map(kindOf));
@@ -68,7 +68,7 @@ function operator(node: Node): Node {
       if (!isArray(kindOf(first))) return node;
       // DuckDB counts a negative index from the end.
       const indexes = others.map((each) =>
-        (integerOf(each) ?? -1) >= 0 || each.function_name === 'list_value' ? each : macro('subscript', each),
+        (integerLiteralOf(each) ?? -1) >= 0 || each.function_name === 'list_value' ? each : macro('subscript', each),
       );
       const kind = node.type === 'ARRAY_SLICE' ? kindOf(first) : elementOf(kindOf(first));
       return withKind({ ...node, children: [first, ...indexes] }, kind);
@@ -84,7 +84,7 @@ function operator(node: Node): Node {
 export const setOfMatches = (): Error =>
   unsupported('regexp_matches as a value', 'Use regexp_match for the groups, or ~ for a condition.');
 
-export function translateExpression(node: Node): Node {
+export function translateExpression(node: SqlNode): SqlNode {
   switch (node.class ?? '') {
     case 'CONSTANT':
       return constant(node);

@@ -1,7 +1,7 @@
 /** The operators of JSON. */
 import { kindOf } from './kinds.js';
 import { call, converted, knownText, macro, string, unsupported, withOperands } from './nodes.js';
-import type { Node } from '../syntax/tree.js';
+import type { SqlNode } from '../syntax/tree.js';
 
 /** DuckDB's paths `$.a` and `$[0]` stay paths. Its other notations would hide keys such as `$id`, `/health` or `*`. */
 const isMisread = (key: string): boolean => /^(\$(?![.[]|$)|\/|\*$|$)/.test(key);
@@ -10,19 +10,19 @@ const pathOf = (keys: readonly string[]): string =>
 const pointerOf = (key: string): string => `/${key.replaceAll('~', '~0').replaceAll('/', '~1')}`;
 
 /** Translates `->` and `->>`. */
-export function jsonField(node: Node, json: Node, key: Node): Node {
+export function jsonField(node: SqlNode, json: SqlNode, key: SqlNode): SqlNode {
   const path = isMisread(knownText(key) ?? 'plain') ? converted(key, 'A key', pointerOf) : key;
   return node.function_name === '->' ? call('json_extract', json, path) : withOperands(node, json, path);
 }
 
 /** Returns undefined for a call with one of DuckDB's paths. */
-export const jsonPath = (operator: string, json: Node, keys: readonly Node[]): Node | undefined =>
+export const jsonPath = (operator: string, json: SqlNode, keys: readonly SqlNode[]): SqlNode | undefined =>
   keys.length === 1 && /^\$[.[]/.test(knownText(keys[0]) ?? '')
     ? undefined
     : macro(operator, json, call('list_value', ...keys));
 
 /** Returns the query for `jsonb_each` and its relatives. DuckDB's own `json_each` stays as it is. */
-export function pairsOf(json: Node, asText: boolean): Node {
+export function jsonEachQuery(json: SqlNode, asText: boolean): SqlNode {
   const values = call(asText ? 'json_extract_string' : 'json_extract', json, string('$.*'));
   return {
     type: 'SELECT_NODE',
@@ -56,7 +56,7 @@ function parsed(text: string): unknown {
 }
 
 /** Translates `@>`. DuckDB's `json_contains` does not fit, because it matches at every depth. */
-export function containment(json: Node, wanted: Node): Node {
+export function containment(json: SqlNode, wanted: SqlNode): SqlNode {
   const source = wanted.class === 'CAST' && kindOf(wanted) === 'json' ? (wanted.child ?? {}) : wanted;
   const text = knownText(source.class === 'CAST' ? source.child : source);
   const leaves = text === null ? ['$', ''] : leavesOf(parsed(text ?? ''), []);

@@ -3,7 +3,7 @@
  * its sum of bigints is an integer and its average a double, and both are `numeric` in PostgreSQL.
  */
 import { each } from '../catalog/functions.js';
-import { folded, type Node } from '../syntax/tree.js';
+import { folded, type SqlNode } from '../syntax/tree.js';
 
 type Scalar =
   | 'integer'
@@ -21,61 +21,61 @@ type Scalar =
   | 'literal'
   | 'unknown';
 
-export type Kind = Scalar | `${Scalar}[]`;
+export type SqlKind = Scalar | `${Scalar}[]`;
 
-export const kindOf = (node: Node | undefined): Kind => (node?.inferred as Kind | undefined) ?? 'unknown';
-export const withKind = (node: Node, kind: Kind): Node => ({ ...node, inferred: kind });
+export const kindOf = (node: SqlNode | undefined): SqlKind => (node?.inferred as SqlKind | undefined) ?? 'unknown';
+export const withKind = (node: SqlNode, kind: SqlKind): SqlNode => ({ ...node, inferred: kind });
 
-export const isArray = (kind: Kind): boolean => kind.endsWith('[]');
-export const isWhole = (kind: Kind): boolean => kind === 'integer' || kind === 'bigint';
-export const elementOf = (kind: Kind): Kind => (isArray(kind) ? (kind.slice(0, -2) as Scalar) : 'unknown');
-export const arrayOf = (kind: Kind): Kind =>
+export const isArray = (kind: SqlKind): boolean => kind.endsWith('[]');
+export const isWhole = (kind: SqlKind): boolean => kind === 'integer' || kind === 'bigint';
+export const elementOf = (kind: SqlKind): SqlKind => (isArray(kind) ? (kind.slice(0, -2) as Scalar) : 'unknown');
+export const arrayOf = (kind: SqlKind): SqlKind =>
   isArray(kind) ? 'unknown[]' : `${kind === 'literal' ? 'text' : (kind as Scalar)}[]`;
 
 /** When two kinds are combined, the later one in this list wins. */
-const widths: readonly Kind[] = ['unknown', 'literal', 'integer', 'bigint', 'numeric', 'float', 'date', 'timestamp'];
-const widthOf = (kind: Kind): number => (widths.includes(kind) ? widths.indexOf(kind) : widths.length);
+const widths: readonly SqlKind[] = ['unknown', 'literal', 'integer', 'bigint', 'numeric', 'float', 'date', 'timestamp'];
+const widthOf = (kind: SqlKind): number => (widths.includes(kind) ? widths.indexOf(kind) : widths.length);
 
-export const commonKind = (kinds: readonly Kind[]): Kind =>
+export const commonKind = (kinds: readonly SqlKind[]): SqlKind =>
   kinds.reduce((widest, kind) => (widthOf(kind) > widthOf(widest) ? kind : widest), 'unknown');
 
 /** A value that is computed from literals alone is text. */
-export const settled = (kind: Kind): Kind => (kind === 'literal' ? 'text' : kind);
+export const settled = (kind: SqlKind): SqlKind => (kind === 'literal' ? 'text' : kind);
 
 const typeKinds = new Map(
-  Object.entries<Kind>({
-    ...each<Kind>('integer int int4 int2 smallint tinyint', 'integer'),
-    ...each<Kind>('bigint int8 oid uinteger', 'bigint'),
-    ...each<Kind>('decimal numeric', 'numeric'),
-    ...each<Kind>('double float float4 float8 real', 'float'),
-    ...each<Kind>('varchar text name char bpchar', 'text'),
-    ...each<Kind>('boolean bool', 'boolean'),
-    ...each<Kind>('blob bytea', 'bytea'),
-    ...each<Kind>('json jsonb', 'json'),
-    ...each<Kind>('timestamp timestamptz timestamp_s timestamp_ms', 'timestamp'),
+  Object.entries<SqlKind>({
+    ...each<SqlKind>('integer int int4 int2 smallint tinyint', 'integer'),
+    ...each<SqlKind>('bigint int8 oid uinteger', 'bigint'),
+    ...each<SqlKind>('decimal numeric', 'numeric'),
+    ...each<SqlKind>('double float float4 float8 real', 'float'),
+    ...each<SqlKind>('varchar text name char bpchar', 'text'),
+    ...each<SqlKind>('boolean bool', 'boolean'),
+    ...each<SqlKind>('blob bytea', 'bytea'),
+    ...each<SqlKind>('json jsonb', 'json'),
+    ...each<SqlKind>('timestamp timestamptz timestamp_s timestamp_ms', 'timestamp'),
     'timestamp with time zone': 'timestamp',
     date: 'date',
     interval: 'interval',
   }),
 );
 
-export const kindOfType = (name: string): Kind =>
+export const kindOfType = (name: string): SqlKind =>
   name.endsWith('[]') ? arrayOf(kindOfType(name.slice(0, -2))) : (typeKinds.get(folded(name)) ?? 'unknown');
 
-type Result = Kind | ((operands: readonly Kind[]) => Kind);
+type Result = SqlKind | ((operands: readonly SqlKind[]) => SqlKind);
 
 const first: Result = ([kind = 'unknown']) => settled(kind);
 const mean: Result = ([kind = 'unknown']) => (isWhole(kind) ? 'numeric' : kind);
 const real: Result = (kinds) => (commonKind(kinds) === 'numeric' ? 'numeric' : 'float');
 
-function arithmetic(kinds: readonly Kind[]): Kind {
+function arithmetic(kinds: readonly SqlKind[]): SqlKind {
   const common = commonKind(kinds);
   const hasTime = kinds.some((kind) => kind === 'date' || kind === 'timestamp');
   if (hasTime) return common === 'date' ? 'date' : 'timestamp';
   return kinds.includes('unknown') && isWhole(common) ? 'unknown' : common;
 }
 
-function difference(kinds: readonly Kind[]): Kind {
+function difference(kinds: readonly SqlKind[]): SqlKind {
   const [left, right] = kinds;
   if (left === 'date' && (right === 'date' || right === 'literal')) return 'integer';
   return right === 'timestamp' || right === 'date' ? 'interval' : arithmetic(kinds);
@@ -141,7 +141,7 @@ const results = new Map(
 );
 
 /** For a set-returning function, the result is the kind of the list of its rows. */
-export function kindOfCall(name: string, operands: readonly Kind[]): Kind {
+export function kindOfCall(name: string, operands: readonly SqlKind[]): SqlKind {
   const result = results.get(name) ?? 'unknown';
   return typeof result === 'string' ? result : result(operands);
 }

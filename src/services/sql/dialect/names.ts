@@ -1,5 +1,5 @@
 /** The names that PostgreSQL gives to the columns of a result. */
-import { folded, nodesOf, type Node } from '../syntax/tree.js';
+import { folded, nodesOf, type SqlNode } from '../syntax/tree.js';
 import { operandsOf } from './nodes.js';
 import { writtenMark } from './spelling.js';
 
@@ -26,7 +26,7 @@ const operators = new Set(['regexp_matches', 'regexp_full_match', 'like_escape',
 const spelled = (name = ''): string => written.get(folded(name)) ?? folded(name).replace(writtenMark, '');
 
 /** Returns the name of a column or a function, which a cast and a CASE pass on. */
-function ownName(node: Node | undefined): string | undefined {
+function ownName(node: SqlNode | undefined): string | undefined {
   switch (node?.class) {
     case 'COLUMN_REF':
       return node.column_names?.at(-1);
@@ -54,11 +54,11 @@ function ownName(node: Node | undefined): string | undefined {
 }
 
 /** The parser makes `ARRAY(SELECT ...)` into a query that aggregates the first column. */
-const isArrayOfQuery = ({ else_expr: aggregate }: Node): boolean =>
+const isArrayOfQuery = ({ else_expr: aggregate }: SqlNode): boolean =>
   aggregate?.function_name === 'array_agg' && operandsOf(aggregate)[0]?.class === 'POSITIONAL_REFERENCE';
 
 /** Returns undefined for an expression that stands for several columns. */
-export function defaultName(node: Node): string | undefined {
+export function defaultName(node: SqlNode): string | undefined {
   if (
     node.class !== 'SUBQUERY' &&
     nodesOf(node).some((each) => each.class === 'STAR' && (each === node || each.columns === true))

@@ -23,7 +23,7 @@ const escapes: Readonly<Record<string, string>> = {
 };
 
 /** In PostgreSQL a dot matches a line break too, and `\b` is a backspace. RE2 refuses the escapes that it lacks. */
-export function regexpOf(pattern: string): string {
+export function re2PatternOf(pattern: string): string {
   if (/^\(\?[a-z]*[^ics:=!<)][a-z]*\)/.test(pattern))
     throw unsupported('This option of a regular expression', 'Leave it out.');
   const pieces: string[] = pattern.match(regexpPiece) ?? [];

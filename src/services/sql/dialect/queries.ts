@@ -2,14 +2,14 @@
 import { catalogColumns } from '../catalog/columns.js';
 import { bareFunctions } from '../catalog/functions.js';
 import { catalogSchema } from '../catalog/relations.js';
-import { notAllowed } from '../common/errors.js';
+import { sqlNotAllowed } from '../common/errors.js';
 import { tableColumns } from '../common/sql.js';
 import { isQuery } from '../syntax/guard.js';
-import { folded, type Node } from '../syntax/tree.js';
+import { folded, type SqlNode } from '../syntax/tree.js';
 import { isSetFunction, translateCallAsList } from './calls.js';
 import { requireOrdered, setOfMatches, translateExpression } from './expressions.js';
 import { withDistinctGroups } from './grouping.js';
-import { pairsOf } from './json.js';
+import { jsonEachQuery } from './json.js';
 import {
   commonKind,
   elementOf,
@@ -19,11 +19,11 @@ import {
   kindOfType,
   settled,
   withKind,
-  type Kind,
+  type SqlKind,
 } from './kinds.js';
 import { functions } from './macros.js';
 import { defaultName } from './names.js';
-import { call, integerOf, macro, operandsOf, withOperands } from './nodes.js';
+import { call, integerLiteralOf, macro, operandsOf, withOperands } from './nodes.js';
 import { withoutRows } from './rows.js';
 import { writtenMark } from './spelling.js';
 import type { Parameter } from '../common/sql.js';
@@ -31,7 +31,7 @@ import type { Parameter } from '../common/sql.js';
 interface Column {
   readonly table?: string;
   readonly name: string;
-  readonly kind: Kind;
+  readonly kind: SqlKind;
   /** The table's name also refers to this column. */
   readonly isWholeRow?: boolean;
 }
@@ -43,7 +43,7 @@ interface Scope {
   readonly tables: ReadonlyMap<string, readonly Column[]>;
 }
 
-type Translated = readonly [node: Node, columns: readonly Column[]];
+type Translated = readonly [node: SqlNode, columns: readonly Column[]];
 
 const columnsOf = (list: readonly { readonly name: string; readonly type: string }[]): Column[] =>
   list.map(({ name, type }) => ({ name, kind: kindOfType(type) }));
@@ -64,7 +64,7 @@ const merged = (branches: readonly (readonly Column[])[]): Column[] =>
   }));
 
 /** Gives a column of VALUES the name that it has in PostgreSQL. */
-const valuesColumn = ({ name }: Column, index: number): Node => ({
+const valuesColumn = ({ name }: Column, index: number): SqlNode => ({
   class: 'COLUMN_REF',
   type: 'COLUMN_REF',
   column_names: [name],
@@ -81,12 +81,12 @@ export class Translator {
     this.#quotedNames = quotedNames;
   }
 
-  statement(root: Node): Node {
+  statement(root: SqlNode): SqlNode {
     return this.#query(root, { columns: [], tables: new Map() })[0];
   }
 
-  #query({ cte_map: common, ...node }: Node, outer: Scope): Translated {
-    if (!isQuery(node)) throw notAllowed('The statement changes data.');
+  #query({ cte_map: common, ...node }: SqlNode, outer: Scope): Translated {
+    if (!isQuery(node)) throw sqlNotAllowed('The statement changes data.');
     const tables = new Map(outer.tables);
     const scope = { ...outer, tables };
     const map = (common?.map ?? []).map(({ key, value }) => {
@@ -98,7 +98,7 @@ export class Translator {
     return [{ ...query, cte_map: { map } }, columns];
   }
 
-  #union({ left, right, children, ...node }: Node, scope: Scope): Translated {
+  #union({ left, right, children, ...node }: SqlNode, scope: Scope): Translated {
     if (left && right) {
       const [start, columns] = this.#query(left, scope);
       const tables = new Map(scope.tables).set(folded(node.cte_name ?? ''), renamed(columns, node.aliases));
@@ -109,7 +109,7 @@ export class Translator {
     return [{ ...this.#fields(node, within(scope, columns)), children: branches.map((branch) => branch[0]) }, columns];
   }
 
-  #select({ from_table: table = {}, select_list: items = [], ...rest }: Node, outer: Scope): Translated {
+  #select({ from_table: table = {}, select_list: items = [], ...rest }: SqlNode, outer: Scope): Translated {
     const [from, available] = this.#table(table, outer);
     const scope = within(outer, available);
     const isValues = table.type === 'EXPRESSION_LIST' && table.alias === 'valueslist' && items[0]?.class === 'STAR';
@@ -129,7 +129,7 @@ export class Translator {
     );
     const clauses = this.#fields(rest, { ...scope, columns: [...available, ...columns, ...outer.columns] });
     for (const { expression } of (clauses.modifiers ?? []).flatMap(({ orders = [] }) => orders)) {
-      requireOrdered(withKind({}, columns[(integerOf(expression) ?? 0) - 1]?.kind ?? 'unknown'));
+      requireOrdered(withKind({}, columns[(integerLiteralOf(expression) ?? 0) - 1]?.kind ?? 'unknown'));
     }
     const tableOf = (name: string): string | undefined => available.find((column) => column.name === name)?.table;
     return [withDistinctGroups({ ...clauses, from_table: from, select_list: list }, tableOf), columns];
@@ -139,7 +139,7 @@ export class Translator {
     return this.#quotedNames.has(name) ? name : folded(name);
   }
 
-  #table(node: Node, scope: Scope): Translated {
+  #table(node: SqlNode, scope: Scope): Translated {
     if (node.type === 'JOIN') {
       const { left: first = {}, right: second = {}, ...rest } = node;
       const [left, before] = this.#table(first, scope);
@@ -156,7 +156,7 @@ export class Translator {
     ];
   }
 
-  #source(node: Node, scope: Scope): Translated {
+  #source(node: SqlNode, scope: Scope): Translated {
     switch (node.type ?? '') {
       case 'BASE_TABLE': {
         const name = (node.qualified_name?.path ?? []).map(folded).join('.');
@@ -182,7 +182,7 @@ export class Translator {
   }
 
   /** In PostgreSQL any function can be a table, whose only column has the table's name. */
-  #tableFunction(node: Node, scope: Scope): Translated {
+  #tableFunction(node: SqlNode, scope: Scope): Translated {
     const written = this.#fields(node.function ?? {}, scope);
     const name = folded(written.function_name ?? '');
     const alias = node.alias || name;
@@ -196,7 +196,7 @@ export class Translator {
       const asText = name.endsWith('_text');
       const [key = 'key', value = 'value'] = node.column_name_alias ?? [];
       return [
-        { type: 'SUBQUERY', alias, subquery: { node: pairsOf(json, asText) }, column_name_alias: [key, value] },
+        { type: 'SUBQUERY', alias, subquery: { node: jsonEachQuery(json, asText) }, column_name_alias: [key, value] },
         [
           { name: key, kind: 'text' },
           { name: value, kind: asText ? 'text' : 'json' },
@@ -224,7 +224,7 @@ export class Translator {
     return [{ ...node, alias, function: source, column_name_alias: columns.map((column) => column.name) }, columns];
   }
 
-  #expression(node: Node, scope: Scope): Node {
+  #expression(node: SqlNode, scope: Scope): SqlNode {
     if (node.class === 'TYPE') return node;
     if (node.class === 'COLUMN_REF') return columnIn(node, scope);
     if (node.class !== 'PARAMETER') return translateExpression(this.#fields(withoutRows(node), scope));
@@ -237,15 +237,15 @@ export class Translator {
   }
 
   /** Translates the expressions and queries that a node holds. */
-  #fields(node: Node, scope: Scope): Node {
+  #fields(node: SqlNode, scope: Scope): SqlNode {
     const translated = (value: unknown): unknown => {
       if (Array.isArray(value)) return value.map(translated);
       if (typeof value !== 'object' || value === null) return value;
-      const child: Node = value;
+      const child: SqlNode = value;
       if (child.class !== undefined) return this.#expression(child, scope);
       return child.cte_map === undefined ? this.#fields(child, scope) : this.#query(child, scope)[0];
     };
-    const result: Node = Object.fromEntries(Object.entries(node).map(([key, value]) => [key, translated(value)]));
+    const result: SqlNode = Object.fromEntries(Object.entries(node).map(([key, value]) => [key, translated(value)]));
     if (result.null_order === undefined) return result;
     requireOrdered(result.expression ?? {});
     // In PostgreSQL null is the largest value.
@@ -255,7 +255,7 @@ export class Translator {
   }
 }
 
-function columnIn(node: Node, { columns }: Scope): Node {
+function columnIn(node: SqlNode, { columns }: Scope): SqlNode {
   const [name = '', table] = (node.column_names ?? []).map(folded).reverse();
   const column = columns.find((each) => each.name === name && (table === undefined || each.table === table));
   if (column !== undefined || table !== undefined) return withKind(node, column?.kind ?? 'unknown');
@@ -265,7 +265,7 @@ function columnIn(node: Node, { columns }: Scope): Node {
   return /^(current_|local)/.test(name) ? withKind(node, kindOfCall(name, [])) : node;
 }
 
-const catalogTable = (node: Node, name: string): Node => ({
+const catalogTable = (node: SqlNode, name: string): SqlNode => ({
   ...node,
   alias: node.alias || (node.table_name ?? ''),
   schema_name: catalogSchema,

@@ -1,5 +1,5 @@
 /** Runs a regular expression over all texts at once, to find one of which RE2 and PostgreSQL match different parts. */
-import { isLazy, partsOf, type Regexp } from './regexp-tree.js';
+import { isLazy, regexpNodesOf, type PostgresRegexp } from './regexp-tree.js';
 
 /** A state without `takes` and `holds` is an unconditional transition. `next` is in order of preference. */
 interface State {
@@ -56,14 +56,14 @@ function testOf(text: string, ignoresCase: boolean): (character: string) => bool
 }
 
 /** Builds the states of a tree, and returns the first. Past `statesMax`, the rest of the tree matches nothing. */
-function build(root: Regexp, end: State, tests: ReadonlyMap<string, (character: string) => boolean>): State {
+function build(root: PostgresRegexp, end: State, tests: ReadonlyMap<string, (character: string) => boolean>): State {
   let count = end.id;
   const state = (next: State[], condition?: Pick<State, 'takes' | 'holds'>): State => ({
     id: ++count,
     next,
     ...condition,
   });
-  const before = (next: State, node: Regexp): State => {
+  const before = (next: State, node: PostgresRegexp): State => {
     if (count > statesMax) return state([]);
     if (node.type === 'group') return state(node.branches.map((branch) => branch.reduceRight(before, next)));
     if (node.type !== 'repeat') return state([next], { takes: tests.get(node.text), holds: assertions[node.text] });
@@ -111,8 +111,8 @@ interface Place {
 }
 
 /** Whether RE2's match always ends where the longest does, or the shortest. Both begin at the same place. */
-export function findsMatch(root: Regexp, wanted: 'longest' | 'shortest', ignoresCase: boolean): boolean {
-  const texts = [...new Set(partsOf(root).flatMap(({ type, text }) => (type === 'character' ? [text] : [])))];
+export function findsMatch(root: PostgresRegexp, wanted: 'longest' | 'shortest', ignoresCase: boolean): boolean {
+  const texts = [...new Set(regexpNodesOf(root).flatMap(({ type, text }) => (type === 'character' ? [text] : [])))];
   const tests = new Map(texts.map((text) => [text, testOf(text, ignoresCase)]));
   const alphabet = ['', ...alphabetOf(texts, [...tests.values()])];
   const end: State = { id: 0, next: [] };

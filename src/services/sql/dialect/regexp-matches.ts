@@ -4,9 +4,17 @@
  */
 import { unsupported } from './nodes.js';
 import { findsMatch } from './regexp-automaton.js';
-import { isLazy, lengthOf, parseRegexp, partsOf, regexpText, type Branch, type Regexp } from './regexp-tree.js';
+import {
+  isLazy,
+  lengthOf,
+  parsePostgresRegexp,
+  regexpNodesOf,
+  regexpText,
+  type Branch,
+  type PostgresRegexp,
+} from './regexp-tree.js';
 
-function preferenceOf(node: Regexp): 'longest' | 'shortest' | undefined {
+function preferenceOf(node: PostgresRegexp): 'longest' | 'shortest' | undefined {
   if (node.type === 'repeat')
     return /^\{\d+\}/.test(node.text) ? preferenceOf(node.inner) : isLazy(node) ? 'shortest' : 'longest';
   if (node.type !== 'group') return undefined;
@@ -15,9 +23,9 @@ function preferenceOf(node: Regexp): 'longest' | 'shortest' | undefined {
 
 /** Whether a branch's position matters: groups are numbered by position, and options apply from their position on. */
 const mustStay = (branch: Branch): boolean =>
-  branch.flatMap(partsOf).some(({ type, text }) => type === 'options' || (type === 'group' && text === '('));
+  branch.flatMap(regexpNodesOf).some(({ type, text }) => type === 'options' || (type === 'group' && text === '('));
 
-function longestFirst(node: Regexp, first: 'min' | 'max', second: 'min' | 'max'): Regexp {
+function longestFirst(node: PostgresRegexp, first: 'min' | 'max', second: 'min' | 'max'): PostgresRegexp {
   if (node.type === 'repeat') return { ...node, inner: longestFirst(node.inner, first, second) };
   if (node.type !== 'group') return node;
   const branches = node.branches.map((branch) => branch.map((each) => longestFirst(each, first, second)));
@@ -28,7 +36,7 @@ function longestFirst(node: Regexp, first: 'min' | 'max', second: 'min' | 'max')
   return { ...node, branches };
 }
 
-function withGreed(node: Regexp, wanted: 'longest' | 'shortest'): Regexp {
+function withGreed(node: PostgresRegexp, wanted: 'longest' | 'shortest'): PostgresRegexp {
   if (node.type === 'group')
     return { ...node, branches: node.branches.map((branch) => branch.map((each) => withGreed(each, wanted))) };
   if (node.type !== 'repeat') return node;
@@ -55,10 +63,10 @@ export interface Matching {
 /** @throws LogboomError if no order of the alternatives, and no greed of the quantifiers, gives PostgreSQL's match */
 export function matchingOf(pattern: string, ignoresCase: boolean): Matching {
   const [options = ''] = /^\(\?[a-z]+\)/.exec(pattern) ?? [];
-  const root = parseRegexp(pattern.slice(options.length));
+  const root = parsePostgresRegexp(pattern.slice(options.length));
   if (root === undefined) return { pattern };
   const wanted = preferenceOf(root) ?? 'longest';
-  const fits = (each: Regexp): boolean => findsMatch(each, wanted, ignoresCase || options.includes('i'));
+  const fits = (each: PostgresRegexp): boolean => findsMatch(each, wanted, ignoresCase || options.includes('i'));
   const sorted = longestFirst(root, 'min', 'max');
   const orders = [sorted, longestFirst(root, 'max', 'min'), root];
   const ordered = orders.find(fits);
@@ -70,7 +78,7 @@ export function matchingOf(pattern: string, ignoresCase: boolean): Matching {
 
 /** Where all matches are used, RE2 and PostgreSQL disagree about an empty match that follows another match. */
 export function requireNoEmptyMatch(pattern: string): void {
-  const root = parseRegexp(pattern);
+  const root = parsePostgresRegexp(pattern);
   if (root !== undefined && lengthOf([root], 'min') === 0 && lengthOf([root], 'max') > 0)
     throw unsupported('A repeated search for a pattern that also matches the empty text', 'Write + in place of *.');
 }

@@ -4,21 +4,21 @@
 const piecePattern =
   /\\[^]|\[\^?\]?(?:\[:\w+:\]|\\[^]|[^\]])*\]|(?:[*+?]|\{\d+(?:,\d*)?\})\??|\((?:\?:|\?[a-z]+\))?|[^]/gu;
 
-export type Regexp =
+export type PostgresRegexp =
   | { readonly type: 'character' | 'assertion' | 'options'; readonly text: string }
   | {
       readonly type: 'repeat';
       readonly text: string;
-      readonly inner: Regexp;
+      readonly inner: PostgresRegexp;
       readonly min: number;
       readonly max: number;
     }
   /** `text` opens the group, and is empty for the whole expression. */
   | { readonly type: 'group'; readonly text: string; readonly branches: readonly Branch[] };
 
-export type Branch = readonly Regexp[];
+export type Branch = readonly PostgresRegexp[];
 
-export const isLazy = ({ text }: Regexp): boolean => text.length > 1 && text.endsWith('?');
+export const isLazy = ({ text }: PostgresRegexp): boolean => text.length > 1 && text.endsWith('?');
 
 function boundsOf(quantifier: string): { min: number; max: number } | undefined {
   if (/^[*+?]/.test(quantifier))
@@ -27,14 +27,14 @@ function boundsOf(quantifier: string): { min: number; max: number } | undefined 
   return min === undefined ? undefined : { min: Number(min), max: max === '' ? Infinity : Number(max) };
 }
 
-function leafOf(text: string): Regexp {
+function leafOf(text: string): PostgresRegexp {
   if (text.startsWith('(')) return { type: 'options', text };
   return { type: /^(\^|\$|\\[AZyY])$/.test(text) ? 'assertion' : 'character', text };
 }
 
 /** Returns undefined for a pattern that is invalid or has lookahead, which RE2 then reports. */
-export function parseRegexp(pattern: string): Regexp | undefined {
-  const open = [{ type: 'group' as const, text: '', branches: [[]] as Regexp[][] }];
+export function parsePostgresRegexp(pattern: string): PostgresRegexp | undefined {
+  const open = [{ type: 'group' as const, text: '', branches: [[]] as PostgresRegexp[][] }];
   for (const text of pattern.match(piecePattern) ?? []) {
     const group = open.at(-1);
     const branch = group?.branches.at(-1);
@@ -54,7 +54,7 @@ export function parseRegexp(pattern: string): Regexp | undefined {
   return open.length === 1 ? open[0] : undefined;
 }
 
-export function regexpText(node: Regexp): string {
+export function regexpText(node: PostgresRegexp): string {
   if (node.type === 'repeat') return regexpText(node.inner) + node.text;
   if (node.type !== 'group') return node.text;
   const branches = node.branches.map((branch) => branch.map(regexpText).join(''));
@@ -62,14 +62,14 @@ export function regexpText(node: Regexp): string {
 }
 
 /** Returns the node and all its descendants. */
-export function partsOf(node: Regexp): Regexp[] {
+export function regexpNodesOf(node: PostgresRegexp): PostgresRegexp[] {
   const children = node.type === 'group' ? node.branches.flat() : node.type === 'repeat' ? [node.inner] : [];
-  return [node, ...children.flatMap(partsOf)];
+  return [node, ...children.flatMap(regexpNodesOf)];
 }
 
 /** Returns the length in characters of the branch's shortest or longest match. */
 export function lengthOf(branch: Branch, bound: 'min' | 'max'): number {
-  const one = (node: Regexp): number => {
+  const one = (node: PostgresRegexp): number => {
     // An unbounded repetition of an empty match gives Infinity * 0, which is NaN.
     if (node.type === 'repeat') return node[bound] * one(node.inner) || 0;
     if (node.type === 'group') return Math[bound](...node.branches.map((each) => lengthOf(each, bound)));

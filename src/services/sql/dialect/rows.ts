@@ -1,13 +1,13 @@
 /** Conditions on rows, as in `(time, seq) > ($1, $2)`. DuckDB takes null in a row for a value, so they are written field by field. */
 import { operandsOf } from './nodes.js';
-import type { Node } from '../syntax/tree.js';
+import type { SqlNode } from '../syntax/tree.js';
 
-const fieldsOf = (node: Node | undefined): Node[] => (node?.function_name === 'row' ? operandsOf(node) : []);
-const joined = (word: 'AND' | 'OR', children: readonly Node[]): Node =>
+const fieldsOf = (node: SqlNode | undefined): SqlNode[] => (node?.function_name === 'row' ? operandsOf(node) : []);
+const joined = (word: 'AND' | 'OR', children: readonly SqlNode[]): SqlNode =>
   children.length === 1 ? (children[0] ?? {}) : { class: 'CONJUNCTION', type: `CONJUNCTION_${word}`, children };
 
-function compared(type: string, left: readonly Node[], right: readonly Node[]): Node {
-  const field = (relation: string, at: number): Node => ({
+function compared(type: string, left: readonly SqlNode[], right: readonly SqlNode[]): SqlNode {
+  const field = (relation: string, at: number): SqlNode => ({
     class: 'COMPARISON',
     type: relation,
     left: left[at] ?? {},
@@ -18,7 +18,7 @@ function compared(type: string, left: readonly Node[], right: readonly Node[]): 
       type === 'COMPARE_EQUAL' ? 'AND' : 'OR',
       left.map((_, at) => field(type, at)),
     );
-  const from = (at: number): Node =>
+  const from = (at: number): SqlNode =>
     at === left.length - 1
       ? field(type, at)
       : joined('OR', [
@@ -29,7 +29,7 @@ function compared(type: string, left: readonly Node[], right: readonly Node[]): 
 }
 
 /** Expands a condition on rows. Any other expression is unchanged. */
-export function withoutRows(node: Node): Node {
+export function withoutRows(node: SqlNode): SqlNode {
   const type = node.type ?? '';
   const [first = [], ...others] = (node.class === 'COMPARISON' ? [node.left, node.right] : (node.children ?? [])).map(
     fieldsOf,

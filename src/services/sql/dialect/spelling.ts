@@ -2,9 +2,9 @@
  * Rewrites a PostgreSQL statement before DuckDB parses it, where the parser would refuse a construct or lose how it was
  * written.
  */
-import { isKey, nameOf, quoteString, textOf } from '../catalog/tokens.js';
+import { isKey, identifierOf, quoteString, textOfTokens } from '../catalog/tokens.js';
 import { unsupported } from './nodes.js';
-import type { Token } from '../catalog/tokens.js';
+import type { SqlToken } from '../catalog/tokens.js';
 
 /**
  * The parser turns `~`, SIMILAR TO and EXTRACT into calls of these functions. An explicit call gets `writtenMark`
@@ -19,24 +19,26 @@ export const writtenMark = 'written:';
  */
 export const jsonOperators = ['->', '#>>', '#>', '?|', '?&', '?'];
 
-const word = (text: string, lead = ' '): Token => ({ kind: 'word', text, lead, value: text.trim() });
+const word = (text: string, lead = ' '): SqlToken => ({ kind: 'word', text, lead, value: text.trim() });
 
-export const respelled = (tokens: readonly Token[]): string => textOf(withOperators(withoutQualifiers(tokens)));
+export const respelled = (tokens: readonly SqlToken[]): string =>
+  textOfTokens(withOperators(withoutQualifiers(tokens)));
 
-function withoutQualifiers(tokens: readonly Token[]): Token[] {
-  const kept: Token[] = [];
+function withoutQualifiers(tokens: readonly SqlToken[]): SqlToken[] {
+  const kept: SqlToken[] = [];
   for (const [at, token] of tokens.entries()) {
     const schema = isKey(kept.at(-1), '.') ? kept.at(-2) : undefined;
     const isImplied =
-      nameOf(schema) === 'pg_catalog' || (nameOf(schema) === 'information_schema' && isKey(tokens[at + 1], '.', '('));
+      identifierOf(schema) === 'pg_catalog' ||
+      (identifierOf(schema) === 'information_schema' && isKey(tokens[at + 1], '.', '('));
     if (schema !== undefined && isImplied) kept.splice(-2, 2, { ...token, lead: schema.lead });
     else kept.push(token);
   }
   return kept;
 }
 
-function withOperators(tokens: readonly Token[]): Token[] {
-  const kept: Token[] = [];
+function withOperators(tokens: readonly SqlToken[]): SqlToken[] {
+  const kept: SqlToken[] = [];
   for (let at = 0; at < tokens.length;) {
     const [count, ...replacement] = replacementAt(tokens, at);
     kept.push(...replacement);
@@ -46,14 +48,14 @@ function withOperators(tokens: readonly Token[]): Token[] {
 }
 
 /** Returns the symbols that follow each other without a space. */
-function symbolsAt(tokens: readonly Token[], at: number): string {
+function symbolsAt(tokens: readonly SqlToken[], at: number): string {
   const next = tokens.slice(at, at + 4);
   const end = next.findIndex(({ kind, lead }, index) => kind !== 'symbol' || (index > 0 && lead !== ''));
-  return textOf(end < 0 ? next : next.slice(0, end));
+  return textOfTokens(end < 0 ? next : next.slice(0, end));
 }
 
 /** Returns the number of tokens to replace, followed by their replacement. */
-function replacementAt(tokens: readonly Token[], at: number): [number, ...Token[]] {
+function replacementAt(tokens: readonly SqlToken[], at: number): [number, ...SqlToken[]] {
   const [before, token = word(''), next] = [tokens[at - 1], tokens[at], tokens[at + 1]];
   if (token.kind === 'symbol') {
     const symbols = symbolsAt(tokens, at);
@@ -62,10 +64,10 @@ function replacementAt(tokens: readonly Token[], at: number): [number, ...Token[
     return operator === undefined ? [1, token] : [operator.length, word(`->> "${operator}" ->> `)];
   }
   if (token.kind === 'string' && /^e'/i.test(token.text)) return [1, { ...token, text: quoteString(unescaped(token)) }];
-  if (isKey(token, 'collate') && /^(default|c|posix|ucs_basic)$/i.test(nameOf(next) ?? '')) return [2];
+  if (isKey(token, 'collate') && /^(default|c|posix|ucs_basic)$/i.test(identifierOf(next) ?? '')) return [2];
   if (isKey(token, 'operator') && isKey(next, '(')) {
     const length = tokens.slice(at, at + 7).findIndex((each) => isKey(each, ')'));
-    const name = textOf(tokens.slice(at + 2, at + length));
+    const name = textOfTokens(tokens.slice(at + 2, at + length));
     // JDBC spells LIKE as `OPERATOR(~~)`, and only the keyword can have an ESCAPE.
     if (length > 2) return [length + 1, word(`${name === '~~' ? 'like' : name} `)];
   }
@@ -82,7 +84,7 @@ function replacementAt(tokens: readonly Token[], at: number): [number, ...Token[
 const controls: Readonly<Record<string, string>> = { b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' };
 
 /** DuckDB takes `\u0041` for `u0041`. */
-export function unescaped({ text }: Token): string {
+export function unescaped({ text }: SqlToken): string {
   const escapes = /''|(?:\\x[\da-fA-F]{1,2}|\\[0-7]{1,3})+|\\u[\da-fA-F]{4}|\\U[\da-fA-F]{8}|\\[^]/g;
   const value = text.slice(2, -1).replace(escapes, (escape) => {
     if (/^\\[uU]./.test(escape)) return String.fromCodePoint(Math.min(parseInt(escape.slice(2), 16), 0x10_ffff));

@@ -5,8 +5,8 @@
 import { catalogColumns } from '../catalog/columns.js';
 import { bareFunctions, catalogFunctions } from '../catalog/functions.js';
 import { catalogSchema, relationQuery, tablesQuery, tablesRelation } from '../catalog/relations.js';
-import { isKey, nameOf, type Token } from '../catalog/tokens.js';
-import { nodesOf, type Node } from '../syntax/tree.js';
+import { isKey, identifierOf, type SqlToken } from '../catalog/tokens.js';
+import { nodesOf, type SqlNode } from '../syntax/tree.js';
 import { isWrittenForDuckdb } from './detection.js';
 import { macroBodyOf, macroParameters } from './macros.js';
 import { macroPrefix, operandsOf } from './nodes.js';
@@ -14,11 +14,11 @@ import { Translator } from './queries.js';
 import type { Parameter, SessionFacts, TableName } from '../common/sql.js';
 
 /** Tools query the catalog in PostgreSQL's dialect, whichever dialect their user has chosen. */
-export const needsTranslation = (tokens: readonly Token[], dialect: string | undefined): boolean =>
+export const needsTranslation = (tokens: readonly SqlToken[], dialect: string | undefined): boolean =>
   dialect === 'postgres' ||
   (dialect === 'auto' && !isWrittenForDuckdb(tokens)) ||
   tokens.some((token, at) => {
-    const name = nameOf(token) ?? '';
+    const name = identifierOf(token) ?? '';
     if (isKey(tokens[at - 1], '::')) return /^reg(class|type|proc|namespace)$/.test(name);
     if (isKey(tokens[at - 1], '.', 'as')) return false;
     if (isKey(tokens[at + 1], '.') && ['pg_catalog', 'information_schema'].includes(name)) return true;
@@ -27,16 +27,20 @@ export const needsTranslation = (tokens: readonly Token[], dialect: string | und
   });
 
 /** @throws LogboomError SQL_INVALID */
-export function translated(root: Node, tokens: readonly Token[], parameters: readonly Parameter[]): Node {
+export function translated(root: SqlNode, tokens: readonly SqlToken[], parameters: readonly Parameter[]): SqlNode {
   const quotedNames = new Set(tokens.flatMap(({ kind, value }) => (kind === 'quoted' ? [value] : [])));
   return new Translator(parameters, quotedNames).statement(root);
 }
 
-export const isOfCatalog = ({ qualified_name: name }: Node): boolean =>
+export const isOfCatalog = ({ qualified_name: name }: SqlNode): boolean =>
   name?.path.length === 2 && name.path[0] === catalogSchema && catalogColumns.has(name.path[1] ?? '');
 
 /** Returns the statements that create the macros and catalog relations that a translated statement uses. */
-export function definitionsOf(root: Node, session: SessionFacts, listTables: () => readonly TableName[]): string[] {
+export function catalogDefinitionsOf(
+  root: SqlNode,
+  session: SessionFacts,
+  listTables: () => readonly TableName[],
+): string[] {
   const relations = new Set<string>();
   const macros = new Map<string, Set<number>>();
   for (const node of nodesOf(root)) {

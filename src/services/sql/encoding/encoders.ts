@@ -3,12 +3,12 @@ import type { DuckDBDataChunk, DuckDBType, DuckDBValue } from '@duckdb/node-api'
 import { spreadsheetSafe } from '../../../lib/base/format.js';
 import { ExecuteSqlResponse } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import { pieceBytes, type ResultColumn, type RowEncoder } from '../common/row-encoder.js';
-import type { Encoding } from '../common/sql.js';
+import type { RowEncoding } from '../common/sql.js';
 import { cellOf, jsonOf } from './cells.js';
 import { copyEncoder } from './copy.js';
 import { postgresEncoder } from './postgres.js';
 
-export function encoderOf(encoding: Encoding, columns: readonly ResultColumn[]): RowEncoder {
+export function encoderOf(encoding: RowEncoding, columns: readonly ResultColumn[]): RowEncoder {
   switch (encoding.kind) {
     case 'rows':
       return rowsEncoder(columns);

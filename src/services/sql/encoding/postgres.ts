@@ -152,7 +152,7 @@ export function valueEncoderOf({ type, typeName: name }: ResultColumn, isBinary:
   return (isBinary ? codec.binary : undefined) ?? codec.text;
 }
 
-class Piece {
+class RowBuffer {
   bytes = Buffer.allocUnsafeSlow(16 * 1024);
   length = 0;
 
@@ -185,7 +185,7 @@ export function postgresEncoder(columns: readonly ResultColumn[], binary: readon
   return {
     *encode(chunk: DuckDBDataChunk) {
       const fields = encoders.map((encode, index) => ({ encode, vector: chunk.getColumnVector(index) }));
-      let piece = new Piece();
+      let piece = new RowBuffer();
       for (let row = 0, { rowCount } = chunk; row < rowCount; row++) {
         const at = piece.extend(7);
         for (const { encode, vector } of fields) {
@@ -197,7 +197,7 @@ export function postgresEncoder(columns: readonly ResultColumn[], binary: readon
         piece.bytes.writeUInt16BE(fields.length, at + 5);
         if (piece.length < pieceBytes && row + 1 < rowCount) continue;
         yield piece.bytes.subarray(0, piece.length);
-        piece = new Piece();
+        piece = new RowBuffer();
       }
     },
   };

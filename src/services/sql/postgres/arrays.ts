@@ -15,5 +15,5 @@ export function arrayElementsOf(text: string): (string | null)[] | undefined {
 }
 
 /** Returns a text that DuckDB can cast to a list. */
-export const listText = (items: readonly (string | null)[]): string =>
+export const duckdbListText = (items: readonly (string | null)[]): string =>
   `[${items.map((item) => (item === null ? 'NULL' : `"${item.replace(/["\\]/g, '\\$&')}"`)).join(',')}]`;

@@ -1,15 +1,15 @@
 /** Finds the attributes that a statement reads. DuckDB parses the JSON of each row, so it pays to leave out the others. */
 import type { Constant } from './constants.js';
-import { folded, nodesOf, plainCallOf, type Node } from './tree.js';
+import { folded, nodesOf, plainCallOf, type SqlNode } from './tree.js';
 
 const column = 'attributes';
 const namesMax = 32;
 
 /** Recognizes `SUBJECT->>'name'`, unless LogQL computes that name itself. */
 export function extractionOf(
-  node: Node,
-  constants?: ReadonlyMap<Node, Constant>,
-): { readonly subject: Node; readonly name: string } | undefined {
+  node: SqlNode,
+  constants?: ReadonlyMap<SqlNode, Constant>,
+): { readonly subject: SqlNode; readonly name: string } | undefined {
   const call = plainCallOf(node);
   if (call?.name !== '->>' && call?.name !== 'json_extract_string') return undefined;
   const [subject, path, ...more] = call.operands;
@@ -21,10 +21,10 @@ export function extractionOf(
 }
 
 /** Returns undefined unless it is certain that the statement sees the column only as `attributes->>'name'`. */
-export function attributeNamesOf(root: Node): string[] | undefined {
+export function attributeNamesOf(root: SqlNode): string[] | undefined {
   const nodes = nodesOf(root);
   const names = new Set<string>();
-  const subjects = new Set<Node>();
+  const subjects = new Set<SqlNode>();
   // The name of a table stands for its whole row.
   const wholes = new Set([column]);
   for (const node of nodes) {
@@ -37,7 +37,7 @@ export function attributeNamesOf(root: Node): string[] | undefined {
     names.add(name);
     subjects.add(subject);
   }
-  const seesMore = (node: Node): boolean => {
+  const seesMore = (node: SqlNode): boolean => {
     // The qualifier of a function's name may be its first argument, as in a method call.
     const called = node.class === undefined ? undefined : node.qualified_name?.path.slice(0, -1);
     const path = node.column_names ?? called ?? [];
@@ -47,7 +47,7 @@ export function attributeNamesOf(root: Node): string[] | undefined {
 }
 
 /** Whether the node takes columns without naming them in an expression, or gives them other names. */
-const hasUnnamedColumns = (node: Node): boolean =>
+const hasUnnamedColumns = (node: SqlNode): boolean =>
   ['STAR', 'POSITIONAL_REFERENCE'].includes(node.class ?? '') ||
   ['PIVOT', 'SHOW_REF'].includes(node.type ?? '') ||
   node.ref_type === 'NATURAL' ||

@@ -8,7 +8,7 @@ import { pipelineOf } from '../../query/scan/compiled.js';
 import type { Filter } from '../common/messages.js';
 
 /** Both ends are inclusive. */
-export type Interval = readonly [low: bigint, high: bigint];
+export type ClosedInterval = readonly [low: bigint, high: bigint];
 
 /** The attribute has one of the values or matches one of the regular expressions as a whole, and it is not `other`. */
 interface FieldBounds {
@@ -20,15 +20,15 @@ interface FieldBounds {
 
 export interface Bounds {
   /** The event time, in nanoseconds. */
-  readonly time: Interval;
-  readonly seq: Interval;
-  readonly shard: Interval;
+  readonly time: ClosedInterval;
+  readonly seq: ClosedInterval;
+  readonly shard: ClosedInterval;
   readonly fields: readonly FieldBounds[];
   /** Groups of regular expressions for literals. The line matches one expression of each group. */
   readonly lines: readonly (readonly string[])[];
 }
 
-const counts: Interval = [0n, BigInt(Number.MAX_SAFE_INTEGER - 1)];
+const counts: ClosedInterval = [0n, BigInt(Number.MAX_SAFE_INTEGER - 1)];
 export const unbounded: Bounds = {
   time: [allTime.startNanos, allTime.endNanos - 1n],
   seq: counts,
@@ -44,8 +44,8 @@ const literalCharactersMax = 200;
 
 const least = (a: bigint, b: bigint): bigint => (a < b ? a : b);
 const greatest = (a: bigint, b: bigint): bigint => (a > b ? a : b);
-const overlap = (a: Interval, b: Interval): Interval => [greatest(a[0], b[0]), least(a[1], b[1])];
-const hull = (a: Interval, b: Interval): Interval => [least(a[0], b[0]), greatest(a[1], b[1])];
+const overlap = (a: ClosedInterval, b: ClosedInterval): ClosedInterval => [greatest(a[0], b[0]), least(a[1], b[1])];
+const hull = (a: ClosedInterval, b: ClosedInterval): ClosedInterval => [least(a[0], b[0]), greatest(a[1], b[1])];
 const union = (a: readonly string[], b: readonly string[]): string[] => [...new Set([...a, ...b])];
 
 export const both = (a: Bounds, b: Bounds): Bounds => ({
@@ -110,7 +110,7 @@ const someText = '(?s:.+)';
 const withField = (field: FieldBounds): Bounds => ({ ...unbounded, fields: [field] });
 
 /** Returns the bounds of an attribute that exists and consists of the pieces, with any text between them. */
-export function fieldOf(name: string, pieces: readonly string[] = []): Bounds {
+export function fieldBoundsOf(name: string, pieces: readonly string[] = []): Bounds {
   const text = pieces.join('');
   const isPlain = text !== '' && !text.includes('\uFFFD');
   if (isPlain && pieces.length === 1) return withField({ name, values: pieces, patterns: [] });
@@ -120,7 +120,7 @@ export function fieldOf(name: string, pieces: readonly string[] = []): Bounds {
 
 /** Returns the bounds of an attribute that exists and differs from `other`. */
 export const fieldOtherThan = (name: string, other: string): Bounds =>
-  other.includes('\uFFFD') ? fieldOf(name) : withField({ name, values: [], patterns: [someText], other });
+  other.includes('\uFFFD') ? fieldBoundsOf(name) : withField({ name, values: [], patterns: [someText], other });
 
 function matchersOf({ name, values, patterns, other }: FieldBounds): string[] {
   const [only, ...more] = values;

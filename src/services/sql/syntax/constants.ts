@@ -1,6 +1,6 @@
 /** The expressions in conditions that have one value throughout a statement. DuckDB computes the values. */
 import type { Parameter } from '../common/sql.js';
-import { childrenOf, folded, nodesOf, plainCallOf, serialized, type Node } from './tree.js';
+import { childrenOf, folded, nodesOf, plainCallOf, serialized, type SqlNode } from './tree.js';
 
 export interface Constant {
   /** The name of the type in DuckDB. */
@@ -22,12 +22,12 @@ const stableFunctions = new Set(
 const clockWords = new Set(['current_date', 'current_timestamp']);
 
 /** Returns the outermost constant expressions in WHERE clauses. */
-export function constantsOf(root: Node, parameters: readonly Parameter[]): Node[] {
+export function constantsOf(root: SqlNode, parameters: readonly Parameter[]): SqlNode[] {
   const nodes = nodesOf(root);
   // A column of that name would hide the clock, and the statement would have to name it somewhere else.
   const words = JSON.stringify(root, (key, value: unknown) => (key === 'column_names' ? undefined : value));
   const isClockHidden = /current_(?:date|timestamp)/i.test(words);
-  const isConstant = (node: Node): boolean => {
+  const isConstant = (node: SqlNode): boolean => {
     switch (node.class) {
       case 'CONSTANT':
         return true;
@@ -44,7 +44,7 @@ export function constantsOf(root: Node, parameters: readonly Parameter[]): Node[
       }
     }
   };
-  const within = (node: Node): Node[] => {
+  const within = (node: SqlNode): SqlNode[] => {
     if (isConstant(node)) return [node];
     return node.class === 'SUBQUERY' || node.class === 'TYPE' ? [] : childrenOf(node).flatMap(within);
   };
@@ -52,7 +52,7 @@ export function constantsOf(root: Node, parameters: readonly Parameter[]): Node[
 }
 
 /** Returns a serialized `SELECT` of the constants, for `json_deserialize_sql`. */
-export function selectionOf(constants: readonly Node[], parameters: readonly Parameter[]): string {
+export function selectionOf(constants: readonly SqlNode[], parameters: readonly Parameter[]): string {
   const node = {
     type: 'SELECT_NODE',
     cte_map: { map: [] },

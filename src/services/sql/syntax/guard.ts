@@ -3,12 +3,12 @@
  * settings locked (child/database.ts), and the statement runs in a read-only transaction of a database that is dropped
  * afterwards.
  */
-import { notAllowed } from '../common/errors.js';
-import { folded, nodesOf, type Node } from './tree.js';
+import { sqlNotAllowed } from '../common/errors.js';
+import { folded, nodesOf, type SqlNode } from './tree.js';
 
 const queryTypes = new Set(['SELECT_NODE', 'SET_OPERATION_NODE', 'RECURSIVE_CTE_NODE', 'CTE_NODE']);
 
-export const isQuery = ({ type = '' }: Node): boolean => queryTypes.has(type);
+export const isQuery = ({ type = '' }: SqlNode): boolean => queryTypes.has(type);
 
 /** Only these table functions are allowed. Others read files or settings, or run SQL that is given as text. */
 const tableFunctions = new Set([
@@ -25,17 +25,17 @@ const tableFunctions = new Set([
 const refusedFunctions = new Set(['current_setting', 'getvariable', 'json_serialize_plan', 'write_log']);
 
 /** @throws LogboomError SQL_NOT_ALLOWED */
-export function requireReadOnly(root: Node): void {
+export function requireReadOnly(root: SqlNode): void {
   for (const node of nodesOf(root)) {
-    if (node.cte_map !== undefined && !isQuery(node)) throw notAllowed('The statement changes data.');
-    if (node.type === 'SHOW_REF' && !node.query) throw notAllowed('This SHOW is not allowed.');
+    if (node.cte_map !== undefined && !isQuery(node)) throw sqlNotAllowed('The statement changes data.');
+    if (node.type === 'SHOW_REF' && !node.query) throw sqlNotAllowed('This SHOW is not allowed.');
     const isOfTable = node.type === 'TABLE_FUNCTION';
     const name = folded((isOfTable ? node.function : node)?.function_name ?? '');
     if (isOfTable ? !tableFunctions.has(name) : refusedFunctions.has(name)) {
-      throw notAllowed(`The function ${JSON.stringify(name.slice(0, 100))} is not allowed.`);
+      throw sqlNotAllowed(`The function ${JSON.stringify(name.slice(0, 100))} is not allowed.`);
     }
   }
 }
 
-export const isShowTables = ({ from_table: from }: Node): boolean =>
+export const isShowTables = ({ from_table: from }: SqlNode): boolean =>
   from?.type === 'SHOW_REF' && from.table_name === '"tables"' && from.query_location_length === 0;

@@ -1,6 +1,6 @@
 import { invalidStatement } from '../common/errors.js';
 import type { Statement } from '../common/sql.js';
-import { nodesOf, type Node } from './tree.js';
+import { nodesOf, type SqlNode } from './tree.js';
 
 /** Matches names such as `TIMESTAMP WITH TIME ZONE`, `DECIMAL(18,3)` or `VARCHAR[]`. */
 const typeName = /^\w[\w ]*(?:\(\d+(?:, ?\d+)?\))?(?:\[\])*$/;
@@ -21,7 +21,7 @@ export const withPlainSpaces = (text: string): string =>
  * @param root the tree of `withPlainSpaces(text)`
  * @throws LogboomError SQL_INVALID
  */
-export function withParameterTypes({ text, parameters }: Statement, root: Node): string {
+export function withParameterTypes({ text, parameters }: Statement, root: SqlNode): string {
   if (nodesOf(root).some((node) => node.class === 'PARAMETER' && !/^\d+$/.test(node.identifier ?? '')))
     throw invalidStatement('Parameters have no names. Write $1, $2 and so on.', 'Parser');
   return withParametersReplaced(text, root, (node, written) => {
@@ -36,8 +36,8 @@ export function withParameterTypes({ text, parameters }: Statement, root: Node):
 /** @param root the tree of `withPlainSpaces(text)` */
 export function withParametersReplaced(
   text: string,
-  root: Node,
-  replace: (node: Node, written: string) => string,
+  root: SqlNode,
+  replace: (node: SqlNode, written: string) => string,
 ): string {
   const bytes = Buffer.from(text);
   const placed = nodesOf(root).filter((node) => node.class === 'PARAMETER');

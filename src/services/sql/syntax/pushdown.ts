@@ -3,14 +3,14 @@
  * only requirement is to omit no row that could change the result. A condition that is not understood gives no bounds.
  */
 import { extractionOf } from './attributes.js';
-import { both, containing, either, fieldOf, fieldOtherThan, matching, unbounded } from './bounds.js';
-import type { Bounds, Interval } from './bounds.js';
+import { both, containing, either, fieldBoundsOf, fieldOtherThan, matching, unbounded } from './bounds.js';
+import type { Bounds, ClosedInterval } from './bounds.js';
 import type { Constant } from './constants.js';
-import { folded, nodesOf, plainCallOf, type Node } from './tree.js';
+import { folded, nodesOf, plainCallOf, type SqlNode } from './tree.js';
 
 /** The keys of the result are the nodes of table references. */
-export function boundsOfTables(root: Node, constants: ReadonlyMap<Node, Constant>): Map<Node, Bounds> {
-  const bounds = new Map<Node, Bounds>();
+export function boundsOfTables(root: SqlNode, constants: ReadonlyMap<SqlNode, Constant>): Map<SqlNode, Bounds> {
+  const bounds = new Map<SqlNode, Bounds>();
   for (const { type, where_clause: where, from_table: from, sample } of nodesOf(root)) {
     // A sample is taken before the condition is applied.
     if (type !== 'SELECT_NODE' || !where || from === undefined || sample) continue;
@@ -23,7 +23,7 @@ export function boundsOfTables(root: Node, constants: ReadonlyMap<Node, Constant
 }
 
 /** Whether the statement has a LIMIT without ordering or grouping. This is a guess, on which only speed depends. */
-export const hasPlainLimit = (root: Node): boolean =>
+export const hasPlainLimit = (root: SqlNode): boolean =>
   nodesOf(root).some(
     ({ modifiers = [], group_expressions: groups = [], aggregate_handling: handling }) =>
       modifiers[0]?.type === 'LIMIT_MODIFIER' && groups.length === 0 && handling !== 'FORCE_AGGREGATES',
@@ -33,7 +33,7 @@ export const hasPlainLimit = (root: Node): boolean =>
  * Outer joins count too. Without a row of the table they may make rows with NULL in its place, but NULL meets none of the conditions
  * that are understood here.
  */
-function filteredTables(from: Node | undefined): Node[] {
+function filteredTables(from: SqlNode | undefined): SqlNode[] {
   if (from === undefined || from.sample) return [];
   if (from.type === 'BASE_TABLE') return from.column_name_alias?.length ? [] : [from];
   const isPlainJoin =
@@ -67,7 +67,7 @@ const piecesByFunction = new Map<string, (argument: string) => string[]>([
 ]);
 
 /** Rewrites `LIKE ... ESCAPE '\'` as a plain LIKE. The bounds that `#match` derives hold for both forms. */
-function withoutBackslashEscape(node: Node): Node {
+function withoutBackslashEscape(node: SqlNode): SqlNode {
   const call = plainCallOf(node);
   const isEscaped = /^i?like_escape$/.test(call?.name ?? '') && call?.operands[2]?.literal?.text === '\\';
   if (!isEscaped) return node;
@@ -81,15 +81,15 @@ function withoutBackslashEscape(node: Node): Node {
 class Conditions {
   readonly #alias: string;
   readonly #mergesColumns: boolean;
-  readonly #constants: ReadonlyMap<Node, Constant>;
+  readonly #constants: ReadonlyMap<SqlNode, Constant>;
 
-  constructor(table: Node, mergesColumns: boolean, constants: ReadonlyMap<Node, Constant>) {
+  constructor(table: SqlNode, mergesColumns: boolean, constants: ReadonlyMap<SqlNode, Constant>) {
     this.#alias = folded(table.alias || (table.table_name ?? ''));
     this.#mergesColumns = mergesColumns;
     this.#constants = constants;
   }
 
-  boundsOf(node: Node): Bounds {
+  boundsOf(node: SqlNode): Bounds {
     const [first, ...others] = node.children ?? [];
     switch (node.type) {
       case 'CONJUNCTION_AND':
@@ -123,11 +123,11 @@ class Conditions {
     }
   }
 
-  #compare(subject: Node | undefined, relation: Relation, other: Node | undefined): Bounds {
+  #compare(subject: SqlNode | undefined, relation: Relation, other: SqlNode | undefined): Bounds {
     const constant = other && this.#constants.get(other);
     if (subject === undefined || constant === undefined) return unbounded;
     const column = this.#columnOf(subject);
-    const within = (name: 'time' | 'seq' | 'shard', [low, high]: Interval): Bounds => {
+    const within = (name: 'time' | 'seq' | 'shard', [low, high]: ClosedInterval): Bounds => {
       const [min, max] = unbounded[name];
       return both(unbounded, {
         ...unbounded,
@@ -145,19 +145,19 @@ class Conditions {
     if (relation !== 'equal' || type !== 'VARCHAR') return unbounded;
     if (column === 'line') return containing([text]);
     const name = this.#attributeOf(subject);
-    return name === undefined ? unbounded : fieldOf(name, [text]);
+    return name === undefined ? unbounded : fieldBoundsOf(name, [text]);
   }
 
   /** Returns the bounds of a subject that is not NULL and differs from `other`. */
-  #differ(subject: Node | undefined, other: Node | undefined): Bounds {
+  #differ(subject: SqlNode | undefined, other: SqlNode | undefined): Bounds {
     const name = subject && this.#attributeOf(subject);
     if (name === undefined) return unbounded;
     const constant = other && this.#constants.get(other);
-    return constant?.type === 'VARCHAR' ? fieldOtherThan(name, constant.text) : fieldOf(name);
+    return constant?.type === 'VARCHAR' ? fieldOtherThan(name, constant.text) : fieldBoundsOf(name);
   }
 
   /** Returns the bounds of a call `NAME(subject, 'TEXT')`. */
-  #match(node: Node): Bounds {
+  #match(node: SqlNode): Bounds {
     const { name = '', operands: [subject, argument, ...more] = [] } = plainCallOf(withoutBackslashEscape(node)) ?? {};
     const constant = argument && this.#constants.get(argument);
     if (subject === undefined || constant?.type !== 'VARCHAR' || more.length > 0) return unbounded;
@@ -165,7 +165,7 @@ class Conditions {
     const pieces = piecesByFunction.get(name)?.(text);
     const ignoresCase = name === '~~*';
     const attribute = this.#attributeOf(subject);
-    if (attribute !== undefined && pieces !== undefined) return fieldOf(attribute, ignoresCase ? [] : pieces);
+    if (attribute !== undefined && pieces !== undefined) return fieldBoundsOf(attribute, ignoresCase ? [] : pieces);
     if (this.#columnOf(subject) !== 'line') return unbounded;
     if (pieces !== undefined) return containing(pieces, { ignoresCase });
     // An escape could name U+FFFD or a single byte.
@@ -174,13 +174,13 @@ class Conditions {
   }
 
   /** Returns the name in `attributes->>'name'`, or undefined for any other expression. */
-  #attributeOf(node: Node): string | undefined {
+  #attributeOf(node: SqlNode): string | undefined {
     const extraction = extractionOf(node, this.#constants);
     return extraction && this.#columnOf(extraction.subject) === 'attributes' ? extraction.name : undefined;
   }
 
   /** An unqualified name either belongs to this table or is an ambiguity error, unless a join merges columns. */
-  #columnOf(node: Node): string | undefined {
+  #columnOf(node: SqlNode): string | undefined {
     const names = node.class === 'COLUMN_REF' ? (node.column_names ?? []).map(folded) : [];
     if (names.length === 1) return this.#mergesColumns ? undefined : names[0];
     return names.length === 2 && names[0] === this.#alias ? names[1] : undefined;

@@ -1,22 +1,22 @@
 /** The tables that a statement names. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { databaseName, type TableName } from '../common/sql.js';
-import { childrenOf, folded, type Node } from './tree.js';
+import { childrenOf, folded, type SqlNode } from './tree.js';
 
 export interface TableUse {
   /** The ways in which the statement writes the name. To DuckDB they are one table. */
   readonly names: readonly TableName[];
   /** Every node that may mean the table. */
-  readonly references: readonly Node[];
+  readonly references: readonly SqlNode[];
 }
 
 /**
  * @param isProvided whether a table is there without being a topic or an archive
  * @throws LogboomError STREAM_NOT_FOUND for a schema that does not exist
  */
-export function tablesOf(root: Node, isProvided: (table: Node) => boolean): TableUse[] {
-  const uses = new Map<string, { names: TableName[]; references: Node[] }>();
-  const visit = (node: Node, outer: readonly string[]): void => {
+export function tablesOf(root: SqlNode, isProvided: (table: SqlNode) => boolean): TableUse[] {
+  const uses = new Map<string, { names: TableName[]; references: SqlNode[] }>();
+  const visit = (node: SqlNode, outer: readonly string[]): void => {
     let scope = node.cte_name === undefined ? outer : [...outer, folded(node.cte_name)];
     for (const { key, value } of node.cte_map?.map ?? []) {
       visit(value, scope);

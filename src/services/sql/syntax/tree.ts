@@ -1,6 +1,6 @@
 /** DuckDB's syntax tree, as `json_serialize_sql` writes it. Only the fields that are looked at are named. */
 
-export interface Node {
+export interface SqlNode {
   /** Only expressions have a class. */
   readonly class?: string;
   readonly type?: string;
@@ -11,55 +11,55 @@ export interface Node {
   readonly qualified_name?: { readonly path: readonly string[] };
 
   // These fields belong to queries.
-  readonly cte_map?: { readonly map: readonly { readonly key: string; readonly value: Node }[] };
+  readonly cte_map?: { readonly map: readonly { readonly key: string; readonly value: SqlNode }[] };
   readonly cte_name?: string;
-  readonly from_table?: Node;
-  readonly where_clause?: Node | null;
+  readonly from_table?: SqlNode;
+  readonly where_clause?: SqlNode | null;
   readonly sample?: unknown;
-  readonly select_list?: readonly Node[];
-  readonly group_expressions?: readonly Node[];
+  readonly select_list?: readonly SqlNode[];
+  readonly group_expressions?: readonly SqlNode[];
   readonly group_sets?: readonly (readonly number[])[];
   readonly aggregate_handling?: string;
-  readonly modifiers?: readonly Node[];
-  readonly orders?: readonly Node[];
+  readonly modifiers?: readonly SqlNode[];
+  readonly orders?: readonly SqlNode[];
   readonly null_order?: string;
-  readonly expression?: Node;
+  readonly expression?: SqlNode;
   readonly aliases?: readonly string[];
-  readonly query_node?: Node;
-  readonly subquery?: { readonly node?: Node };
+  readonly query_node?: SqlNode;
+  readonly subquery?: { readonly node?: SqlNode };
 
   // These fields belong to tables.
   readonly schema_name?: string;
   readonly table_name?: string;
-  readonly values?: readonly (readonly Node[])[];
+  readonly values?: readonly (readonly SqlNode[])[];
   readonly with_ordinality?: string;
   readonly column_name_alias?: readonly string[];
   readonly join_type?: string;
   readonly ref_type?: string;
   readonly using_columns?: readonly string[];
-  readonly function?: Node;
-  readonly query?: Node | null;
+  readonly function?: SqlNode;
+  readonly query?: SqlNode | null;
 
   // These fields belong to expressions.
-  readonly left?: Node;
-  readonly right?: Node;
-  readonly child?: Node;
-  readonly children?: readonly Node[];
-  readonly input?: Node;
-  readonly lower?: Node;
-  readonly upper?: Node;
-  readonly type_expr?: Node;
+  readonly left?: SqlNode;
+  readonly right?: SqlNode;
+  readonly child?: SqlNode;
+  readonly children?: readonly SqlNode[];
+  readonly input?: SqlNode;
+  readonly lower?: SqlNode;
+  readonly upper?: SqlNode;
+  readonly type_expr?: SqlNode;
   readonly column_names?: readonly string[];
   readonly function_name?: string;
-  readonly arguments?: readonly { readonly name: string; readonly expression: Node }[];
+  readonly arguments?: readonly { readonly name: string; readonly expression: SqlNode }[];
   readonly identifier?: string;
   readonly literal?: { readonly kind: string; readonly text?: string };
   readonly type_name?: string;
   readonly try_cast?: boolean;
   readonly distinct?: boolean;
-  readonly order_bys?: Node;
-  readonly case_checks?: readonly { readonly then_expr: Node }[];
-  readonly else_expr?: Node;
+  readonly order_bys?: SqlNode;
+  readonly case_checks?: readonly { readonly then_expr: SqlNode }[];
+  readonly else_expr?: SqlNode;
   readonly subquery_type?: string;
   readonly relation_name?: string;
   readonly columns?: boolean;
@@ -73,27 +73,27 @@ export interface Node {
   /** The type that PostgreSQL would infer for an untyped parameter. */
   readonly wanted?: string;
   /** The string or parameter that an array was made from. */
-  readonly written?: () => Node;
+  readonly written?: () => SqlNode;
   /** Both forms of a `regclass` or the like. */
-  readonly object?: () => { readonly oid: Node; readonly name: Node };
+  readonly object?: () => { readonly oid: SqlNode; readonly name: SqlNode };
 }
 
 /** Serializes a tree for `json_deserialize_sql`. */
-export const serialized = (root: Node, replace: (node: Node) => Node = (node) => node): string =>
-  JSON.stringify({ statements: [{ node: root }] }, (key, value: Node | null) => {
+export const serialized = (root: SqlNode, replace: (node: SqlNode) => SqlNode = (node) => node): string =>
+  JSON.stringify({ statements: [{ node: root }] }, (key, value: SqlNode | null) => {
     // Locations are dropped, because an unknown one is 2^64 - 1, which a JavaScript number cannot hold.
     if (key.startsWith('query_location') || ['inferred', 'bound', 'wanted'].includes(key)) return undefined;
     return value?.class === undefined ? value : replace(value);
   });
 
 /** Returns the objects in a node's fields, including those in lists. */
-export const childrenOf = (node: Node): Node[] =>
+export const childrenOf = (node: SqlNode): SqlNode[] =>
   (Object.values(node) as unknown[])
     .flat()
-    .filter((value): value is Node => typeof value === 'object' && value !== null);
+    .filter((value): value is SqlNode => typeof value === 'object' && value !== null);
 
 /** Returns the root and all its descendants. */
-export function nodesOf(root: Node): Node[] {
+export function nodesOf(root: SqlNode): SqlNode[] {
   const nodes = [root];
   for (const node of nodes) for (const child of childrenOf(node)) nodes.push(child);
   return nodes;
@@ -106,7 +106,7 @@ export const folded = (name: string): string => name.replaceAll(/[A-Z]+/g, (lett
  * Returns undefined for a call with a schema, as a method, or with named arguments, whose arguments may mean something
  * else.
  */
-export function plainCallOf(node: Node): { readonly name: string; readonly operands: Node[] } | undefined {
+export function plainCallOf(node: SqlNode): { readonly name: string; readonly operands: SqlNode[] } | undefined {
   const given = node.arguments ?? [];
   const isPlain = node.qualified_name?.path.length === 1 && given.every(({ name }) => name === '');
   if (node.class !== 'FUNCTION' || !isPlain) return undefined;

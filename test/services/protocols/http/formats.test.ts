@@ -5,7 +5,7 @@ import { jsonFormat } from '../../../../src/services/protocols/http/records/json
 import type { JsonOptions } from '../../../../src/services/protocols/http/records/json-records.js';
 import { linesFormat } from '../../../../src/services/protocols/http/records/lines-format.js';
 import { shardOfKey } from '../../../../src/lib/base/shards.js';
-import type { Progress } from '../../../../src/services/protocols/http/records/text-body.js';
+import type { BodyProgress } from '../../../../src/services/protocols/http/records/text-body.js';
 import { byMark, decodeRecords } from '../../../support/ingest.js';
 import { rounds } from '../../../support/rounds.js';
 
@@ -278,7 +278,7 @@ describe('a body in pieces', () => {
     const property = fc.property(fc.array(parts, { maxLength: 5 }), fc.integer({ min: 1, max: 40 }), (lines, step) => {
       const body = encode(['{}', ...lines].join('\n'));
       const results = [];
-      let after: Progress | undefined;
+      let after: BodyProgress | undefined;
       for (let from = 0, to = step; to < body.length + step; to += step) {
         const piece = { after, end: to < body.length ? 'open' : 'whole' } as const;
         const result = decodeRecords(format, body.subarray(from, to), { ...unnamed, ...options, piece }, more);

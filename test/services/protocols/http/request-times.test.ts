@@ -1,12 +1,12 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { parseTime } from '../../../../src/cli/common/time.js';
-import { startOf } from '../../../../src/services/protocols/http/records/read-query.js';
-import { timeOf } from '../../../../src/services/protocols/http/search/time-range.js';
-import { Query } from '../../../../src/services/protocols/http/server/query.js';
+import { readStartOf } from '../../../../src/services/protocols/http/records/read-query.js';
+import { requestedTimeOf } from '../../../../src/services/protocols/http/search/time-range.js';
+import { UrlParameters } from '../../../../src/services/protocols/http/server/query.js';
 
 const nowMs = Date.parse('2026-01-31T14:00:00Z');
-const queryOf = (since: string): Query<string> => new Query(new URLSearchParams({ since }));
+const queryOf = (since: string): UrlParameters<string> => new UrlParameters(new URLSearchParams({ since }));
 
 /** Answers the day of the month and the time in UTC. */
 function outcome(parse: () => unknown): string {
@@ -39,8 +39,8 @@ test.each([
   onTestFinished(() => void vi.unstubAllEnvs());
   expect({
     command: outcome(() => parseTime(text, nowMs)),
-    search: outcome(() => Number(timeOf(queryOf(text), nowMs).fields.startUnixNanos?.slice(0, -6))),
-    read: outcome(() => startOf(queryOf(text), nowMs).sinceUnixMs),
+    search: outcome(() => Number(requestedTimeOf(queryOf(text), nowMs).fields.startUnixNanos?.slice(0, -6))),
+    read: outcome(() => readStartOf(queryOf(text), nowMs).sinceUnixMs),
   }).toEqual({ command, search, read });
 });
 
@@ -49,7 +49,7 @@ test.each([
   ['1969-12-31T23:59:59.999999999Z', '-1', false],
   ['12:00', '1769860800000000000', true],
 ])('a search takes %s to the nanosecond', (text, startUnixNanos, isRelative) => {
-  expect(timeOf(queryOf(text), nowMs)).toEqual({ fields: { startUnixNanos }, isRelative });
+  expect(requestedTimeOf(queryOf(text), nowMs)).toEqual({ fields: { startUnixNanos }, isRelative });
 });
 
 test.each([
@@ -57,5 +57,5 @@ test.each([
   ['2026-02-30', /has no day 30/],
   ['1769860800', /use since_unix_ms/],
 ])('a read names what is wrong with %s', (text, cause) => {
-  expect(() => startOf(queryOf(text), nowMs)).toThrow(cause);
+  expect(() => readStartOf(queryOf(text), nowMs)).toThrow(cause);
 });

@@ -3,12 +3,16 @@ import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { createTopics, metadata } from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { apiVersions } from '../../../../src/services/protocols/kafka/server/messages.js';
-import { Reader, Writer } from '../../../../src/services/protocols/kafka/wire/bytes.js';
+import { KafkaReader, KafkaWriter } from '../../../../src/services/protocols/kafka/wire/bytes.js';
 import { errorCodeOf } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
-import { readRequest, requestLimits, responseFrame } from '../../../../src/services/protocols/kafka/wire/frames.js';
+import {
+  readRequestFrame,
+  requestLimits,
+  responseFrame,
+} from '../../../../src/services/protocols/kafka/wire/frames.js';
 import {
   array,
-  encodingOf,
+  wireEncodingOf,
   int32,
   int64,
   records,
@@ -18,27 +22,27 @@ import {
 import { rounds } from '../../../support/rounds.js';
 import { allApis, arbitraryRequest, arbitraryValue, versionsOf } from './support/arbitrary-messages.js';
 import { readResponse, requestFrame } from './support/kafka-client.js';
-import type { Encoding, Field } from '../../../../src/services/protocols/kafka/wire/schema.js';
+import type { WireEncoding, KafkaField } from '../../../../src/services/protocols/kafka/wire/schema.js';
 
 const plain = { version: 0, isFlexible: false };
 const flexible = { version: 0, isFlexible: true };
 
 const hex = (text: string): Buffer => Buffer.from(text.replaceAll(/\s/g, ''), 'hex');
-const decode = (field: Field, bytes: Buffer, encoding: Encoding): unknown =>
-  field.read(new Reader(bytes, requestLimits), encoding);
+const decode = (field: KafkaField, bytes: Buffer, encoding: WireEncoding): unknown =>
+  field.read(new KafkaReader(bytes, requestLimits), encoding);
 
-function encode(field: Field, value: unknown, encoding: Encoding): Uint8Array[] {
-  const writer = new Writer();
+function encode(field: KafkaField, value: unknown, encoding: WireEncoding): Uint8Array[] {
+  const writer = new KafkaWriter();
   field.write(writer, value, encoding);
   return writer.finish();
 }
 
 test.each(allApis)('$name is decoded as it was encoded, in every version', (api) => {
   for (const version of versionsOf(api)) {
-    const encoding = encodingOf(api, version);
+    const encoding = wireEncodingOf(api, version);
     const messages = [arbitraryValue(api.request, encoding), arbitraryValue(api.response, encoding)] as const;
     const property = fc.property(...messages, (request, response) => {
-      expect(readRequest(requestFrame(api, request, { version }).subarray(4)).body(api)).toEqual(request);
+      expect(readRequestFrame(requestFrame(api, request, { version }).subarray(4)).body(api)).toEqual(request);
       const frame = Buffer.concat(responseFrame(api, { version, correlationId: 1 }, response));
       expect(frame.readInt32BE()).toBe(frame.length - 4);
       expect(readResponse(api, version, frame.subarray(4))).toEqual(response);
@@ -49,7 +53,7 @@ test.each(allApis)('$name is decoded as it was encoded, in every version', (api)
 
 describe("bytes written by hand from the protocol's specification", () => {
   test('a flexible request has a plain client id, and its unknown tags are skipped', () => {
-    const frame = readRequest(hex('0012 0003 00000007 0002 6964  01 05 02 abcd  04 6c6962  02 31  01 09 00'));
+    const frame = readRequestFrame(hex('0012 0003 00000007 0002 6964  01 05 02 abcd  04 6c6962  02 31  01 09 00'));
     expect(frame).toMatchObject({ key: 18, version: 3, correlationId: 7, clientId: 'id' });
     expect(frame.body(apiVersions)).toEqual({ clientSoftwareName: 'lib', clientSoftwareVersion: '1' });
   });
@@ -87,7 +91,7 @@ describe("bytes written by hand from the protocol's specification", () => {
     const bytes = hex(
       '0013 0004 00000001 ffff  00000001 0001 74 00000003 ffff 00000000 00000001 0001 6b ffff  00007530 01',
     );
-    expect(readRequest(bytes).body(createTopics)).toEqual({
+    expect(readRequestFrame(bytes).body(createTopics)).toEqual({
       topics: [
         { name: 't', numPartitions: 3, replicationFactor: -1, assignments: [], configs: [{ name: 'k', value: null }] },
       ],
@@ -126,7 +130,7 @@ test('records are copied neither when they are written nor when they are read', 
 const repeated = (count: number, bytes: Buffer): Buffer =>
   Buffer.concat([...encode(int32, count, plain), ...Array.from({ length: count }, () => bytes)]);
 
-test.each<[string, Field, Buffer, Encoding]>([
+test.each<[string, KafkaField, Buffer, WireEncoding]>([
   ['is cut short', array(int32), hex('7fffffff 00'), plain],
   ['is -2', string, hex('fffe'), plain],
   ['is null', string, hex('ffff'), plain],
@@ -141,7 +145,7 @@ test.each<[string, Field, Buffer, Encoding]>([
 test('a damaged or truncated request is decoded, or refused with a reason', () => {
   const property = fc.property(arbitraryRequest(4), fc.nat(8), ({ api, frame }, cut) => {
     try {
-      readRequest(frame.subarray(4, frame.length - cut)).body(api);
+      readRequestFrame(frame.subarray(4, frame.length - cut)).body(api);
     } catch (error) {
       expect(error).toMatchObject({ reason: 'INVALID_ARGUMENT' });
     }

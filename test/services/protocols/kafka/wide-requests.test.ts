@@ -2,7 +2,7 @@
 import { getEventListeners } from 'node:events';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { Sink } from '../../../../src/services/ingest/sink.js';
-import { Coordinator } from '../../../../src/services/protocols/kafka/groups/coordinator.js';
+import { ClassicCoordinator } from '../../../../src/services/protocols/kafka/groups/coordinator.js';
 import { describeGroups, offsetCommit } from '../../../../src/services/protocols/kafka/groups/messages.js';
 import { longPoll } from '../../../../src/services/protocols/kafka/records/long-poll.js';
 import { produceApi } from '../../../../src/services/protocols/kafka/records/messages.js';
@@ -60,7 +60,7 @@ test('the batches of a Produce are stored some at a time, and all before those o
 
 test('groups that are refused at once are still described one in a turn', async () => {
   const client = await (await startKafkaNode()).connect();
-  const most = callsPerTurn(vi.spyOn(Coordinator.prototype, 'withGroup'));
+  const most = callsPerTurn(vi.spyOn(ClassicCoordinator.prototype, 'withGroup'));
   const names = Array.from({ length: 50 }, (_, index) => `\n${index}`);
   const { groups } = await client.call(describeGroups, { groups: names });
   expect(groups.map(({ errorCode }) => errorCode)).toEqual(names.map(() => ErrorCode.invalidGroupId));

@@ -5,7 +5,7 @@ import { parseCommand } from '../../../../src/services/protocols/postgres/comman
 import { decodeGreeting, decodeRequest } from '../../../../src/services/protocols/postgres/wire/frontend.js';
 import { decodeParameter } from '../../../../src/services/protocols/postgres/wire/parameters.js';
 import { PostgresError } from '../../../../src/services/protocols/postgres/wire/sql-state.js';
-import { splitStatements, textOf, tokenize } from '../../../../src/services/sql/catalog/tokens.js';
+import { splitAtSemicolons, textOfTokens, tokenizeSql } from '../../../../src/services/sql/catalog/tokens.js';
 import { respelled } from '../../../../src/services/sql/dialect/spelling.js';
 import { needsTranslation } from '../../../../src/services/sql/dialect/translate.js';
 import { numericBinary, timestampText } from '../../../../src/services/sql/postgres/scalars.js';
@@ -122,18 +122,18 @@ test('a semicolon ends a statement only outside strings, names and comments', ()
     'SELECT /* ; /* ; */ ; */ 1 -- ;\n+ 2',
     "SELECT 'open; end",
   ];
-  expect(splitStatements(tokenize(statements.join(' ;; '))).map(textOf)).toEqual(statements);
+  expect(splitAtSemicolons(tokenizeSql(statements.join(' ;; '))).map(textOfTokens)).toEqual(statements);
 });
 
 test('a query of too many tokens is refused', () => {
-  expect(tokenize('1,'.repeat(10_000))).toHaveLength(20_000);
-  expect(() => tokenize('1,'.repeat(10_001))).toThrow('more than 20000 words and symbols');
+  expect(tokenizeSql('1,'.repeat(10_000))).toHaveLength(20_000);
+  expect(() => tokenizeSql('1,'.repeat(10_001))).toThrow('more than 20000 words and symbols');
 });
 
 test('in the dialect of DuckDB, a query that does not use the catalog stays as it is', () => {
   const sql = `SELECT t.version, 'pg_class', x::text AS current_user FROM public.pg_class t -- version()\nWHERE line LIKE 'a\\_' COLLATE nocase`;
-  expect(needsTranslation(tokenize(sql), 'duckdb')).toBe(false);
-  expect(respelled(tokenize(sql))).toBe(sql);
+  expect(needsTranslation(tokenizeSql(sql), 'duckdb')).toBe(false);
+  expect(respelled(tokenizeSql(sql))).toBe(sql);
 });
 
 test('any text is cut into tokens without loss, and is rewritten and parsed or refused', () => {
@@ -146,7 +146,7 @@ test('any text is cut into tokens without loss, and is rewritten and parsed or r
   fc.assert(
     fc.property(sql, fc.constantFrom('', ' '), (parts, separator) => {
       const whole = `${parts.join(separator)}\nx`;
-      const tokens = tokenize(whole);
+      const tokens = tokenizeSql(whole);
       expect(tokens.map(({ lead, text }) => lead + text).join('')).toBe(whole);
       expect(respelled(tokens)).toMatch(/\S/);
       expect(outcomeOf(() => parseCommand(tokens))).toMatch(/^(ok|42601|0A000)$/);

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { entryBytes, syslogFormat, writeEntry } from '../../../../src/services/protocols/syslog/format.js';
+import { entryBytes, syslogFormat, writeSyslogEntry } from '../../../../src/services/protocols/syslog/format.js';
 import { decodeRecords } from '../../../support/ingest.js';
 
 const peer = '192.0.2.1';
@@ -10,7 +10,7 @@ const six = nanos('2026-05-06T06:00:00Z');
 function decode(text: string, now = '2026-05-06T20:30:00Z', timeZone = '+02:00') {
   const entry = { message: Buffer.from(text), missingBytes: 0, peer };
   const body = Buffer.alloc(entryBytes(entry));
-  writeEntry(entry, body, 0);
+  writeSyslogEntry(entry, body, 0);
   const record = decodeRecords(syslogFormat, body, { timeZone, nowMs: Date.parse(now) }).records[0]!;
   return { ...record, host: record.labels['host'], mark: record.attributes['parse_error'] };
 }

@@ -3,7 +3,7 @@ import { createSocket } from 'node:dgram';
 import { promisify } from 'node:util';
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
-import { entryBytes, syslogFormat, writeEntry } from '../../../../src/services/protocols/syslog/format.js';
+import { entryBytes, syslogFormat, writeSyslogEntry } from '../../../../src/services/protocols/syslog/format.js';
 import { SyslogListener } from '../../../../src/services/protocols/syslog/syslog-listener.js';
 import { decodeRecords } from '../../../support/ingest.js';
 import { Sender, startListener } from '../../../support/tcp-listeners.js';
@@ -21,7 +21,7 @@ async function sendDatagrams(port: number, datagrams: readonly string[]): Promis
 function decode(bytes: string | Buffer, hasLabelCodec = true) {
   const entry = { message: Buffer.from(bytes), missingBytes: 0, peer: '192.0.2.1' };
   const body = Buffer.alloc(entryBytes(entry));
-  writeEntry(entry, body, 0);
+  writeSyslogEntry(entry, body, 0);
   const options = { timeZone: '+01:00', nowMs: 0 };
   const { records } = decodeRecords(syslogFormat, body, options, { routing: { hasLabelCodec } });
   expect(records).toHaveLength(1);

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { allTime, type SourceCount } from '../../../../src/services/query/common/records.js';
 import { leavesOf } from '../../../../src/services/query/logql/leaves.js';
-import { exactOf, plus, rounded, times } from '../../../../src/services/query/metrics/exact.js';
+import { exactOf, plus, rounded, exactProduct } from '../../../../src/services/query/metrics/exact.js';
 import { SampleCollector } from '../../../../src/services/query/metrics/samples.js';
 import { slidingMerge } from '../../../../src/services/query/metrics/sliding.js';
 import { mergeSamplesTask } from '../../../../src/services/query/metrics/tasks.js';
@@ -228,7 +228,7 @@ it('exact arithmetic rounds as one operation on doubles does', () => {
   const double = fc.double({ min: -1e150, max: 1e150, noNaN: true }).filter((value) => Math.abs(value) > 1e-150);
   const property = fc.property(double, double, fc.integer({ min: 1, max: 1e9 }), (a, b, n) => {
     const [x, y] = [exactOf(a), exactOf(b)];
-    expect([rounded(plus(x, y)), rounded(times(x, y)), rounded(x, BigInt(n))]).toEqual([a + b, a * b, a / n]);
+    expect([rounded(plus(x, y)), rounded(exactProduct(x, y)), rounded(x, BigInt(n))]).toEqual([a + b, a * b, a / n]);
   });
   fc.assert(property, { seed: 22, numRuns: rounds(500, 100_000) });
 });

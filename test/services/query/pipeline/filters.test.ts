@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { parseQuery } from '../../../../src/services/query/logql/parse.js';
 import { compileLabelFilter } from '../../../../src/services/query/pipeline/pipeline.js';
-import { parseBytes, parseDurationSeconds, parseNumber } from '../../../../src/services/query/pipeline/units.js';
+import { parseLogqlBytes, parseDurationSeconds, parseNumber } from '../../../../src/services/query/pipeline/units.js';
 import { labelsOf, pipelineOf, recordOf, refusalOf, run } from './records.js';
 
 describe('selector', () => {
@@ -170,8 +170,8 @@ describe('units', () => {
 
   it('reads sizes', () => {
     const texts = ['20B', '7', '42 MB', '1.5KiB', '1.001kb', '2k', '1,024b', '1Gi'];
-    expect(texts.map(parseBytes)).toEqual([20, 7, 42e6, 1536, 1001, 2000, 1024, 2 ** 30]);
-    for (const text of ['', 'B', '-1B', '1iB', '1 bytes', '99EB']) expect(parseBytes(text)).toBeUndefined();
+    expect(texts.map(parseLogqlBytes)).toEqual([20, 7, 42e6, 1536, 1001, 2000, 1024, 2 ** 30]);
+    for (const text of ['', 'B', '-1B', '1iB', '1 bytes', '99EB']) expect(parseLogqlBytes(text)).toBeUndefined();
   });
 });
 

@@ -10,15 +10,15 @@ import { compressionOf, headBytes, isSupported } from '../../../../lib/content/c
 import { encodingNamed } from '../../../../lib/content/encoding.js';
 import { errorJson, HttpError } from '../server/errors.js';
 import type { Exchange, Route } from '../server/exchange.js';
-import { badParameter, Query } from '../server/query.js';
+import { badParameter, UrlParameters } from '../server/query.js';
 import { jsonFormat } from './json-format.js';
 import type { JsonOptions } from './json-records.js';
 import { linesFormat } from './lines-format.js';
 import {
   StreamedAppend,
   streamSlots,
-  type AppendRequest,
-  type AppendTotals,
+  type HttpAppendRequest,
+  type HttpAppendTotals,
   type StreamSlots,
 } from './streamed-append.js';
 
@@ -35,16 +35,16 @@ const appendParameters = [
   'producer_epoch',
   'record_number',
 ] as const;
-type AppendQuery = Query<(typeof appendParameters)[number]>;
+type AppendQuery = UrlParameters<(typeof appendParameters)[number]>;
 
 const protocol = 'http';
 /** Named fields are limited, because each is searched for in every record. */
 const namedFieldsMax = 256;
 
 /** A chunked POST that ends within `ingest.receiveTimeoutMs` is stored whole or not at all, so that its sender can repeat it. */
-const patience = { waitMs: Infinity, mayExceedLimit: false };
+const chunkedBuffering = { waitMs: Infinity, mayExceedLimit: false };
 /** The body of a pipe cannot be sent again, so it is streamed early. curl reveals a pipe by sending `Expect`. */
-const patienceWithPipe = { waitMs: 1000, mayExceedLimit: true };
+const pipeBuffering = { waitMs: 1000, mayExceedLimit: true };
 
 export function appendRoutes(parts: ListenerParts): Route[] {
   let slots: StreamSlots | undefined;
@@ -55,23 +55,23 @@ export function appendRoutes(parts: ListenerParts): Route[] {
     const { producer, options } = request;
     // A body that cannot be sent again waits for a rate limit, and is not refused.
     const isPaced = producer === undefined && (exchange.request.method === 'PUT' || isPipe(exchange));
-    if (isPaced) await sink.turn(exchange.topic, exchange.context);
+    if (isPaced) await sink.waitForRateLimit(exchange.topic, exchange.context);
     const body = await bodyOf(exchange, producer);
     if (Array.isArray(body)) {
       slots ??= streamSlots(configuration.ingest.connections);
-      return answer(exchange, await new StreamedAppend(parts, slots, exchange, request).run(body));
+      return respond(exchange, await new StreamedAppend(parts, slots, exchange, request).run(body));
     }
     const encodings = exchange.encodings.length > 0 || options.isBinary ? exchange.encodings : encodingsOfFile(body);
     const result = await sink.write({ ...request, body, givesBody: true, encodings, isPaced }, exchange.context);
     const { accepted, repeated, report } = result;
     const numbers = producer && { repeated, next_record_number: producer.firstRecordNumber + accepted };
-    answer(exchange, { ...result, hints: report.hints }, numbers);
+    respond(exchange, { ...result, hints: report.hints }, numbers);
   };
   return (['POST', 'PUT'] as const).map((method) => ({ method, path: '/v1/topics/:topic/records', protocol, handle }));
 }
 
-function requestOf(exchange: Exchange): AppendRequest {
-  const query = new Query(exchange.query, appendParameters);
+function requestOf(exchange: Exchange): HttpAppendRequest {
+  const query = new UrlParameters(exchange.query, appendParameters);
   const format = isJson(query, exchange.mediaType) ? jsonFormat : linesFormat;
   const options = optionsOf(query, exchange);
   if (options.isBinary && format === jsonFormat) throw badParameter('binary', 'needs format=lines');
@@ -99,8 +99,8 @@ async function bodyOf(exchange: Exchange, producer: IngestProducer | undefined):
       'a streamed request takes no producer_id, and no encoding but gzip or zstd; use POST, or `logboom append`',
     );
   if (!isChunked || !canStream) return exchange.readBody();
-  if (isPipe(exchange)) return exchange.readBodyStart(patienceWithPipe);
-  return encodings.length > 0 ? exchange.readBody() : exchange.readBodyStart(patience);
+  if (isPipe(exchange)) return exchange.readBodyStart(pipeBuffering);
+  return encodings.length > 0 ? exchange.readBody() : exchange.readBodyStart(chunkedBuffering);
 }
 
 function timeOf(query: AppendQuery): TimeSetting {
@@ -192,7 +192,7 @@ function encodingsOfFile(body: Buffer): string[] {
   return compression !== undefined && isSupported(compression) ? [compression] : [];
 }
 
-function answer(exchange: Exchange, totals: AppendTotals, ofProducer?: object): void {
+function respond(exchange: Exchange, totals: HttpAppendTotals, ofProducer?: object): void {
   const { accepted, rejected, problems, marked, marks, hints } = totals;
   const counts = {
     accepted,

@@ -2,20 +2,20 @@
 import type { ResponseOf } from '../../../../lib/proto/methods.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange } from '../server/exchange.js';
-import { follow, type Tail } from '../server/following.js';
+import { follow, type ResumableTail } from '../server/following.js';
 import { write } from '../server/sending.js';
-import type { ReadSource, ReadStart } from './read-query.js';
+import type { HttpReadSource, HttpReadStart } from './read-query.js';
 import { writeRecords } from './rendered-records.js';
 
 export function followRecords(
   { api, workers, environment }: Pick<ListenerParts, 'api' | 'workers' | 'environment'>,
   exchange: Exchange,
-  source: ReadSource,
-  start: ReadStart,
+  source: HttpReadSource,
+  start: HttpReadStart,
 ): Promise<void> {
   const { name, shard, fields } = source;
   const isEvents = source.format === 'json';
-  const tail: Tail<ResponseOf<'Tail'>> = {
+  const tail: ResumableTail<ResponseOf<'Tail'>> = {
     open(pageToken, context) {
       const request = { ...fields, ...(pageToken === undefined ? start : { pageToken }) };
       return shard === undefined

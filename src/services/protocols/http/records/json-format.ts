@@ -4,7 +4,7 @@ import type { RecordWriter } from '../../../ingest/record-writer.js';
 import { JsonError } from '../../../../lib/parsers/common/json-scanner.js';
 import { emptyListProblem, JsonEvents, type JsonEventSink } from '../../../../lib/parsers/json-events.js';
 import { countMalformed } from '../../common/malformed.js';
-import { JsonRecords, type JsonOptions } from './json-records.js';
+import { JsonRecordMapper, type JsonOptions } from './json-records.js';
 import { encodingOfBody, resume, type TextFormat, type TextReport } from './text-body.js';
 
 const lineFeed = 10;
@@ -40,7 +40,7 @@ class JsonBody {
   readonly #body: Buffer;
   readonly #out: RecordWriter;
   readonly #options: JsonOptions;
-  readonly #records: JsonRecords;
+  readonly #records: JsonRecordMapper;
   readonly #events: JsonEvents;
   /** The end of the line that `out.line` counts. */
   #lineEnd = -1;
@@ -56,7 +56,7 @@ class JsonBody {
     this.#body = body;
     this.#out = out;
     this.#options = options;
-    this.#records = new JsonRecords(out, options);
+    this.#records = new JsonRecordMapper(out, options);
     // The body is in memory, and an object may be larger than the record that its fields make.
     this.#events = new JsonEvents({ eventBytesMax: Infinity, recordsField, endOfObject: this.#readAhead }, this.#take);
     this.#events.restore(structuredClone(piece?.after?.events), body);

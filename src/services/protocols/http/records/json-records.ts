@@ -26,7 +26,7 @@ interface KnownLabels {
 
 const knownLabelsMax = 4096;
 
-export class JsonRecords {
+export class JsonRecordMapper {
   readonly scanner: JsonScanner;
   readonly timeHint: TimeHint;
   readonly #out: RecordWriter;

@@ -5,11 +5,11 @@ import type { BatchSliceMessage } from '../../../../lib/proto/hot-messages.js';
 import type { ResponseOf } from '../../../../lib/proto/methods.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange, Route } from '../server/exchange.js';
-import { badParameter, Query } from '../server/query.js';
+import { badParameter, UrlParameters } from '../server/query.js';
 import { headersOfLines, SendBudget, write } from '../server/sending.js';
 import { followRecords } from './follow.js';
-import { isSet, sourceOf, sourceParameters, startOf, startParameters } from './read-query.js';
-import { chunkBytes, writeRecords, type Rendering } from './rendered-records.js';
+import { isSet, sourceOf, sourceParameters, readStartOf, startParameters } from './read-query.js';
+import { renderChunkBytes, writeRecords, type Rendering } from './rendered-records.js';
 
 export const readParameters = [
   ...startParameters,
@@ -54,9 +54,9 @@ class HttpReads {
 
   records(exchange: Exchange): Promise<void> {
     const { api, environment } = this.#parts;
-    const query = new Query(exchange.query, readParameters);
+    const query = new UrlParameters(exchange.query, readParameters);
     const source = sourceOf(exchange.topic, query);
-    const start = startOf(query, environment.clock.wallMs());
+    const start = readStartOf(query, environment.clock.wallMs());
     const limit = query.count('limit', uint32Max);
     const isBackward = isSet(query, 'reverse');
     const archive = query.text('archive');
@@ -70,7 +70,7 @@ class HttpReads {
       return followRecords(this.#parts, exchange, source, pageToken === undefined ? start : { pageToken });
     }
     const request = { ...source.fields, ...start, limit, maxBytes, direction: isBackward ? 1 : 0 };
-    return this.#answer(exchange, { ...source, isBackward }, async (context) => {
+    return this.#respond(exchange, { ...source, isBackward }, async (context) => {
       const oneShard = source.shard !== undefined;
       if (archive !== undefined) {
         const page = await api.call('ReadArchive', { topic: source.name, archive, oneShard, ...request }, context);
@@ -86,7 +86,7 @@ class HttpReads {
 
   context(exchange: Exchange): Promise<void> {
     const { api } = this.#parts;
-    const query = new Query(exchange.query, contextParameters);
+    const query = new UrlParameters(exchange.query, contextParameters);
     const source = sourceOf(exchange.topic, query);
     const { name, fields } = source;
     const seq = query.count('seq');
@@ -96,7 +96,7 @@ class HttpReads {
       after: query.count('after', uint32Max) ?? 10,
       scope: isSet(query, 'same_producer') ? 1 : 0,
     };
-    return this.#answer(exchange, { ...source, isBackward: false }, async (context) => {
+    return this.#respond(exchange, { ...source, isBackward: false }, async (context) => {
       if (source.shard === undefined) {
         const { shardCount } = await api.call('ReadTopic', { topic: name, last: 0, ...fields }, context);
         if (shardCount > 1)
@@ -114,7 +114,7 @@ class HttpReads {
     });
   }
 
-  #answer(
+  #respond(
     exchange: Exchange,
     rendering: Rendering,
     read: (context: Exchange['context']) => Promise<Page>,
@@ -128,7 +128,7 @@ class HttpReads {
       new Semaphore(inFlightBytes, waitingReads(waitingItems)),
     );
     const readUntil = (signal: AbortSignal): Promise<Page> => read({ ...exchange.context, signal });
-    return this.#budget.holdPage(exchange, maxBytes + chunkBytes, readUntil, async ({ batches, facts }) => {
+    return this.#budget.holdPage(exchange, maxBytes + renderChunkBytes, readUntil, async ({ batches, facts }) => {
       const isJson = rendering.format === 'json';
       response.writeHead(200, isJson ? { 'content-type': 'application/json' } : headersOfLines(facts));
       if (isJson) await write(exchange, '{"records":[');

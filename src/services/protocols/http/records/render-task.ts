@@ -4,11 +4,11 @@ import { BatchRecords, type LogRecord, type RecordAttribute } from '../../../../
 import type { Task } from '../../../../lib/platform/worker-pool.js';
 import { recordSetOf } from '../../../../lib/zstd/sync.js';
 import { asBuffer } from '../../../../lib/base/byte-buffer.js';
-import type { RenderedChunk, RenderJob, RenderTask } from './rendered-records.js';
+import type { RenderedChunk, RecordsRenderJob, RenderTask } from './rendered-records.js';
 
 const lineFeed = Buffer.from('\n');
 
-export const renderTask: Task<RenderJob, RenderedChunk> & RenderTask = {
+export const renderTask: Task<RecordsRenderJob, RenderedChunk> & RenderTask = {
   name: 'render',
   run(job) {
     const parts: Buffer[] = [];
@@ -26,7 +26,7 @@ export const renderTask: Task<RenderJob, RenderedChunk> & RenderTask = {
   },
 };
 
-function* recordsOf({ slices, isBackward }: RenderJob): Generator<LogRecord> {
+function* recordsOf({ slices, isBackward }: RecordsRenderJob): Generator<LogRecord> {
   for (const { slice, payload } of slices) {
     const bytes = slice.batch
       ? recordSetOf(slice.batch, payload, (size) => Buffer.allocUnsafe(size))

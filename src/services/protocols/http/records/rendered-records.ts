@@ -15,7 +15,7 @@ export interface Rendering {
   readonly shard: number | undefined;
 }
 
-export interface RenderJob extends Omit<Rendering, 'shard'> {
+export interface RecordsRenderJob extends Omit<Rendering, 'shard'> {
   /** The batch of each `slice` comes without its payload. */
   readonly slices: readonly { readonly slice: BatchSliceMessage; readonly payload: Uint8Array<ArrayBuffer> }[];
   /** No record of the response comes before these. */
@@ -33,7 +33,7 @@ export interface RenderTask {
   readonly name: 'render';
 }
 
-export const chunkBytes = 1024 * 1024;
+export const renderChunkBytes = 1024 * 1024;
 const task: RenderTask = { name: 'render' };
 
 export async function writeRecords(
@@ -52,9 +52,9 @@ export async function writeRecords(
       // The payload is copied, because a view would send the whole page to the thread.
       payload: new Uint8Array(batch?.records ?? batch?.compressed ?? []),
     }));
-    const job = { slices, format, isBackward, isFirst, bytesEnough: chunkBytes };
+    const job = { slices, format, isBackward, isFirst, bytesEnough: renderChunkBytes };
     const moved = slices.map(({ payload }) => payload.buffer);
-    const { bytes, recordCount } = await workers.run<RenderJob, RenderedChunk>(task, job, moved);
+    const { bytes, recordCount } = await workers.run<RecordsRenderJob, RenderedChunk>(task, job, moved);
     await write(exchange, bytes);
     left = after(left, recordCount, isBackward);
   }
@@ -63,7 +63,7 @@ export async function writeRecords(
 /** Returns the leading slices that fill about one chunk. */
 function firstOf(slices: readonly BatchSliceMessage[]): readonly BatchSliceMessage[] {
   let bytes = 0;
-  const last = slices.findIndex(({ batch }) => (bytes += batch?.uncompressedBytes ?? 0) >= chunkBytes);
+  const last = slices.findIndex(({ batch }) => (bytes += batch?.uncompressedBytes ?? 0) >= renderChunkBytes);
   return last < 0 ? slices : slices.slice(0, last + 1);
 }
 

@@ -5,7 +5,7 @@ import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import type { Timer } from '../../../../lib/base/ports/clock.js';
 import { compressionOf, decompressed, headBytes } from '../../../../lib/content/compression.js';
 import { ContentError } from '../../../../lib/content/content-error.js';
-import { problemsMax, type Mark, type Problem } from '../../../ingest/record-writer.js';
+import { problemsMax, type Mark, type RecordProblem } from '../../../ingest/record-writer.js';
 import type { IngestRequest } from '../../../ingest/sink.js';
 import { GrowingMemory } from '../../common/growing-memory.js';
 import type { ListenerParts } from '../../common/listener.js';
@@ -14,15 +14,15 @@ import { unreservedBytes } from '../server/body.js';
 import type { Exchange } from '../server/exchange.js';
 import { jsonFormat, utf8Converter } from './json-format.js';
 import type { JsonOptions } from './json-records.js';
-import { encodingOfBody, type Piece, type Progress, type TextReport } from './text-body.js';
+import { encodingOfBody, type BodyPiece, type BodyProgress, type TextReport } from './text-body.js';
 
-export type AppendRequest = Omit<IngestRequest<JsonOptions, TextReport>, 'body'>;
+export type HttpAppendRequest = Omit<IngestRequest<JsonOptions, TextReport>, 'body'>;
 
-export interface AppendTotals {
+export interface HttpAppendTotals {
   accepted: number;
   rejected: number;
   marked: number;
-  problems: readonly Problem[];
+  problems: readonly RecordProblem[];
   marks: readonly Mark[];
   hints: readonly string[];
 }
@@ -53,13 +53,13 @@ export class StreamedAppend {
   readonly #parts: ListenerParts;
   readonly #slots: StreamSlots;
   readonly #exchange: Exchange;
-  readonly #request: AppendRequest;
+  readonly #request: HttpAppendRequest;
   readonly #memory: GrowingMemory;
   readonly #stallWatch: StallWatch;
   readonly #stop = new AbortController();
   readonly #releases: (() => void)[] = [];
-  readonly #totals: AppendTotals = { accepted: 0, rejected: 0, marked: 0, problems: [], marks: [], hints: [] };
-  #progress: Progress | undefined;
+  readonly #totals: HttpAppendTotals = { accepted: 0, rejected: 0, marked: 0, problems: [], marks: [], hints: [] };
+  #progress: BodyProgress | undefined;
   /** The bytes that are not stored yet: the unfinished record of the last piece, and the chunks that have arrived since. */
   #held: Buffer[] = [];
   #heldBytes = 0;
@@ -71,7 +71,7 @@ export class StreamedAppend {
   /** The signal aborts when the bytes that have come since the last piece have waited long enough. */
   #due: { readonly signal: AbortSignal; readonly timer: Timer } | undefined;
 
-  constructor(parts: ListenerParts, slots: StreamSlots, exchange: Exchange, request: AppendRequest) {
+  constructor(parts: ListenerParts, slots: StreamSlots, exchange: Exchange, request: HttpAppendRequest) {
     const { sink, environment } = parts;
     const { clock, random } = environment;
     this.#parts = parts;
@@ -89,7 +89,7 @@ export class StreamedAppend {
    * @param head the chunks that were read already; the list is emptied
    * @throws LogboomError that says how much is stored
    */
-  async run(head: Buffer[]): Promise<AppendTotals> {
+  async run(head: Buffer[]): Promise<HttpAppendTotals> {
     const { signal, draining } = this.#exchange;
     const { format, options, protocol } = this.#request;
     this.#takeSlot(this.#slots.requests, 'half of ingest.connections are streamed requests');
@@ -202,11 +202,11 @@ export class StreamedAppend {
     this.#reservedBytes = 0;
     const context = { authorization: this.#exchange.context.authorization, signal: this.#stop.signal };
     // The head holds memory that other senders need, so it is stored without waiting for a rate limit.
-    if (!this.#isInHead) await this.#parts.sink.turn(this.#request.topic, context);
+    if (!this.#isInHead) await this.#parts.sink.waitForRateLimit(this.#request.topic, context);
     await this.#reserve();
   }
 
-  async #store(end: Piece['end']): Promise<void> {
+  async #store(end: BodyPiece['end']): Promise<void> {
     if (this.#heldBytes === 0 && end !== 'whole') return;
     const body = Buffer.concat(this.#held.splice(0));
     const options = { ...this.#request.options, piece: { after: this.#progress, end } };

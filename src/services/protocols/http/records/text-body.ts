@@ -20,18 +20,18 @@ export interface TextOptions {
   readonly labels: readonly LabelPair[];
   readonly key?: string | undefined;
   /** This is set when the body is a piece of a streamed request. */
-  readonly piece?: Piece;
+  readonly piece?: BodyPiece;
 }
 
-export interface Piece {
+export interface BodyPiece {
   /** The progress after the earlier pieces, or undefined until a piece has been consumed. */
-  readonly after: Progress | undefined;
+  readonly after: BodyProgress | undefined;
   /** `open`: more follows, so an unfinished record is left for the next piece. `cut`: the request broke off. */
   readonly end: 'open' | 'whole' | 'cut';
 }
 
 /** Any worker may get the next piece, so this holds all that it must know of the earlier ones. */
-export interface Progress {
+export interface BodyProgress {
   /** The count of whole lines. */
   readonly lines: number;
   readonly encoding: string;
@@ -43,14 +43,14 @@ export interface Progress {
 export interface TextReport {
   /** The next piece must begin with the bytes that were not consumed. */
   readonly consumedBytes: number;
-  readonly progress: Progress;
+  readonly progress: BodyProgress;
   /** Hints about parameters that the sender may have missed. */
   readonly hints: readonly string[];
 }
 
 export type TextFormat<Options> = Format<Options, RecordWriter, TextReport>;
 
-export function resume(out: RecordWriter, after: Progress | undefined): void {
+export function resume(out: RecordWriter, after: BodyProgress | undefined): void {
   if (after === undefined) return;
   out.line = after.lines;
   out.times.finder.memory = after.times;

@@ -12,7 +12,7 @@ import {
 import { itemsJson, objectIfAny, objectOf, renderingTask } from './rendering.js';
 import type { Messages } from './searches.js';
 
-export interface RenderJob extends Messages {
+export interface SearchRenderJob extends Messages {
   /** `query` also serves TailQuery, whose messages have their hits in the same field. */
   readonly of: 'query' | 'context' | 'sources' | 'patterns' | 'pattern-records';
   readonly format: 'json' | 'lines';
@@ -20,7 +20,7 @@ export interface RenderJob extends Messages {
 
 const lineFeed = Buffer.from('\n');
 
-export const renderSearchTask = renderingTask('render-search', ({ messages, of, format }: RenderJob) => {
+export const renderSearchTask = renderingTask('render-search', ({ messages, of, format }: SearchRenderJob) => {
   const message = Buffer.concat(messages);
   if (of === 'sources') {
     const { sources, labelNames } = ListSourcesResponse.decode(message);

@@ -8,11 +8,11 @@ import type { Exchange, Route } from '../server/exchange.js';
 import { follow } from '../server/following.js';
 import { parametersOf } from '../server/form.js';
 import { withProtoNames } from '../server/proto-names.js';
-import { badParameter, Query } from '../server/query.js';
+import { badParameter, UrlParameters } from '../server/query.js';
 import { headersOfLines, write } from '../server/sending.js';
-import type { RenderJob, renderSearchTask } from './render-task.js';
+import type { SearchRenderJob, renderSearchTask } from './render-task.js';
 import { Searches } from './searches.js';
-import { durationMsOf, timeOf, timeParameters } from './time-range.js';
+import { durationMsOf, requestedTimeOf, timeParameters } from './time-range.js';
 
 const pageParameters = [...timeParameters, 'step', 'limit', 'reverse', 'page_token', 'allow_partial'] as const;
 const searchParameters = {
@@ -22,7 +22,7 @@ const searchParameters = {
   context: ['topic', 'shard', 'seq', 'before', 'after', 'format'],
 } as const;
 
-type QueryParameters = Query<(typeof searchParameters.query)[number]>;
+type QueryParameters = UrlParameters<(typeof searchParameters.query)[number]>;
 
 const uint32Max = 0xffff_ffff;
 const typeNames: Readonly<Record<number, string>> = {
@@ -34,10 +34,10 @@ const typeNames: Readonly<Record<number, string>> = {
 
 export function searchRoutes(parts: ListenerParts): Route[] {
   const searches = new Searches(parts);
-  const route = (method: Route['method'], path: string, answer: typeof sources): Route => ({
+  const route = (method: Route['method'], path: string, serve: typeof sources): Route => ({
     method,
     path,
-    handle: async (exchange) => answer(searches, exchange, await parametersOf(exchange)),
+    handle: async (exchange) => serve(searches, exchange, await parametersOf(exchange)),
   });
   return [
     route('GET', '/v1/query', pageOrFollow),
@@ -50,7 +50,7 @@ export function searchRoutes(parts: ListenerParts): Route[] {
 }
 
 function pageOrFollow(searches: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
-  const query = new Query(parameters, searchParameters.query);
+  const query = new UrlParameters(parameters, searchParameters.query);
   const isFollowed = isSet(query, 'follow') || exchange.header('accept') === 'text/event-stream';
   return (isFollowed ? followHits : page)(searches, exchange, query);
 }
@@ -61,7 +61,7 @@ async function page(searches: Searches, exchange: Exchange, query: QueryParamete
   // `since=10m` must mean the same time on every page, so the token carries the time of the first request.
   const [, pageToken, firstMs] = /^(.*?)(?:~(\d{1,15}))?$/s.exec(query.text('page_token') ?? '') ?? [];
   const nowMs = firstMs === undefined ? Math.floor(searches.parts.environment.clock.wallMs()) : Number(firstMs);
-  const time = timeOf(query, nowMs);
+  const time = requestedTimeOf(query, nowMs);
   const stepMs = lengthMsOf(query, 'step');
   if (stepMs !== undefined && time.fields.startUnixNanos === undefined)
     throw badParameter('since', 'is needed with step');
@@ -80,7 +80,7 @@ async function page(searches: Searches, exchange: Exchange, query: QueryParamete
   const isHits = type === ResultType.RESULT_TYPE_HITS;
   if (!isHits && format === 'lines') throw badParameter('format', 'must be json for a metric query');
   const tokens = isHits ? { next_page_token: nextPageToken, tail_token: tailToken } : {};
-  await answer(searches, exchange, {
+  await respond(searches, exchange, {
     job: { messages, of: 'query', format },
     name: isHits ? 'hits' : 'series',
     facts: format === 'lines' ? { ...tokens, gaps: gaps.length } : { type: typeNames[type], ...tokens, gaps, stats },
@@ -114,18 +114,18 @@ function followHits(searches: Searches, exchange: Exchange, query: QueryParamete
 }
 
 async function sources(searches: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
-  const query = new Query(parameters, searchParameters.sources);
+  const query = new UrlParameters(parameters, searchParameters.sources);
   const namesOnly = isSet(query, 'names_only');
   const { messages, rest } = await searches.sources(exchange, {
     selector: query.text('selector'),
     topics: query.list('topic'),
-    ...timeOf(query, searches.parts.environment.clock.wallMs()).fields,
+    ...requestedTimeOf(query, searches.parts.environment.clock.wallMs()).fields,
     by: query.list('by'),
     namesOnly,
     limit: query.count('limit', uint32Max),
     allowPartial: isSet(query, 'allow_partial'),
   });
-  await answer(searches, exchange, {
+  await respond(searches, exchange, {
     job: { messages, of: 'sources', format: 'json' },
     name: namesOnly ? 'label_names' : 'sources',
     facts: { truncated: rest.truncated, gaps: rest.gaps, stats: rest.stats },
@@ -133,19 +133,19 @@ async function sources(searches: Searches, exchange: Exchange, parameters: URLSe
 }
 
 async function patterns(searches: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
-  const query = new Query(parameters, searchParameters.patterns);
+  const query = new UrlParameters(parameters, searchParameters.patterns);
   const each = isSet(query, 'each');
   const { messages, rest } = await searches.patterns(exchange, {
     query: query.text('query') ?? '{}',
     topics: query.list('topic'),
-    ...timeOf(query, searches.parts.environment.clock.wallMs()).fields,
+    ...requestedTimeOf(query, searches.parts.environment.clock.wallMs()).fields,
     stepMs: lengthMsOf(query, 'step'),
     compareMs: lengthMsOf(query, 'compare'),
     byLevel: isSet(query, 'by_level'),
     each,
     allowPartial: isSet(query, 'allow_partial'),
   });
-  await answer(searches, exchange, {
+  await respond(searches, exchange, {
     job: { messages, of: each ? 'pattern-records' : 'patterns', format: 'json' },
     name: each ? 'records' : 'patterns',
     facts: { summary: rest.summary, gaps: rest.gaps, stats: rest.stats },
@@ -153,7 +153,7 @@ async function patterns(searches: Searches, exchange: Exchange, parameters: URLS
 }
 
 async function context(searches: Searches, exchange: Exchange, parameters: URLSearchParams): Promise<void> {
-  const query = new Query(parameters, searchParameters.context);
+  const query = new UrlParameters(parameters, searchParameters.context);
   const format = formatOf(query);
   for (const name of ['topic', 'shard', 'seq'] as const) needed(query, name);
   const { messages, rest } = await searches.context(exchange, {
@@ -164,18 +164,18 @@ async function context(searches: Searches, exchange: Exchange, parameters: URLSe
     after: query.count('after', uint32Max) ?? 10,
   });
   const facts = { truncated: rest.truncated };
-  await answer(searches, exchange, { job: { messages, of: 'context', format }, name: 'hits', facts });
+  await respond(searches, exchange, { job: { messages, of: 'context', format }, name: 'hits', facts });
 }
 
 interface Page {
-  readonly job: RenderJob;
+  readonly job: SearchRenderJob;
   /** The name of the JSON field that holds the list. */
   readonly name: string;
   /** The page's metadata. It is sent as JSON fields, or as headers if the format is plain lines. */
   readonly facts: Readonly<Record<string, unknown>>;
 }
 
-function answer(searches: Searches, exchange: Exchange, { job, name, facts }: Page): Promise<void> {
+function respond(searches: Searches, exchange: Exchange, { job, name, facts }: Page): Promise<void> {
   const { response } = exchange;
   const isJson = job.format === 'json';
   return searches.send(exchange, job.messages, async () => {
@@ -187,7 +187,7 @@ function answer(searches: Searches, exchange: Exchange, { job, name, facts }: Pa
 }
 
 /** A message is rendered when the caller has taken the one before. */
-async function writeItems(searches: Searches, exchange: Exchange, job: RenderJob): Promise<void> {
+async function writeItems(searches: Searches, exchange: Exchange, job: SearchRenderJob): Promise<void> {
   for (const [index, message] of job.messages.entries()) {
     const one = { ...job, messages: [message] };
     const bytes = await searches.run<typeof renderSearchTask>(exchange, 'render-search', one);
@@ -198,13 +198,13 @@ async function writeItems(searches: Searches, exchange: Exchange, job: RenderJob
 
 const endOfJson = (facts: object): string => `],${JSON.stringify(withProtoNames(facts)).slice(1)}`;
 
-function needed<Name extends string>(query: Query<Name>, name: Name): string {
+function needed<Name extends string>(query: UrlParameters<Name>, name: Name): string {
   const value = query.text(name) ?? '';
   if (value === '') throw badParameter(name, 'is needed');
   return value;
 }
 
-function lengthMsOf<Name extends string>(query: Query<Name>, name: Name): number | undefined {
+function lengthMsOf<Name extends string>(query: UrlParameters<Name>, name: Name): number | undefined {
   const text = query.text(name);
   if (text === undefined) return undefined;
   const lengthMs = durationMsOf(text) ?? 0;

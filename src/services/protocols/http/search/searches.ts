@@ -13,10 +13,10 @@ import {
 import type { RequestInit } from '../../../../lib/proto/methods.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange } from '../server/exchange.js';
-import type { Tail } from '../server/following.js';
+import type { ResumableTail } from '../server/following.js';
 import { SendBudget } from '../server/sending.js';
 
-export interface Answer<Response> {
+export interface EncodedResult<Response> {
   /** The encoded messages that have hits, series, sources or names. */
   readonly messages: Uint8Array[];
   /** The number of such items in `messages`. */
@@ -62,23 +62,29 @@ export class Searches {
    * Collects the whole page first, so that a failure gets its HTTP status, and a slow caller does not hold a query
    * slot.
    */
-  query({ context }: Exchange, request: RequestInit<'Query'>): Promise<Answer<QueryResponse>> {
+  query({ context }: Exchange, request: RequestInit<'Query'>): Promise<EncodedResult<QueryResponse>> {
     return gathered(shapes.query, this.parts.api.streamEncoded('Query', request, context));
   }
 
-  context({ context }: Exchange, request: RequestInit<'GetSourceContext'>): Promise<Answer<GetSourceContextResponse>> {
+  context(
+    { context }: Exchange,
+    request: RequestInit<'GetSourceContext'>,
+  ): Promise<EncodedResult<GetSourceContextResponse>> {
     return gathered(shapes.context, this.parts.api.streamEncoded('GetSourceContext', request, context));
   }
 
-  patterns({ context }: Exchange, request: RequestInit<'FindPatterns'>): Promise<Answer<FindPatternsResponse>> {
+  patterns({ context }: Exchange, request: RequestInit<'FindPatterns'>): Promise<EncodedResult<FindPatternsResponse>> {
     return gathered(shapes.patterns, this.parts.api.streamEncoded('FindPatterns', request, context));
   }
 
-  async sources({ context }: Exchange, request: RequestInit<'ListSources'>): Promise<Answer<ListSourcesResponse>> {
+  async sources(
+    { context }: Exchange,
+    request: RequestInit<'ListSources'>,
+  ): Promise<EncodedResult<ListSourcesResponse>> {
     return skimmed(shapes.sources, await this.parts.api.callEncoded('ListSources', request, context));
   }
 
-  tail(request: RequestInit<'TailQuery'>): Tail<Answer<TailQueryResponse>> {
+  tail(request: RequestInit<'TailQuery'>): ResumableTail<EncodedResult<TailQueryResponse>> {
     const { api } = this.parts;
     return {
       async *open(tailToken = request.tailToken, context) {
@@ -125,16 +131,16 @@ export class Searches {
 async function gathered<Response>(
   shape: Shape<Response>,
   stream: AsyncIterable<Uint8Array>,
-): Promise<Answer<Response>> {
-  let answer = skimmed(shape, new Uint8Array());
+): Promise<EncodedResult<Response>> {
+  let result = skimmed(shape, new Uint8Array());
   for await (const message of stream) {
     const { messages, count, rest } = skimmed(shape, message);
-    answer = { messages: [...answer.messages, ...messages], count: answer.count + count, rest };
+    result = { messages: [...result.messages, ...messages], count: result.count + count, rest };
   }
-  return answer;
+  return result;
 }
 
-function skimmed<Response>({ codec, items }: Shape<Response>, message: Uint8Array): Answer<Response> {
+function skimmed<Response>({ codec, items }: Shape<Response>, message: Uint8Array): EncodedResult<Response> {
   const reader = new ProtobufReader(message);
   const others: Uint8Array[] = [];
   let count = 0;

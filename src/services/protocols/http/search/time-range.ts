@@ -1,7 +1,7 @@
 /** The range of event times that a request asks for. */
 import { parseDurationMs } from '../../../../lib/base/units.js';
 import { parseRequestDate, type RequestTime } from '../../../../lib/parsers/time/request-time.js';
-import { badParameter, timeParameter, type Query } from '../server/query.js';
+import { badParameter, timeParameter, type UrlParameters } from '../server/query.js';
 
 export const timeParameters = ['since', 'since_unix_nanos', 'until', 'until_unix_nanos'] as const;
 
@@ -28,7 +28,7 @@ export function nanosOfDate(text: string): bigint | undefined {
   return time !== undefined && 'unixMs' in time ? nanosOf(time) : undefined;
 }
 
-export function timeOf(query: Query<(typeof timeParameters)[number]>, nowMs: number): AskedTime {
+export function requestedTimeOf(query: UrlParameters<(typeof timeParameters)[number]>, nowMs: number): AskedTime {
   let isRelative = false;
   const bound = (name: 'since' | 'until'): string | undefined => {
     const text = query.text(name);

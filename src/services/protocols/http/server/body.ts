@@ -37,7 +37,7 @@ export interface BodyRequest {
 }
 
 /** The point at which a body stops being buffered, so that it can be stored as it arrives. */
-export interface Patience {
+export interface BufferingLimit {
   /** The time that the body waits for memory does not count. */
   readonly waitMs: number;
   /** A body that exceeds the size limit is streamed too, instead of being refused. */
@@ -73,8 +73,8 @@ export class BodyReader {
 
   /** @throws LogboomError REQUEST_TOO_LARGE, DEADLINE_EXCEEDED, the errors of `reserve`, the reason of the signal */
   read(asked: BodyRequest): Promise<Buffer>;
-  read(asked: BodyRequest, patience: Patience): Promise<BodyStart>;
-  async read(asked: BodyRequest, patience?: Patience): Promise<BodyStart> {
+  read(asked: BodyRequest, buffering: BufferingLimit): Promise<BodyStart>;
+  async read(asked: BodyRequest, buffering?: BufferingLimit): Promise<BodyStart> {
     const { request, signal } = asked;
     const bytesMax = Math.min(asked.bytesMax ?? Infinity, this.#parts.bodyBytesMax);
     const { headers } = request;
@@ -92,20 +92,20 @@ export class BodyReader {
         return body;
       }
     }
-    return this.#collect(asked, { bytesMax, expected, isChunked }, patience);
+    return this.#collect(asked, { bytesMax, expected, isChunked }, buffering);
   }
 
-  async #collect(asked: BodyRequest, size: BodySize, patience: Patience | undefined): Promise<BodyStart> {
+  async #collect(asked: BodyRequest, size: BodySize, buffering: BufferingLimit | undefined): Promise<BodyStart> {
     const { request, signal, releases } = asked;
     const { bytesMax, expected, isChunked } = size;
     let body = Buffer.allocUnsafe(Math.min(expected, unreservedBytes));
     let length = 0;
     let reserved = 0;
-    const chunks = new Chunks(request, signal, this.#parts, patience?.waitMs);
+    const chunks = new Chunks(request, signal, this.#parts, buffering?.waitMs);
     try {
       for (let chunk = await chunks.next(); chunk !== undefined; chunk = await chunks.next()) {
         const needed = length + chunk.length;
-        if (needed > bytesMax && patience?.mayExceedLimit) return [body.subarray(0, length), chunk];
+        if (needed > bytesMax && buffering?.mayExceedLimit) return [body.subarray(0, length), chunk];
         if (needed > bytesMax) throw tooLarge(asked, bytesMax);
         if (needed > Math.max(unreservedBytes, reserved)) {
           chunks.pauseClock();
@@ -123,7 +123,7 @@ export class BodyReader {
         length += chunk.copy(body, length);
       }
     } catch (error) {
-      if (patience === undefined || !isLogboomError(error) || error.reason !== 'DEADLINE_EXCEEDED') throw error;
+      if (buffering === undefined || !isLogboomError(error) || error.reason !== 'DEADLINE_EXCEEDED') throw error;
       return [body.subarray(0, length)];
     } finally {
       chunks.close();

@@ -45,7 +45,7 @@ const byGrpcStatus: Partial<Record<GrpcStatus, number>> = {
  * Senders of logs retry on 429 and 503, and discard their batch on most other statuses, including 500. So every
  * transient error maps to one of these two.
  */
-export function statusOf(error: LogboomError): number {
+export function httpStatusOf(error: LogboomError): number {
   if (error instanceof HttpError) return error.httpStatus;
   return byReason[error.reason] ?? (isTransient(error) ? 503 : (byGrpcStatus[error.status] ?? 500));
 }

@@ -6,7 +6,7 @@ import { callerGaveUp } from '../../../../server/api/common/calls.js';
 import type { LogboomError } from '../../../../lib/base/errors.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
 import { asBearer } from '../../common/basic-authentication.js';
-import { restOfBody, type BodyReader, type BodyRequest, type BodyStart, type Patience } from './body.js';
+import { restOfBody, type BodyReader, type BodyRequest, type BodyStart, type BufferingLimit } from './body.js';
 import { jsonBody, type Body } from './errors.js';
 
 export interface Route {
@@ -157,8 +157,8 @@ export class Exchange {
    * Works like `readBody`, for a body that may never end. If the result is a list of chunks, `streamBody` yields the
    * rest.
    */
-  async readBodyStart(patience: Patience): Promise<BodyStart> {
-    const start = await this.#parts.bodies.read(this.#bodyRequest(undefined), patience);
+  async readBodyStart(buffering: BufferingLimit): Promise<BodyStart> {
+    const start = await this.#parts.bodies.read(this.#bodyRequest(undefined), buffering);
     this.isBodyRead = !Array.isArray(start);
     return start;
   }

@@ -10,7 +10,7 @@ import { errorJson } from './errors.js';
 import type { Exchange } from './exchange.js';
 import { write } from './sending.js';
 
-export interface Tail<Message> {
+export interface ResumableTail<Message> {
   /** @param token the token of the last message, or undefined on the first call */
   open(token: string | undefined, context: Exchange['context']): AsyncIterable<Message>;
   tokenOf(message: Message): string;
@@ -31,7 +31,7 @@ const resumeBackoff = { minMs: 50, maxMs: 1000 };
 export async function follow<Message>(
   clock: Clock,
   exchange: Exchange,
-  tail: Tail<Message>,
+  tail: ResumableTail<Message>,
   format: FollowFormat<Message>,
 ): Promise<void> {
   const { response } = exchange;
@@ -68,7 +68,7 @@ export async function follow<Message>(
 export async function forEachMessage<Message>(
   clock: Clock,
   exchange: Exchange,
-  tail: Tail<Message>,
+  tail: ResumableTail<Message>,
   send: (message: Message) => Promise<void>,
 ): Promise<void> {
   const { response, draining } = exchange;
@@ -89,7 +89,7 @@ export async function forEachMessage<Message>(
 /** Yields the messages of a tail, and resumes after the last one when a shard's leader changes. */
 async function* resumed<Message>(
   clock: Clock,
-  tail: Tail<Message>,
+  tail: ResumableTail<Message>,
   context: Exchange['context'] & { readonly signal: AbortSignal },
 ): AsyncGenerator<Message, never> {
   let token: string | undefined;

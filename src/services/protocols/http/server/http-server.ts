@@ -14,7 +14,7 @@ import type { Environment } from '../../../../lib/base/ports/environment.js';
 import { formatAddress, listenError } from '../../../../lib/platform/listen.js';
 import { BodyReader, type BodyReaderParts } from './body.js';
 import { refuseForeignLinks, refuseForeignPages, type BrowserPolicy } from './browser-guard.js';
-import { errorJson, HttpError, jsonBody, retryAfterSeconds, statusOf } from './errors.js';
+import { errorJson, HttpError, jsonBody, retryAfterSeconds, httpStatusOf } from './errors.js';
 import { Exchange, pathOf, type ExchangeParts, type Route } from './exchange.js';
 import { requestClass, responseToUpgrade } from './upgrades.js';
 
@@ -250,7 +250,7 @@ export class HttpServer {
       if (!response.writableEnded) response.destroy();
       return;
     }
-    const status = statusOf(error);
+    const status = httpStatusOf(error);
     const mayRetry = status === 429 || status === 503;
     const body = route?.errorBody?.(error, exchange) ?? jsonBody(errorJson(error, mayRetry));
     exchange.send(status, body, mayRetry ? { 'retry-after': String(retryAfterSeconds(error)) } : {});

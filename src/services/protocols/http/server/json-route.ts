@@ -3,7 +3,7 @@ import type { z } from 'zod';
 import { LogboomError } from '../../../../lib/base/errors.js';
 import type { Exchange, Route } from './exchange.js';
 import { withProtoNames } from './proto-names.js';
-import { Query } from './query.js';
+import { UrlParameters } from './query.js';
 
 /** These bodies are parsed on the thread that runs consensus. */
 const bodyBytesMax = 16 * 1024;
@@ -12,13 +12,13 @@ export function route<Name extends string>(
   method: Route['method'],
   path: string,
   parameters: readonly Name[],
-  answer: (exchange: Exchange, query: Query<Name>) => Promise<readonly [status: number, message: unknown]>,
+  serve: (exchange: Exchange, query: UrlParameters<Name>) => Promise<readonly [status: number, message: unknown]>,
 ): Route {
   return {
     method,
     path,
     async handle(exchange) {
-      const [status, message] = await answer(exchange, new Query(exchange.query, parameters));
+      const [status, message] = await serve(exchange, new UrlParameters(exchange.query, parameters));
       if (message === undefined) exchange.send(status);
       else exchange.json(status, withProtoNames(message));
     },

@@ -13,7 +13,7 @@ export function badParameter(name: string, problem: string): LogboomError {
 }
 
 /** Every method throws LogboomError INVALID_ARGUMENT. */
-export class Query<Name extends string> {
+export class UrlParameters<Name extends string> {
   readonly #parameters: URLSearchParams;
 
   /**

@@ -9,7 +9,7 @@ import type { Handler, KafkaParts } from '../wire/handler.js';
 import type { RequestOf, ResponseInit } from '../wire/schema.js';
 import type { ClassicGroup } from './classic-group.js';
 import { consumerProtocolType, encodeAssignment, encodeSubscription } from './consumer-protocol.js';
-import type { Coordinator } from './coordinator.js';
+import type { ClassicCoordinator } from './coordinator.js';
 import { forEachGroup } from './each-group.js';
 import { findBroker } from './find-coordinator.js';
 import { metadataOf } from './member.js';
@@ -21,7 +21,7 @@ type Description = NonNullable<ResponseInit<typeof describeGroups>['groups']>[nu
 /** Kafka's tools show this name as the assignor of a native group. */
 const nativeProtocolName = 'logboom';
 
-export function adminHandlers(parts: KafkaParts, coordinator: Coordinator): Handler[] {
+export function adminHandlers(parts: KafkaParts, coordinator: ClassicCoordinator): Handler[] {
   return [
     handler(describeGroups, async (request, { context }) => ({
       groups: await forEachGroup(request.groups, context, (name) => describe(parts, coordinator, name, context)),
@@ -70,7 +70,7 @@ async function deleteOffsets(
 
 async function describe(
   { api }: KafkaParts,
-  coordinator: Coordinator,
+  coordinator: ClassicCoordinator,
   name: string,
   context: RequestContext,
 ): Promise<Description> {
@@ -116,7 +116,7 @@ function describeClassic({ state, protocolName, members }: ClassicGroup): Descri
 /** Clients ask every broker and merge the responses, so only the coordinator names groups. */
 async function list(
   parts: KafkaParts,
-  coordinator: Coordinator,
+  coordinator: ClassicCoordinator,
   { statesFilter, typesFilter }: RequestOf<typeof listGroups>,
   context: RequestContext & { readonly signal: AbortSignal },
 ): Promise<ResponseInit<typeof listGroups>> {

@@ -21,11 +21,11 @@ import {
   ownCopy,
   selectProtocol,
 } from './member.js';
-import type { Identity, Joined, Member, Profile, Waiter } from './member.js';
+import type { Identity, Joined, ClassicMember, Profile, Waiter } from './member.js';
 
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable';
 
-export interface GroupParts {
+export interface ClassicGroupParts {
   readonly clock: Clock;
   readonly limits: GroupLimits;
   readonly usage: Usage;
@@ -43,22 +43,22 @@ export interface Join extends Identity {
   readonly beginGeneration: () => Promise<number>;
 }
 
-export interface Sender extends Identity {
+export interface GenerationIdentity extends Identity {
   readonly generation: number;
 }
 
-export interface Sync extends Sender {
+export interface Sync extends GenerationIdentity {
   /** The assignment of each member id. Only the assignments that the leader sends are used. */
   readonly assignments: ReadonlyMap<string, Buffer>;
 }
 
 export class ClassicGroup {
-  readonly #parts: GroupParts;
+  readonly #parts: ClassicGroupParts;
   #state: GroupState = 'Empty';
   #generation = 0;
   #protocolName = '';
-  #leader: Member | undefined;
-  readonly #members = new Map<string, Member>();
+  #leader: ClassicMember | undefined;
+  readonly #members = new Map<string, ClassicMember>();
   /** The number of members that subscribe to each topic. */
   readonly #topics = new Map<string, number>();
   /** Member ids that were handed out and are not used yet. */
@@ -74,7 +74,7 @@ export class ClassicGroup {
    */
   #storing: { isStale: boolean } | undefined;
 
-  constructor(parts: GroupParts) {
+  constructor(parts: ClassicGroupParts) {
     this.#parts = parts;
   }
 
@@ -87,7 +87,7 @@ export class ClassicGroup {
     return this.#protocolName;
   }
 
-  get members(): readonly Readonly<Member>[] {
+  get members(): readonly Readonly<ClassicMember>[] {
     return [...this.#members.values()];
   }
 
@@ -131,12 +131,12 @@ export class ClassicGroup {
       this.#replaceStaticMember(member);
       const isUnchanged = haveSameTopics(profile, previous) && this.#selectProtocol() === this.#protocolName;
       // In CompletingRebalance the leader assigns to the old member id, so that needs a rebalance.
-      if (this.#state === 'Stable' && isUnchanged) return this.#answerAtOnce(member);
+      if (this.#state === 'Stable' && isUnchanged) return this.#respondAtOnce(member);
     } else if (known !== undefined && haveSameProtocols(profile, previous)) {
       // An unchanged join means that the member missed the response. The exception is the leader of a stable group,
       // which joins to assign again, as when a topic has grown.
       const isRepeat = this.#state === 'CompletingRebalance' || (this.#state === 'Stable' && member !== this.#leader);
-      if (isRepeat) return this.#answerAtOnce(member);
+      if (isRepeat) return this.#respondAtOnce(member);
     }
 
     this.#prepareRebalance();
@@ -158,13 +158,13 @@ export class ClassicGroup {
     return await this.#wait<Buffer>(member, closed, (waiter) => (member.syncing = waiter));
   }
 
-  heartbeat(sender: Sender): void {
+  heartbeat(sender: GenerationIdentity): void {
     this.#identifyInGeneration(sender);
     if (this.#state === 'PreparingRebalance') throw new Refusal(ErrorCode.rebalanceInProgress);
   }
 
   /** Members commit while a rebalance is prepared, before they give up their shards. From then until Stable, no owner is known. */
-  admitCommit(sender: Sender): void {
+  admitCommit(sender: GenerationIdentity): void {
     this.#identifyInGeneration(sender);
     if (this.#state === 'CompletingRebalance' || this.#storing !== undefined) {
       throw new Refusal(ErrorCode.rebalanceInProgress);
@@ -186,11 +186,11 @@ export class ClassicGroup {
     this.#becomeEmpty();
   }
 
-  #staticMember(instanceId: string | null): Member | undefined {
+  #staticMember(instanceId: string | null): ClassicMember | undefined {
     return instanceId === null ? undefined : this.members.find((member) => member.instanceId === instanceId);
   }
 
-  #identify({ memberId, instanceId }: Identity): Member {
+  #identify({ memberId, instanceId }: Identity): ClassicMember {
     const member = this.#members.get(memberId);
     if (member !== undefined && (instanceId === null || instanceId === member.instanceId)) return member;
     throw new Refusal(
@@ -199,7 +199,7 @@ export class ClassicGroup {
   }
 
   /** Any request in the present generation renews the session. */
-  #identifyInGeneration(sender: Sender): Member {
+  #identifyInGeneration(sender: GenerationIdentity): ClassicMember {
     const member = this.#identify(sender);
     if (member.isNew || sender.generation !== this.#generation) throw new Refusal(ErrorCode.illegalGeneration);
     this.#renewSession(member);
@@ -210,7 +210,7 @@ export class ClassicGroup {
     return selectProtocol(this.members.map(({ profile }) => profile));
   }
 
-  #requireFit(profile: Profile, replaced: Member | undefined): void {
+  #requireFit(profile: Profile, replaced: ClassicMember | undefined): void {
     const others = this.members.filter((member) => member !== replaced).map((member) => member.profile);
     if (selectProtocol([profile, ...others]) === undefined) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
     const added = profile.topics.filter((topic) => !this.#topics.has(topic));
@@ -239,12 +239,12 @@ export class ClassicGroup {
     if (this.isUnused) this.#parts.onUnused();
   }
 
-  #add({ memberId, instanceId, profile }: Join): Member {
+  #add({ memberId, instanceId, profile }: Join): ClassicMember {
     if (memberId === '') this.#reserveMember(metadataBytes(profile));
     else this.#parts.usage.add(0, metadataBytes(profile));
     this.#promisedIds.get(memberId)?.cancel();
     this.#promisedIds.delete(memberId);
-    const member: Member = {
+    const member: ClassicMember = {
       memberId: memberId || this.#parts.newMemberId(instanceId ?? profile.clientId),
       instanceId,
       profile,
@@ -261,19 +261,19 @@ export class ClassicGroup {
   }
 
   /** The new id fences the process that had the instance id before. */
-  #replaceStaticMember(member: Member): void {
+  #replaceStaticMember(member: ClassicMember): void {
     this.#refuseWaiting(member, new Refusal(ErrorCode.fencedInstanceId));
     this.#members.delete(member.memberId);
     member.memberId = this.#parts.newMemberId(member.instanceId ?? '');
     this.#members.set(member.memberId, member);
   }
 
-  #refuseWaiting(member: Member, error: Error): void {
+  #refuseWaiting(member: ClassicMember, error: Error): void {
     member.joining?.reject(error);
     member.syncing?.reject(error);
   }
 
-  #remove(member: Member, error: Error): void {
+  #remove(member: ClassicMember, error: Error): void {
     this.#refuseWaiting(member, error);
     member.session?.cancel();
     this.#members.delete(member.memberId);
@@ -281,14 +281,14 @@ export class ClassicGroup {
     this.#parts.usage.add(-1, -metadataBytes(member.profile) - member.assignment.length);
   }
 
-  #expel(members: readonly Member[]): void {
+  #expel(members: readonly ClassicMember[]): void {
     for (const member of members) this.#remove(member, new Refusal(ErrorCode.unknownMemberId));
     if (this.#members.size === 0) return this.#becomeEmpty();
     this.#prepareRebalance();
     this.#storeGenerationIfAllJoined();
   }
 
-  #renewSession(member: Member): void {
+  #renewSession(member: ClassicMember): void {
     const { clock } = this.#parts;
     member.lastHeartbeatUnixMs = Math.floor(clock.wallMs());
     member.session?.cancel();
@@ -299,21 +299,21 @@ export class ClassicGroup {
   }
 
   /** A member whose connection closes keeps its place for a session timeout. A new one has nothing to keep, and goes at once. */
-  #wait<Answer>(
-    member: Member,
+  #wait<Result>(
+    member: ClassicMember,
     closed: AbortSignal,
-    setWaiter: (waiter: Waiter<Answer> | undefined) => void,
-  ): Promise<Answer> {
+    setWaiter: (waiter: Waiter<Result> | undefined) => void,
+  ): Promise<Result> {
     return new Promise((resolve, reject) => {
-      const set = (waiter: Waiter<Answer> | undefined): void => {
+      const set = (waiter: Waiter<Result> | undefined): void => {
         setWaiter(waiter);
         this.#renewSession(member);
         if (waiter === undefined) closed.removeEventListener('abort', onClosed);
       };
-      const waiter: Waiter<Answer> = {
-        resolve: (answer) => {
+      const waiter: Waiter<Result> = {
+        resolve: (result) => {
           set(undefined);
-          resolve(answer);
+          resolve(result);
         },
         reject: (error) => {
           set(undefined);
@@ -388,7 +388,7 @@ export class ClassicGroup {
   }
 
   /** Only a member with a waiting JoinGroup can lead, because the response is how it learns of its role. */
-  #chooseLeader(): Member | undefined {
+  #chooseLeader(): ClassicMember | undefined {
     return this.#leader?.joining === undefined
       ? this.members.find(({ joining }) => joining !== undefined)
       : this.#leader;
@@ -425,12 +425,12 @@ export class ClassicGroup {
     else this.#awaitAll();
   }
 
-  #answerAtOnce(member: Member): Joined {
+  #respondAtOnce(member: ClassicMember): Joined {
     this.#renewSession(member);
     return this.#joined(member);
   }
 
-  #joined(member: Member): Joined {
+  #joined(member: ClassicMember): Joined {
     const isLeader = member === this.#leader;
     return {
       generation: this.#generation,

@@ -1,9 +1,9 @@
 /** The bytes that Kafka's consumers exchange through their group. Every version begins with these fields; the rest is ignored. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { isSystemStream, topicOfStream, topicShardsMax } from '../../../../lib/base/shards.js';
-import { Reader, Writer } from '../wire/bytes.js';
+import { KafkaReader, KafkaWriter } from '../wire/bytes.js';
 import { array, bytes, int16, int32, string, struct } from '../wire/schema.js';
-import type { Field } from '../wire/schema.js';
+import type { KafkaField } from '../wire/schema.js';
 
 export const consumerProtocolType = 'consumer';
 
@@ -16,17 +16,20 @@ const subscription = struct({ version: int16, topics: array(string) });
 const assignment = struct({ version: int16, topics: array({ name: string, partitions: array(int32) }) });
 const encoding = { version: 0, isFlexible: false };
 
-function decode<Value, Init>(field: Field<Value, Init>, encoded: Buffer): Value | undefined {
+function decode<Value, Init>(field: KafkaField<Value, Init>, encoded: Buffer): Value | undefined {
   try {
-    return field.read(new Reader(encoded, { elementsMax: encoded.length, textBytesMax: encoded.length }), encoding);
+    return field.read(
+      new KafkaReader(encoded, { elementsMax: encoded.length, textBytesMax: encoded.length }),
+      encoding,
+    );
   } catch (error) {
     if (isLogboomError(error)) return undefined;
     throw error;
   }
 }
 
-function encode<Value, Init>(field: Field<Value, Init>, value: Init): Buffer {
-  const writer = new Writer();
+function encode<Value, Init>(field: KafkaField<Value, Init>, value: Init): Buffer {
+  const writer = new KafkaWriter();
   field.write(writer, value, encoding);
   // Version 0 ends with the user data, which is left empty.
   bytes.write(writer, undefined, encoding);

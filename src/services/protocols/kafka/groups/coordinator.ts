@@ -9,7 +9,7 @@ import { decodeAssignment } from './consumer-protocol.js';
 import { Usage } from './limits.js';
 import type { GroupLimits } from './limits.js';
 
-export interface CoordinatorParts {
+export interface ClassicCoordinatorParts {
   readonly clock: Clock;
   readonly groups: ExternalGroups;
   readonly limits: GroupLimits;
@@ -20,13 +20,13 @@ export interface CoordinatorParts {
 /** This is below the request timeout of clients, which is 30 s or more. */
 const callTimeoutMs = 15_000;
 
-export class Coordinator implements ExternalMembership {
-  readonly #parts: CoordinatorParts;
+export class ClassicCoordinator implements ExternalMembership {
+  readonly #parts: ClassicCoordinatorParts;
   readonly #usage: Usage;
   readonly #groups = new Map<string, ClassicGroup>();
   #isClosed = false;
 
-  constructor(parts: CoordinatorParts) {
+  constructor(parts: ClassicCoordinatorParts) {
     this.#parts = parts;
     this.#usage = new Usage(parts.limits);
   }

@@ -5,21 +5,21 @@ import { ErrorCode } from '../wire/error-codes.js';
 import { groupErrorCode } from './refusal.js';
 
 /** Serves the groups one at a time, and each name once, so that a small request cannot ask for much memory. */
-export async function forEachGroup<Answer extends object>(
+export async function forEachGroup<Response extends object>(
   names: Iterable<string>,
   context: RequestContext,
-  serve: (name: string) => Promise<Answer>,
+  serve: (name: string) => Promise<Response>,
 ): Promise<{ groupId: string; errorCode?: ErrorCode }[]> {
-  const answers = [];
+  const responses = [];
   for (const groupId of new Set(names)) {
     // The loop yields, because a refusal involves no I/O, and thousands in a row would block consensus.
-    if (answers.length > 0) await nextTurn();
+    if (responses.length > 0) await nextTurn();
     if (context.signal?.aborted) break;
     try {
-      answers.push({ ...(await serve(groupId)), groupId });
+      responses.push({ ...(await serve(groupId)), groupId });
     } catch (error) {
-      answers.push({ groupId, errorCode: groupErrorCode(error, { GROUP_IN_USE: ErrorCode.nonEmptyGroup }) });
+      responses.push({ groupId, errorCode: groupErrorCode(error, { GROUP_IN_USE: ErrorCode.nonEmptyGroup }) });
     }
   }
-  return answers;
+  return responses;
 }

@@ -2,17 +2,17 @@
 import { randomUUID } from 'node:crypto';
 import type { Handler, KafkaParts } from '../wire/handler.js';
 import { adminHandlers } from './admin.js';
-import { Coordinator } from './coordinator.js';
+import { ClassicCoordinator } from './coordinator.js';
 import { findCoordinatorHandler } from './find-coordinator.js';
-import { groupLimits } from './limits.js';
+import { classicGroupLimits } from './limits.js';
 import { membershipHandlers } from './membership.js';
 import { offsetHandlers } from './offsets.js';
 
 export function groupHandlers(parts: KafkaParts): Handler[] {
-  const coordinator = new Coordinator({
+  const coordinator = new ClassicCoordinator({
     clock: parts.environment.clock,
     groups: parts.groups,
-    limits: groupLimits,
+    limits: classicGroupLimits,
     newMemberId: (prefix) => `${prefix}-${randomUUID()}`,
   });
   parts.groups.attach(coordinator);

@@ -22,7 +22,7 @@ export interface GroupLimits {
   readonly bytes: number;
 }
 
-export const groupLimits: GroupLimits = {
+export const classicGroupLimits: GroupLimits = {
   sessionTimeoutMsMin: 1000,
   sessionTimeoutMsMax: 30 * 60_000,
   rebalanceTimeoutMsMax: 24 * 3_600_000,

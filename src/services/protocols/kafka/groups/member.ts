@@ -2,7 +2,7 @@
 import type { Timer } from '../../../../lib/base/ports/clock.js';
 
 /** An assignor, and the subscription that goes with it. */
-export interface Protocol {
+export interface MemberProtocol {
   readonly name: string;
   readonly metadata: Buffer;
 }
@@ -20,7 +20,7 @@ export interface Profile {
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
   /** The supported protocols, in order of preference. */
-  readonly protocols: readonly Protocol[];
+  readonly protocols: readonly MemberProtocol[];
   readonly topics: readonly string[];
 }
 
@@ -36,12 +36,12 @@ export interface Joined {
 }
 
 /** A request that waits for the other members. */
-export interface Waiter<Answer> {
-  resolve(answer: Answer): void;
+export interface Waiter<Result> {
+  resolve(result: Result): void;
   reject(error: Error): void;
 }
 
-export interface Member {
+export interface ClassicMember {
   /** A static member gets a new id when it restarts. */
   memberId: string;
   readonly instanceId: string | null;

@@ -3,16 +3,16 @@ import { ErrorCode, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { RequestOf, ResponseInit } from '../wire/schema.js';
-import type { ClassicGroup, Sender } from './classic-group.js';
+import type { ClassicGroup, GenerationIdentity } from './classic-group.js';
 import { consumerProtocolType, decodeSubscription } from './consumer-protocol.js';
-import type { Coordinator } from './coordinator.js';
-import { groupLimits } from './limits.js';
+import type { ClassicCoordinator } from './coordinator.js';
+import { classicGroupLimits } from './limits.js';
 import { metadataBytes, ownCopy } from './member.js';
 import type { Profile } from './member.js';
 import { heartbeat, joinGroup, leaveGroup, syncGroup } from './messages.js';
 import { groupErrorCode } from './refusal.js';
 
-export function membershipHandlers(coordinator: Coordinator): Handler[] {
+export function membershipHandlers(coordinator: ClassicCoordinator): Handler[] {
   const failed = (error: unknown): { errorCode: ErrorCode } => ({ errorCode: groupErrorCode(error) });
   return [
     handler(joinGroup, (request, call) =>
@@ -34,14 +34,14 @@ export function membershipHandlers(coordinator: Coordinator): Handler[] {
   ];
 }
 
-export function senderOf({ memberId, groupInstanceId, generationId }: RequestOf<typeof heartbeat>): Sender {
+export function senderOf({ memberId, groupInstanceId, generationId }: RequestOf<typeof heartbeat>): GenerationIdentity {
   return { memberId, instanceId: groupInstanceId, generation: generationId };
 }
 
 /** @throws KafkaRefusal if the request exceeds a limit, or is not from a consumer */
 function profileOf(request: RequestOf<typeof joinGroup>, call: KafkaCall): Profile {
   const { sessionTimeoutMs, rebalanceTimeoutMs, protocols } = request;
-  const limits = groupLimits;
+  const limits = classicGroupLimits;
   if (sessionTimeoutMs < limits.sessionTimeoutMsMin || sessionTimeoutMs > limits.sessionTimeoutMsMax) {
     throw new Refusal(ErrorCode.invalidSessionTimeout);
   }
@@ -74,7 +74,7 @@ function profileOf(request: RequestOf<typeof joinGroup>, call: KafkaCall): Profi
 }
 
 async function join(
-  coordinator: Coordinator,
+  coordinator: ClassicCoordinator,
   request: RequestOf<typeof joinGroup>,
   call: KafkaCall,
 ): Promise<ResponseInit<typeof joinGroup>> {
@@ -91,16 +91,16 @@ async function join(
   const joined = await coordinator.withGroup(groupId, profile.topics, context, (group) =>
     group.join({ memberId, instanceId, profile, beginGeneration }, context.signal),
   );
-  const answer = {
+  const response = {
     generationId: joined.generation,
     protocolType: consumerProtocolType,
     protocolName: joined.protocolName,
     memberId: joined.memberId,
   };
   // Older clients cannot be told to skip the assignment, so they are told that an earlier run of theirs leads.
-  if (joined.skipAssignment && version < 9) return { ...answer, leader: `${instanceId}-replaced` };
+  if (joined.skipAssignment && version < 9) return { ...response, leader: `${instanceId}-replaced` };
   const members = joined.members.map((member) => ({ ...member, groupInstanceId: member.instanceId }));
-  return { ...answer, leader: joined.leaderId, skipAssignment: joined.skipAssignment, members };
+  return { ...response, leader: joined.leaderId, skipAssignment: joined.skipAssignment, members };
 }
 
 async function sync(
@@ -123,7 +123,7 @@ function leave(
     group.leave({ memberId: request.memberId, instanceId: null });
     return {};
   }
-  if (request.members.length > groupLimits.membersPerGroup) throw new Refusal(ErrorCode.invalidRequest);
+  if (request.members.length > classicGroupLimits.membersPerGroup) throw new Refusal(ErrorCode.invalidRequest);
   const members = request.members.map(({ memberId, groupInstanceId }) => {
     try {
       group.leave({ memberId, instanceId: groupInstanceId });

@@ -15,7 +15,7 @@ import { handler } from '../wire/handler.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
 import type { RequestOf, ResponseInit } from '../wire/schema.js';
 import { byTopic } from './consumer-protocol.js';
-import type { Coordinator } from './coordinator.js';
+import type { ClassicCoordinator } from './coordinator.js';
 import { forEachGroup } from './each-group.js';
 import { senderOf } from './membership.js';
 import { offsetCommit, offsetFetch } from './messages.js';
@@ -39,14 +39,14 @@ interface ShardCommit {
  */
 const noOffset = -1;
 const earliest = -2;
-const looksAtOnce = 128;
+const lookupsAtOnce = 128;
 /**
  * This many commits are checked per turn of the event loop, on the consensus thread. A request is not atomic in Kafka
  * either.
  */
 const commitsAtOnce = 500;
 
-export function offsetHandlers(parts: KafkaParts, coordinator: Coordinator): Handler[] {
+export function offsetHandlers(parts: KafkaParts, coordinator: ClassicCoordinator): Handler[] {
   return [
     handler(offsetCommit, (request, { context }) => commit(parts, coordinator, request, coordinator.bounded(context))),
     handler(offsetFetch, async (request, { context, version }) => {
@@ -80,7 +80,7 @@ function refusalOf({ partitionIndex, committedOffset }: PartitionCommit): ErrorC
 
 async function commit(
   parts: KafkaParts,
-  coordinator: Coordinator,
+  coordinator: ClassicCoordinator,
   request: CommitRequest,
   context: RequestContext,
 ): Promise<ResponseInit<typeof offsetCommit>> {
@@ -155,7 +155,7 @@ async function resolveOffsets(
       code === undefined && (checkpoint.nextSeq === earliest || isOwnEpoch(leaderEpoch)),
   );
   if (open.length === 0) return;
-  await inParallel(open, { width: looksAtOnce, signal: stopped, pause: nextTurn }, async (each) => {
+  await inParallel(open, { width: lookupsAtOnce, signal: stopped, pause: nextTurn }, async (each) => {
     const { checkpoint, leaderEpoch } = each;
     try {
       const { firstSeq, leaderEpochs } = await currentState(api, streamOf(checkpoint.topic, checkpoint.shard), context);
@@ -172,7 +172,7 @@ async function resolveOffsets(
 
 async function store(
   { api, groups }: KafkaParts,
-  coordinator: Coordinator,
+  coordinator: ClassicCoordinator,
   request: CommitRequest,
   commits: readonly ExternalCommit[],
   context: RequestContext,
@@ -240,7 +240,7 @@ function withLeaderEpochs(
   checkpoints: readonly GroupCheckpoint[],
   context: RequestContext,
 ): Promise<(GroupCheckpoint & { readonly leaderEpoch: number })[]> {
-  return inParallel(checkpoints, { width: looksAtOnce, signal: stopped, pause: nextTurn }, async (checkpoint) => {
+  return inParallel(checkpoints, { width: lookupsAtOnce, signal: stopped, pause: nextTurn }, async (checkpoint) => {
     const shard = await currentState(api, streamOf(checkpoint.topic, checkpoint.shard), context).catch(
       (error: unknown) => {
         if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;

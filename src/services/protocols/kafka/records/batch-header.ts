@@ -21,7 +21,7 @@ const at = {
   baseSequence: 53,
   recordCount: 57,
 } as const;
-export const headerBytes = 61;
+export const kafkaHeaderBytes = 61;
 
 const magic = 2;
 const bits = { codec: 0x07, logAppendTime: 0x08, transactional: 0x10, control: 0x20 } as const;
@@ -34,7 +34,7 @@ export interface Sequence {
   readonly first: number;
 }
 
-export interface BatchHeader {
+export interface KafkaBatchHeader {
   readonly codec: number;
   readonly recordCount: number;
   readonly baseTimestamp: bigint;
@@ -45,12 +45,12 @@ export interface BatchHeader {
  * @param batch the bytes that a Produce request has for one partition, which must be exactly one batch
  * @throws KafkaRefusal
  */
-export function readHeader(batch: Buffer): BatchHeader {
+export function readKafkaHeader(batch: Buffer): KafkaBatchHeader {
   if (batch.length > at.magic && batch.readUInt8(at.magic) < magic) {
     const message = `Message format ${batch.readUInt8(at.magic)} is not supported; configure the client for Kafka 0.11 or newer.`;
     throw new Refusal(ErrorCode.unsupportedForMessageFormat, message, 'BATCH_MALFORMED');
   }
-  if (batch.length < headerBytes) throw invalidBatch(`its ${batch.length} bytes are less than a header`);
+  if (batch.length < kafkaHeaderBytes) throw invalidBatch(`its ${batch.length} bytes are less than a header`);
   if (batch.readUInt8(at.magic) !== magic) throw invalidBatch(`its format ${batch.readUInt8(at.magic)} is unknown`);
   const declared = batch.readInt32BE(at.length) + at.leaderEpoch;
   if (declared !== batch.length) {
@@ -93,8 +93,8 @@ export interface WrittenBatch {
 }
 
 /** Completes an uncompressed batch whose records are in place. The batch gets no producer id. */
-export function writeHeader(batch: Buffer, written: WrittenBatch): void {
-  batch.fill(0xff, 0, headerBytes);
+export function writeKafkaHeader(batch: Buffer, written: WrittenBatch): void {
+  batch.fill(0xff, 0, kafkaHeaderBytes);
   batch.writeBigInt64BE(BigInt(written.baseOffset), at.baseOffset);
   batch.writeInt32BE(batch.length - at.leaderEpoch, at.length);
   batch.writeInt32BE(written.leaderEpoch, at.leaderEpoch);

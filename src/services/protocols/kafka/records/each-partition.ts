@@ -8,7 +8,7 @@ import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 
 /** This is below the 30 s after which Java's clients give up on a request. */
 const timeoutMs = 25_000;
-const looksAtOnce = 128;
+const lookupsAtOnce = 128;
 
 export interface AskedPartition {
   readonly partitionIndex: number;
@@ -20,11 +20,11 @@ export async function eachPartition<Asked extends AskedPartition>(
   call: KafkaCall,
   topics: readonly { readonly name: string; readonly partitions: readonly Asked[] }[],
   serve: (stream: string, asked: Asked, context: RequestContext) => Promise<object | undefined>,
-  width = looksAtOnce,
+  width = lookupsAtOnce,
 ): Promise<{ name: string; partitions: AskedPartition[] }[]> {
   const context = { ...call.context, deadlineUnixMs: environment.clock.wallMs() + timeoutMs };
   const all = topics.flatMap(({ name, partitions }) => partitions.map((asked) => ({ name, asked })));
-  const answers = await inParallel(all, { width, signal: stopped, pause: setImmediate }, async ({ name, asked }) => {
+  const responses = await inParallel(all, { width, signal: stopped, pause: setImmediate }, async ({ name, asked }) => {
     const { partitionIndex } = asked;
     try {
       return { partitionIndex, ...(await serve(streamOf(name, partitionIndex), asked, context)) };
@@ -35,6 +35,6 @@ export async function eachPartition<Asked extends AskedPartition>(
   let next = 0;
   return topics.map(({ name, partitions: { length } }) => ({
     name,
-    partitions: answers.slice(next, (next += length)),
+    partitions: responses.slice(next, (next += length)),
   }));
 }

@@ -8,7 +8,7 @@ import { ErrorCode } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { fail, longPoll } from './long-poll.js';
 import { fetchApi } from './messages.js';
-import { ReadAhead } from './read-ahead.js';
+import { PrefetchCache } from './prefetch-cache.js';
 import { RecordLoader, shardTimeoutMs } from './record-loader.js';
 import { codeOf } from './refusal.js';
 import { currentState, streamOf } from './shards.js';
@@ -16,9 +16,9 @@ import { Watches } from './watches.js';
 import type { LeaderEpoch } from '../cluster/leader-epochs.js';
 import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { ResponseInit } from '../wire/schema.js';
-import type { Wanted } from './long-poll.js';
+import type { PartitionFetch } from './long-poll.js';
 
-interface WantedPartition extends Wanted {
+interface RequestedPartition extends PartitionFetch {
   readonly topic: string;
   readonly partition: number;
   readonly currentLeaderEpoch: number;
@@ -27,11 +27,11 @@ interface WantedPartition extends Wanted {
   divergingEpoch?: LeaderEpoch | undefined;
 }
 
-type TopicAnswer = NonNullable<ResponseInit<typeof fetchApi>['responses']>[number];
-type PartitionAnswer = NonNullable<TopicAnswer['partitions']>[number];
+type TopicResponse = NonNullable<ResponseInit<typeof fetchApi>['responses']>[number];
+type PartitionResponse = NonNullable<TopicResponse['partitions']>[number];
 
 /** Concurrent lookups share the round in which the leader confirms its leadership. */
-const looksAtOnce = 128;
+const lookupsAtOnce = 128;
 /**
  * A client that has vanished holds its watches until its fetch ends. Clients treat an early response like any other
  * empty one.
@@ -41,15 +41,15 @@ const waitMsMax = 60_000;
 export function fetchHandler(parts: KafkaParts): Handler {
   const { clock } = parts.environment;
   const watches = new Watches(parts);
-  const ahead = new ReadAhead(parts);
-  const loader = new RecordLoader(parts, ahead);
+  const prefetched = new PrefetchCache(parts);
+  const loader = new RecordLoader(parts, prefetched);
   return handler(fetchApi, async (request, call) => {
     // A response with session id 0 tells the client that it has no session, and must name its partitions every time.
     if (request.sessionEpoch > 0) return { errorCode: ErrorCode.fetchSessionIdNotFound };
     const untilMs = clock.monotonicMs() + Math.min(request.maxWaitMs, waitMsMax);
     const topics = request.topics.map(({ topic, partitions }) => ({
       topic,
-      wanted: partitions.map((asked): WantedPartition => ({
+      wanted: partitions.map((asked): RequestedPartition => ({
         topic,
         partition: asked.partition,
         currentLeaderEpoch: asked.currentLeaderEpoch,
@@ -59,32 +59,32 @@ export function fetchHandler(parts: KafkaParts): Handler {
       })),
     }));
     const all = topics.flatMap(({ wanted }) => wanted);
-    await lookAt(all, parts, ahead, call);
+    await lookUpShards(all, parts, prefetched, call);
     const { authorization } = call.context;
     await withAnySignal([call.context.signal, parts.draining], (signal) =>
       longPoll(all, { minBytes: request.minBytes, untilMs, authorization, signal }, watches, clock),
     );
     await loader.load(all, request.maxBytes, call);
-    return { responses: topics.map(({ topic, wanted }) => ({ topic, partitions: wanted.map(answerOf) })) };
+    return { responses: topics.map(({ topic, wanted }) => ({ topic, partitions: wanted.map(responseOf) })) };
   });
 }
 
-async function lookAt(
-  all: readonly WantedPartition[],
+async function lookUpShards(
+  all: readonly RequestedPartition[],
   parts: KafkaParts,
-  ahead: ReadAhead,
+  prefetched: PrefetchCache,
   call: KafkaCall,
 ): Promise<void> {
   const context = { ...call.context, deadlineUnixMs: parts.environment.clock.wallMs() + shardTimeoutMs };
-  await inParallel(all, { width: looksAtOnce, signal: parts.stopped, pause: setImmediate }, async (wanted) => {
+  await inParallel(all, { width: lookupsAtOnce, signal: parts.stopped, pause: setImmediate }, async (wanted) => {
     try {
       const stream = streamOf(wanted.topic, wanted.partition);
-      const kept = ahead.find(call, stream, wanted.offset);
-      const shard = await currentState(parts.api, stream, context, kept?.shard.lsn);
+      const cached = prefetched.find(call, stream, wanted.offset);
+      const shard = await currentState(parts.api, stream, context, cached?.shard.lsn);
       requireCurrentEpoch(shard.leaderEpochs, wanted.currentLeaderEpoch);
       wanted.divergingEpoch = truncationOf(shard.leaderEpochs, wanted.lastFetchedEpoch, wanted.offset);
       if (wanted.divergingEpoch !== undefined) return;
-      if (kept?.shard.epoch === shard.epoch && kept.shard.erasedLsn === shard.erasedLsn) wanted.page = kept.page;
+      if (cached?.shard.epoch === shard.epoch && cached.shard.erasedLsn === shard.erasedLsn) wanted.page = cached.page;
       if (wanted.offset < shard.firstSeq) throw new LogboomError('RECORD_TRIMMED', 'The offset is below the start.');
       if (wanted.offset > shard.nextSeq) throw new LogboomError('SEQ_BEYOND_END', 'The offset is beyond the end.');
       wanted.shard = shard;
@@ -94,7 +94,7 @@ async function lookAt(
   });
 }
 
-function answerOf(wanted: WantedPartition): PartitionAnswer {
+function responseOf(wanted: RequestedPartition): PartitionResponse {
   const { partition: partitionIndex, shard, failure, records, divergingEpoch } = wanted;
   if (divergingEpoch !== undefined) return { partitionIndex, divergingEpoch };
   if (shard === undefined) return { partitionIndex, errorCode: codeOf(failure) };

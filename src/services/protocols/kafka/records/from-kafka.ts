@@ -20,13 +20,13 @@ import {
 } from '../../../../lib/records/writer.js';
 import { compressZstd } from '../../../../lib/zstd/sync.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
-import { headerBytes, readHeader } from './batch-header.js';
+import { kafkaHeaderBytes, readKafkaHeader } from './batch-header.js';
 import { decompress, zstdCodec } from './codecs.js';
 import { batchTooLarge, invalidBatch } from './refusal.js';
 import { reserved, reservedOf, trueText } from './reserved-names.js';
 import type { IngestLimits } from '../../../ingest/limits.js';
 import type { EncodedBatch } from '../../../ingest/batch-maker.js';
-import type { BatchHeader, Sequence } from './batch-header.js';
+import type { KafkaBatchHeader, Sequence } from './batch-header.js';
 
 type Limits = IngestLimits['records'];
 
@@ -37,7 +37,7 @@ export interface ProducedBatch extends Omit<EncodedBatch, 'contentCrc'> {
 
 /** @throws LogboomError */
 export function fromKafka(batch: Buffer, limits: Limits, { allowsZstd }: { allowsZstd: boolean }): ProducedBatch {
-  const header = readHeader(batch);
+  const header = readKafkaHeader(batch);
   const { recordCount, sequence } = header;
   if (header.codec === zstdCodec && !allowsZstd) {
     const message = 'zstd needs version 7 of Produce; configure the client for Kafka 2.1 or newer.';
@@ -47,7 +47,7 @@ export function fromKafka(batch: Buffer, limits: Limits, { allowsZstd }: { allow
     const message = `The batch has ${recordCount} records, and kafka.batchRecords is ${limits.batchRecordsMax}; send smaller batches.`;
     throw new LogboomError('BATCH_TOO_LARGE', message);
   }
-  const records = decompress(header.codec, batch.subarray(headerBytes), limits.batchBytesMax);
+  const records = decompress(header.codec, batch.subarray(kafkaHeaderBytes), limits.batchBytesMax);
   const transcoder = new Transcoder(records, header, limits);
   const recordSet = transcoder.run();
   const { codec } = transcoder;
@@ -69,7 +69,7 @@ class Transcoder {
   /** The codec with labels allows more attributes, and is used only for that: older readers have it converted for them. */
   codec: Codec = Codec.zstd;
   readonly #bytes: Buffer;
-  readonly #header: BatchHeader;
+  readonly #header: KafkaBatchHeader;
   readonly #baseMs: number;
   readonly #limits: Limits;
   #at = 0;
@@ -79,7 +79,7 @@ class Transcoder {
   #attributes = 0;
   #attributeBytes = 0;
 
-  constructor(bytes: Buffer, header: BatchHeader, limits: Limits) {
+  constructor(bytes: Buffer, header: KafkaBatchHeader, limits: Limits) {
     this.#bytes = bytes;
     this.#header = header;
     this.#baseMs = Number(header.baseTimestamp);

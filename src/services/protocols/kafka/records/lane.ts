@@ -4,21 +4,21 @@ import { secondFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { asBuffer } from '../../../../lib/base/byte-buffer.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { ErrorCode, Refusal } from '../wire/error-codes.js';
-import { isBefore, kafkaEpochOf, nextSequenceOf, outOfOrder, positionOf, producerIdOf } from './numbering.js';
+import { isBefore, kafkaEpochOf, nextSequenceOf, outOfOrder, numberingPositionOf, producerIdOf } from './numbering.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Reason } from '../../../../lib/base/errors.js';
 import type { RequestInit, ResponseOf } from '../../../../lib/proto/methods.js';
 import type { KafkaParts } from '../wire/handler.js';
 import type { Sequence } from './batch-header.js';
 import type { ProducedBatch } from './from-kafka.js';
-import type { Position, ProducerState } from './numbering.js';
+import type { NumberingPosition, StoredProducerState } from './numbering.js';
 import type { AppendPipeline, Sent } from './pipeline.js';
 
 type Context = RequestContext & { readonly signal: AbortSignal };
 type Appended = ResponseOf<'Append'>;
 
 /** The numbering that the shard has confirmed. */
-interface Numbering extends ProducerState {
+interface Numbering extends StoredProducerState {
   readonly id: string;
   readonly streamEpoch: number;
 }
@@ -35,7 +35,7 @@ const staleStateReasons: readonly Reason[] = [
 const mayBeStaleState = (error: unknown): boolean => isLogboomError(error) && staleStateReasons.includes(error.reason);
 const attemptsMax = 3;
 
-export class Lane {
+export class ProduceLane {
   /** The number of batches in flight. */
   users = 0;
   /** The lane has told the client to retry a batch, and must be kept until that batch arrives. */
@@ -86,7 +86,7 @@ export class Lane {
     if (numbering?.id !== producerIdOf(sequence) || kafkaEpochOf(numbering.epoch) !== sequence.epoch) {
       return { stored: Promise.resolve(await this.#appendAlone(batch, sequence, context)) };
     }
-    const producer = positionOf(sequence, numbering);
+    const producer = numberingPositionOf(sequence, numbering);
     const request = { stream, batch: messageOf(batch), producer, expectedEpoch: numbering.streamEpoch };
     const { stored } = await this.#pipeline.send(request, context.signal);
     return {
@@ -114,7 +114,7 @@ export class Lane {
     const isNext = isNextOf(this.#numbering, sequence);
     this.#numbering = undefined;
     try {
-      return await this.#lookAndAppend(batch, sequence, isNext, context);
+      return await this.#lookUpAndAppend(batch, sequence, isNext, context);
     } catch (error) {
       this.#failedSequence ??= sequence.first;
       throw error;
@@ -122,12 +122,17 @@ export class Lane {
   }
 
   /** @param isNext whether the batch before it was confirmed on this connection */
-  async #lookAndAppend(batch: ProducedBatch, sequence: Sequence, isNext: boolean, context: Context): Promise<Appended> {
+  async #lookUpAndAppend(
+    batch: ProducedBatch,
+    sequence: Sequence,
+    isNext: boolean,
+    context: Context,
+  ): Promise<Appended> {
     const asked = { stream: this.#stream, producerId: producerIdOf(sequence) };
     for (let attempt = 1; ; attempt += 1) {
       const state = await this.#parts.api.call('GetProducer', asked, context);
       if (!state.known && sequence.first !== 0 && !isNext) this.#requireOldest(sequence);
-      const producer = positionOf(sequence, state);
+      const producer = numberingPositionOf(sequence, state);
       const begins = !state.known || producer.epoch !== state.epoch;
       const records = begins ? await this.#firstOfNumbering(batch, producer, context) : { batch: messageOf(batch) };
       const request = { stream: this.#stream, producer, expectedEpoch: state.streamEpoch, ...records };
@@ -162,7 +167,11 @@ export class Lane {
    * Another batch may get this number first, through another node. If it had the same content, this one would pass for its repeat.
    * A change of the producer's checkpoint makes that a refusal. Epoch 0 needs none, because every other numbering fences it.
    */
-  async #firstOfNumbering(batch: ProducedBatch, producer: Position, context: Context): Promise<RequestInit<'Append'>> {
+  async #firstOfNumbering(
+    batch: ProducedBatch,
+    producer: NumberingPosition,
+    context: Context,
+  ): Promise<RequestInit<'Append'>> {
     const { api, featureLevel } = this.#parts;
     if (producer.epoch === 0 || featureLevel() < secondFeatureLevel) return { batch: messageOf(batch) };
     const { version } = await api.call('ReadCheckpoint', { stream: this.#stream, producerId: producer.id }, context);
@@ -170,7 +179,7 @@ export class Lane {
     return { checkpointedBatch: messageOf(batch), checkpoint: { version: version + 1, set } };
   }
 
-  #confirm({ id, epoch, firstRecordNumber }: Position, batch: ProducedBatch, { streamEpoch }: Appended): void {
+  #confirm({ id, epoch, firstRecordNumber }: NumberingPosition, batch: ProducedBatch, { streamEpoch }: Appended): void {
     this.#numbering = { id, known: true, epoch, nextRecordNumber: firstRecordNumber + batch.recordCount, streamEpoch };
     this.#failedSequence = undefined;
     this.awaitsRetry = false;
@@ -187,7 +196,7 @@ function messageOf(batch: ProducedBatch): RequestInit<'Append'>['batch'] {
   return { codec, recordCount, uncompressedBytes, compressed: asBuffer(compressed) };
 }
 
-function inKafkaTerms(error: unknown, sequence: Sequence, producer: Position, batch: ProducedBatch): unknown {
+function inKafkaTerms(error: unknown, sequence: Sequence, producer: NumberingPosition, batch: ProducedBatch): unknown {
   if (isLogboomError(error, 'PRODUCER_CONFLICT')) return outOfOrder(sequence, 'other records are stored under it');
   if (!isLogboomError(error, 'PRODUCER_GAP') && !isLogboomError(error, 'PRODUCER_OVERLAP')) return error;
   const stored = Number(error.facts['next_record_number']) - producer.firstRecordNumber;

@@ -10,7 +10,7 @@ import { listOffsetsApi } from './messages.js';
 import { currentState } from './shards.js';
 import type { Api, RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
-import type { ShardState } from './shards.js';
+import type { KafkaShardState } from './shards.js';
 
 /**
  * The special values of a request's timestamp. The last two are about tiered storage, and Kafka's clients see no tiers
@@ -49,7 +49,12 @@ export function listOffsetsHandler(parts: KafkaParts): Handler {
   });
 }
 
-async function find(api: Api, shard: ShardState, timeMs: number, context: RequestContext): Promise<Found | undefined> {
+async function find(
+  api: Api,
+  shard: KafkaShardState,
+  timeMs: number,
+  context: RequestContext,
+): Promise<Found | undefined> {
   if (timeMs === marks.latest) return { offset: shard.nextSeq };
   if (timeMs === marks.earliest || timeMs === marks.earliestLocal) return { offset: shard.firstSeq };
   if (timeMs === marks.latestTiered) return undefined;
@@ -69,7 +74,7 @@ async function find(api: Api, shard: ShardState, timeMs: number, context: Reques
  * searched again, which usually finds nothing. If it does, the range is halved from then on.
  */
 async function firstAtOrAfter(
-  { firstSeq, nextSeq }: ShardState,
+  { firstSeq, nextSeq }: KafkaShardState,
   searchIn: (fromSeq: number, toSeq: number) => Promise<Found | undefined>,
 ): Promise<Found | undefined> {
   let best: Found | undefined;
@@ -89,7 +94,7 @@ async function firstAtOrAfter(
  */
 async function search(
   api: Api,
-  { stream, epoch }: ShardState,
+  { stream, epoch }: KafkaShardState,
   { fromSeq, toSeq, nanos }: { fromSeq: number; toSeq: number; nanos?: bigint },
   context: RequestContext,
 ): Promise<Found | undefined> {

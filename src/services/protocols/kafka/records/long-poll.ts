@@ -1,18 +1,18 @@
 /** The wait of a fetch for `min_bytes`. */
 import { isTransient } from '../../../ingest/errors.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
-import type { ShardState } from './shards.js';
-import type { Page, Watches } from './watches.js';
+import type { KafkaShardState } from './shards.js';
+import type { BatchPage, Watches } from './watches.js';
 
 /** One partition of a fetch. The optional fields are filled in as the fetch proceeds. */
-export interface Wanted {
+export interface PartitionFetch {
   readonly offset: number;
   readonly bytesMax: number;
   /** The state is undefined until it has been looked up, and after a failure. */
-  shard?: ShardState | undefined;
+  shard?: KafkaShardState | undefined;
   failure?: unknown;
   /** Records from `offset` on, if a watch or an earlier fetch has brought them. */
-  page?: Page | undefined;
+  page?: BatchPage | undefined;
   records?: Uint8Array;
 }
 
@@ -27,13 +27,17 @@ export interface Poll {
 /** A fetch that cannot watch one of its shards ends after this long, and the client's next fetch checks again. */
 const unwatchedMs = 250;
 
-export function fail(wanted: Wanted, failure: unknown): void {
+export function fail(wanted: PartitionFetch, failure: unknown): void {
   wanted.shard = undefined;
   wanted.failure = failure;
 }
 
 /** Updates the shard's start and end from a page, unless the page is older than the known state. */
-export function learn(wanted: Wanted, shard: ShardState, { firstSeq, nextSeq, appliedLsn }: Page): ShardState {
+export function updateShardEnds(
+  wanted: PartitionFetch,
+  shard: KafkaShardState,
+  { firstSeq, nextSeq, appliedLsn }: BatchPage,
+): KafkaShardState {
   wanted.shard = {
     ...shard,
     firstSeq: Math.max(firstSeq, shard.firstSeq),
@@ -44,7 +48,7 @@ export function learn(wanted: Wanted, shard: ShardState, { firstSeq, nextSeq, ap
 }
 
 /** Resolves when there is enough to read, a partition has failed, the time is over or the signal aborts. */
-export function longPoll(all: readonly Wanted[], poll: Poll, watches: Watches, clock: Clock): Promise<void> {
+export function longPoll(all: readonly PartitionFetch[], poll: Poll, watches: Watches, clock: Clock): Promise<void> {
   const { minBytes, authorization, signal } = poll;
   const leftMs = (): number => poll.untilMs - clock.monotonicMs();
   let storedBytes = 0;
@@ -53,7 +57,7 @@ export function longPoll(all: readonly Wanted[], poll: Poll, watches: Watches, c
 
   return new Promise((resolve) => {
     let bytes = 0;
-    const cancels = new Map<Wanted, () => void>();
+    const cancels = new Map<PartitionFetch, () => void>();
     const timers = [clock.setTimer(leftMs(), finish)];
     function finish(): void {
       for (const cancel of cancels.values()) cancel();
@@ -63,11 +67,11 @@ export function longPoll(all: readonly Wanted[], poll: Poll, watches: Watches, c
     }
     // The first watch starts at the fetch offset, so that records which are stored already count with their
     // uncompressed size.
-    function watch(wanted: Wanted, shard: ShardState, seq: number): void {
+    function watch(wanted: PartitionFetch, shard: KafkaShardState, seq: number): void {
       const cancel = watches.listen(shard, seq, authorization, (news) => {
         if ('error' in news) return onError(wanted, news.error);
         const { page } = news;
-        const known = learn(wanted, shard, page);
+        const known = updateShardEnds(wanted, shard, page);
         let end = seq;
         for (const { batch, windowCount } of page.batches) {
           bytes += ((batch?.uncompressedBytes ?? 0) * windowCount) / (batch?.recordCount || windowCount);
@@ -83,7 +87,7 @@ export function longPoll(all: readonly Wanted[], poll: Poll, watches: Watches, c
     function finishSoon(): void {
       if (timers.length === 1) timers.push(clock.setTimer(unwatchedMs, finish));
     }
-    function onError(wanted: Wanted, error: unknown): void {
+    function onError(wanted: PartitionFetch, error: unknown): void {
       if (isTransient(error)) return finishSoon();
       fail(wanted, error);
       finish();
@@ -94,6 +98,6 @@ export function longPoll(all: readonly Wanted[], poll: Poll, watches: Watches, c
 }
 
 /** Estimates the bytes from the average size of the shard's records, with at least one byte per record. */
-export function storedBytesFrom({ firstSeq, nextSeq, storedBytes }: ShardState, offset: number): number {
+export function storedBytesFrom({ firstSeq, nextSeq, storedBytes }: KafkaShardState, offset: number): number {
   return offset >= nextSeq ? 0 : (nextSeq - offset) * Math.max(1, storedBytes / Math.max(1, nextSeq - firstSeq));
 }

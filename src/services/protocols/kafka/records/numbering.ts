@@ -12,13 +12,13 @@ import type { Sequence } from './batch-header.js';
 const sequences = 2 ** 31;
 
 /** The state of a producer as a shard stores it. */
-export interface ProducerState {
+export interface StoredProducerState {
   readonly known: boolean;
   readonly epoch: number;
   readonly nextRecordNumber: number;
 }
 
-export interface Position {
+export interface NumberingPosition {
   readonly id: string;
   readonly epoch: number;
   readonly firstRecordNumber: number;
@@ -30,7 +30,8 @@ export const kafkaEpochOf = (epoch: number): number => Math.floor(epoch / sequen
 
 const wrapped = (value: number): number => ((value % sequences) + sequences) % sequences;
 
-export const nextSequenceOf = ({ epoch, nextRecordNumber }: ProducerState): number => wrapped(epoch + nextRecordNumber);
+export const nextSequenceOf = ({ epoch, nextRecordNumber }: StoredProducerState): number =>
+  wrapped(epoch + nextRecordNumber);
 
 /** Sequences wrap, so the shorter distance between the two decides their order. */
 export const isBefore = (one: number, other: number): boolean => wrapped(one - other) > sequences / 2;
@@ -41,7 +42,10 @@ export const isBefore = (one: number, other: number): boolean => wrapped(one - o
  *
  * @throws KafkaRefusal
  */
-export function positionOf(sequence: Sequence, { known, epoch, nextRecordNumber: next }: ProducerState): Position {
+export function numberingPositionOf(
+  sequence: Sequence,
+  { known, epoch, nextRecordNumber: next }: StoredProducerState,
+): NumberingPosition {
   const id = producerIdOf(sequence);
   const knownEpoch = known ? kafkaEpochOf(epoch) : -1;
   if (sequence.epoch < knownEpoch) {

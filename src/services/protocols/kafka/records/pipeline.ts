@@ -11,7 +11,7 @@ interface Open {
   readonly session: AppendSession;
   users: number;
   /** This promise resolves when the last append has been handed to the session, or abandoned. */
-  turn: Promise<unknown>;
+  lastSend: Promise<unknown>;
 }
 
 export class AppendPipeline {
@@ -29,15 +29,15 @@ export class AppendPipeline {
     const open = (this.#open ??= {
       session: this.#api.openAppendSession(this.#context),
       users: 0,
-      turn: Promise.resolve(),
+      lastSend: Promise.resolve(),
     });
     const { session } = open;
     open.users += 1;
-    const sent = open.turn.then(async () => {
+    const sent = open.lastSend.then(async () => {
       await orAborted(session.ready(), signal);
       return { stored: orAborted(session.append({ ...request, fromKafka: true, paced: true }), signal) };
     });
-    open.turn = sent.catch(() => {});
+    open.lastSend = sent.catch(() => {});
     const leave = (): void => {
       if (--open.users > 0) return;
       // A session that has failed is replaced in this way too.

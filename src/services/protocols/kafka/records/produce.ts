@@ -5,7 +5,7 @@ import { linkAbort, orAborted } from '../../../../lib/async/abort.js';
 import { nextIdentity } from '../../../../lib/base/ports/random.js';
 import { ErrorCode, errorMessageOf, Refusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
-import { Lane } from './lane.js';
+import { ProduceLane } from './lane.js';
 import { initProducerIdApi, produceApi } from './messages.js';
 import { AppendPipeline } from './pipeline.js';
 import { Throttling } from './throttling.js';
@@ -18,8 +18,8 @@ import type { ProduceJob, Transcoded } from './tasks.js';
 
 type Request = RequestOf<typeof produceApi>;
 type Response = ResponseInit<typeof produceApi>;
-type TopicAnswer = NonNullable<Response['responses']>[number];
-type PartitionAnswer = NonNullable<TopicAnswer['partitionResponses']>[number];
+type TopicResponse = NonNullable<Response['responses']>[number];
+type PartitionResponse = NonNullable<TopicResponse['partitionResponses']>[number];
 
 interface Batch {
   readonly topic: string;
@@ -69,7 +69,7 @@ class Connection {
   readonly #parts: KafkaParts;
   readonly #pipeline: AppendPipeline;
   readonly #throttling: Throttling;
-  readonly #lanes = new Map<string, Lane>();
+  readonly #lanes = new Map<string, ProduceLane>();
 
   constructor(parts: KafkaParts, context: KafkaCall['context']) {
     this.#parts = parts;
@@ -94,7 +94,7 @@ class Connection {
 
     const throttles = new Map<string, number>();
 
-    const store = async ({ topic, index, records }: Batch, transcoding: Transcoding): Promise<PartitionAnswer> => {
+    const store = async ({ topic, index, records }: Batch, transcoding: Transcoding): Promise<PartitionResponse> => {
       try {
         check(request, call.version);
         const sender = sink.authorize(topic, context);
@@ -115,23 +115,23 @@ class Connection {
     const batches = request.topicData.flatMap(({ name, partitionData }) =>
       partitionData.map(({ index, records }) => ({ topic: name, index, records })),
     );
-    const answers: PartitionAnswer[] = [];
-    while (answers.length < batches.length) {
-      if (answers.length > 0) await nextTurn();
-      const end = answers.length + batchesAtOnce;
+    const responses: PartitionResponse[] = [];
+    while (responses.length < batches.length) {
+      if (responses.length > 0) await nextTurn();
+      const end = responses.length + batchesAtOnce;
       const isLast = end >= batches.length;
       const transcoding = new Transcoding(this.#parts, call.version, isLast);
-      const storing = batches.slice(answers.length, end).map((batch) => store(batch, transcoding));
+      const storing = batches.slice(responses.length, end).map((batch) => store(batch, transcoding));
       if (isLast && this.#throttling.mayPipeline) call.startNext();
-      answers.push(...(await Promise.all(storing)));
+      responses.push(...(await Promise.all(storing)));
     }
     timer.cancel();
     unlink();
-    return { responses: byTopic(request, answers), throttleTimeMs: this.#throttling.apply(call, throttles) };
+    return { responses: byTopic(request, responses), throttleTimeMs: this.#throttling.apply(call, throttles) };
   }
 
-  #laneOf(stream: string): Lane {
-    const lane = this.#lanes.get(stream) ?? new Lane(this.#parts, this.#pipeline, stream);
+  #laneOf(stream: string): ProduceLane {
+    const lane = this.#lanes.get(stream) ?? new ProduceLane(this.#parts, this.#pipeline, stream);
     this.#lanes.set(stream, lane);
     return lane;
   }
@@ -170,11 +170,11 @@ class Transcoding {
   }
 }
 
-function byTopic({ topicData }: Request, answers: readonly PartitionAnswer[]): TopicAnswer[] {
+function byTopic({ topicData }: Request, responses: readonly PartitionResponse[]): TopicResponse[] {
   let next = 0;
   return topicData.map(({ name, partitionData: { length } }) => ({
     name,
-    partitionResponses: answers.slice(next, (next += length)),
+    partitionResponses: responses.slice(next, (next += length)),
   }));
 }
 

@@ -7,29 +7,29 @@ import { nextInteger } from '../../../../lib/base/ports/random.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { freeBytes } from '../../../../lib/platform/free-bytes.js';
 import { currentEpoch } from '../cluster/leader-epochs.js';
-import { fail, learn, storedBytesFrom } from './long-poll.js';
+import { fail, updateShardEnds, storedBytesFrom } from './long-poll.js';
 import { SlowReads, type SlowShards } from './slow-reads.js';
 import { asStored } from './watches.js';
 import type { Init } from '../../../../lib/proto/codec.js';
 import type { ReadRequest } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
-import type { Wanted } from './long-poll.js';
-import type { ReadAhead } from './read-ahead.js';
-import type { ShardState } from './shards.js';
+import type { PartitionFetch } from './long-poll.js';
+import type { PrefetchCache } from './prefetch-cache.js';
+import type { KafkaShardState } from './shards.js';
 import type { FetchedBatch, FetchedPartition, FetchJob, KafkaBatches } from './to-kafka.js';
-import type { Page } from './watches.js';
+import type { BatchPage } from './watches.js';
 
 const mib = 2 ** 20;
 /** Clients allow 50 MiB. A smaller response costs them another round trip, but occupies a worker for less time. */
-const answerBytesMax = 8 * mib;
+const responseBytesMax = 8 * mib;
 /** A socket's buffers accept this much at once. */
-const answerBytesMin = mib / 4;
+const responseBytesMin = mib / 4;
 /** A stored batch that is larger than its page is read twice. */
 const pageBytesMin = mib;
 const pageRecordsMax = 10_000;
 const readsAtOnce = 8;
 /** One read prefetches records for this many responses, if they fit into a page and there is memory to cache it. */
-const answersPerRead = 8;
+const responsesPerRead = 8;
 /**
  * This is longer than an election. After it the response is sent with the other partitions, and the client retries this
  * one.
@@ -42,7 +42,7 @@ const damageLogMs = 60_000;
 
 export class RecordLoader {
   readonly #parts: KafkaParts;
-  readonly #ahead: ReadAhead;
+  readonly #prefetched: PrefetchCache;
   readonly #loading: Lanes;
   readonly #sending: Semaphore;
   /**
@@ -53,23 +53,23 @@ export class RecordLoader {
   readonly #slowShards: SlowShards = new WeakMap();
   #nextLogMs = -Infinity;
 
-  constructor(parts: KafkaParts, ahead: ReadAhead) {
+  constructor(parts: KafkaParts, prefetched: PrefetchCache) {
     const { inFlightBytes } = parts.configuration.read;
     this.#parts = parts;
-    this.#ahead = ahead;
+    this.#prefetched = prefetched;
     // The limit on connections bounds the waiters, because each connection has one fetch at a time.
     this.#loading = new Lanes(parts.environment.clock, new Semaphore(inFlightBytes / 2));
     this.#sending = new Semaphore(inFlightBytes / 2);
   }
 
   /** Sets `records` or `failure` on the partitions that have new records, as far as the size limits allow. */
-  async load(all: readonly Wanted[], requestBytesMax: number, call: KafkaCall): Promise<void> {
+  async load(all: readonly PartitionFetch[], requestBytesMax: number, call: KafkaCall): Promise<void> {
     const ready = all.filter(({ shard, offset }) => shard !== undefined && shard.nextSeq > offset);
     if (ready.length === 0) return;
     // Not every client rotates its partitions, and the first ones would take the whole response every time.
     ready.push(...ready.splice(0, nextInteger(this.#parts.environment.random, ready.length)));
-    const bytesMax = Math.max(1, Math.min(requestBytesMax, this.#answerBytesMax()));
-    const firstBatchBytesMax = Math.min(requestBytesMax, answerBytesMax);
+    const bytesMax = Math.max(1, Math.min(requestBytesMax, this.#responseBytesMax()));
+    const firstBatchBytesMax = Math.min(requestBytesMax, responseBytesMax);
     const expectedBytes = ready.reduce((sum, wanted) => sum + this.#expectedBytes(wanted), 0);
     const { signal } = call.context;
     // A fetch that names one partition holds up no other.
@@ -103,13 +103,13 @@ export class RecordLoader {
    * A consumer reads its socket only when it polls. Responses shrink as memory fills, so that a few busy consumers do
    * not hold all of it.
    */
-  #answerBytesMax(): number {
+  #responseBytesMax(): number {
     const free = this.#parts.configuration.read.inFlightBytes / 2 - this.#loading.quick.used - this.#sending.used;
-    return Math.min(answerBytesMax, Math.max(answerBytesMin, Math.floor(free / 4)));
+    return Math.min(responseBytesMax, Math.max(responseBytesMin, Math.floor(free / 4)));
   }
 
   /** Returns the buffer of which the records of all partitions are views. */
-  async #records(ready: readonly Wanted[], attempt: Attempt, call: KafkaCall): Promise<Uint8Array | undefined> {
+  async #records(ready: readonly PartitionFetch[], attempt: Attempt, call: KafkaCall): Promise<Uint8Array | undefined> {
     const reserved: (() => void)[] = [];
     let loaded: Loaded[];
     let batches: KafkaBatches;
@@ -131,7 +131,7 @@ export class RecordLoader {
 
   /** @param reserved receives the functions that release the memory of prefetched pages */
   async #readAll(
-    ready: readonly Wanted[],
+    ready: readonly PartitionFetch[],
     { bytesMax, slow, signal }: Attempt,
     reserved: (() => void)[],
     call: KafkaCall,
@@ -141,21 +141,23 @@ export class RecordLoader {
     const context = { authorization, signal, deadlineUnixMs: clock.wallMs() + shardTimeoutMs };
     const loaded: (Loaded | undefined)[] = [];
     let bytesLeft = bytesMax;
-    const read = async (wanted: Wanted, shard: ShardState): Promise<Loaded | undefined> => {
+    const read = async (wanted: PartitionFetch, shard: KafkaShardState): Promise<Loaded | undefined> => {
       const allowed = Math.max(1, Math.min(wanted.bytesMax, bytesLeft));
-      const send = (answers = 1): Promise<Page> =>
-        this.#parts.api.call('Read', this.#requestFor(wanted, shard, allowed, answers), context);
-      const keep = (page: Page): void => this.#ahead.keep(call, shard, page, wanted.offset);
-      if (wanted.page === undefined && slow.isSlow(shard.stream)) return void slow.readBehind(shard.stream, send, keep);
+      const send = (responses = 1): Promise<BatchPage> =>
+        this.#parts.api.call('Read', this.#requestFor(wanted, shard, allowed, responses), context);
+      const keep = (page: BatchPage): void => this.#prefetched.keep(call, shard, page, wanted.offset);
+      if (wanted.page === undefined && slow.isSlow(shard.stream))
+        return void slow.readInBackground(shard.stream, send, keep);
       const expected = Math.min(allowed, this.#expectedBytes(wanted));
       const isBehind = wanted.page === undefined && expected === allowed;
-      const share = isBehind ? this.#ahead.tryReserve(Math.max(pageBytesMin, allowed)) : undefined;
+      const share = isBehind ? this.#prefetched.tryReserve(Math.max(pageBytesMin, allowed)) : undefined;
       if (share !== undefined) reserved.push(share);
       bytesLeft -= expected;
-      const page = wanted.page ?? (await slow.read(shard.stream, send(share === undefined ? 1 : answersPerRead), keep));
+      const page =
+        wanted.page ?? (await slow.read(shard.stream, send(share === undefined ? 1 : responsesPerRead), keep));
       if (page === undefined) return undefined;
       slow.noteRecords();
-      const known = learn(wanted, shard, page);
+      const known = updateShardEnds(wanted, shard, page);
       const partition = pack(wanted, shard, page, allowed);
       bytesLeft += expected - partition.batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
       return { wanted, shard: known, page, partition };
@@ -174,11 +176,11 @@ export class RecordLoader {
     return loaded.filter((each) => each !== undefined);
   }
 
-  #requestFor(wanted: Wanted, shard: ShardState, allowed: number, answers: number): Init<ReadRequest> {
+  #requestFor(wanted: PartitionFetch, shard: KafkaShardState, allowed: number, responses: number): Init<ReadRequest> {
     return {
       stream: shard.stream,
       fromSeq: wanted.offset,
-      limit: Math.min(pageRecordsMax, Math.ceil((answers * allowed) / this.#recordBytesOf(wanted, shard))),
+      limit: Math.min(pageRecordsMax, Math.ceil((responses * allowed) / this.#recordBytesOf(wanted, shard))),
       maxBytes: Math.max(pageBytesMin, allowed),
       ...asStored,
       // A local replica may serve the read once it has reached the LSN at which the shard's state was looked up.
@@ -193,13 +195,13 @@ export class RecordLoader {
       const { stream } = shard;
       if (damage !== undefined) return this.#failDamaged(wanted, stream, new LogboomError('DATA_CORRUPT', damage));
       wanted.records = bytes.subarray(start, end);
-      this.#ahead.keep(call, shard, page, wanted.offset + recordCount);
+      this.#prefetched.keep(call, shard, page, wanted.offset + recordCount);
       if (recordCount > 0) this.#recordBytes.set(stream, (end - start) / recordCount);
     });
   }
 
   /** Logs the error, because the response has no field for a message, and the client retries indefinitely. */
-  #failDamaged(wanted: Wanted, stream: string, error: LogboomError): void {
+  #failDamaged(wanted: PartitionFetch, stream: string, error: LogboomError): void {
     const { clock, logger } = this.#parts.environment;
     fail(wanted, error);
     if (clock.monotonicMs() < this.#nextLogMs) return;
@@ -207,13 +209,13 @@ export class RecordLoader {
     logger.error('Kafka fetch found a corrupt batch', { stream, seq: wanted.offset, error });
   }
 
-  #expectedBytes(wanted: Wanted): number {
+  #expectedBytes(wanted: PartitionFetch): number {
     const { shard, offset, bytesMax } = wanted;
     if (shard === undefined) return 0;
     return Math.max(1, Math.min(bytesMax, (shard.nextSeq - offset) * this.#recordBytesOf(wanted, shard)));
   }
 
-  #recordBytesOf({ offset }: Wanted, shard: ShardState): number {
+  #recordBytesOf({ offset }: PartitionFetch, shard: KafkaShardState): number {
     const known = this.#recordBytes.get(shard.stream);
     return known ?? (usualCompression * storedBytesFrom(shard, offset)) / (shard.nextSeq - offset);
   }
@@ -226,9 +228,9 @@ interface Attempt extends Omit<FetchJob, 'partitions'> {
 }
 
 interface Loaded {
-  readonly wanted: Wanted;
-  readonly shard: ShardState;
-  readonly page: Page;
+  readonly wanted: PartitionFetch;
+  readonly shard: KafkaShardState;
+  readonly page: BatchPage;
   readonly partition: FetchedPartition;
 }
 
@@ -236,7 +238,12 @@ interface Loaded {
  * Copies the batch at the offset, and each following batch of which at least half seems to fit, because the next fetch
  * must decompress a partly sent batch again. A batch has all its records, including those outside the page's window.
  */
-function pack({ offset, bytesMax }: Wanted, shard: ShardState, page: Page, allowed: number): FetchedPartition {
+function pack(
+  { offset, bytesMax }: PartitionFetch,
+  shard: KafkaShardState,
+  page: BatchPage,
+  allowed: number,
+): FetchedPartition {
   const batches: FetchedBatch[] = [];
   const pieces: Uint8Array[] = [];
   let [end, bytes] = [0, 0];

@@ -14,7 +14,7 @@ export function streamOf(topic: string, partition: number): string {
   throw new LogboomError('STREAM_NOT_FOUND', `The topic has no partition ${partition}.`);
 }
 
-export interface ShardState {
+export interface KafkaShardState {
   readonly stream: string;
   readonly epoch: number;
   readonly leaderEpochs: readonly LeaderEpoch[];
@@ -38,7 +38,7 @@ export async function currentState(
   name: string,
   context: RequestContext,
   atLeastLsn?: number,
-): Promise<ShardState> {
+): Promise<KafkaShardState> {
   const bound = atLeastLsn === undefined ? undefined : { atLeastLsn };
   const { stream, epochs, appliedLsn } = await api.call('GetStream', { name, bound }, context);
   if (stream === undefined || stream.deleting)

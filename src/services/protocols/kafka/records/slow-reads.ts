@@ -6,17 +6,17 @@
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { sleep, type Clock } from '../../../../lib/base/ports/clock.js';
 import type { KafkaCall } from '../wire/handler.js';
-import type { Page } from './watches.js';
+import type { BatchPage } from './watches.js';
 
 /** Records that are ready wait for another shard until its read has taken this long. */
 const graceMs = 1000;
 /** A fetch that has nothing else waits this long for a slow shard, so that the client does not spin. */
 const idleWaitMs = 250;
-const underWayMax = 64;
+const inProgressMax = 64;
 
 interface SlowShard {
   /** The background read, whose promise never rejects. */
-  underWay?: Promise<void> | undefined;
+  inProgress?: Promise<void> | undefined;
   failure?: { readonly error: unknown } | undefined;
 }
 
@@ -52,13 +52,17 @@ export class SlowReads {
    *
    * @param keep receives the page of such a read when it arrives
    */
-  async read(stream: string, reading: Promise<Page>, keep: (page: Page) => void): Promise<Page | undefined> {
+  async read(
+    stream: string,
+    reading: Promise<BatchPage>,
+    keep: (page: BatchPage) => void,
+  ): Promise<BatchPage | undefined> {
     let overtake = (_: Promise<undefined>): void => {};
     const overtaken = new Promise<undefined>((resolve) => (overtake = resolve));
     const timer = this.#clock.setTimer(graceMs, () => overtake(this.#someRecords));
     try {
       const page = await Promise.race([reading, overtaken]);
-      if (page === undefined) this.#goOn(stream, reading, keep);
+      if (page === undefined) this.#continueInBackground(stream, reading, keep);
       return page;
     } catch (error) {
       if (isSlowFailure(error)) this.#shards.set(stream, {});
@@ -73,14 +77,14 @@ export class SlowReads {
    *
    * @throws the error of the shard's last background read, once
    */
-  readBehind(stream: string, read: () => Promise<Page>, keep: (page: Page) => void): void {
-    const { underWay, failure } = this.#shards.get(stream) ?? {};
+  readInBackground(stream: string, read: () => Promise<BatchPage>, keep: (page: BatchPage) => void): void {
+    const { inProgress, failure } = this.#shards.get(stream) ?? {};
     if (failure !== undefined) {
       this.#shards.set(stream, {});
       throw failure.error;
     }
-    if (underWay !== undefined) this.#awaited.push(underWay);
-    else if (this.#awaited.length < underWayMax) this.#goOn(stream, read(), keep);
+    if (inProgress !== undefined) this.#awaited.push(inProgress);
+    else if (this.#awaited.length < inProgressMax) this.#continueInBackground(stream, read(), keep);
   }
 
   /** Notes that some shard has records for the response. */
@@ -94,8 +98,8 @@ export class SlowReads {
       await Promise.race([sleep(this.#clock, idleWaitMs), ...this.#awaited]);
   }
 
-  #goOn(stream: string, reading: Promise<Page>, keep: (page: Page) => void): void {
-    const underWay = reading.then(keep).then(
+  #continueInBackground(stream: string, reading: Promise<BatchPage>, keep: (page: BatchPage) => void): void {
+    const inProgress = reading.then(keep).then(
       () => void this.#shards.delete(stream),
       (error: unknown) => {
         // Any other error may concern an offset that the client has moved from. If it still applies, the next fetch
@@ -104,7 +108,7 @@ export class SlowReads {
         else this.#shards.delete(stream);
       },
     );
-    this.#shards.set(stream, { underWay });
-    this.#awaited.push(underWay);
+    this.#shards.set(stream, { inProgress });
+    this.#awaited.push(inProgress);
   }
 }

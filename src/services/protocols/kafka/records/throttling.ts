@@ -9,7 +9,7 @@ import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 /** From this version of Produce on, clients wait for the throttle time themselves (KIP-219). */
 const waitingVersion = 6;
 /** The delay is limited, because clients abandon a request after 30 s, and would send its records again. */
-const answerDelayMsMax = 10_000;
+const responseDelayMsMax = 10_000;
 
 export class Throttling {
   /**
@@ -32,19 +32,19 @@ export class Throttling {
   apply(call: KafkaCall, throttles: ReadonlyMap<string, number>): number {
     const { sink, environment, draining } = this.#parts;
     // The first response is delayed too, because a producer that connects for each request would otherwise never wait.
-    const delaysAnswer = this.#isFirst || call.version < waitingVersion;
+    const delaysResponse = this.#isFirst || call.version < waitingVersion;
     this.#isFirst = false;
     this.mayPipeline = throttles.size === 0;
     let throttleMs = 0;
     for (const ms of throttles.values()) throttleMs = Math.max(throttleMs, ms);
     if (throttleMs === 0) return 0;
-    const turn = withAnySignal([call.context.signal, draining], async (signal) => {
-      for (const topic of throttles.keys()) await sink.turn(topic, { ...call.context, signal });
+    const throttleEnd = withAnySignal([call.context.signal, draining], async (signal) => {
+      for (const topic of throttles.keys()) await sink.waitForRateLimit(topic, { ...call.context, signal });
     }).catch(() => {});
-    const delay = delaysAnswer
-      ? Promise.race([turn, sleep(environment.clock, answerDelayMsMax, call.context.signal)])
+    const delay = delaysResponse
+      ? Promise.race([throttleEnd, sleep(environment.clock, responseDelayMsMax, call.context.signal)])
       : undefined;
-    call.throttle(turn, delay);
+    call.throttle(throttleEnd, delay);
     return throttleMs;
   }
 }

@@ -6,7 +6,7 @@ import { Codec } from '../../../../lib/base/ports/compressor.js';
 import { isErasedRecord } from '../../../../lib/records/erased.js';
 import { RecordReader, visitAttributes, type AttributeVisitor } from '../../../../lib/records/reader.js';
 import { recordSetOf } from '../../../../lib/zstd/sync.js';
-import { headerBytes, writeHeader } from './batch-header.js';
+import { kafkaHeaderBytes, writeKafkaHeader } from './batch-header.js';
 import { isSame, reserved, reservedOf, trueText } from './reserved-names.js';
 
 export interface FetchedBatch {
@@ -58,7 +58,7 @@ export function toKafka(job: FetchJob): KafkaBatches {
   const { partitions, bytesMax } = job;
   let expectedBytes = 0;
   for (const { batches } of partitions) for (const batch of batches) expectedBytes += batch.uncompressedBytes;
-  const out = new ByteBuffer(Math.min(expectedBytes, bytesMax) + partitions.length * headerBytes);
+  const out = new ByteBuffer(Math.min(expectedBytes, bytesMax) + partitions.length * kafkaHeaderBytes);
   const written = partitions.map((partition) => writePartition(out, partition, job));
   return { bytes: out.written, partitions: written };
 }
@@ -77,7 +77,7 @@ function writePartition(
     for (const batch of batches) {
       const isFirst = writer.start === 0 && writer.recordCount === 0;
       if (!isFirst && out.length >= endMax) break;
-      const recordSet = recordSetOf(batch, payloads.subarray(start, batch.end), room);
+      const recordSet = recordSetOf(batch, payloads.subarray(start, batch.end), decompressionBuffer);
       if (!writer.addAll(batch, recordSet, isFirst ? job.firstBatchBytesMax : endMax)) break;
       start = batch.end;
     }
@@ -91,7 +91,7 @@ function writePartition(
 }
 
 // These buffers can be shared, because a thread has one batch open at a time.
-const room = reusedRoom();
+const decompressionBuffer = reusedRoom();
 const records = new RecordReader();
 
 // The key and the headers of the current record, in Kafka's encoding.
@@ -122,8 +122,8 @@ class BatchWriter implements AttributeVisitor {
   constructor(out: ByteBuffer) {
     this.#out = out;
     this.start = out.length;
-    out.reserve(headerBytes);
-    out.length += headerBytes;
+    out.reserve(kafkaHeaderBytes);
+    out.length += kafkaHeaderBytes;
   }
 
   /** Returns false if a record did not fit. */
@@ -143,7 +143,7 @@ class BatchWriter implements AttributeVisitor {
     const exact = this.#maxExactMs;
     const maxTimestamp = exact !== undefined && exact > this.#maxMs ? exact : BigInt(this.#maxMs);
     const batch = out.bytes.subarray(this.start, out.length);
-    writeHeader(batch, { baseOffset, leaderEpoch, recordCount, baseTimestamp: this.#baseMs, maxTimestamp });
+    writeKafkaHeader(batch, { baseOffset, leaderEpoch, recordCount, baseTimestamp: this.#baseMs, maxTimestamp });
     return recordCount;
   }
 

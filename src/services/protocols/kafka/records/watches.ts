@@ -8,14 +8,14 @@ import { Codec } from '../../../../lib/base/ports/compressor.js';
 import type { Timer } from '../../../../lib/base/ports/clock.js';
 import type { ResponseOf } from '../../../../lib/proto/methods.js';
 import type { KafkaParts } from '../wire/handler.js';
-import type { ShardState } from './shards.js';
+import type { KafkaShardState } from './shards.js';
 
-export type Page = Pick<ResponseOf<'Tail'>, 'batches' | 'firstSeq' | 'nextSeq' | 'appliedLsn'>;
+export type BatchPage = Pick<ResponseOf<'Tail'>, 'batches' | 'firstSeq' | 'nextSeq' | 'appliedLsn'>;
 
 /** With these request fields, batches come as they are stored, and the main thread does not open them. */
 export const asStored = { acceptCodecs: [Codec.zstd, Codec.zstdLabels], wholeBatches: true };
 
-type Listener = (news: { readonly page: Page } | { readonly error: unknown }) => void;
+type Listener = (news: { readonly page: BatchPage } | { readonly error: unknown }) => void;
 
 interface Watch {
   readonly listeners: Set<Listener>;
@@ -38,7 +38,7 @@ export class Watches {
    * undefined if the limit on watches is reached.
    */
   listen(
-    shard: ShardState,
+    shard: KafkaShardState,
     seq: number,
     authorization: string | undefined,
     listener: Listener,
@@ -56,10 +56,10 @@ export class Watches {
     };
   }
 
-  #begin(key: string, shard: ShardState, seq: number, authorization: string | undefined): Watch {
+  #begin(key: string, shard: KafkaShardState, seq: number, authorization: string | undefined): Watch {
     const watch: Watch = { listeners: new Set(), end: new AbortController() };
     const unlink = linkAbort(watch.end, this.#parts.draining);
-    const tell: Listener = (news) => {
+    const notify: Listener = (news) => {
       unlink();
       this.#end(key, watch);
       const listeners = [...watch.listeners];
@@ -67,19 +67,19 @@ export class Watches {
       for (const listener of listeners) listener(news);
     };
     this.#firstPage(shard, seq, authorization, watch.end.signal).then(
-      (page) => tell({ page }),
-      (error: unknown) => tell({ error }),
+      (page) => notify({ page }),
+      (error: unknown) => notify({ error }),
     );
     this.#watches.set(key, watch);
     return watch;
   }
 
   async #firstPage(
-    shard: ShardState,
+    shard: KafkaShardState,
     seq: number,
     authorization: string | undefined,
     signal: AbortSignal,
-  ): Promise<Page> {
+  ): Promise<BatchPage> {
     const { api } = this.#parts;
     const request = { stream: shard.stream, fromSeq: seq, ...asStored, bound: { atLeastLsn: shard.lsn } };
     for await (const page of api.stream('Tail', request, { authorization, signal })) {

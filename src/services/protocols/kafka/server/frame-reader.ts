@@ -3,7 +3,7 @@ import { LogboomError } from '../../../../lib/base/errors.js';
 import { GrowingMemory } from '../../common/growing-memory.js';
 import { StallWatch } from '../../common/stall-watch.js';
 import { malformed } from '../wire/bytes.js';
-import type { Connection } from '../../common/tcp-server.js';
+import type { TcpConnection } from '../../common/tcp-server.js';
 import type { KafkaParts } from '../wire/handler.js';
 import type { MemoryPool, RequestMemory } from './request-memory.js';
 
@@ -14,7 +14,7 @@ export interface FrameHead {
   readonly isProduce: boolean;
 }
 
-export interface Frame {
+export interface KafkaFrame {
   /** The bytes have an ArrayBuffer of their own. */
   readonly bytes: Buffer;
   readonly release: () => void;
@@ -34,13 +34,13 @@ const unreservedBytes = 64 * 1024;
 /** Memory is reserved at most this far ahead of the bytes, so that a client that stalls keeps little from the others. */
 const reserveStepBytes = 2 ** 20;
 
-export class FrameReader {
+export class KafkaFrameReader {
   readonly #parts: KafkaParts;
-  readonly #connection: Connection;
+  readonly #connection: TcpConnection;
   readonly #memory: RequestMemory;
   #unread: Buffer = Buffer.alloc(0);
 
-  constructor(parts: KafkaParts, connection: Connection, memory: RequestMemory) {
+  constructor(parts: KafkaParts, connection: TcpConnection, memory: RequestMemory) {
     this.#parts = parts;
     this.#connection = connection;
     this.#memory = memory;
@@ -67,7 +67,7 @@ export class FrameReader {
    *
    * @throws LogboomError REQUEST_TOO_LARGE, INVALID_ARGUMENT, DEADLINE_EXCEEDED, QUEUE_FULL, SHUTTING_DOWN
    */
-  async frame(head: FrameHead, isAdmitted: boolean): Promise<Frame | undefined> {
+  async frame(head: FrameHead, isAdmitted: boolean): Promise<KafkaFrame | undefined> {
     this.#checkSize(head, isAdmitted);
     this.#unread = this.#unread.subarray(4);
     const pool = head.isProduce ? this.#memory.produce : this.#memory.other;

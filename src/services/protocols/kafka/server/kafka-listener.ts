@@ -14,7 +14,7 @@ import { groupHandlers } from '../groups/index.js';
 import { recordHandlers } from '../records/index.js';
 import { KafkaMetrics } from './kafka-metrics.js';
 import { requestMemory } from './request-memory.js';
-import { Session } from './session.js';
+import { KafkaSession } from './session.js';
 import type { Listener, ListenerParts } from '../../common/listener.js';
 import type { KafkaCluster } from '../cluster/brokers.js';
 import type { ClusterParts } from '../cluster/topics.js';
@@ -60,7 +60,7 @@ export class KafkaListener implements Listener {
       'kafka',
       (connection) => {
         metrics.countConnection(1);
-        return new Session(shared, connection).run().finally(() => metrics.countConnection(-1));
+        return new KafkaSession(shared, connection).run().finally(() => metrics.countConnection(-1));
       },
     );
   }

@@ -6,22 +6,22 @@ import { setMaxListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
 import { ErrorCode } from '../wire/error-codes.js';
-import { readRequest, responseFrame, sized } from '../wire/frames.js';
+import { readRequestFrame, responseFrame, sized } from '../wire/frames.js';
 import { handler } from '../wire/handler.js';
-import { AnswerQueue } from './answer-queue.js';
-import { FrameReader } from './frame-reader.js';
+import { ResponseQueue } from './response-queue.js';
+import { KafkaFrameReader } from './frame-reader.js';
 import { apiVersions } from './messages.js';
 import { Sasl } from './sasl.js';
-import type { Connection } from '../../common/tcp-server.js';
+import type { TcpConnection } from '../../common/tcp-server.js';
 import type { RequestFrame } from '../wire/frames.js';
 import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { ResponseInit } from '../wire/schema.js';
-import type { Answer } from './answer-queue.js';
-import type { Frame } from './frame-reader.js';
+import type { EncodedResponse } from './response-queue.js';
+import type { KafkaFrame } from './frame-reader.js';
 import type { KafkaMetrics } from './kafka-metrics.js';
 import type { RequestMemory } from './request-memory.js';
 
-export interface SessionParts {
+export interface KafkaSessionParts {
   readonly parts: KafkaParts;
   /** The handlers that only admitted clients may use. */
   readonly handlers: readonly Handler[];
@@ -30,14 +30,14 @@ export interface SessionParts {
 }
 
 /** A session yields to the event loop this often, even if its client sends requests without a pause. */
-const turnMs = 2;
+const timeSliceMs = 2;
 
-export class Session {
+export class KafkaSession {
   readonly #parts: KafkaParts;
   readonly #metrics: KafkaMetrics;
-  readonly #connection: Connection;
-  readonly #frames: FrameReader;
-  readonly #answers: AnswerQueue;
+  readonly #connection: TcpConnection;
+  readonly #frames: KafkaFrameReader;
+  readonly #responses: ResponseQueue;
   readonly #sasl: Sasl;
   /** The handlers that need no token. */
   readonly #greetings: readonly Handler[];
@@ -46,12 +46,12 @@ export class Session {
   /** This promise resolves when the next request may begin. */
   #mayStart: Promise<void> = Promise.resolve();
   /** If the client has exceeded a rate limit, the next request also waits for this promise. */
-  #turn: Promise<unknown> | undefined;
+  #throttleEnd: Promise<unknown> | undefined;
   #wake: (() => void) | undefined;
   #lastProduce: Promise<void> | undefined;
   #failure: unknown;
 
-  constructor({ parts, handlers, metrics, memory }: SessionParts, connection: Connection) {
+  constructor({ parts, handlers, metrics, memory }: KafkaSessionParts, connection: TcpConnection) {
     const { environment, configuration, authenticator } = parts;
     const { socket } = connection;
     const onFailure = (error: unknown): void => {
@@ -61,9 +61,9 @@ export class Session {
     this.#parts = parts;
     this.#metrics = metrics;
     this.#connection = connection;
-    this.#frames = new FrameReader(parts, connection, memory);
+    this.#frames = new KafkaFrameReader(parts, connection, memory);
     const timeoutMs = configuration.ingest.receiveTimeoutMs;
-    this.#answers = new AnswerQueue({ socket, clock: environment.clock, timeoutMs, onFailure });
+    this.#responses = new ResponseQueue({ socket, clock: environment.clock, timeoutMs, onFailure });
     this.#sasl = new Sasl(authenticator, onFailure);
     this.#greetings = [handler(apiVersions, () => this.#versions(ErrorCode.none)), ...this.#sasl.handlers];
     this.#handlers = [...handlers, ...this.#greetings];
@@ -80,7 +80,7 @@ export class Session {
       if (!draining.aborted) this.#failure ??= error;
     }
     // With acks=0, a producer may leave as soon as it has sent its records.
-    await this.#untilClosed(draining.aborted ? this.#answers.allSent() : this.#lastProduce);
+    await this.#untilClosed(draining.aborted ? this.#responses.allSent() : this.#lastProduce);
     this.#close();
     if (this.#failure !== undefined) throw this.#failure as Error;
   }
@@ -88,18 +88,18 @@ export class Session {
   async #serve(): Promise<void> {
     const { clock } = this.#parts.environment;
     const sasl = this.#sasl;
-    for (let turnEndMs = clock.monotonicMs() + turnMs; ;) {
+    for (let sliceEndMs = clock.monotonicMs() + timeSliceMs; ;) {
       // The next head is read before the previous request is answered, so that a client that disconnects during a long
       // poll is noticed.
       const head = await this.#frames.head(sasl.isAdmitted);
       if (head === undefined) return;
       await this.#untilClosed(this.#mayStart);
-      const turn = this.#turn;
-      this.#turn = undefined;
-      if (turn !== undefined) await this.#untilClosed(turn);
-      if (clock.monotonicMs() >= turnEndMs) {
+      const throttleEnd = this.#throttleEnd;
+      this.#throttleEnd = undefined;
+      if (throttleEnd !== undefined) await this.#untilClosed(throttleEnd);
+      if (clock.monotonicMs() >= sliceEndMs) {
         await nextTurn();
-        turnEndMs = clock.monotonicMs() + turnMs;
+        sliceEndMs = clock.monotonicMs() + timeSliceMs;
       }
       if (this.#connection.socket.destroyed) return;
       const frame = await this.#frames.frame(head, sasl.isAdmitted);
@@ -113,35 +113,38 @@ export class Session {
   }
 
   /** Resolves when the response is sent or abandoned. */
-  #start({ bytes, release }: Frame): Promise<void> {
+  #start({ bytes, release }: KafkaFrame): Promise<void> {
     const callbacks: (() => void)[] = [];
     let isSent = false;
     let startNext = (): void => {};
     const started = new Promise<void>((resolve) => (startNext = resolve));
     let delay: Promise<unknown> | undefined;
-    const answer = this.#answer(bytes, {
+    const response = this.#respond(bytes, {
       startNext,
-      throttle: (turn, answerDelay) => void ([this.#turn, delay] = [turn, answerDelay]),
+      throttle: (throttleEnd, responseDelay) => void ([this.#throttleEnd, delay] = [throttleEnd, responseDelay]),
       afterSent: (callback) => (isSent ? callback() : void callbacks.push(callback)),
     });
     // The request's memory is released before the delay, because other clients need it.
-    const sent = this.#answers.add(answer.finally(release).finally(() => delay)).then(() => {
+    const sent = this.#responses.add(response.finally(release).finally(() => delay)).then(() => {
       isSent = true;
       startNext();
       for (const callback of callbacks) callback();
     });
-    this.#mayStart = started.then(() => this.#answers.room());
+    this.#mayStart = started.then(() => this.#responses.whenNotFull());
     return sent;
   }
 
-  async #answer(bytes: Buffer, flow: Pick<KafkaCall, 'startNext' | 'throttle' | 'afterSent'>): Promise<Answer> {
+  async #respond(
+    bytes: Buffer,
+    flow: Pick<KafkaCall, 'startNext' | 'throttle' | 'afterSent'>,
+  ): Promise<EncodedResponse> {
     if (this.#sasl.awaitsBareToken) {
       this.#sasl.authenticate(bytes);
       return sized(() => {});
     }
     const { clock } = this.#parts.environment;
     const [startedMs, requestBytes] = [clock.monotonicMs(), bytes.length];
-    const frame = explained('a request header', () => readRequest(bytes));
+    const frame = explained('a request header', () => readRequestFrame(bytes));
     const { key, version } = frame;
     // Every client can read version 0. The client then asks again in a version that the response lists.
     if (key === apiVersions.key && version > apiVersions.versions[1]) {

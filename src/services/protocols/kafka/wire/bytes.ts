@@ -17,7 +17,7 @@ export function malformed(problem: string): LogboomError {
 }
 
 /** Every method throws LogboomError INVALID_ARGUMENT or REQUEST_TOO_LARGE. */
-export class Reader {
+export class KafkaReader {
   readonly bytes: Buffer;
   position = 0;
   readonly #limits: ReadLimits;
@@ -91,7 +91,7 @@ const viewBytesMin = 2048;
 const chunkBytesMax = 64 * 1024;
 
 /** Writes a message as a list of pieces, so that large byte strings are not copied. */
-export class Writer {
+export class KafkaWriter {
   /** The number of bytes written so far. */
   byteLength = 0;
   readonly #pieces: Uint8Array[] = [];

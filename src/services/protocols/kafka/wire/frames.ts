@@ -4,8 +4,8 @@
  *     request header    key int16, version int16, correlation id int32, client id string, [tagged fields]
  *     response header   correlation id int32, [tagged fields]
  */
-import { Reader, Writer } from './bytes.js';
-import { encodingOf, int16, int32, string, struct } from './schema.js';
+import { KafkaReader, KafkaWriter } from './bytes.js';
+import { wireEncodingOf, int16, int32, string, struct } from './schema.js';
 import type { ReadLimits } from './bytes.js';
 import type { AnyApi, RequestOf, ResponseInit } from './schema.js';
 
@@ -22,7 +22,7 @@ const apiVersionsKey = 18;
 
 /** A client must be able to read the response to ApiVersions before it knows the versions. */
 export const hasResponseTags = (api: AnyApi, version: number): boolean =>
-  api.key !== apiVersionsKey && encodingOf(api, version).isFlexible;
+  api.key !== apiVersionsKey && wireEncodingOf(api, version).isFlexible;
 
 export interface RequestFrame {
   readonly key: number;
@@ -37,13 +37,13 @@ export interface RequestFrame {
  * @param frame the request without its size prefix
  * @throws LogboomError INVALID_ARGUMENT, REQUEST_TOO_LARGE; so does `body`
  */
-export function readRequest(frame: Buffer): RequestFrame {
-  const reader = new Reader(frame, requestLimits);
+export function readRequestFrame(frame: Buffer): RequestFrame {
+  const reader = new KafkaReader(frame, requestLimits);
   const header = requestHeader.read(reader, headerEncoding);
   return {
     ...header,
     body: (api) => {
-      const encoding = encodingOf(api, header.version);
+      const encoding = wireEncodingOf(api, header.version);
       headerTags.read(reader, encoding);
       return api.request.read(reader, encoding);
     },
@@ -56,7 +56,7 @@ export function responseFrame<Api extends AnyApi>(
   response: ResponseInit<Api>,
 ): Uint8Array[] {
   return sized((writer) => {
-    const encoding = encodingOf(api, version);
+    const encoding = wireEncodingOf(api, version);
     writer.int32(correlationId);
     if (hasResponseTags(api, version)) headerTags.write(writer, {}, encoding);
     api.response.write(writer, response, encoding);
@@ -64,8 +64,8 @@ export function responseFrame<Api extends AnyApi>(
 }
 
 /** Returns the output of `write`, prefixed with its size. */
-export function sized(write: (writer: Writer) => void): Uint8Array[] {
-  const writer = new Writer();
+export function sized(write: (writer: KafkaWriter) => void): Uint8Array[] {
+  const writer = new KafkaWriter();
   writer.int32(0);
   write(writer);
   const pieces = writer.finish();

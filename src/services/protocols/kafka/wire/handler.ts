@@ -49,7 +49,7 @@ export interface KafkaCall {
    * Slows the client down: no further request is read before `throttleEnd`, and this request's response waits for
    * `responseDelay`. Neither promise may reject.
    */
-  throttle(turn: Promise<unknown>, answerDelay: Promise<unknown> | undefined): void;
+  throttle(throttleEnd: Promise<unknown>, responseDelay: Promise<unknown> | undefined): void;
   /** Calls back once, when the response is sent or abandoned, so that its memory can be released. */
   afterSent(callback: () => void): void;
 }

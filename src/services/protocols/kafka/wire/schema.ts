@@ -12,10 +12,10 @@
  */
 import { isDeepStrictEqual } from 'node:util';
 import { assert } from '../../../../lib/base/assert.js';
-import { malformed, stringBytesMax, Writer } from './bytes.js';
-import type { Reader } from './bytes.js';
+import { malformed, stringBytesMax, KafkaWriter } from './bytes.js';
+import type { KafkaReader } from './bytes.js';
 
-export interface Encoding {
+export interface WireEncoding {
   readonly version: number;
   /** Flexible versions have compact lengths and tagged fields (KIP-482). */
   readonly isFlexible: boolean;
@@ -26,11 +26,11 @@ type Kind = 'bool' | 'integer' | 'string' | 'bytes' | 'uuid' | 'array' | 'struct
 interface Type {
   readonly kind: Kind;
   /** Only an array has an element type. */
-  readonly element?: Field;
+  readonly element?: KafkaField;
   /** Only a struct has a table of fields. */
   readonly table?: Table;
-  read(reader: Reader, encoding: Encoding): unknown;
-  write(writer: Writer, value: never, encoding: Encoding): void;
+  read(reader: KafkaReader, encoding: WireEncoding): unknown;
+  write(writer: KafkaWriter, value: never, encoding: WireEncoding): void;
 }
 
 interface Options {
@@ -42,7 +42,7 @@ interface Options {
 }
 
 /** `Value` is the type that decoding returns, and `Init` the type that encoding accepts. */
-export class Field<Value = unknown, Init = Value> {
+export class KafkaField<Value = unknown, Init = Value> {
   declare readonly types?: { readonly value: Value; readonly init: Init };
   readonly type: Type;
   readonly options: Options;
@@ -53,46 +53,46 @@ export class Field<Value = unknown, Init = Value> {
   }
 
   /** Sets the first version that has the field. */
-  from(version: number): Field<Value, Init> {
-    return new Field(this.type, { ...this.options, from: version });
+  from(version: number): KafkaField<Value, Init> {
+    return new KafkaField(this.type, { ...this.options, from: version });
   }
 
   /** Sets the last version that has the field. */
-  to(version: number): Field<Value, Init> {
-    return new Field(this.type, { ...this.options, to: version });
+  to(version: number): KafkaField<Value, Init> {
+    return new KafkaField(this.type, { ...this.options, to: version });
   }
 
   /**
    * Allows null in a field of string, bytes or array type. The default becomes null. In earlier versions null is
    * written as empty.
    */
-  nullable(fromVersion = 0): Field<Value | null, Init | null> {
-    return new Field(this.type, { ...this.options, nullableFrom: fromVersion, default: null });
+  nullable(fromVersion = 0): KafkaField<Value | null, Init | null> {
+    return new KafkaField(this.type, { ...this.options, nullableFrom: fromVersion, default: null });
   }
 
   /** Replaces the usual default, which is 0, false or empty. */
-  default(value: Value): Field<Value, Init> {
-    return new Field(this.type, { ...this.options, default: value });
+  default(value: Value): KafkaField<Value, Init> {
+    return new KafkaField(this.type, { ...this.options, default: value });
   }
 
   /** Makes the field a tagged one, which is written only in flexible versions, and only if it differs from its default. */
-  tag(tag: number): Field<Value, Init> {
-    return new Field(this.type, { ...this.options, tag });
+  tag(tag: number): KafkaField<Value, Init> {
+    return new KafkaField(this.type, { ...this.options, tag });
   }
 
-  isIn({ version, isFlexible }: Encoding): boolean {
+  isIn({ version, isFlexible }: WireEncoding): boolean {
     const { from, to, tag } = this.options;
     return version >= from && version <= to && (isFlexible || tag === undefined);
   }
 
   /** @throws LogboomError INVALID_ARGUMENT, REQUEST_TOO_LARGE */
-  read(reader: Reader, encoding: Encoding): Value {
+  read(reader: KafkaReader, encoding: WireEncoding): Value {
     const value = this.type.read(reader, encoding);
     if (value !== null || encoding.version >= this.options.nullableFrom) return value as Value;
     throw malformed(`the field before byte ${reader.position} is null, which it may not be`);
   }
 
-  write(writer: Writer, init: Init | undefined, encoding: Encoding): void {
+  write(writer: KafkaWriter, init: Init | undefined, encoding: WireEncoding): void {
     const value = init === undefined ? this.options.default : init;
     const isRefusedNull = value === null && encoding.version < this.options.nullableFrom;
     const empty = this.type.kind === 'string' ? '' : [];
@@ -100,18 +100,18 @@ export class Field<Value = unknown, Init = Value> {
   }
 }
 
-export type Table = Readonly<Record<string, Field>>;
-type TypesOf<Of extends Field> = NonNullable<Of['types']>;
-export type Decoded<Of extends Table> = { readonly [Name in keyof Of]: TypesOf<Of[Name]>['value'] };
+export type Table = Readonly<Record<string, KafkaField>>;
+type TypesOf<Of extends KafkaField> = NonNullable<Of['types']>;
+export type DecodedStruct<Of extends Table> = { readonly [Name in keyof Of]: TypesOf<Of[Name]>['value'] };
 export type Encodable<Of extends Table> = { readonly [Name in keyof Of]?: TypesOf<Of[Name]>['init'] | undefined };
 
-function integer(bytes: 1 | 2 | 4): Field<number> {
+function integer(bytes: 1 | 2 | 4): KafkaField<number> {
   const type: Type = {
     kind: 'integer',
     read: (reader) => reader.bytes.readIntBE(reader.take(bytes), bytes),
     write: (writer, value: number) => writer.put(bytes, (target, at) => target.writeIntBE(value, at, bytes)),
   };
-  return new Field(type, { default: 0 });
+  return new KafkaField(type, { default: 0 });
 }
 
 export const int8 = integer(1);
@@ -122,7 +122,7 @@ export const int32 = integer(4);
  * An int64 is a JavaScript number. A value beyond the safe integers, such as Java's `Long.MAX_VALUE`, is read as the
  * nearest safe one.
  */
-export const int64 = new Field<number>(
+export const int64 = new KafkaField<number>(
   {
     kind: 'integer',
     read: (reader) => {
@@ -138,7 +138,7 @@ export const int64 = new Field<number>(
   { default: 0 },
 );
 
-export const bool = new Field<boolean>(
+export const bool = new KafkaField<boolean>(
   {
     kind: 'bool',
     read: (reader) => reader.bytes[reader.take(1)] !== 0,
@@ -148,7 +148,7 @@ export const bool = new Field<boolean>(
 );
 
 /** Strings are UTF-8. A string of more than 32,767 bytes is cut when it is written. */
-export const string = new Field<string>(
+export const string = new KafkaField<string>(
   {
     kind: 'string',
     read: (reader, { isFlexible }) => {
@@ -170,7 +170,7 @@ export const string = new Field<string>(
  * Decoded bytes are a view of the request, so a handler must copy those that outlive the response. Encoding takes one
  * or several buffers without copying them, so they must not change until the response is sent.
  */
-export const bytes = new Field<Buffer, Uint8Array | readonly Uint8Array[]>(
+export const bytes = new KafkaField<Buffer, Uint8Array | readonly Uint8Array[]>(
   {
     kind: 'bytes',
     read: (reader, { isFlexible }) => {
@@ -191,7 +191,7 @@ export const bytes = new Field<Buffer, Uint8Array | readonly Uint8Array[]>(
 const uuidBytes = 16;
 
 /** A UUID is a hexadecimal string. The default, all zeros, stands for none. */
-export const uuid = new Field<string>(
+export const uuid = new KafkaField<string>(
   {
     kind: 'uuid',
     read: (reader) => reader.view(uuidBytes).toString('hex'),
@@ -203,10 +203,12 @@ export const uuid = new Field<string>(
 /** A field of record batches. The default is empty, because some clients fail on null. */
 export const records = bytes.nullable().default(Buffer.alloc(0));
 
-export function array<Value, Init>(element: Field<Value, Init>): Field<readonly Value[], readonly Init[]>;
-export function array<Of extends Table>(element: Of): Field<readonly Decoded<Of>[], readonly Encodable<Of>[]>;
-export function array(of: Field | Table): Field {
-  const element: Field = of instanceof Field ? of : struct(of);
+export function array<Value, Init>(element: KafkaField<Value, Init>): KafkaField<readonly Value[], readonly Init[]>;
+export function array<Of extends Table>(
+  element: Of,
+): KafkaField<readonly DecodedStruct<Of>[], readonly Encodable<Of>[]>;
+export function array(of: KafkaField | Table): KafkaField {
+  const element: KafkaField = of instanceof KafkaField ? of : struct(of);
   const type: Type = {
     kind: 'array',
     element,
@@ -223,13 +225,13 @@ export function array(of: Field | Table): Field {
       for (const value of values ?? []) element.write(writer, value, encoding);
     },
   };
-  return new Field(type, { default: [] });
+  return new KafkaField(type, { default: [] });
 }
 
 type Values = Record<string, unknown>;
 
-export function struct<Of extends Table>(table: Of): Field<Decoded<Of>, Encodable<Of>> {
-  const fields = Object.entries<Field>(table);
+export function struct<Of extends Table>(table: Of): KafkaField<DecodedStruct<Of>, Encodable<Of>> {
+  const fields = Object.entries<KafkaField>(table);
   const defaults = Object.fromEntries(fields.map(([name, field]) => [name, field.options.default]));
   const plain = fields.filter(([, field]) => field.options.tag === undefined);
   const tagged = fields
@@ -249,13 +251,13 @@ export function struct<Of extends Table>(table: Of): Field<Decoded<Of>, Encodabl
       if (encoding.isFlexible) writeTagged(writer, tagged, values, encoding);
     },
   };
-  return new Field(type, { default: defaults });
+  return new KafkaField(type, { default: defaults });
 }
 
-type Tagged = readonly { readonly name: string; readonly field: Field; readonly tag: number }[];
+type Tagged = readonly { readonly name: string; readonly field: KafkaField; readonly tag: number }[];
 
 /** Unknown tags are skipped. */
-function readTagged(reader: Reader, tagged: Tagged, values: Values, encoding: Encoding): void {
+function readTagged(reader: KafkaReader, tagged: Tagged, values: Values, encoding: WireEncoding): void {
   const count = reader.varint();
   reader.countElements(count);
   for (let index = 0; index < count; index += 1) {
@@ -269,14 +271,14 @@ function readTagged(reader: Reader, tagged: Tagged, values: Values, encoding: En
   }
 }
 
-function writeTagged(writer: Writer, tagged: Tagged, values: Values, encoding: Encoding): void {
+function writeTagged(writer: KafkaWriter, tagged: Tagged, values: Values, encoding: WireEncoding): void {
   const present = tagged.filter(
     ({ name, field }) =>
       field.isIn(encoding) && values[name] !== undefined && !isDeepStrictEqual(values[name], field.options.default),
   );
   writer.varint(present.length);
   for (const { name, field, tag } of present) {
-    const inner = new Writer();
+    const inner = new KafkaWriter();
     field.write(inner, values[name], encoding);
     writer.varint(tag);
     writer.varint(inner.byteLength);
@@ -295,14 +297,14 @@ interface ApiHead {
 }
 
 export interface KafkaApi<Request extends Table = Table, Response extends Table = Table> extends ApiHead {
-  readonly request: Field<Decoded<Request>, Encodable<Request>>;
-  readonly response: Field<Decoded<Response>, Encodable<Response>>;
+  readonly request: KafkaField<DecodedStruct<Request>, Encodable<Request>>;
+  readonly response: KafkaField<DecodedStruct<Response>, Encodable<Response>>;
 }
 
 /** Any API, whatever its tables. */
 export interface AnyApi extends ApiHead {
-  readonly request: Field;
-  readonly response: Field;
+  readonly request: KafkaField;
+  readonly response: KafkaField;
 }
 
 export type RequestOf<Api extends AnyApi> = TypesOf<Api['request']>['value'];
@@ -316,6 +318,6 @@ export function defineApi<Request extends Table, Response extends Table>(
   return { ...api, request: struct(api.request), response: struct(api.response) };
 }
 
-export function encodingOf(api: ApiHead, version: number): Encoding {
+export function wireEncodingOf(api: ApiHead, version: number): WireEncoding {
   return { version, isFlexible: version >= (api.flexibleFrom ?? Infinity) };
 }

@@ -12,10 +12,10 @@ import { parseQuery } from '../../../query/logql/parse.js';
 import { textStart } from '../../../query/pipeline/parser.js';
 import { compilePipeline } from '../../../query/pipeline/pipeline.js';
 import { extractedSuffix } from '../../../query/pipeline/stage.js';
-import { parseBytes, parseDurationSeconds } from '../../../query/pipeline/units.js';
+import { parseLogqlBytes, parseDurationSeconds } from '../../../query/pipeline/units.js';
 import { renderingTask } from '../../http/search/rendering.js';
 import type { Messages } from '../../http/search/searches.js';
-import { warningsOf } from './warnings.js';
+import { lokiWarningsOf } from './warnings.js';
 
 export interface FieldsJob extends Messages {
   /** If a name is given, the task lists the values of that field instead of the fields. */
@@ -45,7 +45,7 @@ const types: readonly (readonly [string, (value: string) => boolean])[] = [
   ['int', (value) => /^[+-]?\d+$/.test(value)],
   ['float', (value) => /^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(value)],
   ['duration', (value) => parseDurationSeconds(value) !== undefined],
-  ['bytes', (value) => parseBytes(value) !== undefined],
+  ['bytes', (value) => parseLogqlBytes(value) !== undefined],
 ];
 
 export const lokiFieldsTask = renderingTask('loki-fields', ({ messages, name, limit, warnings }: FieldsJob) => {
@@ -66,7 +66,7 @@ export const lokiFieldsTask = renderingTask('loki-fields', ({ messages, name, li
   return JSON.stringify({
     ...(name === undefined ? { fields: shown.map(describe) } : { values: shown }),
     limit,
-    warnings: warningsOf(
+    warnings: lokiWarningsOf(
       [],
       ...warnings,
       all.length > limit && `These are the first ${limit} of ${all.length}.`,

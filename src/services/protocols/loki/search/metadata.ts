@@ -3,7 +3,7 @@ import { ResultType, type ListSourcesResponse } from '../../../../lib/proto/gene
 import type { RequestInit } from '../../../../lib/proto/methods.js';
 import { inLokiMode } from '../../../query/common/loki-mode.js';
 import { labelName, topicLabel } from '../../../query/common/records.js';
-import type { Answer, Searches } from '../../http/search/searches.js';
+import type { EncodedResult, Searches } from '../../http/search/searches.js';
 import { nanosOfMs } from '../../http/search/time-range.js';
 import { badParameter } from '../../http/server/query.js';
 import { write } from '../../http/server/sending.js';
@@ -11,9 +11,9 @@ import type { lokiFieldsTask } from './fields-task.js';
 import type { lokiPatternsTask } from './patterns-task.js';
 import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
 import type { lokiSelectorTask, lokiSourcesTask, lokiVolumeTask, SourcesJob, VolumeJob } from './sources-tasks.js';
-import { warningsOf } from './warnings.js';
+import { lokiWarningsOf } from './warnings.js';
 
-type Sources = Answer<ListSourcesResponse>;
+type Sources = EncodedResult<ListSourcesResponse>;
 
 const selectorsMax = 16;
 
@@ -75,7 +75,7 @@ export async function volumeRange(searches: Searches, request: LokiRequest): Pro
     ...rangeFields({ startNanos, endNanos }),
     stepMs,
   });
-  const warnings = warningsOf(rest.gaps) ?? [];
+  const warnings = lokiWarningsOf(rest.gaps) ?? [];
   await sendVolume(searches, request, { ...aggregation, messages, timeMs: undefined, warnings });
 }
 
@@ -91,7 +91,7 @@ export async function detectedFields(searches: Searches, request: LokiRequest): 
     limit: Math.min(request.limit('line_limit', 1000), searches.parts.configuration.query.hits),
   });
   if (rest.type !== ResultType.RESULT_TYPE_HITS) throw badParameter('query', 'must be a log query');
-  const job = { messages, name: exchange.params['name'], limit, warnings: warningsOf(rest.gaps) ?? [] };
+  const job = { messages, name: exchange.params['name'], limit, warnings: lokiWarningsOf(rest.gaps) ?? [] };
   await sendJson(searches, request, await searches.run<typeof lokiFieldsTask>(exchange, 'loki-fields', job));
 }
 
@@ -107,7 +107,7 @@ export async function patterns(searches: Searches, request: LokiRequest): Promis
   });
   const { startUnixMs = 0, stepMs = 0, sampled = false, records, recordsRead } = rest.summary ?? {};
   const sampling = sampled && `The counts are estimated from ${recordsRead} of ${records} lines.`;
-  const job = { messages, startUnixMs, stepMs, warnings: warningsOf(rest.gaps, sampling) };
+  const job = { messages, startUnixMs, stepMs, warnings: lokiWarningsOf(rest.gaps, sampling) };
   await sendJson(
     searches,
     request,
@@ -150,7 +150,7 @@ async function aggregationOf(
 }
 
 function warningsOfSources(found: readonly Sources[]): string[] | undefined {
-  return warningsOf(
+  return lokiWarningsOf(
     found.flatMap(({ rest }) => rest.gaps),
     found.some(({ rest }) => rest.truncated) &&
       'There are more streams, names or values than query.sources allows. Narrow the selector or the time to see the others.',

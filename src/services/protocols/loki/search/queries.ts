@@ -10,7 +10,7 @@ import { write } from '../../http/server/sending.js';
 import { topicWarning } from './hidden-topic.js';
 import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
 import type { lokiResultTask, ResultJob } from './result-task.js';
-import { warningsOf } from './warnings.js';
+import { lokiWarningsOf } from './warnings.js';
 
 const metricTypes: Readonly<Record<number, ResultJob['type']>> = {
   [ResultType.RESULT_TYPE_MATRIX]: 'matrix',
@@ -21,7 +21,7 @@ const metricTypes: Readonly<Record<number, ResultJob['type']>> = {
 export function instantQuery(searches: Searches, request: LokiRequest): Promise<void> {
   const endNanos = request.time('time') ?? request.nowNanos;
   const startNanos = endNanos - (isLogQuery(request.query()) ? nanosOfMs(hourMs) : 0n);
-  return answer(searches, request, { startNanos, endNanos }, { endUnixNanos: asField(endNanos) });
+  return respond(searches, request, { startNanos, endNanos }, { endUnixNanos: asField(endNanos) });
 }
 
 export function rangeQuery(searches: Searches, request: LokiRequest): Promise<void> {
@@ -29,7 +29,7 @@ export function rangeQuery(searches: Searches, request: LokiRequest): Promise<vo
   const asked = request.range();
   const stepMs = request.stepMs(asked);
   const range = isLogQuery(request.query()) ? asked : withLastStep(asked, nanosOfMs(stepMs));
-  return answer(searches, request, range, { ...rangeFields(range), stepMs });
+  return respond(searches, request, range, { ...rangeFields(range), stepMs });
 }
 
 /** Only a log query begins with a selector. */
@@ -41,7 +41,7 @@ function withLastStep({ startNanos, endNanos }: Range, stepNanos: bigint): Range
   return { startNanos, endNanos: steps > stepsMax ? endNanos : startNanos + steps * stepNanos };
 }
 
-async function answer(
+async function respond(
   searches: Searches,
   request: LokiRequest,
   range: Range,
@@ -58,7 +58,7 @@ async function answer(
   };
   const { messages, count, rest } = await searches.query(exchange, asked);
   const type = metricTypes[rest.type] ?? 'streams';
-  const warnings = warningsOf(
+  const warnings = lokiWarningsOf(
     rest.gaps,
     rest.nextPageToken !== '' &&
       count < limit &&

@@ -1,7 +1,7 @@
 /** The parameters and headers of a request, in Loki's formats and with its defaults. Unknown parameters are ignored, as Loki does. */
 import { asField, durationMsOf, nanosOfDate, nanosOfMs } from '../../http/search/time-range.js';
 import type { Exchange } from '../../http/server/exchange.js';
-import { badParameter, Query } from '../../http/server/query.js';
+import { badParameter, UrlParameters } from '../../http/server/query.js';
 
 export interface Range {
   readonly startNanos: bigint;
@@ -25,13 +25,13 @@ export function tenantTopics(exchange: Exchange): string[] {
 /** Every method throws LogboomError INVALID_ARGUMENT. */
 export class LokiRequest {
   readonly exchange: Exchange;
-  readonly parameters: Query<string>;
+  readonly parameters: UrlParameters<string>;
   readonly nowNanos: bigint;
 
   constructor(exchange: Exchange, parameters: URLSearchParams, nowMs: number) {
     this.exchange = exchange;
     // An empty parameter is the same as none.
-    this.parameters = new Query(new URLSearchParams([...parameters].filter(([, value]) => value !== '')));
+    this.parameters = new UrlParameters(new URLSearchParams([...parameters].filter(([, value]) => value !== '')));
     // The end is exclusive, and records of this millisecond may be there already.
     this.nowNanos = nanosOfMs(Math.floor(nowMs) + 1);
   }

@@ -7,7 +7,7 @@ import * as metadata from './metadata.js';
 import { instantQuery, rangeQuery } from './queries.js';
 import { LokiRequest } from './request.js';
 import { tail } from './tail.js';
-import { drilldownLimits, formatQuery } from './tools.js';
+import { drilldownLimits, serveFormatQuery } from './tools.js';
 
 type Handler = (searches: Searches, request: LokiRequest) => Promise<void>;
 
@@ -25,7 +25,7 @@ const handlers: Readonly<Record<string, Handler>> = {
   detected_fields: metadata.detectedFields,
   'detected_field/:name/values': metadata.detectedFields,
   patterns: metadata.patterns,
-  format_query: formatQuery,
+  format_query: serveFormatQuery,
   'drilldown-limits': drilldownLimits,
 };
 

@@ -8,7 +8,7 @@ import { parseQuery } from '../../../query/logql/parse.js';
 import { objectOf, renderingTask } from '../../http/search/rendering.js';
 import type { Messages } from '../../http/search/searches.js';
 import { samplesOf } from './result-task.js';
-import { warningsOf } from './warnings.js';
+import { lokiWarningsOf } from './warnings.js';
 
 export interface SourcesJob extends Messages {
   readonly list: 'names' | 'values' | 'series' | 'detected-labels' | 'totals';
@@ -92,7 +92,7 @@ export const lokiVolumeTask = renderingTask('loki-volume', (job: VolumeJob) => {
   const cut = ranked.length > limit && `These are the ${limit} largest of ${ranked.length} series.`;
   return JSON.stringify({
     status: 'success',
-    warnings: warningsOf([], ...job.warnings, cut),
+    warnings: lokiWarningsOf([], ...job.warnings, cut),
     data: { resultType: timeMs === undefined ? 'matrix' : 'vector', result },
   });
 });

@@ -5,7 +5,7 @@ import { formatQuery } from '../../../query/logql/format.js';
 import { leavesOf } from '../../../query/logql/leaves.js';
 import { parseQuery } from '../../../query/logql/parse.js';
 import { tokenize } from '../../../query/logql/tokens.js';
-import { namesIn } from '../../../query/pipeline/implied.js';
+import { labelNamesIn } from '../../../query/pipeline/implied.js';
 import { extractedSuffix } from '../../../query/pipeline/stage.js';
 
 export const lokiFormatTask = {
@@ -36,7 +36,7 @@ const probesMax = 4;
 export const lokiTopicTask = {
   name: 'loki-topic',
   run({ query: text, hasNoTopic }: TopicJob): true | TopicProbes {
-    if (namesIn(text).has(ownTopic)) return none;
+    if (labelNamesIn(text).has(ownTopic)) return none;
     const query = parseQuery(text);
     const leaves = query.type === 'log' ? [] : leavesOf(query);
     const logs = query.type === 'log' ? [query] : leaves.map(({ log }) => log);

@@ -5,7 +5,7 @@ import type { Searches } from '../../http/search/searches.js';
 import type { LokiRequest } from './request.js';
 import type { lokiFormatTask } from './text-tasks.js';
 
-export async function formatQuery(searches: Searches, request: LokiRequest): Promise<void> {
+export async function serveFormatQuery(searches: Searches, request: LokiRequest): Promise<void> {
   const query = request.parameters.text('query') ?? '';
   try {
     const data = await searches.run<typeof lokiFormatTask>(request.exchange, 'loki-format', { query });

@@ -3,7 +3,7 @@ import type { Gap } from '../../../../lib/proto/generated/logboom/v1/query.js';
 
 const gapsShownMax = 10;
 
-export function warningsOf(gaps: readonly Gap[], ...others: (string | false)[]): string[] | undefined {
+export function lokiWarningsOf(gaps: readonly Gap[], ...others: (string | false)[]): string[] | undefined {
   const warnings = [
     ...gaps
       .slice(0, gapsShownMax)

@@ -4,7 +4,7 @@ import type { PostgresType } from '../../../sql/postgres/types.js';
 import type { Formats } from './frontend.js';
 import type { PostgresError } from './sql-state.js';
 
-export interface Field {
+export interface ResultField {
   readonly name: string;
   readonly type: PostgresType;
 }
@@ -58,7 +58,7 @@ export const parameterDescription = (oids: readonly number[]): Buffer =>
   message('t', [int16(oids.length), ...oids.map(int32)]);
 
 /** Returns NoData for a statement without a result. */
-export function rowDescription(fields: readonly Field[] | undefined, formats: Formats): Buffer {
+export function rowDescription(fields: readonly ResultField[] | undefined, formats: Formats): Buffer {
   if (fields === undefined) return message('n');
   const described = fields.flatMap(({ name, type }, index) => [
     string(name),

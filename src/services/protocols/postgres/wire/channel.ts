@@ -2,9 +2,9 @@
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { protocolViolation } from './sql-state.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
-import type { Connection } from '../../common/tcp-server.js';
+import type { TcpConnection } from '../../common/tcp-server.js';
 
-export interface Frame {
+export interface PostgresFrame {
   readonly type: string;
   /** The body is undefined if it exceeded the limit and was skipped. */
   readonly body: Buffer | undefined;
@@ -19,7 +19,7 @@ const collectedBytesMax = 16 * 1024;
 const aheadBytesMax = 64 * 1024;
 
 export class Channel {
-  readonly connection: Connection;
+  readonly connection: TcpConnection;
   readonly #clock: Clock;
   readonly #timeoutMs: number;
   #unread: Buffer = Buffer.alloc(0);
@@ -28,7 +28,7 @@ export class Channel {
   #unsentBytes = 0;
 
   /** @param timeoutMs the time that the client has to read the bytes of one `flush` */
-  constructor(connection: Connection, clock: Clock, timeoutMs: number) {
+  constructor(connection: TcpConnection, clock: Clock, timeoutMs: number) {
     this.connection = connection;
     this.#clock = clock;
     this.#timeoutMs = timeoutMs;
@@ -58,7 +58,7 @@ export class Channel {
    * Returns undefined at the end of the stream. A client may be idle for ever, but must finish a message that it has
    * begun.
    */
-  async frame(bytesMax: number): Promise<Frame | undefined> {
+  async frame(bytesMax: number): Promise<PostgresFrame | undefined> {
     this.connection.restartTimeout();
     if (!this.hasUnread && !(await this.#fill(false))) return undefined;
     const head = await this.#take(5);

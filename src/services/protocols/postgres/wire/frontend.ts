@@ -38,7 +38,7 @@ export const isBinaryAt = (formats: Formats, index: number): boolean =>
 
 /** @param body the message without its length */
 export function decodeGreeting(body: Buffer): Greeting {
-  return Fields.whole(body, (fields): Greeting => {
+  return PostgresReader.whole(body, (fields): Greeting => {
     const code = fields.int32();
     if (code === greetingCodes.ssl) return { type: 'ssl' };
     if (code === greetingCodes.gss) return { type: 'gss' };
@@ -52,7 +52,7 @@ export function decodeGreeting(body: Buffer): Greeting {
 
 /** @param body the message without its type and length */
 export function decodeRequest(type: string, body: Buffer): Request {
-  return Fields.whole(body, (fields): Request => {
+  return PostgresReader.whole(body, (fields): Request => {
     switch (type) {
       case 'Q':
         return { type: 'query', sql: fields.string() };
@@ -95,7 +95,7 @@ export function decodeText(bytes: Buffer): string {
 }
 
 /** Reads the fields of a message, or of a binary value, within its bounds. */
-export class Fields {
+export class PostgresReader {
   readonly #bytes: Buffer;
   #at = 0;
 
@@ -103,8 +103,8 @@ export class Fields {
     this.#bytes = bytes;
   }
 
-  static whole<Value>(bytes: Buffer, read: (fields: Fields) => Value): Value {
-    const fields = new Fields(bytes);
+  static whole<Value>(bytes: Buffer, read: (fields: PostgresReader) => Value): Value {
+    const fields = new PostgresReader(bytes);
     const value = read(fields);
     if (fields.#at < bytes.length) throw protocolViolation('there are bytes after the last field');
     return value;

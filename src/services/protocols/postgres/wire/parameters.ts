@@ -1,5 +1,5 @@
 /** Turns the values of a Bind message into parameters of the SQL engine, which takes text and the name of a type. */
-import { arrayElementsOf, listText } from '../../../sql/postgres/arrays.js';
+import { arrayElementsOf, duckdbListText } from '../../../sql/postgres/arrays.js';
 import {
   dateText,
   epochDays,
@@ -9,7 +9,7 @@ import {
   timeText,
 } from '../../../sql/postgres/scalars.js';
 import { duckdbNameOf, typeOfOid } from '../../../sql/postgres/types.js';
-import { decodeText, Fields } from './frontend.js';
+import { decodeText, PostgresReader } from './frontend.js';
 import { notSupported, PostgresError, protocolViolation, SqlState } from './sql-state.js';
 import type { Parameter } from '../../../sql/common/sql.js';
 import type { ScalarName } from '../../../sql/postgres/types.js';
@@ -24,13 +24,13 @@ const invalidText = (what: string): PostgresError =>
 
 const timestamp =
   (zone: string) =>
-  (fields: Fields): string => {
+  (fields: PostgresReader): string => {
     const micros = fields.int64();
     if (micros === int64Max) return 'infinity';
     return micros < -int64Max ? '-infinity' : timestampText(micros + epochMicros, zone);
   };
 
-function numeric(fields: Fields): string {
+function numeric(fields: PostgresReader): string {
   const [count, weight, sign, scale] = [fields.uint16(), fields.int16(), fields.uint16(), fields.uint16()];
   if (sign >= 0xc000) return { 0xd000: 'Infinity', 0xf000: '-Infinity' }[sign] ?? 'NaN';
   if (Math.max(4 * count, 4 * Math.abs(weight), scale) > numericDigitsMax) {
@@ -46,7 +46,7 @@ function numeric(fields: Fields): string {
 }
 
 /** Each reader converts a binary value to its text form. For the other types the two forms are the same. */
-const binaryReaders: Partial<Record<ScalarName, (fields: Fields) => string>> = {
+const binaryReaders: Partial<Record<ScalarName, (fields: PostgresReader) => string>> = {
   bool: (fields) => String(fields.bytes(1)[0] !== 0),
   bytea: (fields) => `\\x${fields.rest().toString('hex')}`,
   int2: (fields) => String(fields.int16()),
@@ -72,13 +72,13 @@ const binaryReaders: Partial<Record<ScalarName, (fields: Fields) => string>> = {
 
 function binaryScalar(scalar: ScalarName, bytes: Buffer): string {
   const read = binaryReaders[scalar];
-  return read === undefined ? decodeText(bytes) : Fields.whole(bytes, read);
+  return read === undefined ? decodeText(bytes) : PostgresReader.whole(bytes, read);
 }
 
 const tooManyDimensions = (): PostgresError => notSupported('an array may have only one dimension');
 
 function binaryArray(scalar: ScalarName, bytes: Buffer): (string | null)[] {
-  return Fields.whole(bytes, (fields) => {
+  return PostgresReader.whole(bytes, (fields) => {
     const dimensions = fields.int32();
     // The null flag and the element type are skipped.
     fields.bytes(8);
@@ -156,7 +156,7 @@ function decode(oid: number, bytes: Buffer | null, isBinary: boolean): Parameter
   const items = texts.map((text) => (text === null ? null : duckdbText(scalar, text)));
   const type = scalar === 'numeric' ? numericTypeOf(items) : duckdbNameOf(scalar);
   if (!isArray) return { value: items[0] ?? null, type };
-  return { value: bytes && listText(items), type: `${type}[]` };
+  return { value: bytes && duckdbListText(items), type: `${type}[]` };
 }
 
 /**

@@ -1,10 +1,10 @@
 /** The functions of templates that work on numbers and times. */
 import type { TimeZone } from '../../../../lib/parsers/time/time-zone.js';
 import { findTimeZone } from '../../../../lib/parsers/time/time-zone.js';
-import { parseBytes, parseDurationSeconds } from '../units.js';
+import { parseLogqlBytes, parseDurationSeconds } from '../units.js';
 import type { Functions, TemplateFunction } from './function.js';
 import { fixed, variadic } from './function.js';
-import { formatTime, parseTime } from './time-layout.js';
+import { formatGoTime, parseGoTime } from './time-layout.js';
 import { TemplateError, Time } from './values.js';
 
 const integers = (least: number, step: (a: bigint, b: bigint) => bigint): TemplateFunction =>
@@ -37,12 +37,12 @@ export const numberFunctions: Functions = {
     const scaled = Math.abs(value) * 10 ** digits;
     return (Math.sign(value) * (scaled % 1 >= upFrom ? Math.ceil(scaled) : Math.floor(scaled))) / 10 ** digits;
   }),
-  bytes: fixed(['text'], (text) => parseBytes(text) ?? fail('bytes: the text is not a size')),
+  bytes: fixed(['text'], (text) => parseLogqlBytes(text) ?? fail('bytes: the text is not a size')),
   duration,
   duration_seconds: duration,
 
   now: fixed([], () => new Time(BigInt(Date.now()) * 1_000_000n)),
-  date: fixed(['text', 'time'], formatTime),
+  date: fixed(['text', 'time'], formatGoTime),
   toDate: fixed(['text', 'text'], (layout, text) => toDate(layout, 'UTC', text)),
   toDateInZone: fixed(['text', 'text', 'text'], toDate),
   unixEpoch: fixed(['time'], (nanos) => wholeUnits(nanos, 1_000_000_000n)),
@@ -98,6 +98,6 @@ function toDate(layout: string, zoneName: string, text: string): Time {
     if (zones.size >= zonesMax) zones.clear();
     zones.set(zoneName, zone);
   }
-  const nanos = parseTime(layout, text, zone);
+  const nanos = parseGoTime(layout, text, zone);
   return nanos === undefined ? noTime : new Time(nanos);
 }

@@ -7,13 +7,13 @@ import { Time } from './values.js';
 
 export const recordFunctions: Functions = {
   __line__: fixed([], (context) => {
-    const { bytes, start, end } = viewOf(context).line();
+    const { bytes, start, end } = requireView(context).line();
     return bytes.toString('utf8', start, end);
   }),
-  __timestamp__: fixed([], (context) => new Time(viewOf(context).record().timeNanos())),
+  __timestamp__: fixed([], (context) => new Time(requireView(context).record().timeNanos())),
 };
 
-export function viewOf({ view }: Context): View {
+export function requireView({ view }: Context): View {
   assert(view !== undefined, () => 'only the templates of a query read a record');
   return view;
 }

@@ -3,13 +3,13 @@ import { LogboomError } from '../../../../lib/base/errors.js';
 import { invalidQuery } from '../../common/errors.js';
 import type { Regexp } from '../regexp.js';
 import { compileRegexp } from '../regexp.js';
-import type { Failure, Place, View } from '../stage.js';
+import type { StageFailure, Place, View } from '../stage.js';
 import { compilationOf } from '../stage.js';
 import type { Context, Functions, TemplateFunction } from './function.js';
 import { numberFunctions } from './number-functions.js';
-import { recordFunctions, viewOf } from './record-functions.js';
+import { recordFunctions, requireView } from './record-functions.js';
 import { textFunctions } from './text-functions.js';
-import type { Token } from './tokens.js';
+import type { TemplateToken } from './tokens.js';
 import { tokensOf } from './tokens.js';
 import { itemOf, valueFunctions } from './value-functions.js';
 import type { Budget, Value } from './values.js';
@@ -61,7 +61,7 @@ export function compileInDialect(source: string, dialect: Dialect): Fill {
 }
 
 /** Fills the template in for the view's record. */
-export type Template = (view: View) => string | Failure;
+export type Template = (view: View) => string | StageFailure;
 
 /** @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED */
 export function compileTemplate(source: string, place: Place): Template {
@@ -110,7 +110,7 @@ type Statement = (run: Run) => void;
 const constant = (value: Value): Expression => Object.assign(() => value, { constant: value });
 
 const allLabels: Expression = (run) => {
-  const { labels, attributes, parsed } = viewOf(run).fields();
+  const { labels, attributes, parsed } = requireView(run).fields();
   const all = new Map<string, Value>([...labels, ...attributes, ...parsed]);
   run.budget.spend(64 * all.size + sizeOf(all));
   return all;
@@ -138,7 +138,7 @@ function computedRegexp(source: string): Regexp {
 /** A recursive descent compiler. Each method reads one construct and returns the function that evaluates it. */
 class Compiler {
   readonly #dialect: Dialect;
-  readonly #tokens: readonly Token[];
+  readonly #tokens: readonly TemplateToken[];
   readonly #constantRegexps = new Map<string, Regexp>();
   #at = 0;
   #depth = 0;
@@ -225,7 +225,7 @@ class Compiler {
   }
 
   /** Reads the optional `else` branch and the `{{end}}` of a control action. */
-  #otherwise(keyword: Token): Statement | undefined {
+  #otherwise(keyword: TemplateToken): Statement | undefined {
     let otherwise: Statement | undefined;
     if (this.#is('else', 1)) {
       this.#at += 2;
@@ -252,7 +252,7 @@ class Compiler {
     return this.#slotCount++;
   }
 
-  #slotOf(variable: Token): number {
+  #slotOf(variable: TemplateToken): number {
     const slot = this.#scope.get(variable.text);
     if (slot === undefined) throw this.#invalid(variable, `uses ${variable.text} without defining it.`);
     return slot;
@@ -285,14 +285,14 @@ class Compiler {
   }
 
   /** Looks up the function whose name was just read. Returns undefined for `and` and `or`. */
-  #function(name: Token): TemplateFunction | undefined {
+  #function(name: TemplateToken): TemplateFunction | undefined {
     const found = this.#dialect.functions.get(name.text);
     if (found === undefined && name.text !== 'and' && name.text !== 'or') throw this.#unsupported(name, 'function');
     if (this.#isAtField()) throw this.#unsupported(this.#peek(), 'method');
     return found;
   }
 
-  #call(name: Token, operands: readonly Expression[]): Expression {
+  #call(name: TemplateToken, operands: readonly Expression[]): Expression {
     const callee = this.#dialect.functions.get(name.text);
     const least = callee?.parameters.length ?? 1;
     const takesMore = callee?.takesMore ?? true;
@@ -335,11 +335,11 @@ class Compiler {
     const fields = kind === 'field' && text !== '.' ? [text.slice(1)] : [];
     while (this.#isAtField()) fields.push(this.#next().text.slice(1));
     const label = base === allLabels ? fields.shift() : undefined;
-    const first: Expression = label === undefined ? base : (run) => viewOf(run).label(label);
+    const first: Expression = label === undefined ? base : (run) => requireView(run).label(label);
     return fields.length === 0 ? first : (run) => fields.reduce(itemOf, first(run));
   }
 
-  #number(token: Token): Value {
+  #number(token: TemplateToken): Value {
     const digits = token.text.replace(/^[+-]/, '');
     if (!/^(?:\d+|0x.*)$/i.test(digits)) return Number(token.text);
     const integer = BigInt(digits.replace(/^0(?=[0-7]+$)/, '0o')) * (token.text.startsWith('-') ? -1n : 1n);
@@ -347,11 +347,11 @@ class Compiler {
     return integer;
   }
 
-  #peek(ahead = 0): Token {
-    return this.#tokens[Math.min(this.#at + ahead, this.#tokens.length - 1)] as Token;
+  #peek(ahead = 0): TemplateToken {
+    return this.#tokens[Math.min(this.#at + ahead, this.#tokens.length - 1)] as TemplateToken;
   }
 
-  #next(): Token {
+  #next(): TemplateToken {
     const token = this.#peek();
     this.#at += 1;
     return token;
@@ -376,12 +376,12 @@ class Compiler {
     if (!this.#take(text)) throw this.#unexpected(this.#peek());
   }
 
-  #descend(token: Token): void {
+  #descend(token: TemplateToken): void {
     this.#depth += 1;
     if (this.#depth > depthMax) throw this.#invalid(token, `is nested more than ${depthMax} deep.`);
   }
 
-  #unexpected(token: Token): Error {
+  #unexpected(token: TemplateToken): Error {
     return this.#invalid(token, `has an unexpected ${token.text}.`);
   }
 
@@ -389,7 +389,7 @@ class Compiler {
     return this.#dialect.invalid(offset, `The template ${problem}`);
   }
 
-  #unsupported({ text, offset }: Token, what: Construct): Error {
+  #unsupported({ text, offset }: TemplateToken, what: Construct): Error {
     return this.#dialect.unsupported(offset, what, text);
   }
 }

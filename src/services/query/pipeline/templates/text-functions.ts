@@ -1,5 +1,5 @@
 /** The functions of templates that work on text. */
-import type { Groups, Match, Regexp } from '../regexp.js';
+import type { CaptureGroups, RegexpMatch, Regexp } from '../regexp.js';
 import type { Context, Functions } from './function.js';
 import { fixed, variadic } from './function.js';
 import { printf } from './printf.js';
@@ -128,14 +128,14 @@ function needsSpace(before: Value | undefined, value: Value): boolean {
  * Each search may read all the remaining text, although few do. Charging a fraction of that text bounds the quadratic
  * case.
  */
-function* matchesOf(regexp: Regexp, text: string, { budget }: Context): Generator<Match> {
+function* matchesOf(regexp: Regexp, text: string, { budget }: Context): Generator<RegexpMatch> {
   for (const match of regexp.matches(text)) {
     budget.spend((text.length - match.end) / 16);
     yield match;
   }
 }
 
-function replaceMatches(regexp: Regexp, text: string, context: Context, by: (groups: Groups) => string): string {
+function replaceMatches(regexp: Regexp, text: string, context: Context, by: (groups: CaptureGroups) => string): string {
   let result = '';
   let at = 0;
   for (const { start, end, groups } of matchesOf(regexp, text, context)) {

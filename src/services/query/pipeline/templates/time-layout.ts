@@ -8,7 +8,7 @@ const elements =
 const dayMs = 86_400_000;
 
 /** The time is formatted in UTC. */
-export function formatTime(layout: string, nanos: bigint): string {
+export function formatGoTime(layout: string, nanos: bigint): string {
   const fraction = ((nanos % 1_000_000_000n) + 1_000_000_000n) % 1_000_000_000n;
   const date = new Date(Number((nanos - fraction) / 1_000_000n));
   const digits = String(fraction).padStart(9, '0');
@@ -114,7 +114,7 @@ function offsetSecondsOf(text: string): number {
  * Returns nanoseconds since the Unix epoch, or undefined if the text does not fit the layout. `zone` applies to a text
  * without an offset.
  */
-export function parseTime(layout: string, text: string, zone: TimeZone): bigint | undefined {
+export function parseGoTime(layout: string, text: string, zone: TimeZone): bigint | undefined {
   const fields = new Map<Field | undefined, number>();
   let at = 0;
   function read([form, field, value = Number]: Reader): boolean {

@@ -1,6 +1,6 @@
 /** Splits a Go template into text and the words of its actions. */
 
-export interface Token {
+export interface TemplateToken {
   /** `open` and `close` are the braces of an action. `stop` follows the last token. */
   readonly kind: 'text' | 'open' | 'close' | 'string' | 'number' | 'field' | 'variable' | 'name' | 'sign' | 'stop';
   /** The token as it is written, or the unquoted value if it is a string. */
@@ -26,9 +26,9 @@ const escapes: ReadonlyMap<string, string> = new Map(
   Object.entries({ a: '\x07', b: '\b', f: '\f', n: '\n', r: '\r', t: '\t', v: '\v', '\\': '\\', '"': '"' }),
 );
 
-export function tokensOf(template: string, refuse: Refuse): Token[] {
-  const tokens: Token[] = [];
-  const add = (kind: Token['kind'], text: string, offset: number, followsSpace = false): number =>
+export function tokensOf(template: string, refuse: Refuse): TemplateToken[] {
+  const tokens: TemplateToken[] = [];
+  const add = (kind: TemplateToken['kind'], text: string, offset: number, followsSpace = false): number =>
     tokens.push({ kind, text, offset, followsSpace });
   const matchAt = (form: RegExp, at: number): RegExpExecArray | null => {
     form.lastIndex = at;

@@ -1,6 +1,6 @@
 /** The values of a template, and how they are converted and printed. */
 import { parseNumber } from '../units.js';
-import { formatTime } from './time-layout.js';
+import { formatGoTime } from './time-layout.js';
 
 /** An integer is a bigint of 64 bits, a float a number. Lists and maps come from `fromJson`; `.` is a map too. */
 export type Value = string | bigint | number | boolean | null | Time | Value[] | Map<string, Value>;
@@ -60,7 +60,7 @@ export function textOf(value: Value): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number') return floatText(value);
   if (value === null) return '<nil>';
-  if (value instanceof Time) return formatTime('2006-01-02 15:04:05.999999999 -0700 MST', value.nanos);
+  if (value instanceof Time) return formatGoTime('2006-01-02 15:04:05.999999999 -0700 MST', value.nanos);
   if (Array.isArray(value)) return `[${value.map(textOf).join(' ')}]`;
   if (!(value instanceof Map)) return String(value);
   const pairs = sortedEntries(value).map(([key, item]) => `${key}:${textOf(item)}`);

@@ -2,8 +2,8 @@
 import { expect, test } from 'vitest';
 import { LogboomError } from '../../../../../src/lib/base/errors.js';
 import type { ExternalGroups } from '../../../../../src/services/groups/external-groups.js';
-import { Coordinator } from '../../../../../src/services/protocols/kafka/groups/coordinator.js';
-import { groupLimits } from '../../../../../src/services/protocols/kafka/groups/limits.js';
+import { ClassicCoordinator } from '../../../../../src/services/protocols/kafka/groups/coordinator.js';
+import { classicGroupLimits } from '../../../../../src/services/protocols/kafka/groups/limits.js';
 import type { Joined } from '../../../../../src/services/protocols/kafka/groups/member.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { neverClosed, profile, Request } from './group-rig.js';
@@ -19,10 +19,10 @@ class Rig {
     beginGeneration: async (): Promise<number> => 7,
   };
   #ids = 0;
-  readonly coordinator = new Coordinator({
+  readonly coordinator = new ClassicCoordinator({
     clock: this.clock,
     groups: this.groups as unknown as ExternalGroups,
-    limits: groupLimits,
+    limits: classicGroupLimits,
     newMemberId: () => `member-${++this.#ids}`,
   });
 
@@ -35,7 +35,7 @@ class Rig {
 
   async settle(): Promise<void> {
     await this.clock.advance(0);
-    await this.clock.advance(groupLimits.firstJoinDelayMs);
+    await this.clock.advance(classicGroupLimits.firstJoinDelayMs);
   }
 }
 

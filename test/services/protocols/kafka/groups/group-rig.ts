@@ -1,7 +1,7 @@
 /** A classic group with a manual clock, whose generations are stored when the test says so. */
 import { ClassicGroup } from '../../../../../src/services/protocols/kafka/groups/classic-group.js';
-import type { Sender } from '../../../../../src/services/protocols/kafka/groups/classic-group.js';
-import { groupLimits, Usage } from '../../../../../src/services/protocols/kafka/groups/limits.js';
+import type { GenerationIdentity } from '../../../../../src/services/protocols/kafka/groups/classic-group.js';
+import { classicGroupLimits, Usage } from '../../../../../src/services/protocols/kafka/groups/limits.js';
 import type { GroupLimits } from '../../../../../src/services/protocols/kafka/groups/limits.js';
 import type { Joined, Profile } from '../../../../../src/services/protocols/kafka/groups/member.js';
 import { Refusal } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
@@ -31,7 +31,7 @@ export function profile({ protocols = ['range'], metadata = '', topics = ['web']
   };
 }
 
-export const senderOf = ({ memberId, generation }: Joined, instanceId: string | null = null): Sender => ({
+export const senderOf = ({ memberId, generation }: Joined, instanceId: string | null = null): GenerationIdentity => ({
   memberId,
   generation,
   instanceId,
@@ -91,7 +91,7 @@ export class GroupRig {
   timesUnused = 0;
 
   constructor(changes: Partial<GroupLimits> = {}) {
-    const limits = { ...groupLimits, ...changes };
+    const limits = { ...classicGroupLimits, ...changes };
     let ids = 0;
     this.usage = new Usage(limits);
     this.group = new ClassicGroup({
@@ -126,7 +126,7 @@ export class GroupRig {
 
   /** Ends the first join's delay, and the storing of a generation. */
   async store(error?: Error): Promise<void> {
-    await this.clock.advance(groupLimits.firstJoinDelayMs);
+    await this.clock.advance(classicGroupLimits.firstJoinDelayMs);
     this.stores.shift()?.(error);
     await this.clock.advance(0);
   }

@@ -1,7 +1,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../../../../src/client/index.js';
 import { initProducerIdApi, produceApi } from '../../../../../src/services/protocols/kafka/records/messages.js';
-import { positionOf } from '../../../../../src/services/protocols/kafka/records/numbering.js';
+import { numberingPositionOf } from '../../../../../src/services/protocols/kafka/records/numbering.js';
 import { ErrorCode } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { encodeBatch, recordOf } from '../support/batches.js';
 import { startKafkaNode, startSecuredKafkaNode } from '../support/kafka-node.js';
@@ -200,7 +200,7 @@ test("an unknown producer's second batch does not overtake its first on another 
 test('record numbers go on where sequences have wrapped several times', () => {
   const next = 3 * 2 ** 31 + 1;
   const numberOf = (first: number): number =>
-    positionOf({ producerId: '1', epoch: 0, first }, { known: true, epoch: 0, nextRecordNumber: next })
+    numberingPositionOf({ producerId: '1', epoch: 0, first }, { known: true, epoch: 0, nextRecordNumber: next })
       .firstRecordNumber;
   expect([2 ** 31 - 1, 0, 1, 2].map(numberOf)).toEqual([next - 2, next - 1, next, next + 1]);
 });

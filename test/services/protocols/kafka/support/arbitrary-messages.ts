@@ -2,9 +2,9 @@
 import { readdirSync } from 'node:fs';
 import path from 'node:path';
 import fc from 'fast-check';
-import { encodingOf, int16, int32, int8 } from '../../../../../src/services/protocols/kafka/wire/schema.js';
+import { wireEncodingOf, int16, int32, int8 } from '../../../../../src/services/protocols/kafka/wire/schema.js';
 import { requestFrame } from './kafka-client.js';
-import type { AnyApi, Encoding, Field } from '../../../../../src/services/protocols/kafka/wire/schema.js';
+import type { AnyApi, WireEncoding, KafkaField } from '../../../../../src/services/protocols/kafka/wire/schema.js';
 
 const folder = path.join(import.meta.dirname, '../../../../../src/services/protocols/kafka');
 const files = readdirSync(folder, { recursive: true, encoding: 'utf8' }).filter((name) => name.includes('messages'));
@@ -20,13 +20,13 @@ export const versionsOf = ({ versions: [min, max] }: AnyApi): number[] =>
   Array.from({ length: max - min + 1 }, (_, index) => min + index);
 
 /** As it is decoded: fields that the version lacks have their defaults. */
-export function arbitraryValue(field: Field, encoding: Encoding): fc.Arbitrary<unknown> {
+export function arbitraryValue(field: KafkaField, encoding: WireEncoding): fc.Arbitrary<unknown> {
   if (!field.isIn(encoding)) return fc.constant(field.options.default);
   const value = arbitraryOfType(field, encoding);
   return encoding.version >= field.options.nullableFrom ? fc.option(value) : value;
 }
 
-function arbitraryOfType({ type }: Field, encoding: Encoding): fc.Arbitrary<unknown> {
+function arbitraryOfType({ type }: KafkaField, encoding: WireEncoding): fc.Arbitrary<unknown> {
   if (type.element) return fc.array(arbitraryValue(type.element, encoding), { maxLength: 2 });
   if (type.table) {
     const fields = Object.entries(type.table).map(([name, field]) => [name, arbitraryValue(field, encoding)] as const);
@@ -49,7 +49,7 @@ export function arbitraryRequest(changesMax: number): fc.Arbitrary<{ api: AnyApi
     maxLength: changesMax,
   });
   const requestsOf = (api: AnyApi, version: number) =>
-    fc.tuple(arbitraryValue(api.request, encodingOf(api, version)), changes).map(([request, changed]) => {
+    fc.tuple(arbitraryValue(api.request, wireEncodingOf(api, version)), changes).map(([request, changed]) => {
       const frame = requestFrame(api, request, { version });
       for (const [at, byte] of changed) frame[4 + (at % (frame.length - 4))] = byte;
       return { api, frame };

@@ -3,9 +3,9 @@ import { once } from 'node:events';
 import { connect } from 'node:net';
 import { onTestFinished } from 'vitest';
 import { saslAuthenticate, saslHandshake } from '../../../../../src/services/protocols/kafka/server/messages.js';
-import { Reader } from '../../../../../src/services/protocols/kafka/wire/bytes.js';
+import { KafkaReader } from '../../../../../src/services/protocols/kafka/wire/bytes.js';
 import * as frames from '../../../../../src/services/protocols/kafka/wire/frames.js';
-import { encodingOf } from '../../../../../src/services/protocols/kafka/wire/schema.js';
+import { wireEncodingOf } from '../../../../../src/services/protocols/kafka/wire/schema.js';
 import type { Socket } from 'node:net';
 import type { AnyApi, RequestInit, ResponseOf } from '../../../../../src/services/protocols/kafka/wire/schema.js';
 
@@ -14,7 +14,7 @@ export function requestFrame<Api extends AnyApi>(
   request: RequestInit<Api>,
   { version = api.versions[1], correlationId = 0, clientId = 'test' } = {},
 ): Buffer {
-  const encoding = encodingOf(api, version);
+  const encoding = wireEncodingOf(api, version);
   return Buffer.concat(
     frames.sized((writer) => {
       frames.requestHeader.write(writer, { key: api.key, version, correlationId, clientId }, frames.headerEncoding);
@@ -26,8 +26,8 @@ export function requestFrame<Api extends AnyApi>(
 
 /** @param frame without its size */
 export function readResponse<Api extends AnyApi>(api: Api, version: number, frame: Buffer): ResponseOf<Api> {
-  const reader = new Reader(frame.subarray(4), { elementsMax: Infinity, textBytesMax: Infinity });
-  const encoding = encodingOf(api, version);
+  const reader = new KafkaReader(frame.subarray(4), { elementsMax: Infinity, textBytesMax: Infinity });
+  const encoding = wireEncodingOf(api, version);
   if (frames.hasResponseTags(api, version)) frames.headerTags.read(reader, encoding);
   const response = api.response.read(reader, encoding);
   if (reader.position < reader.bytes.length) throw new Error(`bytes are left over in the answer to ${api.name}`);

@@ -4,9 +4,9 @@ import type { Socket } from 'node:net';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
 
 /** The bytes of a response, or undefined if the request gets none. */
-export type Answer = readonly Uint8Array[] | undefined;
+export type EncodedResponse = readonly Uint8Array[] | undefined;
 
-export interface AnswerQueueParts {
+export interface ResponseQueueParts {
   readonly socket: Socket;
   readonly clock: Clock;
   /** The time limit for sending one response. */
@@ -16,14 +16,14 @@ export interface AnswerQueueParts {
 }
 
 /** The next request of a connection is not read while this many are unanswered. */
-const unansweredMax = 64;
+const pendingMax = 64;
 
-export class AnswerQueue {
-  readonly #parts: AnswerQueueParts;
+export class ResponseQueue {
+  readonly #parts: ResponseQueueParts;
   /** A promise for each pending response, oldest first. Each resolves when its response is sent or abandoned. */
-  readonly #unanswered: Promise<void>[] = [];
+  readonly #pending: Promise<void>[] = [];
 
-  constructor(parts: AnswerQueueParts) {
+  constructor(parts: ResponseQueueParts) {
     this.#parts = parts;
   }
 
@@ -31,25 +31,25 @@ export class AnswerQueue {
    * Resolves when the response is sent or abandoned. If `response` rejects, the connection is closed after the earlier
    * responses are sent.
    */
-  add(answer: Promise<Answer>): Promise<void> {
+  add(response: Promise<EncodedResponse>): Promise<void> {
     // A rejection is handled when the response reaches the front of the queue.
-    answer.catch(() => {});
+    response.catch(() => {});
     const sent = this.allSent()
-      .then(() => answer)
+      .then(() => response)
       .then((pieces) => pieces && this.#write(pieces))
       .catch(this.#parts.onFailure)
-      .finally(() => void this.#unanswered.shift());
-    this.#unanswered.push(sent);
+      .finally(() => void this.#pending.shift());
+    this.#pending.push(sent);
     return sent;
   }
 
   /** Resolves when another response may be added. */
-  room(): Promise<void> {
-    return this.#unanswered.at(-unansweredMax) ?? Promise.resolve();
+  whenNotFull(): Promise<void> {
+    return this.#pending.at(-pendingMax) ?? Promise.resolve();
   }
 
   allSent(): Promise<void> {
-    return this.#unanswered.at(-1) ?? Promise.resolve();
+    return this.#pending.at(-1) ?? Promise.resolve();
   }
 
   #write(pieces: readonly Uint8Array[]): Promise<void> {

@@ -4,13 +4,13 @@
  */
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
-import type { ShardState } from './shards.js';
-import type { Page } from './watches.js';
+import type { KafkaShardState } from './shards.js';
+import type { BatchPage } from './watches.js';
 
-export interface KeptPage {
-  readonly page: Page;
+export interface CachedPage {
+  readonly page: BatchPage;
   /** The shard's state as the last response reported it. */
-  shard: ShardState;
+  shard: KafkaShardState;
   readonly drop: () => void;
 }
 
@@ -18,15 +18,15 @@ export interface KeptPage {
  * The lifetime of a cached page. It also limits how long a lagging consumer may get a follower's view of the shard's
  * end.
  */
-const keptMs = 5000;
+const cachedMs = 5000;
 /** A page holds objects for each batch, beside its payload. */
 const batchOverheadBytes = 512;
 
-export class ReadAhead {
+export class PrefetchCache {
   readonly #parts: KafkaParts;
   readonly #memory: Semaphore;
   /** The pages are indexed by the connection's signal, and then by stream. */
-  readonly #pages = new WeakMap<AbortSignal, Map<string, KeptPage>>();
+  readonly #pages = new WeakMap<AbortSignal, Map<string, CachedPage>>();
   readonly #drops = new Set<() => void>();
 
   constructor(parts: KafkaParts) {
@@ -41,28 +41,28 @@ export class ReadAhead {
   }
 
   /** Returns the cached page that has this offset, if the token may still read it. */
-  find({ context }: KafkaCall, stream: string, offset: number): KeptPage | undefined {
-    const kept = this.#pages.get(context.signal)?.get(stream);
-    if (kept === undefined || !has(kept.page, offset)) return undefined;
+  find({ context }: KafkaCall, stream: string, offset: number): CachedPage | undefined {
+    const cached = this.#pages.get(context.signal)?.get(stream);
+    if (cached === undefined || !has(cached.page, offset)) return undefined;
     const caller = this.#parts.authenticator.enter('Read', context.authorization, () => {});
     try {
-      return caller.mayOn(stream, ['read']) ? kept : undefined;
+      return caller.mayOn(stream, ['read']) ? cached : undefined;
     } finally {
       caller.leave();
     }
   }
 
   /** Caches `page` if it contains `nextOffset`, at which the client's next fetch will start. */
-  keep({ context }: KafkaCall, shard: ShardState, page: Page, nextOffset: number): void {
-    const pages = this.#pages.get(context.signal) ?? new Map<string, KeptPage>();
+  keep({ context }: KafkaCall, shard: KafkaShardState, page: BatchPage, nextOffset: number): void {
+    const pages = this.#pages.get(context.signal) ?? new Map<string, CachedPage>();
     this.#pages.set(context.signal, pages);
-    const kept = pages.get(shard.stream);
+    const cached = pages.get(shard.stream);
     const isNeeded = has(page, nextOffset);
-    if (isNeeded && kept?.page === page) {
-      kept.shard = shard;
+    if (isNeeded && cached?.page === page) {
+      cached.shard = shard;
       return;
     }
-    kept?.drop();
+    cached?.drop();
     const release = isNeeded ? this.tryReserve(bytesOf(page)) : undefined;
     if (release === undefined) return;
     const drop = (): void => {
@@ -71,19 +71,19 @@ export class ReadAhead {
       this.#drops.delete(drop);
       release();
     };
-    const timer = this.#parts.environment.clock.setTimer(keptMs, drop);
+    const timer = this.#parts.environment.clock.setTimer(cachedMs, drop);
     this.#drops.add(drop);
     pages.set(shard.stream, { page, shard, drop });
   }
 }
 
-function has({ batches }: Page, offset: number): boolean {
+function has({ batches }: BatchPage, offset: number): boolean {
   const [first, last] = [batches[0], batches.at(-1)];
   if (first === undefined || last === undefined) return false;
   return offset >= first.firstSeq && offset < last.firstSeq + (last.batch?.recordCount ?? 0);
 }
 
-function bytesOf({ batches }: Page): number {
+function bytesOf({ batches }: BatchPage): number {
   return batches.reduce(
     (sum, { batch }) => sum + batchOverheadBytes + ((batch?.compressed ?? batch?.records)?.length ?? 0),
     0,
