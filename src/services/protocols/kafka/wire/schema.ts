@@ -308,8 +308,6 @@ export interface AnyApi extends ApiHead {
 }
 
 export type RequestOf<Api extends AnyApi> = TypesOf<Api['request']>['value'];
-export type RequestInit<Api extends AnyApi> = TypesOf<Api['request']>['init'];
-export type ResponseOf<Api extends AnyApi> = TypesOf<Api['response']>['value'];
 export type ResponseInit<Api extends AnyApi> = TypesOf<Api['response']>['init'];
 
 export function defineApi<Request extends Table, Response extends Table>(

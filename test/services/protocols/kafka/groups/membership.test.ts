@@ -16,8 +16,7 @@ import {
   syncGroup,
 } from '../../../../../src/services/protocols/kafka/groups/messages.js';
 import { ErrorCode } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
-import type { RequestInit } from '../../../../../src/services/protocols/kafka/wire/schema.js';
-import type { KafkaClient } from '../support/kafka-client.js';
+import type { KafkaClient, RequestInit } from '../support/kafka-client.js';
 import { startKafkaNode, startSecuredKafkaNode } from '../support/kafka-node.js';
 import { commit, committed, described, joinAlone, joinRequest } from './support.js';
 

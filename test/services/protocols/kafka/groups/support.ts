@@ -13,8 +13,7 @@ import {
   syncGroup,
 } from '../../../../../src/services/protocols/kafka/groups/messages.js';
 import { ErrorCode } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
-import type { RequestInit, ResponseOf } from '../../../../../src/services/protocols/kafka/wire/schema.js';
-import type { KafkaClient } from '../support/kafka-client.js';
+import type { KafkaClient, RequestInit, ResponseOf } from '../support/kafka-client.js';
 
 export interface Sender {
   readonly groupId: string;

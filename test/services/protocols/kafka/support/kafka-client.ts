@@ -7,7 +7,10 @@ import { KafkaReader } from '../../../../../src/services/protocols/kafka/wire/by
 import * as frames from '../../../../../src/services/protocols/kafka/wire/frames.js';
 import { wireEncodingOf } from '../../../../../src/services/protocols/kafka/wire/schema.js';
 import type { Socket } from 'node:net';
-import type { AnyApi, RequestInit, ResponseOf } from '../../../../../src/services/protocols/kafka/wire/schema.js';
+import type { AnyApi } from '../../../../../src/services/protocols/kafka/wire/schema.js';
+
+export type RequestInit<Api extends AnyApi> = NonNullable<Api['request']['types']>['init'];
+export type ResponseOf<Api extends AnyApi> = NonNullable<Api['response']['types']>['value'];
 
 export function requestFrame<Api extends AnyApi>(
   api: Api,

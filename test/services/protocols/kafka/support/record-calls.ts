@@ -3,9 +3,8 @@ import { fetchApi, listOffsetsApi, produceApi } from '../../../../../src/service
 import { ErrorCode } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { isSealedRun } from '../../../../support/sealing/sealed-run.js';
 import { decodeBatches, encodeBatch, recordOf } from './batches.js';
-import type { RequestInit, ResponseOf } from '../../../../../src/services/protocols/kafka/wire/schema.js';
 import type { BatchOptions, ReadRecord } from './batches.js';
-import type { KafkaClient } from './kafka-client.js';
+import type { KafkaClient, RequestInit, ResponseOf } from './kafka-client.js';
 
 type Produced = ResponseOf<typeof produceApi>['responses'][number]['partitionResponses'][number];
 type Listed = ResponseOf<typeof listOffsetsApi>['topics'][number]['partitions'][number];
