@@ -1,4 +1,5 @@
 import type { Trail } from './edits.js';
+import { fingerprintOf, noEdges } from './fingerprint.js';
 import type { Fingerprint } from './fingerprint.js';
 import type { LogFile } from './log-file.js';
 import type { Entry } from './paths.js';
@@ -72,4 +73,19 @@ export const repeatMark = { key: 'possible_repeat', value: 'true' } as const;
 /** @param lineEnd the offset behind the line */
 export function mayBeRepeat({ repeatsUntil = 0 }: GenerationRecord, lineEnd: number): boolean {
   return lineEnd <= repeatsUntil;
+}
+
+export const fromStart: NewRecord = { position: fingerprintOf(noEdges) };
+
+/** Whether its lines are read here, and not in its original or by another tracker. */
+export function isOwn({ copyOf, owner }: GenerationRecord): boolean {
+  return copyOf === undefined && owner === undefined;
+}
+
+/** Returns the fields of a record that describe the last write to its file. */
+export function lastWriteOf({
+  facts: { modifiedNs },
+  isPadded,
+}: LogFile): Pick<GenerationRecord, 'modified' | 'isQuiet' | 'isPadded'> {
+  return { modified: String(modifiedNs), isQuiet: Date.now() - Number(modifiedNs / 1_000_000n) > 2000, isPadded };
 }

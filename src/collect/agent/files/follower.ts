@@ -3,10 +3,11 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { TailerEvent } from '../../tailer/events.js';
 import type { FileSystem } from '../../tailer/file-system.js';
+import { isOwn } from '../../tailer/generation.js';
 import type { GenerationRecord } from '../../tailer/generation.js';
 import { listFiles, withoutArchiveSuffix } from '../../tailer/paths.js';
 import type { Entry, Listing } from '../../tailer/paths.js';
-import { isOwn, Tracker } from '../../tailer/tracker.js';
+import { Tracker } from '../../tailer/tracker.js';
 import type { TrackedFiles } from '../../tailer/tracker.js';
 import { mayBeArchiveOf, openAllowed } from './access.js';
 import type { Holder } from './descriptors.js';

@@ -4,10 +4,10 @@
  * leaves the file to the other source, and only keeps track of it.
  */
 import { fingerprintOf, noEdges } from '../../tailer/fingerprint.js';
+import { isOwn } from '../../tailer/generation.js';
 import type { Generation, GenerationRecord, NewRecord } from '../../tailer/generation.js';
 import type { LogFile } from '../../tailer/log-file.js';
 import type { Entry } from '../../tailer/paths.js';
-import { isOwn } from '../../tailer/tracker.js';
 import { beside } from './naming.js';
 import { startOf, unclaimedId } from './owners.js';
 import type { Owners } from './owners.js';

@@ -4,10 +4,10 @@
  * is, and go on at the owner's position if that one lets go of it.
  */
 import { Semaphore } from '../../../lib/async/semaphore.js';
+import { isOwn } from '../../tailer/generation.js';
 import type { Generation, GenerationRecord, NewRecord } from '../../tailer/generation.js';
 import type { LogFile } from '../../tailer/log-file.js';
 import type { Entry } from '../../tailer/paths.js';
-import { isOwn } from '../../tailer/tracker.js';
 import type { Naming } from './naming.js';
 
 /** The id in the `owner` of a file that is left to another log, until that log has a record of it. */

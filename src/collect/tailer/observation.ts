@@ -1,0 +1,100 @@
+/** The first step of a scan: list and open the files of some sources, and check that no rotation happened meanwhile. */
+import type { Generation } from './generation.js';
+import { copiedPart } from './identity.js';
+import type { Place } from './identity.js';
+import type { LogFile } from './log-file.js';
+import type { OpenFiles } from './open-files.js';
+import { isAbsence } from './paths.js';
+import type { Entry, Listing, Obstacle } from './paths.js';
+
+/** A consistent view of the files. */
+export interface Observation {
+  readonly listing: Listing;
+  /** The finished generations whose files have not changed, and so need not be opened. */
+  readonly unchanged: ReadonlyMap<Generation, Entry>;
+  /** The entries of all other listed files. */
+  readonly byInode: ReadonlyMap<string, Entry>;
+  /** The open files that must be matched with generations, oldest first. */
+  readonly places: readonly Place[];
+  readonly obstacles: readonly Obstacle[];
+  readonly unreadable: readonly Entry[];
+}
+
+/** Returns undefined if the files were being rotated. */
+export async function observeFiles(
+  files: OpenFiles,
+  sourceOfPath: ReadonlyMap<string, string>,
+  generations: readonly Generation[],
+): Promise<Observation | undefined> {
+  const listing = await files.access.list(sourceOfPath);
+  const unchanged = unchangedGenerations(listing, generations);
+  const unchangedEntries = new Set(unchanged.values());
+  const entries = listing.entries.filter((entry) => !unchangedEntries.has(entry));
+  const obstacles = [...listing.obstacles];
+  const unreadable: Entry[] = [];
+  for (const entry of entries)
+    try {
+      if (!(await files.open(entry.path, entry.inode, entry.givenIndex !== undefined))) return undefined;
+    } catch (error) {
+      if (isAbsence(error)) return undefined;
+      obstacles.push({ source: entry.source, path: entry.path, error: error as Error, entry });
+      unreadable.push(entry);
+    }
+  await files.openRenamed(listing, generations, new Set(sourceOfPath.values()));
+  // Live files first, and the names last: whenever a live file has changed after it was copied, the whole copy is seen.
+  const byInode = new Map(entries.map((entry) => [entry.inode, entry]));
+  const isLive = (file: LogFile): number => Number(byInode.get(file.facts.inode)?.isLive ?? false);
+  for (const file of [...files.byInode.values()].sort((a, b) => isLive(b) - isLive(a))) await file.refresh();
+  for (const file of files.byInode.values()) if (isLive(file) && !(await file.confirmReads())) return undefined;
+  const later = await files.access.list(sourceOfPath);
+  if (namesOf(later) !== namesOf(listing)) return undefined;
+  // A copy that overwrites a finished file keeps its name and inode.
+  const stamps = new Set(later.entries.map(({ stamp }) => stamp));
+  if ([...unchangedEntries].some(({ stamp }) => !stamps.has(stamp))) return undefined;
+
+  const unchangedInodes = new Set([...unchangedEntries].map(({ inode }) => inode));
+  const archives = await archivesOfHeld(files, entries);
+  const indexes = new Map<Entry | undefined, number>(entries.map((entry, index) => [entry, index]));
+  const indexOf = ({ file, entry }: Place): number => {
+    const archive = archives.get(file);
+    return (indexes.get(archive ?? entry) ?? -1) - (archive ? 0.5 : 0);
+  };
+  const places = [...files.byInode]
+    .filter(([inode]) => !unchangedInodes.has(inode))
+    .map(([inode, file]): Place => ({ file, entry: byInode.get(inode) ?? files.held.get(file) }))
+    .sort((a, b) => isLive(a.file) - isLive(b.file) || indexOf(a) - indexOf(b));
+  return { listing, unchanged, byInode, places, obstacles, unreadable };
+}
+
+/** A held file that has lost its name is the oldest, unless it was compressed: then its archive tells its place. */
+async function archivesOfHeld(files: OpenFiles, entries: readonly Entry[]): Promise<Map<LogFile, Entry>> {
+  const archives = new Map<LogFile, Entry>();
+  for (const file of files.held.keys()) {
+    if (entries.some(({ inode }) => inode === file.facts.inode)) continue;
+    for (const entry of entries) {
+      const archive = files.byInode.get(entry.inode);
+      if (!archive?.isCompressed || !(await copiedPart(archive, { file, entry: undefined }))) continue;
+      archives.set(file, entry);
+      break;
+    }
+  }
+  return archives;
+}
+
+function unchangedGenerations({ entries }: Listing, generations: readonly Generation[]): Map<Generation, Entry> {
+  const byStamp = new Map(entries.filter(({ isLive }) => !isLive).map((entry) => [entry.stamp, entry]));
+  const unchanged = new Map<Generation, Entry>();
+  for (const generation of generations) {
+    const { finishedStamp = '', copyOf, isHistory, lines, state } = generation.record;
+    const entry = byStamp.get(finishedStamp);
+    if (!entry || copyOf !== undefined || state === 'live') continue;
+    if (isHistory && lines === 0 && entry.givenIndex !== undefined) continue;
+    unchanged.set(generation, entry);
+    byStamp.delete(finishedStamp);
+  }
+  return unchanged;
+}
+
+function namesOf({ entries, names }: Listing): string {
+  return [...entries.map((entry) => `${entry.inode} ${entry.path}`), ...names].sort().join('\n');
+}

@@ -1,0 +1,129 @@
+/** Decides where reading begins in the files that hold no known generation. */
+import { fromStart, isOwn, lastWriteOf } from './generation.js';
+import type { Generation, GenerationRecord, NewRecord } from './generation.js';
+import { copiedPart, isLongerCopy } from './identity.js';
+import type { Place } from './identity.js';
+import type { LogFile } from './log-file.js';
+import type { Entry, History } from './paths.js';
+import type { Successions } from './succession.js';
+
+/** The state and the options of the tracker on which a new generation depends. */
+export interface ScanContext {
+  readonly seenSources: ReadonlySet<string>;
+  readonly held: ReadonlyMap<LogFile, Entry>;
+  readonly isFirstScan: boolean;
+  readonly history: History | undefined;
+  readonly knownElsewhere: ((file: LogFile) => Promise<NewRecord | undefined>) | undefined;
+  readonly nextId: () => number;
+}
+
+/** A file that holds no known generation is a new one, a copy of another, or history. */
+export async function classifyUnknown(
+  context: ScanContext,
+  unknown: readonly Place[],
+  placed: ReadonlyMap<Generation, Place>,
+  { starts, doubts }: Successions,
+): Promise<Generation[]> {
+  const { knownElsewhere } = context;
+  const originals = [...placed].map(([{ record }, { file, entry }]) => ({ record, file, entry }));
+  const anew = (file: LogFile): NewRecord => ({ repeatsUntil: doubts.get(file)?.repeatsUntil, ...fromStart });
+  const live: Generation[] = [];
+  const rotated: Generation[] = [];
+  for (const { entry, file } of unknown)
+    if (entry?.isLive) {
+      const generation = newGeneration(
+        context,
+        entry,
+        file,
+        (await knownElsewhere?.(file)) ?? starts.get(file) ?? anew(file),
+      );
+      live.push(generation);
+      originals.push({ record: generation.record, file, entry });
+    }
+  for (const { entry, file } of unknown) {
+    const isHeld = entry === context.held.get(file);
+    // An empty one may be a copy that has just been begun.
+    if (!entry || entry.isLive || entry.isLent || (file.facts.bytes === 0 && !isHeld)) continue;
+    // So may an archive that shows no content yet, while a file of that source is open under a temporary name.
+    const isBegun = file.isCompressed && !file.isOpaque && file.seen.offset === 0;
+    if (isBegun && originals.some((other) => !other.entry && other.record.source === entry.source)) continue;
+    let start = starts.get(file);
+    if (entry.givenIndex === undefined || context.seenSources.has(entry.source))
+      for (const original of originals) {
+        if (start || original.record.source !== entry.source || original.record.copyOf !== undefined) continue;
+        const position = await copiedPart(file, original);
+        if (!position) continue;
+        // Rotation makes one copy of a file. A second may be another generation with the same lines.
+        const isTwin = ({ record, file: other }: Pick<Generation, 'record' | 'file'>): boolean =>
+          record.copyOf === original.record.id &&
+          record.position.offset === position.offset &&
+          other?.isCompressed === file.isCompressed &&
+          !other.facts.isDeleted;
+        if (!original.entry?.isLive && [...originals, ...rotated].some(isTwin))
+          doubts.set(file, { repeatsUntil: position.offset });
+        else start = { position, copyOf: original.record.id };
+      }
+    const shorter = start ? undefined : await shorterVersionOf({ file, entry }, placed);
+    if (shorter) {
+      const { position, lines, lacksLineFeed } = shorter.record;
+      if (position.offset === shorter.file.seen.offset) start = { position, lines, lacksLineFeed };
+      // It waits until the shorter one is read, or is replaced and moves here. A first scan may be the only one.
+      else if (!context.isFirstScan) continue;
+    }
+    start ??= await knownElsewhere?.(file);
+    if (!start && isHistory(context, entry)) {
+      // An archive is known by its stamp: it is not worth decompressing.
+      start = {
+        position: file.isCompressed ? fromStart.position : file.seen,
+        isHistory: true,
+        finishedStamp: file.facts.stamp,
+      };
+    }
+    const generation = newGeneration(context, entry, file, start ?? anew(file));
+    rotated.push(generation);
+    if (isHeld) originals.push({ record: generation.record, file, entry: undefined });
+  }
+  return [...rotated, ...live];
+}
+
+/** Records the history files that cannot be opened, so that a later scan does not take them for new files. */
+export function unreadableHistory(context: ScanContext, unreadable: readonly Entry[]): Generation[] {
+  return unreadable
+    .filter((entry) => isHistory(context, entry))
+    .map((entry) =>
+      newGeneration(context, entry, undefined, { ...fromStart, isHistory: true, finishedStamp: entry.stamp }),
+    );
+}
+
+function isHistory(context: ScanContext, entry: Entry): boolean {
+  if (entry.givenIndex !== undefined || context.seenSources.has(entry.source)) return false;
+  return context.history?.(entry) ?? true;
+}
+
+function newGeneration(context: ScanContext, entry: Entry, file: LogFile | undefined, start: NewRecord): Generation {
+  const record: GenerationRecord = {
+    id: context.nextId(),
+    source: entry.source,
+    path: entry.path,
+    inode: entry.inode,
+    born: String(entry.bornNs),
+    state: entry.isLive ? 'live' : 'rotated',
+    lines: 0,
+    seen: file === undefined || start.isHistory || start.copyOf !== undefined ? start.position : file.seen,
+    mayHaveHole: context.seenSources.has(entry.source),
+    ...(file && lastWriteOf(file)),
+    ...start,
+  };
+  return { record, entry, file, activeAtMs: entry.isLive ? performance.now() : -Infinity };
+}
+
+/** The live or deleted file of which an unknown one is a longer copy. */
+async function shorterVersionOf(
+  copy: Place,
+  placed: ReadonlyMap<Generation, Place>,
+): Promise<{ record: GenerationRecord; file: LogFile } | undefined> {
+  for (const [{ record }, { file, entry }] of placed)
+    if ((entry?.isLive || file.facts.isDeleted) && isOwn(record) && (await isLongerCopy(copy, file, record.source)))
+      return { record, file };
+  return undefined;
+}
