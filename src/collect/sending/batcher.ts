@@ -10,18 +10,21 @@ import type { BufferPool } from './buffer-pool.js';
 
 export interface BatchWriter {
   readonly limits: { readonly batchBytes: number; readonly batchRecords: number; readonly changeEntries: number };
-  /** Stores both or neither, in the order of the calls. It waits for an absent server, and its first failure is final. */
+  /**
+   * Stores the records and the edit atomically, in call order. The writer waits out an outage, and its first failure is
+   * final.
+   */
   send(records: EncodedRecords | undefined, edit: CheckpointEdit): Promise<void>;
   close(): void;
 }
 
-/** What is stored together or not at all. */
+/** Records and checkpoint edits that are stored together or not at all. */
 export interface Piece {
   readonly records?: RecordSetWriter | undefined;
   readonly edits: Edits;
-  /** It is not sent before this has resolved. */
+  /** The item is not sent until this promise resolves. */
   readonly after?: Promise<void> | undefined;
-  /** Somebody waits for the acknowledgement. */
+  /** Whether a caller is waiting for the acknowledgement. */
   readonly isUrgent?: boolean;
   readonly onStored?: () => void;
 }
@@ -30,9 +33,9 @@ export interface BatcherOptions {
   readonly writer: BatchWriter;
   readonly pool: BufferPool;
   readonly clock: ClientClock;
-  /** Called when a batch is complete. It is not sent before this has resolved. */
+  /** Runs when a batch is complete. The batch is not sent until the result resolves. */
   readonly prepare?: () => Promise<void>;
-  /** After the `onStored` of a batch's pieces. */
+  /** Runs once per stored batch, after the `onStored` of its items. */
   readonly onStored: () => void;
   readonly onFailure: (error: unknown) => void;
 }
@@ -42,15 +45,15 @@ class Batch {
   readonly edits: Edits = new Map();
   readonly after: Promise<void>[] = [];
   readonly callbacks: (() => void)[] = [];
-  /** The size of its pieces. Where they share labels or keys, the batch is smaller. */
+  /** The total size of the items. The encoded batch is smaller if they share labels or keys. */
   bytes = 0;
 }
 
-/** A batch of this size leaves at once. */
+/** A batch of this size is sent without lingering. */
 const fullBytes = 256 * 1024;
-/** A larger piece keeps its buffer; smaller ones are copied together. */
+/** A larger item keeps its own buffer. Smaller items are copied into one. */
 const copiedBytesMax = 64 * 1024;
-/** Stands for the memory of a piece's objects, and for label set numbers that get longer in a batch. */
+/** The overhead per item, which covers its objects and label set numbers that get longer in a batch. */
 const pieceBytes = 256;
 const inFlightBatchesMax = 4;
 const lingerMs = 5;
@@ -59,9 +62,9 @@ const editsLingerMs = 1000;
 const bytesOf = ({ records, edits }: Piece): number =>
   (records?.payloadBytes ?? 0) + (records?.recordCount ?? 0) + bytesOfEdits(edits) + pieceBytes;
 
-/** Gathers pieces into batches, and sends them in order through one writer. */
+/** Combines items into batches, and sends them in order through one writer. */
 export class Batcher {
-  /** The size of the pieces that are not acknowledged. */
+  /** The total size of the unacknowledged items. */
   pendingBytes = 0;
   readonly #options: BatcherOptions;
   readonly #pace = new Pace();
@@ -77,19 +80,19 @@ export class Batcher {
     this.#options = options;
   }
 
-  /** Whether a batch can hold it. */
+  /** Whether the item fits into an empty batch. */
   canHold(piece: Piece): boolean {
     return this.#fitsInto(undefined, piece, bytesOf(piece));
   }
 
-  /** Sends a piece that its maker has cut to the server's limits, at once and as a batch of its own. */
+  /** Sends an item immediately as a batch of its own. The caller must have kept it within the server's limits. */
   addAlone(piece: Piece): void {
     this.#seal();
     this.#gather(piece, bytesOf(piece));
     this.#seal();
   }
 
-  /** @throws when no batch can hold it; nothing has changed then */
+  /** @throws if the item does not fit into a batch, in which case nothing has changed */
   add(piece: Piece): void {
     const { records, isUrgent = false } = piece;
     const { clock } = this.#options;
@@ -108,12 +111,12 @@ export class Batcher {
     else this.#sealBy(Math.max(nowMs + lingerMs, this.#sealedAtMs + this.#pace.everyMs));
   }
 
-  /** What has gathered leaves without lingering. */
+  /** Sends the open batch without lingering. */
   hurry(): void {
     if (this.#open !== undefined) this.#sealBy(this.#options.clock.monotonicMs());
   }
 
-  /** What is pending is dropped, though some of it may still be stored. */
+  /** Drops the pending items. The server may still store some of them. */
   close(): void {
     this.#isClosed = true;
     this.#timer?.cancel();
@@ -152,7 +155,7 @@ export class Batcher {
     this.#timer?.cancel();
     this.#timer = clock.setAwaitedTimer(Math.max(0, dueMs - clock.monotonicMs()), () => {
       this.#timer = undefined;
-      // Otherwise it gathers more, until an answer comes.
+      // With too many batches in flight, the batch stays open until the next acknowledgement.
       if (this.#sealedCount < inFlightBatchesMax) this.#seal();
     });
   }
@@ -183,7 +186,7 @@ export class Batcher {
     const sentMs = clock.monotonicMs();
     try {
       await writer.send(batch.records, { set, remove });
-      // A large batch takes its time on an idle server too.
+      // A large batch is slow on an idle server too, so its latency says nothing about load.
       if (batch.bytes < fullBytes) this.#pace.answered(clock.monotonicMs() - sentMs);
       this.#stored(batch);
     } catch (error) {
@@ -200,7 +203,7 @@ export class Batcher {
       Math.sign(sealedBytes) === Math.sign(this.#sealedCount),
       () => `${this.#sealedCount} batches in flight have ${sealedBytes} bytes`,
     );
-    // Only here: the buffer of a batch that failed may still wait to be compressed.
+    // Buffers are reused only after success, because a failed batch may still be queued for compression.
     this.#options.pool.give(batch.records);
     if (this.#timer === undefined) this.#seal();
     for (const callback of batch.callbacks) callback();

@@ -2,7 +2,7 @@ import { RecordSetWriter } from '../../lib/records/writer.js';
 
 type WriterOptions = ConstructorParameters<typeof RecordSetWriter>[1];
 
-/** A whole turn fits. Pages that are never written take no memory. */
+/** A buffer holds the records of a whole time slice. Pages that are never written use no memory. */
 const turnBytes = 576 * 1024;
 const keptBuffersMax = 12;
 
@@ -20,7 +20,7 @@ export class BufferPool {
     return this.#free.pop() ?? new RecordSetWriter(this.#capacityBytes, this.#options);
   }
 
-  /** Nobody may read it any more. */
+  /** Returns a buffer to the pool. The caller must not read it afterwards. */
   give(buffer: RecordSetWriter | undefined): void {
     if (buffer === undefined || buffer.out.bytes.length > this.#capacityBytes || this.#free.length === keptBuffersMax)
       return;

@@ -1,8 +1,10 @@
 /**
- * The checkpoints of a producer's sources, as entries of its own checkpoint. HASH stands for the id of a source, which may be long.
+ * The checkpoints of a producer's sources, as entries of its own checkpoint. HASH stands for the id of a source, which
+ * may be long.
  *
  * ```
- * HASH              JSON: {"id":"file:/var/log/app.log","generation":1767225600000}, and "ended":true after its last turn
+ * HASH              JSON: {"id":"file:/var/log/app.log","generation":1767225600000}, and "ended":true after its last
+ * slice
  * HASH/PART/NAME    the source's entry NAME, in parts of 64 KiB that are numbered from 0
  * ```
  */
@@ -12,22 +14,22 @@ import { lastingCopy } from './lasting-copy.js';
 type SourceCheckpoint = ReadonlyMap<string, Buffer>;
 
 export interface StoredSource {
-  /** See the agent's `Position`. */
+  /** See the agent's `SourcePosition.generation`. */
   readonly generation: number;
   readonly hasEnded: boolean;
   readonly checkpoint: SourceCheckpoint;
 }
 
-/** By key; undefined removes an entry. */
+/** The new value of each changed key. An undefined value removes the entry. */
 export type Edits = Map<string, Buffer | undefined>;
 
-/** Every server takes values of this size. */
+/** Every server accepts values of this size. */
 const partBytes = 64 * 1024;
 const hashLength = 16;
-/** What the server counts for an entry besides its key and value. */
+/** The overhead that the server counts per entry, besides its key and value. */
 const entryFramingBytes = 16;
 
-/** What the server has of one source, once all edits that were made are stored. */
+/** The entries that the server will hold for one source once all pending edits are stored. */
 export class SourceEntries {
   readonly #id: string;
   readonly #hash: string;
@@ -40,7 +42,7 @@ export class SourceEntries {
     this.#entries = entries;
   }
 
-  /** The edits that make it `source`, or that remove it. They count once `apply` is called. */
+  /** Returns the edits that store `source`, or remove all entries if it is undefined. Call `apply` once they are queued. */
   change(source: StoredSource | undefined): { readonly edits: Edits; readonly apply: () => void } {
     const entries = source === undefined ? new Map<string, Buffer>() : this.#encode(source);
     const edits: Edits = new Map();
@@ -74,7 +76,7 @@ export function bytesOfEdits(edits: Edits): number {
   return bytes;
 }
 
-/** By id. Entries of another layout are left alone. */
+/** Returns the stored sources by id. Entries of another layout are ignored. */
 export function decodeEntries(
   all: ReadonlyMap<string, Buffer>,
 ): Map<string, StoredSource & { readonly entries: SourceEntries }> {

@@ -14,39 +14,45 @@ export interface LaneWriter extends BatchWriter {
 export interface LaneOptions<Writer> extends Pick<BatcherOptions, 'pool' | 'clock' | 'prepare' | 'onStored'> {
   /** @param signal aborts when the lane is closed */
   readonly openWriter: (signal: AbortSignal) => Promise<Writer>;
-  /** The sources must go on from what the server has of them. That is undefined when it has no checkpoint. */
+  /**
+   * Runs when a session begins. The sources must resume from `stored`, which is undefined if the server has no
+   * checkpoint.
+   */
   readonly onOpened: (writer: Writer, stored: ReadonlyMap<string, StoredSource> | undefined) => void;
-  /** All that was not acknowledged is dropped. The owner decides whether and when to open the lane again. */
+  /** Runs after all unacknowledged slices were dropped. The owner decides whether and when to reopen the lane. */
   readonly onFailure: (error: unknown, wasOpen: boolean) => void;
 }
 
-/** Records of one source and its position behind them. They are stored together or not at all. */
+/** The records that a source produced in one time slice, and its position after them. Both are stored atomically. */
 export interface Turn {
   readonly id: string;
   readonly records: RecordSetWriter | undefined;
   readonly valueBytes: number;
-  /** Undefined leaves the server's as it is. */
+  /** If undefined, the position on the server stays unchanged. */
   readonly position: StoredSource | undefined;
-  /** It is not sent before this has resolved. */
+  /** The slice is not sent until this promise resolves. */
   readonly after?: Promise<void> | undefined;
-  /** `urgent`: somebody waits for the acknowledgement. `alone`: its maker has cut it to be a batch, which leaves at once. */
+  /**
+   * A `batched` slice may linger. An `urgent` one has a caller waiting for its acknowledgement. With `alone`, the
+   * caller has sized the slice as a batch, which is sent immediately.
+   */
   readonly pace: 'gathered' | 'urgent' | 'alone';
   readonly onStored: (recordCount: number) => void;
 }
 
-/** From a fence to the next failure. All that is not acknowledged belongs to it, and is dropped with it. */
+/** A session lasts from a fence to the next failure. Its unacknowledged slices are dropped with it. */
 interface Session<Writer> {
   readonly writer: Writer;
   readonly batcher: Batcher;
-  /** By id. */
+  /** The checkpoint entries, by source id. */
   readonly entries: Map<string, SourceEntries>;
-  /** By id, of the sources that have turns in progress. */
+  /** The totals of the unacknowledged slices, by source id. */
   readonly pending: Map<string, { turns: number; valueBytes: number }>;
 }
 
 /**
- * The way to the server, for `append` and for the agent: one producer, for all sources that go to its stream. There is one way to
- * start and to recover, whatever has happened: fence, read the checkpoint, restore the sources.
+ * A send queue, used by `append` and the agent, with one producer for all sources that write to its stream. Starting
+ * and recovering from any failure take the same steps: fence, read the checkpoint, restore the sources.
  */
 export class Lane<Writer extends LaneWriter> {
   readonly #options: LaneOptions<Writer>;
@@ -58,7 +64,7 @@ export class Lane<Writer extends LaneWriter> {
     this.#options = options;
   }
 
-  /** Undefined while it is not open. Another object after each recovery. */
+  /** The current writer, or undefined while the lane is not open. Each recovery creates a new one. */
   get writer(): Writer | undefined {
     return this.#session?.writer;
   }
@@ -67,7 +73,7 @@ export class Lane<Writer extends LaneWriter> {
     return this.#session?.batcher.pendingBytes ?? 0;
   }
 
-  /** The size of the values of a source that are not acknowledged. Undefined when none of its turns is in progress. */
+  /** Returns the size of a source's unacknowledged values, or undefined if it has no slice in flight. */
   pendingBytesOf(id: string): number | undefined {
     return this.#session?.pending.get(id)?.valueBytes;
   }
@@ -76,16 +82,16 @@ export class Lane<Writer extends LaneWriter> {
     if (!this.#session && !this.#isOpening && !this.#closing.signal.aborted) void this.#open();
   }
 
-  /** Only while it is open: whether one batch can hold both. */
+  /** Whether the records and the position fit into one batch. The lane must be open. */
   canHold(turn: Pick<Turn, 'id' | 'records' | 'position'>): boolean {
     return this.#sessionFor(turn.id).batcher.canHold({ records: turn.records, edits: this.#change(turn).edits });
   }
 
   /**
-   * Only while it is open.
+   * Queues a slice. The lane must be open.
    *
-   * @returns the bytes to send; undefined when the turn changes nothing, and so gets no acknowledgement
-   * @throws when the turn is too large; nothing has changed then
+   * @returns the bytes to send, or undefined if the slice changes nothing and so gets no acknowledgement
+   * @throws if the slice is too large, in which case nothing has changed
    */
   commit(turn: Turn): number | undefined {
     const { id, records, valueBytes, after, pace } = turn;
@@ -120,7 +126,7 @@ export class Lane<Writer extends LaneWriter> {
     this.#session?.batcher.add({ edits: held.change(undefined).edits });
   }
 
-  /** Sends an empty batch, which shows whether the server takes batches, and keeps it from forgetting the producer. */
+  /** Sends an empty batch, which shows whether the server accepts batches, and keeps it from forgetting the producer. */
   probe(isUrgent: boolean): void {
     this.#session?.batcher.add({ edits: new Map(), isUrgent });
   }

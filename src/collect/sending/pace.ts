@@ -1,14 +1,14 @@
-/** An append costs both sides much the same with one record as with a hundred, so small ones keep a distance. */
+/** An append of one record costs both sides about as much as one of a hundred, so small batches are spaced out. */
 const everyMsMin = 100;
 const everyMsMax = 2000;
-/** The distance is so many times what a batch has waited at the server. */
+/** The interval between batches is this multiple of the time that a batch was delayed at the server. */
 const delayFactor = 10;
-/** The fastest answer counts as so much slower with each answer, because the next leader may be farther away. */
+/** The baseline latency rises by this much per response, because the next leader may be farther away. */
 const forgottenMs = 0.25;
 
 /**
- * Widens the distance between small batches while the server is busy, so that a fleet sends it fewer and larger ones. Only the time
- * beyond the fastest answer counts: a server that is far away is not busy for that.
+ * Lengthens the interval between small batches while the server is busy, so that a fleet sends fewer and larger ones.
+ * Only latency above the fastest response counts, because a distant server is not a busy one.
  */
 export class Pace {
   everyMs: number = everyMsMin;
@@ -17,7 +17,7 @@ export class Pace {
 
   answered(afterMs: number): void {
     this.#fastestMs = Math.min(this.#fastestMs + forgottenMs, afterMs);
-    // One slow answer may be an election or a new connection, so it takes two.
+    // One slow response may be due to an election or a new connection, so two in a row are required.
     const delayMs = Math.min(afterMs, this.#lastMs) - this.#fastestMs;
     this.#lastMs = afterMs;
     this.everyMs = Math.min(everyMsMax, Math.max(everyMsMin, delayFactor * delayMs));
