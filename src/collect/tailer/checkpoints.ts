@@ -6,16 +6,16 @@ import { TakenOverError } from './events.js';
 import { isAbsence } from './paths.js';
 import type { FilesPosition } from './position.js';
 
-/** The local checkpoint. With its lines the next run can send what the server lacks, even if the files are gone by then. */
+/** The local checkpoint. Its lines let the next run send unacknowledged records, even if the files are gone by then. */
 export interface TailerCheckpoint {
   /** The record number of the first of `lines`. */
   readonly firstNumber: number;
   readonly lines: SavedLines;
-  /** The position behind the lines. */
+  /** The position after the lines. */
   readonly files: FilesPosition;
 }
 
-/** Two lists in which each item follows its length: the values of lines, and their other encoded fields. */
+/** Two lists of length-prefixed items: the values of the lines, and their other encoded fields. */
 export class SavedLines {
   readonly values = new ByteBuffer(0);
   /** Lines after the last one with fields have no item here, so the list is usually empty. */
@@ -61,23 +61,23 @@ function itemsOf(list: Buffer): Buffer[] {
 }
 
 export interface Checkpoints {
-  /** Undefined when there is none, or none that can be trusted. */
+  /** Returns undefined if there is no valid checkpoint. */
   load(): Promise<TailerCheckpoint | undefined>;
   /**
-   * Durable when it resolves.
+   * Resolves when the checkpoint is durable.
    *
    * @throws TakenOverError
    */
   save(checkpoint: TailerCheckpoint): Promise<void>;
 }
 
-/** For a run that has no place for them. */
+/** A store that saves nothing, for a run without a usable state directory. */
 export const noCheckpoints: Checkpoints = { load: () => Promise.resolve(undefined), save: () => Promise.resolve() };
 
 const formatVersion = 1;
 const checksumLength = 64;
 const suffix = '.checkpoint';
-/** A younger checkpoint is in use, or its stream so new that a replica may not know it. */
+/** A younger checkpoint may be in use, or its stream may be so new that a replica does not know it. */
 const unusedMs = 24 * 3_600_000;
 const askedMax = 20;
 
@@ -88,17 +88,20 @@ export class CheckpointFile implements Checkpoints {
   /** The checksum of the file as this process has last read or written it. */
   #checksum = '';
 
-  /** @param key says whose checkpoint it is */
+  /** @param key identifies the checkpoint's owner */
   constructor(directory: string, key: object) {
     this.#path = path.join(directory, `${sha256(Buffer.from(JSON.stringify(key))).slice(0, 32)}${suffix}`);
     this.#key = key;
   }
 
-  /** Comes first. @throws when the directory cannot be written */
+  /**
+   * Must be called before the other methods.
+   * @throws if the directory cannot be written
+   */
   async prepare(): Promise<void> {
     const { dir: directory, base: name } = path.parse(this.#path);
     await mkdir(directory, { recursive: true, mode: 0o700 });
-    // Left by runs that were killed while they wrote.
+    // Runs that were killed during a write leave temporary files behind.
     for (const other of await readdir(directory))
       if (other.startsWith(`${name}.`)) await rm(path.join(directory, other), { force: true });
     await rm(await this.#writeTemporary([]), { force: true });
@@ -124,7 +127,7 @@ export class CheckpointFile implements Checkpoints {
       await rm(temporary, { force: true });
       throw new TakenOverError(`another process has written ${this.#path}`);
     }
-    // A missing temporary file proves no takeover: whoever cleans the directory removes it too.
+    // A missing temporary file does not prove a takeover, because cleaning the directory removes it too.
     const isRenamed = await rename(temporary, this.#path).then(() => true, absentAs(false));
     if (!isRenamed) return this.save({ firstNumber, files, lines });
     this.#checksum = checksum;
@@ -136,7 +139,7 @@ export class CheckpointFile implements Checkpoints {
 
   async #writeTemporary(parts: readonly Buffer[]): Promise<string> {
     const temporary = `${this.#path}.${randomUUID()}`;
-    // It holds lines of the log.
+    // The file is private because it holds log lines.
     const handle = await open(temporary, 'wx', 0o600);
     try {
       for (const part of parts) await handle.writeFile(part);
@@ -157,7 +160,7 @@ export class CheckpointFile implements Checkpoints {
   }
 }
 
-/** Removes checkpoints that have long been unused and whose key `isObsolete`; a few at a time, so that no run is held up. */
+/** Removes long-unused checkpoints whose key is obsolete. Each call checks only a few, so that no run is delayed. */
 export async function removeObsolete<Key>(
   directory: string,
   isObsolete: (key: Key) => Promise<boolean>,

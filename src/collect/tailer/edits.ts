@@ -1,4 +1,4 @@
-/** Finds the lines that were read of a file in an edited version of it, where offsets and fingerprints no longer fit. */
+/** Locates the already-read lines in an edited version of a file, where offsets and fingerprints no longer match. */
 import { ContentError } from '../../lib/content/content-error.js';
 import { edgeBytes, hashOf } from './fingerprint.js';
 import type { Fingerprint } from './fingerprint.js';
@@ -6,9 +6,9 @@ import type { LogFile } from './log-file.js';
 
 /** The last lines before a position. */
 export interface Trail {
-  /** Four bytes for each line, oldest first, in base64. */
+  /** A four-byte hash per line, oldest first, in base64. */
   readonly hashes: string;
-  /** Between the last LF byte and the position: the rest of a UTF-16 line feed, or a line that was taken without one. */
+  /** The number of bytes between the last LF and the position: the rest of a UTF-16 line feed, or an unterminated line. */
   readonly restBytes: number;
   readonly restHash?: string;
   /** The file had no other lines. */
@@ -18,21 +18,21 @@ export interface Trail {
 /**
  * - `whole`: a long run of the trail's last lines ends at `offset`. That proves nothing about the lines before them.
  * - `kept`: the file has nothing before `offset` but lines of the trail, in their order and up to its last one.
- * - `similar`: it has many of the lines, but does not show where the new ones begin.
+ * - `similar`: the file has many of the lines, but does not show where the new ones begin.
  */
 export type TrailMatch =
   | { readonly kind: 'whole' | 'kept'; readonly offset: number; readonly lines: number }
   | { readonly kind: 'similar' | 'none' };
 
 const trailLinesMax = 1024;
-/** More than a stack trace, which a log may repeat to the letter. */
+/** A run must be longer than a stack trace, which a log may repeat exactly. */
 const runLinesMax = 512;
 const trailBytesMax = 128 * 1024;
 const distinctLinesMin = 4;
 const lineFeed = 10;
 const emptyHash = 0x811c9dc5 | 0;
 
-/** Undefined when the file does not have that position any more, or no line before it. */
+/** Returns undefined if the file no longer has that position, or has no line before it. */
 export async function trailAt(file: LogFile, { offset, tail }: Fingerprint): Promise<Trail | undefined> {
   if (file.isCompressed) return undefined;
   const bytes = await file.bytesBefore(offset, trailBytesMax);
@@ -66,7 +66,7 @@ export async function findTrail(file: LogFile, trail: Trail): Promise<TrailMatch
   const unseen = new Set(run);
   const distinct = unseen.size;
   const isRunLong = (!trail.isWholeFile || run.length < wanted.length) && areDistinctive(run);
-  // The newest lines, as a ring.
+  // This ring buffer holds the hashes of the newest lines.
   const recent: number[] = [];
   let match: TrailMatch = { kind: 'none' };
   let lines = 0;
@@ -103,7 +103,7 @@ export async function hasOnlyLinesOf(file: LogFile, count: number, old: LogFile)
   return false;
 }
 
-/** Whether a writer may well log these lines again. */
+/** Whether these lines are so repetitive that a writer may plausibly log them again. */
 export function isRepetitive(text: Buffer): boolean {
   return !areDistinctive(text.toString('latin1').trimEnd().split('\n'));
 }
@@ -128,20 +128,23 @@ async function* lineEnds(file: LogFile): AsyncGenerator<{ hash: number; end: num
   }
 }
 
-/** A line keeps its hash when an edit moves it behind the byte order mark. In UTF-16LE other lines begin with the NUL of a line feed. */
+/**
+ * A line keeps its hash when an edit moves it after the byte order mark. In UTF-16LE other lines begin with the NUL of
+ * a line feed.
+ */
 function firstLineOf(head: Buffer): { hash: number; start: number } {
   const mark = /^(fffe|feff|efbbbf)/.exec(head.toString('hex', 0, 3))?.[0] ?? '';
   return { hash: mark === 'fffe' ? hashed(emptyHash, Buffer.alloc(1), 0, 1) : emptyHash, start: mark.length / 2 };
 }
 
-/** FNV-1a. A match takes several lines in a row, so 32 bits are enough. */
+/** Computes FNV-1a. A match needs several consecutive lines, so 32 bits are enough. */
 function hashed(before: number, bytes: Buffer, start: number, end: number): number {
   let hash = before;
   for (let at = start; at < end; at += 1) hash = Math.imul(hash ^ (bytes[at] ?? 0), 0x01000193);
   return hash;
 }
 
-/** A few lines, or the same ones again and again, may as well be new. */
+/** A match of only a few lines, or of repetitive ones, could be a coincidence. */
 function areDistinctive(lines: readonly (number | string)[]): boolean {
   return new Set(lines).size >= Math.max(distinctLinesMin, lines.length / 4);
 }

@@ -1,27 +1,30 @@
-/** Lines that cannot be saved. */
+/** A report of lines that cannot be recovered. */
 export interface Loss {
   readonly type: 'loss';
   readonly file: string;
-  /** `truncated` and `deleted`: and no copy was found. */
+  /** `truncated` and `deleted` are reported only if no copy of the file was found. */
   readonly cause: 'truncated' | 'deleted' | 'damaged';
-  /** Bytes that were seen and not read. Whatever was written after the last look comes on top. */
+  /** The number of bytes that were seen but not read. Bytes written after the last scan are not counted. */
   readonly bytes: number;
-  /** Up to here the content was read. */
+  /** The offset up to which the content was read. */
   readonly offset: number;
   readonly detail?: string;
 }
 
-/** A file has lines of one that was read: it was edited, or written anew. */
+/** A report that a file contains lines that were already read, because it was edited or rewritten. */
 export interface Edit {
   readonly type: 'edited';
   readonly file: string;
-  /** It is read behind these. Undefined when its new lines cannot be told, so that it is read from its start. */
+  /**
+   * The number of lines that are skipped. Undefined if the new lines cannot be identified, so that the whole file is
+   * read.
+   */
   readonly keptLines: number | undefined;
   /** The former version cannot be read any more. */
   readonly isOldGone?: true;
 }
 
-/** What the user should know. Each is told once, when it begins. */
+/** A condition to report to the user. Each is reported once, when it begins. */
 export type TailerEvent =
   | Loss
   | { readonly type: 'absent' | 'replaced' | 'truncated'; readonly file: string }

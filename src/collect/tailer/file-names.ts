@@ -11,7 +11,10 @@ const escapedName = /^[^\u0080-\uef7f\uf000-\uffff]*$/;
 const hasEscapes = (text: string): boolean => text.search(escapes) >= 0;
 const byteOf = (escape: string): number => escape.charCodeAt(0) - escapeBase;
 
-/** The text of a name or path. @param latin1 its bytes, read as Latin-1, which costs less than a buffer */
+/**
+ * Decodes a name or path.
+ * @param latin1 its bytes, read as Latin-1, which is cheaper than a buffer
+ */
 export function decodePath(latin1: string): string {
   if (!/[\x80-\xff]/.test(latin1)) return latin1;
   const bytes = Buffer.from(latin1, 'latin1');
@@ -22,7 +25,7 @@ export function decodePath(latin1: string): string {
   return String.fromCharCode(...Array.from(bytes, (byte) => (byte < 0x80 ? byte : escapeBase + byte)));
 }
 
-/** What the functions of `node:fs` take for this path. */
+/** Converts a path to the form that `node:fs` accepts. */
 export function encodePath(path: string): string | Buffer {
   if (!hasEscapes(path)) return path;
   // Latin-1 keeps the low byte of each character.
@@ -31,7 +34,7 @@ export function encodePath(path: string): string | Buffer {
   );
 }
 
-/** The path for people to read, such as `caf\xE9.log`. */
+/** Formats a path for display, such as `caf\xE9.log`. */
 export function printablePath(path: string): string {
   return path.replace(escapes, (escape) => `\\x${byteOf(escape).toString(16).toUpperCase()}`);
 }

@@ -10,22 +10,25 @@ export interface FileSystem {
   readlink(path: string): Promise<string>;
   stat(path: string): Promise<BigIntStats>;
   readdir(path: string): Promise<string[]>;
-  /** For reading. */
+  /** Opens a file for reading. */
   open(path: string): Promise<FileHandle>;
-  /** Where this process can watch a directory. Without an answer the directory is polled. */
+  /** Returns the path at which this process can watch a directory. If there is none, the directory is polled. */
   watchPath?(directory: string): Promise<string | undefined>;
 }
 
-/** As `statfs` names them on Linux: ext4, XFS, Btrfs, ZFS, F2FS, tmpfs and OverlayFS. */
+/** The Linux `statfs` types of ext4, XFS, Btrfs, ZFS, F2FS, tmpfs and OverlayFS. */
 const localTypes = new Set([0xef53, 0x58465342, 0x9123683e, 0x2fc12fc1, 0xf2f52010, 0x01021994, 0x794c7630]);
-/** Paths that last led to a disk of this machine, where a call cannot hang. They skip the thread pool, which costs ten times the call. */
+/**
+ * The paths last seen on a local disk, where a call cannot hang. Calls on them bypass the thread pool, which costs ten
+ * times as much as the call itself.
+ */
 const localPaths = new Set<string>();
 const isLocalByDevice = new Map<bigint, boolean>();
 /** Both caches are cleared after this time, because paths disappear and device numbers are reused. */
 const rememberMs = 10 * 60_000;
 let forgetAtMs = 0;
 
-/** @param path leads to `device` */
+/** @param path any path on `device` */
 export async function isLocalDevice(device: bigint, path: string): Promise<boolean> {
   if (performance.now() > forgetAtMs) {
     forgetAtMs = performance.now() + rememberMs;

@@ -1,7 +1,7 @@
 import { createHash } from 'node:crypto';
 import { crc32 } from '@node-rs/crc32';
 
-/** How much of a file's beginning, and of what lies before an offset, goes into a fingerprint. */
+/** A fingerprint hashes this many bytes at the start of the file, and as many before its offset. */
 export const edgeBytes = 4096;
 
 /** The first and the last bytes of the content before `offset`. Offsets count decompressed bytes. */
@@ -42,7 +42,7 @@ export function fits(edges: Edges | undefined, fingerprint: Fingerprint): edges 
   );
 }
 
-/** The edges after more bytes. They are copies, so the bytes may be used again. */
+/** Returns the edges after `bytes` are appended. The result holds copies, so the caller may reuse `bytes`. */
 export function extended({ offset, head, tail, sum }: Edges, bytes: Buffer): Edges {
   return {
     offset: offset + bytes.length,

@@ -4,48 +4,54 @@ import type { Fingerprint } from './fingerprint.js';
 import type { LogFile } from './log-file.js';
 import type { Entry } from './paths.js';
 
-/** What a checkpoint keeps of a generation. */
+/** The part of a generation that is saved in a checkpoint. */
 export interface GenerationRecord {
   readonly id: number;
   source: string;
-  /** Where it was seen last. */
+  /** The path at which the file was last seen. */
   path: string;
   inode: string;
   born: string;
   state: 'live' | 'rotated' | 'missing';
-  /** Behind the last line that was taken. */
+  /** The position after the last consumed line. */
   position: Fingerprint;
   lines: number;
-  /** A live file has this to find the position again after an edit. */
+  /** The last lines of a live file, by which the position is found again after an edit. */
   trail?: Trail | undefined;
-  /** As far as the content is known. It tells generations apart before they are read, and measures a loss. */
+  /** The end of the known content, which distinguishes generations before they are read and gives the size of a loss. */
   seen: Fingerprint;
-  /** The time of the last write to what was seen, in nanoseconds, and whether it was seen a second or more after that. */
+  /**
+   * The modification time of the seen content, in nanoseconds. `isQuiet` is set if that was over two seconds old when
+   * seen.
+   */
   modified?: string;
   isQuiet?: boolean;
-  /** NULs followed what was seen. */
+  /** Whether NULs followed the seen content. */
   isPadded?: boolean;
   /** The lines up to this offset may be stored already, as lines of another generation. */
   repeatsUntil?: number | undefined;
-  /** While its file has this stamp there is nothing to read, and it need not be opened. */
+  /** While the file has this stamp, it has nothing to read and need not be opened. */
   finishedStamp?: string | undefined;
-  /** Why its content cannot be read, as a predicate. */
+  /** The reason why the content cannot be read, phrased to follow the file's name. */
   refusal?: string | undefined;
-  /** The last line was taken without its line feed, which is no empty line if it still comes. */
+  /** The last line was consumed without its line feed. If that arrives later, it must not produce an empty line. */
   lacksLineFeed?: boolean | undefined;
-  /** It was rotated before its source was first seen, and was passed over. */
+  /** The file was rotated before its source was first seen, and was skipped. */
   isHistory?: boolean | undefined;
-  /** It may have begun by a truncation: a writer without O_APPEND then leaves NULs up to its old offset. */
+  /** The generation may have begun with a truncation. A writer without O_APPEND then leaves NULs up to its old offset. */
   mayHaveHole?: boolean | undefined;
-  /** A copy of the beginning of that generation; its lines are read there. */
+  /** The id of the generation whose beginning this one copies. The lines are read from that original. */
   copyOf?: number | undefined;
-  /** It was a copy, and these bytes were stored from its original. Losing them is no loss, even before a checkpoint knows it. */
+  /**
+   * The number of bytes of a former copy that were stored from its original. These never count as lost, even before a
+   * checkpoint records that.
+   */
   storedBytes?: number;
   /** Another tracker had the file first, under another name, and reads it. */
   owner?: { readonly source: string; readonly id: number } | undefined;
 }
 
-/** Where reading begins in a file that is new to the tracker. */
+/** The starting point in a file that is new to the tracker. */
 export type NewRecord = Pick<GenerationRecord, 'position'> &
   Partial<
     Pick<
@@ -54,30 +60,33 @@ export type NewRecord = Pick<GenerationRecord, 'position'> &
     >
   >;
 
-/** One content of a log, from its first byte until rotation ends it, through renames, copies and compression. */
+/**
+ * The content of one log file, from its first byte until it is rotated. A generation keeps its identity when its file
+ * is renamed, copied or compressed.
+ */
 export interface Generation {
   readonly record: GenerationRecord;
-  /** Undefined when it is missing, or open under no name that belongs to its source. */
+  /** Undefined if the file is missing, or is open but has no name that belongs to its source. */
   entry: Entry | undefined;
-  /** Undefined when it is missing, or finished and closed. */
+  /** Undefined if the file is missing, or finished and closed. */
   file: LogFile | undefined;
-  /** When it was last seen to grow or to be rotated. */
+  /** The time when the file was last seen to grow or be rotated. */
   activeAtMs: number;
-  /** When the user was last told that it may have been written anew. */
+  /** The time when the user was last warned that the file may have been rewritten. */
   doubtedAtMs?: number;
 }
 
 /** The attribute of a record whose line may be stored twice. */
 export const repeatMark = { key: 'possible_repeat', value: 'true' } as const;
 
-/** @param lineEnd the offset behind the line */
+/** @param lineEnd the offset after the line */
 export function mayBeRepeat({ repeatsUntil = 0 }: GenerationRecord, lineEnd: number): boolean {
   return lineEnd <= repeatsUntil;
 }
 
 export const fromStart: NewRecord = { position: fingerprintOf(noEdges) };
 
-/** Whether its lines are read here, and not in its original or by another tracker. */
+/** Whether this generation's lines are read from it, rather than from its original or by another tracker. */
 export function isOwn({ copyOf, owner }: GenerationRecord): boolean {
   return copyOf === undefined && owner === undefined;
 }

@@ -1,4 +1,4 @@
-/** Which file holds which generation. Content decides; inode and name only choose between files whose content fits. */
+/** Matches generations to files by content. Inodes and names only break ties between files whose content matches. */
 import { edgeBytes } from './fingerprint.js';
 import type { Fingerprint } from './fingerprint.js';
 import type { Generation, GenerationRecord } from './generation.js';
@@ -23,11 +23,11 @@ export interface Place {
 }
 
 export interface Placement extends Place {
-  /** False when the file has what was read of the generation, but not all that was seen of it. */
+  /** False if the file contains the bytes that were read, but not all the bytes that were seen. */
   readonly isWhole: boolean;
-  /** The file was written anew with the bytes that were read, and has too many of them to be read again. */
+  /** The file was rewritten with the bytes that were already read, and these are too many to send again. */
   readonly isRewritten: boolean;
-  /** It may have been, but its new time may as well have another cause. */
+  /** The file may have been rewritten, but its new modification time could have another cause. */
   readonly isDoubted: boolean;
 }
 
@@ -38,10 +38,10 @@ interface Claim {
 }
 
 /**
- * Gives each generation the file that holds it, if there is one, and no file to two of them.
+ * Assigns each generation the file that holds it, if any. No file is assigned twice.
  *
- * @param places oldest first
- * @param isImport the same bytes are the same lines, even if they were written anew
+ * @param places ordered oldest first
+ * @param isImport treats identical bytes as the same lines, even if they were rewritten
  */
 export async function placeGenerations(
   generations: readonly Generation[],
@@ -71,7 +71,7 @@ export async function placeGenerations(
     generations.some(
       ({ record }) => record.inode === file.facts.inode && record.state !== 'missing' && record.copyOf === undefined,
     );
-  // The inode of a file that we keep open cannot have been used again.
+  // The inode of a file that we keep open cannot have been reused.
   for (const claim of claims) {
     const { file, record } = claim.generation;
     const isWhole = claim.fingerprint.offset >= record.seen.offset;
@@ -95,8 +95,9 @@ export async function placeGenerations(
       await tryPlace(claim, place);
   }
 
-  // The longest first, as a short one also fits every file that begins like it. An original comes before its copy.
-  // One that was deleted under its live name is the least likely to have an archive, even in its former inode.
+  // The longest claims go first, because a short one matches every file with the same beginning. An original goes
+  // before its copy. A generation that was deleted under its live name is the least likely to have an archive, even in
+  // its former inode.
   const rankOf = ({ generation: { record }, fingerprint }: Claim): number => {
     const wasDeleted = record.state !== 'live' && record.path === record.source;
     return 3 * fingerprint.offset + (record.copyOf !== undefined ? 0 : wasDeleted ? 1 : 2);
@@ -131,8 +132,8 @@ function hasTimeOf(archive: FileFacts, original: FileFacts): boolean {
 }
 
 /**
- * Whether an unknown file is a copy of the beginning of another: `copytruncate` before it truncates, or the archive of a file
- * that is still open. Answers the fingerprint of the copy's end.
+ * Returns the fingerprint of an unknown file's end if the file is a copy of the beginning of another. Such a file is
+ * made by `copytruncate` before it truncates, or is the archive of a file that is still open.
  */
 export async function copiedPart(copy: LogFile, { file: original, entry }: Place): Promise<Fingerprint | undefined> {
   const isPossible = entry?.isLive ? !wasWrittenBefore(copy.facts, original.facts) : copy.isCompressed || !entry;
@@ -167,7 +168,7 @@ async function longerVersionOf(old: LogFile, source: string, places: ReadonlySet
   return undefined;
 }
 
-/** Whether a file was there already when another was deleted, as when it is renamed over it. Deleting sets the time of change. */
+/** Whether a file was there already when another was deleted, as when it is renamed over it. Deleting sets ctime. */
 export function hasReplaced(file: FileFacts, old: FileFacts): boolean {
   return old.isDeleted && file.bornNs <= old.changedNs;
 }
@@ -175,13 +176,13 @@ export function hasReplaced(file: FileFacts, old: FileFacts): boolean {
 function claimsOf(generation: Generation): Claim[] {
   const { seen, position } = generation.record;
   if (seen.offset <= position.offset) return [{ generation, fingerprint: position }];
-  // Every file has the position 0.
+  // Offset 0 would match every file.
   return [seen, position].filter(({ offset }) => offset > 0).map((fingerprint) => ({ generation, fingerprint }));
 }
 
 async function holds({ file, entry }: Place, record: GenerationRecord, fingerprint: Fingerprint): Promise<boolean> {
   if (!(await file.has(fingerprint))) return false;
-  // A copy that has grown is judged anew.
+  // A copy that has grown must be classified again.
   if (record.copyOf !== undefined) return entry?.isLive === false && (await file.end()).offset === fingerprint.offset;
   return fingerprint === record.position || file.has(record.position);
 }
@@ -192,7 +193,7 @@ function mayMove(
   { file, entry }: Place,
   sources: ReadonlySet<string>,
 ): boolean {
-  // A rename does not compress: that is a copy of its archive, in an inode that was used again.
+  // A rename does not compress, so this file is a copy of the generation's archive in a reused inode.
   if (entry === undefined && file.isCompressed && record.state === 'live') return false;
   const isSameInode = file.facts.inode === record.inode;
   if (isSameInode && String(file.facts.bornNs) === record.born) return true;
@@ -203,7 +204,10 @@ function mayMove(
   return record.state === 'live' || (record.state === 'rotated' && (!entry.isLive || entry.source !== record.source));
 }
 
-/** Then it is an earlier generation with the same lines. A time of birth counts only where it is evidently a real one. */
+/**
+ * A file that was last written before another was created is an earlier generation with the same lines, not a copy. A
+ * birth time is used only if it is evidently real.
+ */
 function wasWrittenBefore(file: FileFacts, other: FileFacts): boolean {
   return hasBirthTimes && other.bornNs <= other.modifiedNs && latestWriteNs(file) < other.bornNs;
 }

@@ -2,7 +2,7 @@ import { assert } from '../../lib/base/assert.js';
 import type { Generation } from './generation.js';
 import type { LogFile } from './log-file.js';
 
-/** Checks what must hold after every scan. A breach would skip or repeat lines, so it must not reach a checkpoint. */
+/** Checks the invariants after every scan. A violation would skip or repeat lines, so it must not reach a checkpoint. */
 export function assertGenerations(generations: readonly Generation[], openFiles: ReadonlyMap<string, LogFile>): void {
   const records = new Map(generations.map(({ record }) => [record.id, record]));
   assert(records.size === generations.length, () => `${generations.length} generations have ${records.size} ids`);

@@ -7,7 +7,7 @@ export interface Line {
   readonly end: number;
 }
 
-/** A record needs at most so much more for its time or its mark. */
+/** The space that is reserved in a record for its timestamp or its error mark. */
 export const markRoomBytes = 256;
 
 export const markOf = (problem: string): string => Buffer.from(problem).toString('utf8', 0, markRoomBytes - 32);
@@ -27,7 +27,7 @@ export class LineTimes {
     this.#options = options;
   }
 
-  /** The next lines are from this log. It is called again for each chunk, which keeps the clock current. */
+  /** Selects the log that the next lines come from. Call this for every chunk, to keep the finder's clock current. */
   select(log: string, writtenMs: number | undefined): EventTimeFinder {
     const nowMs = Date.now();
     const finder = this.#finders.get(log) ?? new EventTimeFinder({ ...this.#options, nowMs });

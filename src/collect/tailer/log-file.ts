@@ -17,9 +17,12 @@ const directBytesMax = 128 * 1024;
 
 export interface LogFileOptions {
   readonly mayDecompress: boolean;
-  /** It is on a disk of this machine, so a call cannot hang. Small ones then skip the thread pool, which costs ten times the call. */
+  /**
+   * Whether the file is on a local disk, where a call cannot hang. Small calls then bypass the thread pool, which costs
+   * ten times as much as the call itself.
+   */
   readonly isLocal?: boolean;
-  /** NULs at the end of the file are no content. In UTF-16 one may be, so the encoding matters. */
+  /** If set, trailing NULs are not content. The encoding is needed because a UTF-16 character may end in a NUL. */
   readonly padding?: { readonly encoding: string | undefined };
 }
 
@@ -32,26 +35,29 @@ interface Growth {
 
 /** An open file, seen as its content: offsets count decompressed bytes. It stays readable when it is renamed or deleted. */
 export class LogFile {
-  /** As of the last `refresh`. Nothing beyond that size is read. */
+  /** The file's metadata at the last `refresh`. Nothing beyond that size is read. */
   facts!: FileFacts;
   isCompressed = false;
-  /** It is compressed in a format that cannot be read. */
+  /** Whether the file is compressed in an unsupported format. */
   isOpaque = false;
-  /** The end of the content at the last `refresh`. Of an archive only its beginning, which is cheap to get. */
+  /**
+   * The end of the content at the last `refresh`. For an archive this covers only the beginning, which is cheap to
+   * read.
+   */
   seen: Fingerprint = fingerprintOf(noEdges);
   readonly #handle: FileHandle;
   readonly #options: LogFileOptions;
-  /** With its padding. */
+  /** The size of the file, including its padding. */
   #fileBytes = 0;
   #growth: Growth | undefined;
-  /** By the offset that was asked for, because each costs a pass over the archive. */
+  /** A cache by requested offset, because each lookup costs a pass over the archive. */
   readonly #archiveEdges = new Map<number, Edges>();
   #rememberedOffset = -1;
   #changeSeenAtMs = 0;
   /** The newest time of modification, and whether `touch` has set it. */
   #time = { modifiedNs: -1n, isTouched: false };
 
-  /** Takes the handle over, also when it fails. */
+  /** Takes ownership of the handle, and closes it on failure. */
   static async of(handle: FileHandle, options: LogFileOptions): Promise<LogFile> {
     const file = new LogFile(handle, options);
     try {
@@ -84,14 +90,14 @@ export class LogFile {
       this.facts = { ...this.facts, bytes: Math.min(this.#fileBytes, this.#atCharacter(end, head)) };
     }
     const edges = await (this.isCompressed ? this.#edgesOfArchive(edgeBytes) : this.edgesAt(this.facts.bytes));
-    // It was truncated just now, or claims a size that it does not have, as files of /sys do.
+    // The file was just truncated, or reports a size that it does not have, as files in /sys do.
     if (!edges) this.facts = { ...this.facts, bytes: 0 };
     this.seen = fingerprintOf(edges ?? noEdges);
   }
 
   /**
-   * A cheap `refresh` for a file to which a little was appended. False, and nothing is changed, when anything else has happened.
-   * The new bytes are read from memory until `dropGrowth`, or until other bytes are needed.
+   * Refreshes cheaply after a small append. Returns false and changes nothing if anything else happened to the file.
+   * The new bytes are cached until `dropGrowth`, or until other bytes are needed.
    */
   async grow(): Promise<boolean> {
     const { seen } = this;
@@ -121,7 +127,7 @@ export class LogFile {
     return this.#options.padding !== undefined && this.#fileBytes > 0 && this.facts.bytes < this.#fileBytes;
   }
 
-  /** Whether `touch` has set its time of modification. */
+  /** Whether the modification time was set by `touch`. */
   get isTouched(): boolean {
     return this.#time.isTouched;
   }
@@ -132,22 +138,23 @@ export class LogFile {
   }
 
   /**
-   * Comes after reads. One that closely follows a write leaves the same times as `touch`, and must not be taken for it.
+   * Must be called after reads. A read that closely follows a write leaves the same times as `touch`, and must not be
+   * mistaken for it.
    *
-   * @returns false when the file was written since `refresh` and has not grown, so that the reads may be of two contents
+   * @returns false if the file was written since `refresh` without growing, so that the reads may mix two contents
    */
   async confirmReads(): Promise<boolean> {
     const { stamp, bytes } = await this.#stat(false);
     return stamp === this.facts.stamp || bytes > this.#fileBytes || this.isPadded || bytes % diskBlockBytes === 0;
   }
 
-  /** Whether it was written since the last `refresh`. Writes into padding may leave no other sign than the bytes. */
+  /** Whether the file was written since the last `refresh`. Writes into padding may leave no other sign than the bytes. */
   async hasChanged(): Promise<boolean> {
     if ((await this.#stat()).stamp !== this.facts.stamp) return true;
     return this.isPadded && lengthWithoutNuls(await this.#read(this.facts.bytes, 2)) > 0;
   }
 
-  /** For how long it has been neither written nor renamed. Our own clock counts too, as a file server's may be ahead. */
+  /** The time since the last write or rename. The local clock is also used, because a file server's may be ahead. */
   get quietMs(): number {
     return Math.max(Date.now() - Number(this.facts.changedNs / 1_000_000n), performance.now() - this.#changeSeenAtMs);
   }
@@ -161,12 +168,15 @@ export class LogFile {
     return fits(await this.edgesAt(fingerprint.offset), fingerprint);
   }
 
-  /** Whether it still has what was seen. Reads count only if this holds after them, since it may be truncated at any time. */
+  /**
+   * Whether the file still has the seen content. Check this after reading, because the file may be truncated at any
+   * time.
+   */
   async hasSeen(): Promise<boolean> {
     return this.isCompressed || this.has(this.seen);
   }
 
-  /** The same as `has`, without hashing. */
+  /** Works like `has`, without hashing. */
   async hasEdges({ offset, head, tail }: Edges): Promise<boolean> {
     const edges = await this.edgesAt(offset);
     return edges !== undefined && edges.head.equals(head) && edges.tail.equals(tail);
@@ -176,7 +186,7 @@ export class LogFile {
     return this.isCompressed ? (await this.#edgesOfArchive(edgeBytes)).head : this.#read(0, edgeBytes);
   }
 
-  /** Undefined when the content is shorter. */
+  /** Returns undefined if the content is shorter than `offset`. */
   async edgesAt(offset: number): Promise<Edges | undefined> {
     if (this.isCompressed) {
       const edges = await this.#edgesOfArchive(offset);
@@ -188,7 +198,7 @@ export class LogFile {
     return head.length === length && tail.length === length ? { offset, head, tail } : undefined;
   }
 
-  /** The CRC-32 of the content before `offset`, which takes reading it all. Undefined when the content is shorter. */
+  /** Reads all content before `offset` and returns its CRC-32, or undefined if the content is shorter. */
   async sumAt(offset: number): Promise<number | undefined> {
     if (this.isCompressed) return (await this.edgesAt(offset))?.sum;
     const memory = Buffer.allocUnsafe(Math.min(offset, chunkBytes));
@@ -208,7 +218,7 @@ export class LogFile {
     return this.#read(offset - length, length);
   }
 
-  /** Spares an archive another pass to where its reader stands. */
+  /** Caches the edges at the reader's position, which saves another pass over an archive. */
   remember(edges: Edges): void {
     if (!this.isCompressed || this.#archiveEdges.has(edges.offset)) return;
     this.#archiveEdges.delete(this.#rememberedOffset);
@@ -221,7 +231,7 @@ export class LogFile {
     return this.isCompressed ? fingerprintOf(await this.#edgesOfArchive(Infinity)) : this.seen;
   }
 
-  /** Whether nothing lies behind what was read, not even bytes that were written since `refresh`. */
+  /** Whether the content ends at `offset`, counting bytes that were written since `refresh`. */
   async endsAt(offset: number): Promise<boolean> {
     if (this.isPadded) return this.facts.bytes === offset && !(await this.hasChanged());
     return this.isCompressed || (await this.#handle.stat()).size === offset;
@@ -246,8 +256,8 @@ export class LogFile {
   }
 
   /**
-   * Closes a deleted file, and calls back once if somebody still writes to it. Linux reports that also of processes which it hides.
-   * The watch keeps no space in use, and ends when the last process closes the file.
+   * Closes a deleted file, and calls back once if a process still writes to it. Linux reports such writes even from
+   * processes that this one cannot see. The watch pins no disk space, and ends when the last process closes the file.
    */
   async abandon(onWrite: () => void): Promise<void> {
     let isOver = false;
@@ -270,7 +280,7 @@ export class LogFile {
   async #stat(mayBeTouched = true): Promise<FileFacts> {
     const handle = this.#handle;
     const stats = this.#options.isLocal ? fstatSync(handle.fd, { bigint: true }) : await handle.stat({ bigint: true });
-    // Unlike a write, `touch` sets the time of access too. Only the first look shows that, because reading sets it again.
+    // Unlike a write, `touch` also sets the access time. Only the first stat shows that, because reading sets it again.
     if (stats.mtimeNs !== this.#time.modifiedNs)
       this.#time = { modifiedNs: stats.mtimeNs, isTouched: mayBeTouched && stats.atimeNs === stats.mtimeNs };
     return factsOf(stats);
@@ -282,12 +292,12 @@ export class LogFile {
     this.#fileBytes = facts.bytes;
   }
 
-  /** The end of the character whose last byte that is not NUL lies before `end`. */
+  /** Extends `end` over the NUL that completes a UTF-16LE character. */
   #atCharacter(end: number, head: Buffer): number {
     return end % 2 === 1 && isUtf16le(head, this.#options.padding?.encoding) ? end + 1 : end;
   }
 
-  /** @param reusesMemory spares a page fault for every 4 KiB, and the collections that free the chunks */
+  /** @param reusesMemory avoids a page fault per 4 KiB, and the garbage collections that would free the chunks */
   async *#rawChunks(from: number, reusesMemory: boolean): AsyncGenerator<Buffer, void> {
     let memory: Buffer | undefined;
     for (let offset = from; offset < this.facts.bytes;) {
@@ -300,7 +310,7 @@ export class LogFile {
     }
   }
 
-  /** At `offset`, or where the readable content ends before it. */
+  /** Returns the edges at `offset`, or at the end of the readable content if that comes first. */
   async #edgesOfArchive(offset: number): Promise<Edges> {
     let edges = this.#archiveEdges.get(offset);
     if (edges) return edges;
@@ -323,7 +333,8 @@ export class LogFile {
     if (growth && offset >= growth.offset && offset + length <= growth.offset + growth.bytes.length)
       return growth.bytes.subarray(offset - growth.offset, offset - growth.offset + length);
     if (growth && offset + length <= growth.head.length) return growth.head.subarray(offset, offset + length);
-    // The file may have been truncated and written again since `grow`, so memory cannot vouch for these bytes.
+    // The file may have been truncated and rewritten since `grow`, so the cache cannot validate bytes read from the
+    // disk.
     this.#growth = undefined;
     return this.#readDisk(offset, length, memory);
   }

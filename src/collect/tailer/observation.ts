@@ -41,7 +41,8 @@ export async function observeFiles(
       unreadable.push(entry);
     }
   await files.openRenamed(listing, generations, new Set(sourceOfPath.values()));
-  // Live files first, and the names last: whenever a live file has changed after it was copied, the whole copy is seen.
+  // Live files are refreshed first and the names are listed last. So if a live file changed after it was copied, the
+  // whole copy is seen.
   const byInode = new Map(entries.map((entry) => [entry.inode, entry]));
   const isLive = (file: LogFile): number => Number(byInode.get(file.facts.inode)?.isLive ?? false);
   for (const file of [...files.byInode.values()].sort((a, b) => isLive(b) - isLive(a))) await file.refresh();
@@ -66,7 +67,10 @@ export async function observeFiles(
   return { listing, unchanged, byInode, places, obstacles, unreadable };
 }
 
-/** A held file that has lost its name is the oldest, unless it was compressed: then its archive tells its place. */
+/**
+ * A held file that has lost its name counts as the oldest. If it was compressed, it sorts just before its archive
+ * instead.
+ */
 async function archivesOfHeld(files: OpenFiles, entries: readonly Entry[]): Promise<Map<LogFile, Entry>> {
   const archives = new Map<LogFile, Entry>();
   for (const file of files.held.keys()) {

@@ -7,7 +7,7 @@ import { findByInode, listFiles } from './paths.js';
 import type { Entry, Listing } from './paths.js';
 import { DeletedFile } from './writers.js';
 
-/** How a tracker gets at files. */
+/** The file system operations that a tracker needs. */
 export interface FileAccess {
   list(sources: ReadonlyMap<string, string>): Promise<Listing>;
   open(path: string, mayDecompress: boolean): Promise<LogFile>;
@@ -34,7 +34,7 @@ export class OpenFiles {
   readonly held = new Map<LogFile, Entry>();
   readonly #options: OpenFilesOptions;
   readonly #byInode = new Map<string, LogFile>();
-  /** The open files that were deleted, as far as a generation has had them. */
+  /** The open files that were deleted while they held a generation. */
   #deleted: Map<LogFile, DeletedFile> | undefined;
 
   constructor(options: OpenFilesOptions) {
@@ -46,7 +46,7 @@ export class OpenFiles {
     return this.#byInode;
   }
 
-  /** False when another file is at that path by now. */
+  /** Returns false if another file is now at that path. */
   async open(at: string, inode: string, isGiven: boolean): Promise<boolean> {
     if (this.#byInode.has(inode)) return true;
     const file = await this.access.open(at, this.#options.decompress || !isGiven);
@@ -55,7 +55,7 @@ export class OpenFiles {
     return this.#byInode.has(inode);
   }
 
-  /** Finds files that got an unusual name, or lost their symbolic link, while nobody had them open. */
+  /** Finds files that got an unusual name, or lost their symbolic link, while they were closed. */
   async openRenamed(
     { entries }: Listing,
     generations: readonly Generation[],
@@ -66,7 +66,7 @@ export class OpenFiles {
       if (file || isFinished || record.state === 'missing' || !sources.has(record.source)) continue;
       if (this.#byInode.has(record.inode) || entries.some(({ inode }) => inode === record.inode)) continue;
       const found = await this.access.findByInode(path.dirname(record.path), record.inode);
-      // If it cannot be opened it is reported as lost.
+      // A file that cannot be opened is later reported as lost.
       if (found !== undefined) await this.open(found, record.inode, false).catch(() => false);
     }
   }

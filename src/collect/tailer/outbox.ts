@@ -1,10 +1,12 @@
 /**
- * The lines that `append` has read and the server has not confirmed. It hands them to a lane, and again after each failure: unlike
- * the agent, which reads its files again, `append` delivers a line that it has read even if the file is gone.
+ * Buffers the lines that `append` has read until the server confirms them, and resends them after each failure. Unlike
+ * the agent, which rereads its files, `append` delivers a line that it has read even if the file is gone.
  *
- * The local checkpoint is a copy of the position, for a producer that the server forgets. It also holds these lines: from the moment
- * that the files are read to their ends or the server hesitates, for a run that is killed; and before a batch is sent whose position
- * the server cannot take, as at feature level 1. The next run then counts how many of them the server has.
+ * The local checkpoint is a copy of the position, in case the server forgets the producer. It also holds the
+ * unconfirmed lines in two cases, and the next run then counts how many of them the server has:
+ *
+ * - The files are read to their ends or the server stalls, and the run might be killed.
+ * - A batch is about to be sent whose position the server cannot store, as at feature level 1.
  */
 import { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { RecordReader } from '../../lib/records/reader.js';
@@ -23,10 +25,10 @@ interface PendingBatch {
   readonly records: RecordSetWriter | undefined;
   readonly lineCount: number;
   readonly valueBytes: number;
-  /** The position behind it is unknown for all but the last batch of an earlier run's lines. */
+  /** The position after the batch. When an earlier run's lines are resent, only the last batch has one. */
   readonly files: FilesPosition | undefined;
   readonly entries: PositionEntries | undefined;
-  /** The local checkpoint must have it before it is sent, and until it is confirmed. */
+  /** The batch must be in the local checkpoint from before it is sent until it is confirmed. */
   needsSaving?: boolean;
   isSaved?: boolean;
 }
@@ -38,11 +40,11 @@ const hesitationMs = 100;
 export class Outbox {
   /** The number of the first line that is not confirmed. */
   nextNumber = 0;
-  /** Lines that an earlier run has read and `resume` has sent. */
+  /** The number of lines that an earlier run read and `resume` sent. */
   resumedLines = 0;
   /** The open batch takes no more lines. */
   isFull = false;
-  /** How many batches were committed so far. */
+  /** The number of batches committed so far. */
   batchCount = 0;
   /** The caller writes the time or the attributes of the next line here. */
   readonly fields = new ByteBuffer(256);
@@ -54,9 +56,9 @@ export class Outbox {
   readonly #labelBytes: number;
   readonly #pending: PendingBatch[] = [];
   readonly #lane: Lane<SinkWriter>;
-  /** Why the last writer has ended. */
+  /** The error that ended the last writer. */
   #interruption: { readonly error: unknown } | undefined;
-  /** Where the server stood when the run began. */
+  /** The position that the server had when the run began. */
   #filesOnServer: FilesPosition | undefined;
   #sentCount = 0;
   #batchLinesMax = 0;
@@ -73,8 +75,8 @@ export class Outbox {
   #onChange = (): void => {};
 
   /**
-   * @param checkpoints undefined for a run that nobody will resume
-   * @param signal gives up on the batches that are in flight
+   * @param checkpoints undefined for a run that will not be resumed
+   * @param signal abandons the batches that are in flight
    */
   constructor(sink: Sink, checkpoints: Checkpoints | undefined, signal: AbortSignal) {
     this.#sink = sink;
@@ -102,14 +104,13 @@ export class Outbox {
     signal.addEventListener('abort', () => this.#fail(signal.reason), { once: true });
   }
 
-  /** Lines that were added and are not confirmed. */
   get pendingLines(): number {
     return linesOf(this.#pending) + (this.#records?.recordCount ?? 0);
   }
 
   /**
-   * Opens the sink, sends the lines that an earlier run has left, and answers the position behind them. That is undefined when there
-   * is none, or when the producer has appended without it since.
+   * Opens the sink, sends the lines left by an earlier run, and returns the position after them. The position is
+   * undefined if none was saved, or if the producer has since appended without one.
    */
   async resume(): Promise<{ files: FilesPosition | undefined; hasLocalCopy: boolean }> {
     this.#lane.open();
@@ -144,17 +145,17 @@ export class Outbox {
     this.isFull = records.recordCount >= this.#batchLinesMax || records.payloadBytes >= this.#sink.batchBytes;
   }
 
-  /** Closes the open batch. One without lines only moves the position. */
+  /** Closes the open batch. A batch without lines only moves the position. */
   commit(files: FilesPosition | undefined): void {
     this.#enqueue(files);
     this.#send();
   }
 
   /**
-   * Resolves when the first `batchCount` batches are stored. One caller may wait at a time. The batches that need the local
-   * checkpoint share one write of it, which begins here.
+   * Resolves when the first `batchCount` batches are stored. One caller may wait at a time. The batches that need the
+   * local checkpoint share one write of it, which begins here.
    *
-   * @throws why nothing more can be stored, or the reason of the signal
+   * @throws the error that stopped the outbox, or the reason of the signal
    */
   confirmed(batchCount: number): Promise<void> {
     let savedFor: PendingBatch | undefined;
@@ -180,7 +181,7 @@ export class Outbox {
     this.#saving.catch((error: unknown) => this.#fail(error));
   }
 
-  /** Sends nothing more, and leaves what is not confirmed to the next run. */
+  /** Stops sending, and saves the unconfirmed lines for the next run. */
   close(): Promise<void> {
     this.#fail(new Error('the outbox is closed'));
     return this.#save(true);
@@ -194,7 +195,10 @@ export class Outbox {
     }
   }
 
-  /** Undefined when the local checkpoint does not fit the server's records, or adds nothing to the server's position. */
+  /**
+   * Returns undefined if the local checkpoint does not match the server's records, or adds nothing to the server's
+   * position.
+   */
   async #unsentOf(
     { firstNumber, lines }: TailerCheckpoint,
     hasPosition: boolean,
@@ -203,7 +207,8 @@ export class Outbox {
     const storedCount = this.nextNumber === 0 ? 0 : this.nextNumber - firstNumber;
     if (storedCount < 0 || storedCount > all.length || (hasPosition && storedCount === all.length)) return undefined;
     if (storedCount === 0) return all;
-    // The numbers fit, but another process may have used them for other lines. A token need not have the right to find out.
+    // The numbers match, but another process may have used them for other lines. The token may lack the read permission
+    // that this check needs.
     const stored = await this.#sink.lastValues().catch((error: unknown) => {
       if (!hasPosition) throw error;
     });
@@ -270,7 +275,7 @@ export class Outbox {
     this.#saveLater();
   }
 
-  /** After a failure, the new writer says which of the pending batches are stored. It gets the others. */
+  /** After a failure, the new writer's record number shows which pending batches are stored. The others are resent. */
   async #openWriter(signal: AbortSignal): Promise<SinkWriter> {
     const interruption = this.#interruption;
     const writer = await (interruption ? this.#sink.reopen(interruption.error, signal) : this.#sink.open(signal));
@@ -300,7 +305,7 @@ export class Outbox {
   #awaitHesitation(): NodeJS.Timeout {
     return setTimeout(() => {
       this.#hesitationTimer = undefined;
-      // Each write has all pending lines again, so a slow server must not cause one for every batch.
+      // Each write repeats all pending lines, so a slow server must not cause a write per batch.
       const savedCount = this.#pending.filter(({ isSaved }) => isSaved).length;
       if (this.#failure === undefined && 2 * savedCount <= this.#pending.length) this.saveLines();
     }, hesitationMs);
@@ -319,7 +324,7 @@ export class Outbox {
     this.#save(withLines).catch((error: unknown) => this.#fail(error));
   }
 
-  /** @param withLines saves the pending lines also if none of them needs it */
+  /** @param withLines saves the pending lines even if none of them needs it */
   #save(withLines: boolean): Promise<void> {
     return (this.#saving = this.#saving.then(() => this.#writeCheckpoint(withLines)));
   }

@@ -12,9 +12,10 @@ export function lengthWithoutNuls(bytes: Buffer): number {
 }
 
 /**
- * The offset behind the last byte that is not NUL.
+ * Returns the offset after the last byte that is not NUL.
  *
- * @param formerEnd the last answer for this file, if it was padded then. The search goes on from there, since padding can be long.
+ * @param formerEnd the previous result, if the file was padded then. The search resumes there, because padding can be
+ *   long.
  */
 export async function contentEnd(read: Read, fileBytes: number, formerEnd: number | undefined): Promise<number> {
   if (fileBytes === 0 || (await read(fileBytes - 1, 1))[0] !== 0) return fileBytes;

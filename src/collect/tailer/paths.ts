@@ -1,38 +1,38 @@
-/** Which files belong to the paths that were given: the files themselves, and what rotation has made of them. */
+/** Lists the files that belong to the given paths: the live files and their rotated files. */
 import type { BigIntStats } from 'node:fs';
 import path from 'node:path';
 import { hostFiles } from './file-system.js';
 import type { FileSystem } from './file-system.js';
 
-/** What the file system says about a file. */
+/** A file's metadata from `stat`. */
 export interface FileFacts {
-  /** Device and inode. A deleted file's inode is soon used again. */
+  /** The device and inode numbers. A deleted file's inode is soon reused. */
   readonly inode: string;
   /** Some file systems give 0 or the time of the last change instead, so this is only a hint. */
   readonly bornNs: bigint;
   readonly modifiedNs: bigint;
   readonly changedNs: bigint;
   readonly bytes: number;
-  /** It has no name any more. */
+  /** Whether the file has no links left. */
   readonly isDeleted: boolean;
-  /** Survives a rename and a reboot, but no write. */
+  /** A version tag that survives a rename and a reboot, and changes with a write. */
   readonly stamp: string;
 }
 
 export interface Entry extends FileFacts {
-  /** Without symbolic links. */
+  /** The path with all symbolic links resolved. */
   readonly path: string;
   /** The given path whose file this is or was. */
   readonly source: string;
-  /** The file at `source` itself. */
+  /** Whether this is the file currently at `source`. */
   readonly isLive: boolean;
-  /** Its place among the given paths; undefined for a rotated file that was only found. */
+  /** The index among the given paths, or undefined for a rotated file that was discovered. */
   readonly givenIndex: number | undefined;
-  /** Its name belongs to another tracker. It may hold a known generation, but begins none. */
+  /** The name belongs to another tracker. The file may hold a known generation, but never starts a new one. */
   readonly isLent?: boolean;
 }
 
-/** A file or directory that is there and cannot be read. */
+/** A file or directory that exists but cannot be read. */
 export interface Obstacle {
   readonly source: string;
   readonly path: string;
@@ -42,17 +42,20 @@ export interface Obstacle {
 }
 
 export interface Listing {
-  /** Each file once: the given ones in order, then the rotated ones, oldest first. */
+  /** Each file appears once: first the given ones in order, then the rotated ones, oldest first. */
   readonly entries: readonly Entry[];
   readonly obstacles: readonly Obstacle[];
-  /** The rotated names that the directories had, also those that gave no entry. A rotation during the listing may hide a file. */
+  /**
+   * All rotated names in the directories, including those without an entry. A rotation during the listing may hide a
+   * file.
+   */
   readonly names: readonly string[];
 }
 
 const archiveSuffix = /(\.(gz|zst|zstd|xz|bz2|lz4|zip))+$/;
-/** app.log.1, app.log-20240131, app.log.2024-01-31_12, app.log.old */
+/** Matches the suffixes of app.log.1, app.log-20240131, app.log.2024-01-31_12 and app.log.old. */
 const rotatedSuffix = /^([._-]\d[\dTZ._:-]*|\.old)?$/;
-/** app.1.log, app-2024-01-31.log; not worker-2.log, which is more likely another program's log. */
+/** Matches in app.1.log and app-2024-01-31.log, but not in worker-2.log, which is more likely another program's log. */
 const rotatedInfix = /^(\.\d{1,3}|[._-]\d{4}-?\d\d-?\d\d[\dTZ._:-]*)$/;
 
 function isRotatedName(name: string, liveName: string): boolean {
@@ -78,7 +81,10 @@ export function withoutArchiveSuffix(name: string): string {
   return name.replace(archiveSuffix, '');
 }
 
-/** Each path, absolute, with its source: of `app.log.1` given together with `app.log` that is `app.log`, otherwise the path itself. */
+/**
+ * Maps each absolute path to its source. A path is its own source, unless its live file is also given: with `app.log`
+ * and `app.log.1`, the source of both is `app.log`.
+ */
 export function sourcesOf(paths: readonly string[]): Map<string, string> {
   const absolute = new Set(paths.map((given) => path.resolve(given)));
   return new Map([...absolute].map((given) => [given, sourceOf(given, absolute)]));
@@ -108,7 +114,7 @@ export function isAbsence(error: unknown): boolean {
   return code === 'ENOENT' || code === 'ENOTDIR';
 }
 
-/** The names in a directory that rotation may have made of `liveName`. */
+/** Returns the names in a directory that may be rotated files of `liveName`. */
 export type RotatedNames = (directory: string, liveName: string) => Promise<readonly string[]>;
 
 /** Reads each directory once. */
@@ -125,7 +131,7 @@ function rotatedNamesIn(files: FileSystem): RotatedNames {
   };
 }
 
-/** The rotated names among `names`, under each live name that they may come from. */
+/** Groups the rotated names among `names` by each live name that they may come from. */
 export function byLiveName(
   names: readonly string[],
   liveNames: (name: string) => readonly string[],
@@ -138,7 +144,7 @@ export function byLiveName(
 
 /**
  * @param sources the source of each given path, in order
- * @param mayBeArchiveOf is asked about `app.log.1.gz` beside `app.log.1`. By default the names decide.
+ * @param mayBeArchiveOf is called for a pair such as `app.log.1.gz` beside `app.log.1`. By default the names decide.
  */
 export async function listFiles(
   sources: ReadonlyMap<string, string>,
@@ -190,10 +196,10 @@ export async function listFiles(
   return { entries: [...byInode.values()], obstacles, names };
 }
 
-/** Whether a rotated file was there already at some moment. */
+/** Returns whether a rotated file already existed when collection began, and so is skipped. */
 export type History = (entry: Entry) => boolean;
 
-/** For a run that can only begin to read later: what is rotated from now on is not history. */
+/** Records the current rotated files for a run that starts reading later. Files rotated from now on are not history. */
 export async function historyOf(paths: readonly string[]): Promise<History> {
   const nowNs = BigInt(Date.now() - 1000) * 1_000_000n;
   const { entries } = await listFiles(sourcesOf(paths));
@@ -202,7 +208,7 @@ export async function historyOf(paths: readonly string[]): Promise<History> {
   return ({ stamp, source, modifiedNs }) => stamps.has(stamp) || modifiedNs < (liveNs.get(source) ?? nowNs);
 }
 
-/** A file that was renamed within its directory to a name that says nothing. */
+/** Finds a file that was renamed within its directory to a name that matches no rotation pattern. */
 export async function findByInode(directory: string, inode: string): Promise<string | undefined> {
   for (const name of await hostFiles.readdir(directory).catch(() => [])) {
     const at = path.join(directory, name);
@@ -212,7 +218,7 @@ export async function findByInode(directory: string, inode: string): Promise<str
   return undefined;
 }
 
-/** A path, and where its symbolic links lead: rotation may happen at either end, also while the last one dangles. */
+/** Returns a path and its chain of link targets. Rotation may happen at either end, even while the last link dangles. */
 async function linkedPaths(source: string, files: FileSystem): Promise<string[]> {
   const paths = [source];
   for (let at = source; paths.length < 8; paths.push(at)) {
@@ -223,7 +229,10 @@ async function linkedPaths(source: string, files: FileSystem): Promise<string[]>
   return paths;
 }
 
-/** As the kubelet names them. It compresses a file only when it rotates the next, so the times of writing mislead. */
+/**
+ * Matches the kubelet's rotated names. The kubelet compresses a file only at the next rotation, so modification times
+ * give the wrong order.
+ */
 const stampedName = /\.(\d{8}-\d{6})(\.gz)?$/;
 
 function oldestFirst(a: Entry, b: Entry): number {

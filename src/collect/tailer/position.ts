@@ -1,5 +1,5 @@
 /**
- * Where a run stands in its files, as the entries of a producer's checkpoint. Each is JSON:
+ * A run's position in its files, stored as the entries of a producer's checkpoint. Each is JSON:
  *
  *     files   the position without its generations, and their ids in order
  *     g<id>   one generation, so that a batch changes only the entries of the files that it was read from
@@ -13,20 +13,20 @@ import type { Sink, SinkWriter } from './sink.js';
 import type { TrackedFiles } from './tracker.js';
 
 export interface FilesPosition extends TrackedFiles {
-  /** By source, what the lines before have said about times. */
+  /** The state of timestamp detection for each source. */
   readonly times?: Readonly<Record<string, EventTimeMemory>> | undefined;
 }
 
 export type PositionEntries = ReadonlyMap<string, Buffer>;
 
-/** Another layout gets another id. */
+/** A new layout must use a new id. */
 export const sourceId = 'append:1';
-/** More than the server counts for the key of an entry. */
+/** An upper bound on the size that the server counts for an entry's key. */
 const keyBytes = 64;
 
 const json = (value: unknown): Buffer => Buffer.from(JSON.stringify(value));
 
-/** Encodes one position after another, and of each only the generations that have changed. */
+/** Encodes successive positions, reusing the encodings of unchanged generations. */
 export class PositionEncoder {
   #entries: PositionEntries = new Map();
   #records = new Map<number, GenerationRecord>();
@@ -51,7 +51,10 @@ function hasSameFields(record: GenerationRecord, other: GenerationRecord | undef
   return keys.length === Object.keys(other ?? {}).length && keys.every((key) => record[key] === other?.[key]);
 }
 
-/** Undefined when the server has none, or when the producer has appended without it since, as a pipe or an older version does. */
+/**
+ * Returns undefined if the server has no position, or if the producer has since appended without one, as it does from a
+ * pipe or in an older version.
+ */
 export function savedPosition({
   saved,
   nextNumber,
@@ -63,7 +66,7 @@ export function savedPosition({
   return { ...rest, generations: ids.map((id) => read(`g${id}`) as GenerationRecord) };
 }
 
-/** Undefined when the server cannot keep it. */
+/** Returns undefined if the server cannot store the position. */
 export function storedPosition(
   entries: PositionEntries,
   nextNumber: number,

@@ -1,6 +1,7 @@
 /**
- * A fingerprint only finds the files that may hold a generation. This module decides whether the lines before its position may be
- * skipped there. Where it says no, the file is read from its start and those lines are marked as possible repeats.
+ * A fingerprint only finds the files that may hold a generation. This module decides whether the lines before its
+ * position may be skipped there. If not, the file is read from its start and those lines are marked as possible
+ * repeats.
  */
 import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -12,23 +13,23 @@ import { diskBlockBytes } from './log-file.js';
 import type { LogFile } from './log-file.js';
 import type { FileFacts } from './paths.js';
 
-/** Less content than this may well be the same in two generations: a header, a line without a time. */
+/** Two generations may share this much content by coincidence, such as a header or a line without a timestamp. */
 export const distinctiveBytes = 4096;
-/** More content than this that is the same to the byte is taken for a copy, and the user is told of that. */
+/** Identical content above this size is treated as a copy, and the user is notified. */
 export const repeatedBytesMax = 1024 * 1024;
-/** Reading more than this again would hold up a log that has only grown or was copied. */
+/** Rereading more than this would stall a log that has merely grown or been copied. */
 const comparedBytesMax = 64 * 1024 * 1024;
-/** So much of a copy shows whether its writer repeats itself. */
+/** This much of a copy is sampled to see whether its lines are repetitive. */
 const sampledBytesMax = 64 * 1024;
 const compareRates = { bytesPerMs: 64, sharedBytesPerMs: 2048, savedMsMax: 60_000 };
 /** A write sets the time of a file before its size, and the kernel may pause it in between. */
 const writeMsMax = 250;
-/** `copytruncate` has truncated the original by then. */
+/** `copytruncate` truncates the original within this time after copying it. */
 const truncationMsMax = 10_000;
-/** Cached writes have reached a file server by then, and a writer on a full disk has tried again. */
+/** Within this time, cached writes reach a file server, and a writer on a full disk retries. */
 const settleMs = 60_000;
 
-/** Without the system call `statx`, Node gives the time of the last change as the time of birth. */
+/** Without the system call `statx`, Node reports ctime as the birth time. */
 export const hasBirthTimes = ((): boolean => {
   const stats = process.platform === 'linux' ? statSync('/proc', { throwIfNoEntry: false }) : undefined;
   return !stats || stats.birthtimeMs !== stats.ctimeMs;
@@ -36,12 +37,15 @@ export const hasBirthTimes = ((): boolean => {
 
 const comparisons = new WeakMap<GenerationRecord, { dueMs: number; isOwed: boolean }>();
 
-/** Growth may hide an overwrite. This bounds what the comparisons cost, for one growing file and for all together. */
+/**
+ * Rate-limits content comparisons, per file and overall. Growing files are compared because growth may hide an
+ * overwrite.
+ */
 export class CompareBudget {
   /** By this time the shared rate has paid for all comparisons so far. */
   #paidAtMs = -Infinity;
 
-  /** Charges a comparison that was due at `dueMs`, and answers when the next one of that file is due. */
+  /** Charges a comparison that was due at `dueMs`, and returns when the next one of that file is due. */
   charge(bytes: number, dueMs: number, nowMs: number): number {
     const savedSinceMs = nowMs - compareRates.savedMsMax;
     this.#paidAtMs = Math.max(this.#paidAtMs, savedSinceMs) + bytes / compareRates.sharedBytesPerMs;
@@ -51,7 +55,10 @@ export class CompareBudget {
 
 const budget = new CompareBudget();
 
-/** Whether a file that has the edges of a position also has the bytes between them. A comparison that is put off is made later. */
+/**
+ * Whether a file that has the edges of a position also has the bytes between them. If the budget defers the comparison,
+ * the result is true for now.
+ */
 export async function hasReadBytes(file: LogFile, record: GenerationRecord): Promise<boolean> {
   const { offset, sum } = record.position;
   if (sum === undefined || offset <= 2 * edgeBytes) return true;
@@ -88,8 +95,8 @@ export async function mayBeWrittenAnew(
 }
 
 /**
- * For a live file in which `mayBeWrittenAnew` has found nothing: whether its time shows a write that has added no bytes. The user is
- * told of that, at most once in `settleMs`.
+ * Whether a live file's time shows a write that added no bytes, although `mayBeRewritten` found nothing. The user is
+ * warned at most once per `settleMs`.
  */
 export async function hasUnexplainedWrite(file: LogFile, { record, doubtedAtMs }: Generation): Promise<boolean> {
   if (record.position.sum === undefined || record.position.offset === 0 || record.owner) return false;
@@ -98,7 +105,7 @@ export async function hasUnexplainedWrite(file: LogFile, { record, doubtedAtMs }
 }
 
 /**
- * rsync and editors make the new version before they remove the old one, which sets its time of change. A job that starts afresh
+ * rsync and editors make the new version before they remove the old one, which sets its ctime. A job that starts afresh
  * removes the old file first. Within one tick of the clock the order is unknown.
  */
 export function wasMadeBeside(file: FileFacts, old: FileFacts): boolean {
@@ -106,8 +113,8 @@ export function wasMadeBeside(file: FileFacts, old: FileFacts): boolean {
 }
 
 /**
- * Whether a file that was taken for a copy may be a generation of its own. `copytruncate` goes unseen when the writer fills the file
- * with the same lines again before the next look.
+ * Whether a file that was taken for a copy may be a generation of its own. `copytruncate` goes unseen when the writer
+ * fills the file with the same lines again before the next scan.
  */
 export async function mayBeNoCopy({ file, record }: Generation, original: Generation): Promise<boolean> {
   const { offset, sum } = record.position;
@@ -127,7 +134,7 @@ export function latestWriteNs({ modifiedNs }: FileFacts): bigint {
   );
 }
 
-/** The end of `part`, if `file` begins with all of it. */
+/** Returns the end of `part` if `file` begins with all of it. */
 export async function sharedEnd(file: LogFile, part: LogFile): Promise<Fingerprint | undefined> {
   const edges = await part.end();
   if (!(await file.has(edges))) return undefined;
@@ -136,7 +143,7 @@ export async function sharedEnd(file: LogFile, part: LogFile): Promise<Fingerpri
   return (await file.sumAt(end.offset)) === end.sum ? end : undefined;
 }
 
-/** Completes a position that was not reached by reading, or that an earlier release has saved. */
+/** Adds the checksum to a position that was not reached by reading, or that an earlier release saved. */
 export async function withSum(position: Fingerprint, file: LogFile): Promise<Fingerprint> {
   if (position.sum !== undefined || position.offset > comparedBytesMax) return position;
   return { ...position, sum: await file.sumAt(position.offset) };

@@ -11,9 +11,9 @@ export interface LineConsumer {
   readonly isFull: boolean;
   /** When this throws, the position stays before the line. */
   take(line: LineReader, record: GenerationRecord): void;
-  /** Told of the file that the next lines come from. */
+  /** Receives the file that the next lines come from. */
   onFile?(file: LogFile): void;
-  /** Told of each chunk, before its lines. */
+  /** Receives the size of each chunk, before its lines. */
   onChunk?(bytes: number): void;
 }
 
@@ -22,13 +22,13 @@ export interface ReaderOptions extends LineReaderOptions {
   readonly leavesTrail?: boolean;
 }
 
-/** A file without LF that has rested so long is not waiting for the end of a progress bar. */
+/** If a file without LF has been idle this long, its CRs are line ends and not an unfinished progress bar. */
 const carriageReturnWaitMs = 10_000;
 
-/** `stale`: the file has changed under the reader, which is of no more use. */
+/** `stale` means that the file changed during the read, and the reader must be discarded. */
 export type ReadOutcome = 'end' | 'full' | 'stale';
 
-/** Reads the lines of one generation from one file, and moves the generation's position behind each line that is taken. */
+/** Reads the lines of one generation from one file, and advances the generation's position past each consumed line. */
 export class GenerationReader {
   readonly file: LogFile;
   readonly #record: GenerationRecord;
@@ -36,16 +36,16 @@ export class GenerationReader {
   #lines: LineReader | undefined;
   #chunks: AsyncGenerator<Buffer, void> | undefined;
   #chunk: Buffer = Buffer.alloc(0);
-  /** Before and behind the current chunk. */
+  /** The edges at the start and at the end of the current chunk. */
   #before: Edges;
   #behind: Edges;
   #takenOffset: number;
-  /** Those of the generation's position. */
+  /** The edges at the generation's position. */
   #saved: Edges;
   /** The content is read from its start, and has had nothing but NULs so far. */
   #isAllNul: boolean;
 
-  /** Undefined when the file has changed since it was looked at. */
+  /** Returns undefined if the file has changed since the last scan. */
   static async open(
     file: LogFile,
     record: GenerationRecord,
@@ -72,14 +72,14 @@ export class GenerationReader {
     this.#lines = this.#linesAt(edges);
   }
 
-  /** Bytes that wait for their line feed. */
+  /** The size of the unterminated last line. */
   get incompleteBytes(): number {
     return this.#lines?.incompleteBytes ?? 0;
   }
 
   /**
    * @param endsLine whether bytes without a line feed at the end are a line
-   * @throws ContentError, and what the consumer throws
+   * @throws ContentError, or any error from the consumer
    */
   async read(consumer: LineConsumer, endsLine: boolean): Promise<ReadOutcome> {
     if (this.#behind.offset > this.#takenOffset && !(await this.#isUnchanged())) return 'stale';
@@ -95,7 +95,8 @@ export class GenerationReader {
         this.#savePosition();
         this.#chunks ??= this.file.chunks(this.#behind.offset);
         const { value: chunk } = await this.#chunks.next();
-        // Checked after reading: bytes of a file that was truncated and has grown again must not continue the old lines.
+        // This check follows the read, because bytes of a file that was truncated and has grown again must not continue
+        // the old lines.
         if (!(await this.#isUnchanged())) return 'stale';
         if (!chunk) {
           if ((endsLine || this.file.quietMs >= carriageReturnWaitMs) && this.#lines?.settle()) continue;
@@ -141,7 +142,7 @@ export class GenerationReader {
     this.#behind = extended(this.#behind, chunk);
     this.#chunk = chunk;
     const holeBytes = this.#isAllNul ? chunk.findIndex((byte) => byte !== 0) : 0;
-    // More NULs than a line can hold are a hole also where the truncation was before the first run.
+    // More NULs than fit in a line count as a hole, even if the truncation happened before the first run.
     const nulsEnd = holeBytes < 0 ? this.#behind.offset : this.#before.offset + holeBytes;
     if (this.#isAllNul && nulsEnd > this.#options.lineBytesMax) this.#lines = undefined;
     this.#isAllNul = holeBytes < 0;

@@ -10,17 +10,17 @@ import type { Tracker } from './tracker.js';
 export interface ReadingOptions extends ReaderOptions {
   /** A file that is not text goes to `onDamage`. */
   readonly refusesNotText?: boolean;
-  /** How long a rotated file must be left alone before its end ends a line. */
+  /** The time for which a rotated file must be idle before its unterminated last line is read. */
   readonly halfLineMs: number;
   /** Whether the end of a file ends a line, although no newer file has replaced it. */
   readonly isComplete: (generation: Generation, file: LogFile) => boolean;
-  /** Told the bytes of content that a read has passed. */
+  /** Receives the number of content bytes that each read consumed. */
   readonly onPassed?: (bytes: number) => void;
-  /** The rest of the file is passed over, unless this throws. */
+  /** The rest of the file is skipped, unless this throws. */
   readonly onDamage: (loss: Loss, generation: Generation, error: ContentError) => void;
 }
 
-/** The order in which generations are read, and when the end of a file is the end of a line. */
+/** Reads a tracker's generations in order, and decides when the end of a file also ends a line. */
 export class Reading {
   readonly #options: ReadingOptions;
   readonly #readers = new WeakMap<Generation, GenerationReader>();
@@ -30,12 +30,12 @@ export class Reading {
     this.#options = options;
   }
 
-  /** Bytes at the end of the generation that wait for their line feed. */
+  /** Returns the size of the generation's unterminated last line. */
   incompleteBytes(generation: Generation): number {
     return this.#readers.get(generation)?.incompleteBytes ?? 0;
   }
 
-  /** Frees the memory of its reader. The next read begins at its position. */
+  /** Frees the generation's reader. The next read starts from the generation's position. */
   forget(generation: Generation): void {
     this.#readers.delete(generation);
   }
@@ -46,10 +46,10 @@ export class Reading {
     return describeNotText(head, this.#options.encoding);
   }
 
-  /** `waiting`: newer files wait for the last line of a rotated one. */
+  /** Returns `waiting` if newer files are held back until a rotated file's last line is complete. */
   async readAll(tracker: Tracker, consumer: LineConsumer): Promise<ReadOutcome | 'waiting'> {
     const { isComplete, halfLineMs } = this.#options;
-    // Their newer files wait too, which keeps the order of the lines.
+    // The newer files of these sources must wait too, to keep the lines in order.
     const waitingSources = new Set<string>();
     for (const generation of tracker.readable()) {
       const { record, file } = generation;
@@ -61,7 +61,7 @@ export class Reading {
       const outcome = await this.read(generation, consumer, endsLine);
       if (outcome !== 'end') return outcome;
       if (!isSuperseded || this.incompleteBytes(generation) === 0) continue;
-      // Not for longer, because a writer that goes on with the old file may never stop at the end of a line.
+      // The wait is bounded, because a writer that keeps using the old file may never stop at the end of a line.
       const sinceMs = this.#waitingSinceMs.get(generation) ?? performance.now();
       this.#waitingSinceMs.set(generation, sinceMs);
       if (performance.now() - sinceMs < 2 * halfLineMs) waitingSources.add(record.source);
@@ -92,7 +92,7 @@ export class Reading {
     } catch (error) {
       if (!(error instanceof ContentError)) throw error;
       const { offset } = record.position;
-      // How much a damaged archive held is unknown; its size is the best there is.
+      // The content size of a damaged archive is unknown, so its file size is the best estimate.
       const bytes = Math.max(record.seen.offset - offset, file.facts.bytes);
       const loss: Loss = { type: 'loss', file: record.path, cause: 'damaged', bytes, offset, detail: error.message };
       if (error.code === 'FORMAT_UNSUPPORTED') record.refusal = error.message;

@@ -8,7 +8,7 @@ export interface SinkWriter extends LaneWriter {
   readonly saved: ReadonlyMap<string, Buffer>;
 }
 
-/** Where lines go: one producer of one stream. It numbers its records from 0, and stores each number once. */
+/** The destination of lines: one producer of one stream. Records are numbered from 0, and each number is stored once. */
 export interface Sink {
   readonly lineBytesMax: number;
   /** A batch ends with the line that takes it to this size. */
@@ -16,18 +16,18 @@ export interface Sink {
   readonly labels: LabelSet | undefined;
   /** Without label sets, which need feature level 2, labels are each record's first attributes. */
   readonly hasLabelSets: boolean;
-  /** How large the checkpoint may be. Undefined when the server keeps none for this producer. */
+  /** Undefined if the server keeps no checkpoint for this producer. */
   readonly checkpointLimits: { readonly entries: number; readonly bytes: number } | undefined;
 
-  /** What `open` would find now, without fencing another run. It needs `checkpointLimits`. */
+  /** Returns the state that `open` would find, without fencing another run. `checkpointLimits` must be defined. */
   peek(signal: AbortSignal): Promise<Pick<SinkWriter, 'nextNumber' | 'saved'>>;
 
   open(signal: AbortSignal): Promise<SinkWriter>;
 
-  /** @throws the failure of the last writer, unless another writer can go on after it */
+  /** @throws `failure`, unless a new writer can recover from it */
   reopen(failure: unknown, signal: AbortSignal): Promise<SinkWriter>;
 
-  /** Whether the server takes this run for the producer's newest. */
+  /** Whether this run still holds the producer's newest epoch. */
   isCurrent(): Promise<boolean>;
 
   onStored(recordCount: number, valueBytes: number): void;

@@ -27,7 +27,7 @@ export class StoredLines {
     return this.#lines === this.count;
   }
 
-  /** @throws MismatchError with the last of the stored lines */
+  /** @throws MismatchError on reaching the last stored line, if any line differed */
   pass(line: { buffer: Buffer; start: number; end: number }, file: string, lineNumber: number): void {
     const index = this.#lines - this.count + this.#lastValues.length;
     const stored = index < 0 ? undefined : this.#lastValues[index];
@@ -37,7 +37,10 @@ export class StoredLines {
     if (this.isPassed && this.#difference !== undefined) throw new MismatchError(this.#difference);
   }
 
-  /** At the end of the input. @throws MismatchError */
+  /**
+   * Must be called at the end of the input.
+   * @throws MismatchError if the input has fewer lines than are stored
+   */
   checkPassed(): void {
     if (!this.isPassed)
       throw new MismatchError(`it has appended ${this.count} lines, and the input has only ${this.#lines}`);

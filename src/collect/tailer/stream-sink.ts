@@ -9,7 +9,7 @@ import { TakenOverError } from './events.js';
 import type { Sink, SinkWriter } from './sink.js';
 
 export interface RetryPolicy {
-  /** For one call; Infinity waits without end. */
+  /** The retry timeout of one call. Infinity retries forever. */
   readonly giveUpAfterMs: number;
   readonly onInterruption: (error: Error) => void;
   readonly onResumption: () => void;
@@ -18,12 +18,12 @@ export interface RetryPolicy {
 export interface StreamSinkOptions extends RetryPolicy {
   readonly stream: string;
   readonly producerId: string;
-  /** A later run may go on with this producer, so its position is worth storing. */
+  /** A later run may resume this producer, so its position is worth storing. */
   readonly isResumable: boolean;
   readonly labels?: Labels | undefined;
   readonly fencingToken: string | undefined;
   readonly codec: 'zstd' | 'none';
-  /** Ends the wait for everything but the writer. */
+  /** Aborts all calls except those of the writer. */
   readonly signal: AbortSignal;
 }
 
@@ -40,19 +40,19 @@ const comparedRecordsMax = 5000;
 /** Shorter interruptions, such as an election, are not worth a notice. */
 const quietMs = 1000;
 const batchBytesMax = 1024 * 1024;
-/** A follower then opens another writer. */
+/** After this timeout, a run with `--follow` opens a new writer. */
 const writerPatienceMs = 60_000;
 
 const mayPass = (error: unknown): boolean => isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED');
 
-/** What labels add to each record where the cluster takes them only as attributes. */
+/** Returns the bytes that labels add to each record if the cluster accepts them only as attributes. */
 const labelBytesOf = (labels: Labels | undefined): number => encodeLabels(labels)?.bytes.length ?? 0;
 
-/** The same before and after an upgrade of the cluster, so that a line is cut alike. */
+/** The limit is the same before and after a cluster upgrade, so that a line is always cut at the same place. */
 export const lineBytesMaxOf = (limits: Limits, labels: Labels | undefined): number =>
   Math.max(1, limits.recordBytes - encodingBytesMax - labelBytesOf(labels));
 
-/** Calls again while the server is absent or refuses for now. Only for calls that do no harm when they are repeated. */
+/** Retries while the server is unavailable or refuses temporarily. The call must be idempotent. */
 export async function withRetries<Result>(
   call: () => Promise<Result>,
   policy: RetryPolicy,
@@ -84,9 +84,11 @@ export class StreamSink implements Sink {
   readonly labels: LabelSet | undefined;
   readonly hasLabelSets: boolean;
   readonly checkpointLimits: Limits['checkpoints'];
-  /** Whose numbers these are: a checkpoint holds for no other cluster, and for no later stream of the same name. */
+  /**
+   * The scope of the record numbers. A checkpoint is invalid for another cluster, or for a later stream of the same
+   * name.
+   */
   readonly key: SinkKey;
-  /** What this sink has stored. */
   appendedRecords = 0;
   appendedBytes = 0;
   firstSeq: number | undefined;
@@ -100,7 +102,7 @@ export class StreamSink implements Sink {
     const { stream, producerId, signal } = options;
     const [cluster, producer] = await withRetries(
       () => Promise.all([client.cluster.describe({ signal }), client.producer(stream, producerId, { signal })]),
-      // Only a follower waits for a server that it has never seen.
+      // Only a run with `--follow` waits for a server that it has never reached.
       { ...options, giveUpAfterMs: options.giveUpAfterMs === Infinity ? Infinity : 0 },
       signal,
     );
@@ -114,7 +116,7 @@ export class StreamSink implements Sink {
     { streamEpoch }: ProducerState,
   ) {
     this.#client = client;
-    // One outage is told once, however many writers it takes.
+    // An outage is reported once, even if it outlasts several writers.
     this.#options = {
       ...options,
       onInterruption: (error) => {
@@ -168,7 +170,7 @@ export class StreamSink implements Sink {
     const isForgotten =
       (isLogboomError(failure, 'PRODUCER_GAP') || isLogboomError(failure, 'CHECKPOINT_MISMATCH')) &&
       Number(failure.facts['next_record_number']) === 0;
-    // An attempt whose answer was lost may have stored the batch, and retention may have deleted it since.
+    // An attempt whose response was lost may have stored the batch, and retention may have deleted it since.
     const isOverlap = isLogboomError(failure, 'PRODUCER_OVERLAP');
     if (!isOutage && !isForgotten && !isOverlap) throw failure;
     const now = await this.#producer(signal);

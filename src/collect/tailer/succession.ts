@@ -1,4 +1,4 @@
-/** Whether a file in which no generation fits is a known one in another form: edited, or in an archive that cannot be read. */
+/** Detects whether a file that matches no generation is an edited version, or an unreadable archive, of a known one. */
 import { findTrail, hasOnlyLinesOf, trailAt } from './edits.js';
 import type { TrailMatch } from './edits.js';
 import type { Edit } from './events.js';
@@ -13,14 +13,14 @@ import { distinctiveBytes, isSameFile, wasMadeBeside, withSum } from './proof.js
 /** A generation that has no file with a name of its source. */
 interface Predecessor {
   readonly record: GenerationRecord;
-  /** Where it can still be read to its end. */
+  /** The open file from which the generation can still be read to its end. */
   readonly file: LogFile | undefined;
 }
 
-/** A file has lines of a generation, and nothing proves that all before its new lines is stored. */
+/** A file contains lines of a generation, but there is no proof that everything before its new lines is stored. */
 interface Doubt {
   readonly repeatsUntil: number;
-  /** It has taken the place of the old file, as after an editor, and does not even show where its new lines begin. */
+  /** The file replaced the old one, as an editor's output does, and the start of its new lines cannot be found. */
   readonly isMismatch?: boolean;
 }
 
@@ -91,7 +91,7 @@ async function sameBeginning(file: LogFile, entry: Entry, before: Predecessor): 
   return (await file.has(end)) ? { repeatsUntil: end.offset } : undefined;
 }
 
-/** Where the new lines of an edited file begin. */
+/** Finds where the new lines of an edited file begin. */
 async function resumptionIn(file: LogFile, before: Predecessor): Promise<NewRecord | Doubt | undefined> {
   const { record, file: old } = before;
   if (record.state !== 'live') return undefined;
@@ -113,7 +113,7 @@ async function resumptionIn(file: LogFile, before: Predecessor): Promise<NewReco
   return { position, lines: match.lines, lacksLineFeed, trail: await trailAt(file, position) };
 }
 
-/** Whether the bytes behind the last LF are the rest of a UTF-16 line feed, or the line that was taken without one. */
+/** Whether the bytes after the last LF are the rest of a UTF-16 line feed, or the line that was taken without one. */
 function isRestRead(tail: Buffer, { trail }: GenerationRecord): boolean {
   const rest = tail.subarray(tail.lastIndexOf(10) + 1);
   return rest.every((byte) => byte === 0) || hashOf(rest) === trail?.restHash;
@@ -123,7 +123,10 @@ async function matchGone(file: LogFile, { trail }: GenerationRecord): Promise<Tr
   return trail ? findTrail(file, trail) : { kind: 'none' };
 }
 
-/** The old file is read to its end, so the new one is read behind all that both have. Either may have grown since the edit. */
+/**
+ * The old file is read to its end, so the new one is read from after their common lines. Either may have grown since
+ * the edit.
+ */
 async function matchOpen(file: LogFile, old: LogFile, record: GenerationRecord): Promise<TrailMatch> {
   const restBytes = record.lacksLineFeed ? 0 : (record.trail?.restBytes ?? 0);
   const oldEnd = await trailAt(old, old.seen);
@@ -143,7 +146,8 @@ function isArchiveOf(archive: LogFile, { record, file }: Predecessor): boolean {
   if (record.modified === undefined || (!file && record.position.offset < record.seen.offset)) return false;
   const modifiedNs = file?.facts.modifiedNs ?? BigInt(record.modified);
   const archivedNs = archive.facts.modifiedNs;
-  // Some keep only microseconds, and bzip2 only the second, in which a live file may have been written again.
+  // Some compressors keep only microseconds, and bzip2 only the second, in which a live file may have been written
+  // again.
   const isSecondOver = file !== undefined || record.state !== 'live' || record.isQuiet === true;
   const unitsNs = isSecondOver ? [1n, 1000n, 1_000_000_000n] : [1n, 1000n];
   return unitsNs.some((unit) => archivedNs === modifiedNs - (modifiedNs % unit));

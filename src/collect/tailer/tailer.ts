@@ -26,50 +26,52 @@ import type { TrackedFiles } from './tracker.js';
 
 export interface TailerOptions extends Omit<LineReaderOptions, 'lineBytesMax' | 'skipsHoles'> {
   readonly paths: readonly string[];
-  /** Which rotated files are passed over when a path is new. Default: all that are there at the start. */
+  /** Selects the rotated files to skip when a path is new. By default, all that exist at the start are skipped. */
   readonly history?: History;
   readonly sink: Sink;
-  /** Undefined for a run that nobody will resume. */
+  /** Undefined for a run that will not be resumed. */
   readonly checkpoints: Checkpoints | undefined;
-  /** With this, records get the times of their lines. */
+  /** If set, each record gets the timestamp found in its line. */
   readonly times?: LineTimes | undefined;
-  /** Told of each line that is sent, after `times` has looked at it. */
+  /** Receives each line that is sent, after `times` has parsed it. */
   readonly onLine?: (line: LineReader, file: string, lineNumber: number, hasTime: boolean) => void;
-  /** Go on until the signal aborts, rather than to the end of the files. */
+  /** Whether to keep reading until the signal aborts, rather than stop at the end of the files. */
   readonly follow: boolean;
-  /** Without `follow`: the last file is complete too, so that its end ends a line. */
+  /** Whether the last file is also complete, so that its unterminated last line is sent. `follow` overrides this. */
   readonly isComplete?: boolean;
-  /** Stops reading. What was read has `stopGraceMs` to be stored. */
+  /** Stops reading. The lines already read have `stopGraceMs` to be stored. */
   readonly signal: AbortSignal;
   readonly onEvent: (event: TailerEvent) => void;
   /** Decides on a line that is over the limit or has a warning: true sends it, false skips it, an error ends the run. */
   readonly judgeLine: (line: LineReader, file: string, lineNumber: number) => boolean;
-  /** Makes the error with which a run without `follow` ends at a given file whose content cannot be read. */
+  /** Creates the error that ends a run without `follow` when the content of a given file cannot be read. */
   readonly contentFailure?: (error: ContentError, file: string, lines: number) => Error;
-  /** Called after each look at the files. */
   readonly onScan?: () => void;
   readonly pollMs?: number;
   readonly lingerMs?: number;
-  /** How long a rotated file must be left alone before its end ends a line. */
+  /** The time for which a rotated file must be idle before its unterminated last line is read. */
   readonly halfLineMs?: number;
   readonly stopGraceMs?: number;
 }
 
-/** What a run has done so far. */
+/** The progress of a run. */
 export interface TailerTotals {
-  /** Lines of the given files that earlier runs have sent. */
+  /** The number of lines in the given files that earlier runs sent. */
   skipped: number;
-  /** Bytes of content that were passed. */
+  /** The number of content bytes that were read or skipped. */
   readBytes: number;
-  /** Bytes at the ends of files that wait for their line feed. */
+  /** The total size of the unterminated last lines. */
   leftBytes: number;
-  /** Lines that were read and not acknowledged when the run was stopped. A checkpoint lets the next run send them. */
+  /**
+   * The number of lines that were read and not acknowledged when the run was stopped. A checkpoint lets the next run
+   * send them.
+   */
   unsentLines: number;
 }
 
 /**
- * @throws MismatchError, TakenOverError, and what the sink, the checkpoints and `judgeLine` throw
- * @throws without `follow`, why a file cannot be read
+ * @throws MismatchError, TakenOverError, or any error from the sink, the checkpoints or `judgeLine`
+ * @throws the error of an unreadable file, unless `follow` is set
  */
 export async function tailFiles(options: TailerOptions, totals: TailerTotals): Promise<void> {
   const { signal, stopGraceMs = 3000 } = options;
@@ -122,7 +124,7 @@ async function refuseOtherFiles(
   await trial.start(files, local !== undefined, found.nextNumber).finally(() => trial.close());
 }
 
-/** So many batches are read between two looks at the files. Two such rounds may wait for the server. */
+/** The number of batches read between two scans. Up to two such rounds may be unacknowledged. */
 const roundBatches = 16;
 
 class Run implements LineConsumer {
@@ -133,7 +135,7 @@ class Run implements LineConsumer {
   readonly #totals: TailerTotals;
   readonly #reading: Reading;
   #tracker: Tracker;
-  /** The file that `times` was last told of. */
+  /** The file that was last selected in `times`. */
   #timedFile: GenerationRecord | undefined;
   /** Events wait here until it is known that the saved position is about these files. */
   #heldEvents: TailerEvent[] | undefined;
@@ -148,7 +150,7 @@ class Run implements LineConsumer {
     this.#totals = totals;
     this.#tracker = this.#newTracker(undefined);
     const { sink, encoding, binary, halfLineMs = 5000, follow, onEvent, contentFailure } = options;
-    // A live file is tried again at every look.
+    // A live file is retried at every scan, but its damage should be reported only once.
     const damagedAt = new WeakMap<GenerationRecord, number>();
     this.#reading = new Reading({
       lineBytesMax: lineBytesMaxWith(options.times, sink.lineBytesMax),
@@ -188,10 +190,10 @@ class Run implements LineConsumer {
   }
 
   /**
-   * Finds where to go on: by the saved position if that is about these files, otherwise by the stored records.
+   * Finds where to resume: from the saved position if that describes these files, otherwise from the stored records.
    *
-   * @param count how many records the producer has
-   * @returns false when it was stopped before that was proved
+   * @param count the number of records that the producer has stored
+   * @returns false if the run was stopped before the position was verified
    */
   async start(saved: FilesPosition | undefined, hasLocalCopy: boolean, count: number): Promise<boolean> {
     if (saved && (await this.#restore(saved, hasLocalCopy))) return true;
@@ -227,7 +229,7 @@ class Run implements LineConsumer {
     return this.#tracker.close();
   }
 
-  /** False when the position is about other files. */
+  /** Returns false if the position describes other files. */
   async #restore(saved: FilesPosition, hasLocalCopy: boolean): Promise<boolean> {
     const events: TailerEvent[] = (this.#heldEvents = []);
     this.#tracker = this.#newTracker(saved);

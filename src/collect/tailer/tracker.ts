@@ -25,16 +25,19 @@ import { markMissing, moveGeneration } from './transitions.js';
 import { classifyUnknown, unreadableHistory } from './unknown-files.js';
 import type { ScanContext } from './unknown-files.js';
 
-/** What a checkpoint keeps of the files. */
+/** The part of a tracker's state that is saved in a checkpoint. */
 export interface TrackedFiles {
-  /** The sources that were looked at before. Unknown rotated files of these are new; those of others are history. */
+  /**
+   * The sources that were scanned before. An unknown rotated file is new if it belongs to one of these, and otherwise
+   * history.
+   */
   readonly sources: readonly string[];
   readonly generations: readonly GenerationRecord[];
 }
 
 export interface TrackerOptions {
   readonly paths: readonly string[];
-  /** Which rotated files of a new source are passed over. Default: all that the first scan finds. */
+  /** Selects the rotated files of a new source to skip. By default, all that the first scan finds are skipped. */
   readonly history: History | undefined;
   /** Whether files that were given are decompressed. Rotated files that were found always are. */
   readonly decompress: boolean;
@@ -42,25 +45,30 @@ export interface TrackerOptions {
   readonly lingerMs: number;
   /** A loss comes with the record of its generation. */
   readonly onEvent: (event: TailerEvent, record?: GenerationRecord) => void;
-  /** A deleted file was written after it was closed. This may come at any time, also after `close`. Default: `onEvent`. */
+  /**
+   * Reports a write to a deleted file after it was closed. This may run at any time, even after `close`. Default:
+   * `onEvent`.
+   */
   readonly onLateWrite?: (loss: Loss) => void;
   readonly access?: FileAccess;
   /** How many generations are remembered in case their files come back. Default: 100. */
   readonly missingMax?: number;
-  /** An edited file whose new lines cannot be told is read from its start, also at the first scan. */
+  /** If set, an edited file whose new lines cannot be identified is read from its start, even at the first scan. */
   readonly acceptsMismatch?: boolean;
-  /** A file that was written anew with the same bytes has no new lines, so that a script may fetch and send it again. */
+  /** A file that was rewritten with the same bytes has no new lines, so that a script may fetch and send it again. */
   readonly isImport?: boolean;
-  /** A file stays open until what was read of it cannot be asked for again. Default: it never is. */
+  /**
+   * Whether the lines read from a generation are stored. Its file stays open until then, in case they must be reread.
+   * Default: true.
+   */
   readonly isStored?: (record: GenerationRecord) => boolean;
-  /** Where to begin in an unknown file that another tracker knows. */
+  /** Returns the starting point in an unknown file, if another tracker knows the file. */
   readonly knownElsewhere?: (file: LogFile) => Promise<NewRecord | undefined>;
 }
 
-/** Keeps track of the generations of some logs, by looking at their files again and again. */
 export class Tracker {
   generations: Generation[] = [];
-  /** What the last scan could not read. */
+  /** The paths that the last scan could not read. */
   obstacles: readonly Obstacle[] = [];
   readonly #options: TrackerOptions;
   readonly #sourceOfPath: ReadonlyMap<string, string>;
@@ -84,12 +92,12 @@ export class Tracker {
     return this.#files.byInode.size;
   }
 
-  /** Also those that no generation has yet, after `restore`. */
+  /** This includes the files that have no generation yet after `restore`. */
   get holdsDeletedFiles(): boolean {
     return [...this.#files.byInode.values()].some(({ facts }) => facts.isDeleted);
   }
 
-  /** Goes to other positions. The files stay open, so the next scan also finds those that have been deleted. */
+  /** Resets to saved positions. The files stay open, so the next scan also finds those that have been deleted. */
   restore(saved: TrackedFiles): void {
     this.#files.hold(this.generations);
     this.#seenSources = new Set(saved.sources);
@@ -116,7 +124,7 @@ export class Tracker {
       .sort((a, b) => rank(a) - rank(b));
   }
 
-  /** Whether the writer has gone on to a newer file, so that this one is not expected to grow. */
+  /** Whether the writer has moved on to a newer file, so that this one is not expected to grow. */
   isSuperseded({ record, entry }: Generation): boolean {
     const isNewer = (other: Generation): boolean =>
       other.record.source === record.source &&
@@ -126,18 +134,19 @@ export class Tracker {
     return entry?.isLive !== true && this.generations.some(isNewer);
   }
 
-  /** Whether its file was deleted and nobody writes to it, so that it is closed once it is read. */
+  /** Whether the file was deleted and has no writer, so that it is closed once it is read. */
   isAbandoned(generation: Generation): boolean {
     return this.#abandoned.includes(generation);
   }
 
   /**
-   * Looks at the files. False when they were being rotated at that moment: then nothing may be read before another scan.
+   * Updates the generations from the files. Returns false if the files were being rotated, in which case nothing may be
+   * read until another scan succeeds.
    *
-   * @throws MismatchError at the first scan, when a file was edited so that its new lines cannot be told
+   * @throws MismatchError at the first scan, if a file was edited so that its new lines cannot be identified
    */
   async scan(): Promise<boolean> {
-    // A copy stands for lines that were taken from its original. One that reaches further is judged anew.
+    // A copy stands for lines that were read from its original. A copy that extends beyond those is classified again.
     const offsets = new Map(this.generations.map(({ record }) => [record.id, record.position.offset]));
     this.generations = this.generations.filter(
       ({ record }) => record.position.offset <= (offsets.get(record.copyOf ?? record.id) ?? Infinity),
@@ -150,7 +159,7 @@ export class Tracker {
     }
   }
 
-  /** A cheap `scan`, for a caller who knows that only the live file was written. False when a scan is needed after all. */
+  /** Scans cheaply when the caller knows that only the live file was written. Returns false if a full scan is needed. */
   async scanGrowth(): Promise<boolean> {
     const live = this.generations.find(({ entry }) => entry?.isLive);
     if (!live?.entry || !live.file || live.record.owner) return false;
@@ -168,7 +177,7 @@ export class Tracker {
     await this.#files.closeUnused(this.generations);
   }
 
-  /** @param isLogGone the caller runs on, and wants to hear of late writes */
+  /** @param isLogGone whether the caller keeps running and wants late writes to be reported */
   close(isLogGone = false): Promise<void> {
     return this.#files.closeAll(isLogGone);
   }
@@ -249,8 +258,9 @@ export class Tracker {
   }
 
   /**
-   * Puts a live generation that is new or unread behind the rotated ones that were just found, also by id, which gives the order of
-   * saved generations. An empty live file is known by its inode alone, so it may have been filled, copied and truncated since.
+   * Puts a live generation that is new or unread after the rotated ones that were just found, also by id, which gives
+   * the order of saved generations. An empty live file is known by its inode alone, so it may have been filled, copied
+   * and truncated since.
    */
   #putLiveLast(added: readonly Generation[]): void {
     for (const generation of added.length > 0 ? this.generations : []) {
@@ -271,7 +281,7 @@ export class Tracker {
     if (this.#hasLingered(generation) || generation.file?.facts.inode !== entry.inode) generation.file = undefined;
   }
 
-  /** No file holds this generation. */
+  /** Handles a generation that no file holds. */
   #lose(generation: Generation, added: readonly Generation[]): void {
     const { record, file } = generation;
     generation.entry = generation.file = undefined;
@@ -308,7 +318,7 @@ export class Tracker {
     this.#abandoned = abandoned;
   }
 
-  /** Lets go of deleted files that are read to their end, so that their space is freed, and bounds what is remembered. */
+  /** Releases fully read deleted files, which frees their disk space, and limits the number of missing generations. */
   #forget(): void {
     for (const generation of this.generations) {
       const { record, entry, file } = generation;

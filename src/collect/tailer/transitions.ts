@@ -31,7 +31,7 @@ export function moveGeneration(
     onEvent({ type: 'doubted', file: entry?.path ?? record.path, keptLines: record.lines });
   }
   if (!isWhole) {
-    // A shorter copy lacks what was written between the copy and the truncation.
+    // A shorter copy lacks the bytes written between the copy and the truncation.
     const isShortCopy = inode !== record.inode && !file.isCompressed && file.seen.offset < record.seen.offset;
     const { offset } = isShortCopy ? file.seen : record.position;
     const bytes = record.seen.offset - offset;

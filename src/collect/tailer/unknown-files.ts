@@ -42,9 +42,9 @@ export async function classifyUnknown(
     }
   for (const { entry, file } of unknown) {
     const isHeld = entry === context.held.get(file);
-    // An empty one may be a copy that has just been begun.
+    // An empty file may be a copy that has just been started.
     if (!entry || entry.isLive || entry.isLent || (file.facts.bytes === 0 && !isHeld)) continue;
-    // So may an archive that shows no content yet, while a file of that source is open under a temporary name.
+    // An archive without content may also be such a copy, while a file of that source is open under a temporary name.
     const isBegun = file.isCompressed && !file.isOpaque && file.seen.offset === 0;
     if (isBegun && originals.some((other) => !other.entry && other.record.source === entry.source)) continue;
     let start = starts.get(file);
@@ -67,7 +67,8 @@ export async function classifyUnknown(
     if (shorter) {
       const { position, lines, lacksLineFeed } = shorter.record;
       if (position.offset === shorter.file.seen.offset) start = { position, lines, lacksLineFeed };
-      // It waits until the shorter one is read, or is replaced and moves here. A first scan may be the only one.
+      // The copy waits until the shorter file is read, or until that generation moves to it. A first scan cannot wait,
+      // because it may be the only one.
       else if (!context.isFirstScan) continue;
     }
     start ??= await knownElsewhere?.(file);

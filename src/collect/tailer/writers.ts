@@ -2,9 +2,12 @@ import { lstat, readdir, readlink, stat } from 'node:fs/promises';
 import type { LogFile } from './log-file.js';
 import { factsOf, isAbsence } from './paths.js';
 
-/** One search through all processes serves every file for this long. */
+/** The result of a search through all processes is cached for this long. */
 const validMs = 10_000;
-/** Nothing shows when a hidden writer ends, so it counts as running for this long after its last write. */
+/**
+ * The exit of a writer that is not visible in /proc cannot be seen, so it counts as running for this long after its
+ * last write.
+ */
 const hiddenWriterMs = 10 * 60_000;
 const writePermission = 0o200;
 /** Linux gives this number to the namespace that has all processes of the machine. */
@@ -19,9 +22,12 @@ interface Search {
 
 let latest: { readonly atMs: number; readonly search: Promise<Search> } | undefined;
 
-/** What is known of the writers of a deleted file. While it has one, closing it would free no space, and lose the lines to come. */
+/**
+ * Tracks the writers of a deleted file. While the file has a writer, closing it would free no space and lose future
+ * lines.
+ */
 export class DeletedFile {
-  /** Its last name. */
+  /** The file's last known path. */
   readonly path: string;
   readonly #file: LogFile;
   #bytes: number;
@@ -34,12 +40,12 @@ export class DeletedFile {
     this.#bytes = file.facts.bytes;
   }
 
-  /** Whether it has grown since it was first seen without a name. */
+  /** Whether the file has grown since it was first seen without a name. */
   get hasGrown(): boolean {
     return this.#grownAtMs !== undefined;
   }
 
-  /** Comes after each look at the file. */
+  /** Must be called after each refresh of the file. */
   async noteGrowth(): Promise<void> {
     const { bytes, inode } = this.#file.facts;
     if (bytes === this.#bytes) return;
@@ -63,7 +69,7 @@ function searchSince(sinceMs: number): Promise<Search> {
   return latest.search;
 }
 
-/** Only Linux tells, and only of the processes that this one may inspect. */
+/** This works only on Linux, and only for the processes that this one may inspect. */
 async function searchProcesses(): Promise<Search> {
   const inodes = new Set<string>();
   let isComplete = (await readlink('/proc/1/ns/pid').catch(() => undefined)) === machineNamespace;
