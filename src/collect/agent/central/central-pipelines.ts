@@ -16,42 +16,45 @@ export interface CentralParts {
   readonly stateDirectory: string;
   readonly group: string;
   readonly agent: { readonly id: string; readonly host: string; readonly version: string };
-  /** Starts a pipeline, or replaces the one of its name. If it throws, what ran before still runs. One call at a time. */
+  /**
+   * Starts a pipeline, or replaces the one of that name. If this throws, the previous version keeps running. Calls
+   * never overlap.
+   */
   run(pipeline: PipelineSpec): Promise<void>;
   stop(name: string): Promise<void>;
-  /** For the next heartbeat. */
+  /** Returns the progress to send with the next heartbeat. */
   progress?(): { readonly sourceCount: number; readonly lagBytes: number; readonly problem: string };
-  /** How long a heartbeat waits for a change. A version that failed is tried again as often. */
+  /** The long-poll timeout of a heartbeat. A failed version is retried at the same interval. */
   readonly waitMs?: number;
 }
 
 export interface CentralPipelineStatus {
   readonly name: string;
-  /** The one that runs; 0 for none. */
+  /** The running version, or 0 if none runs. */
   readonly version: number;
-  /** 0 for none. */
+  /** The version that failed to start, or 0 if none did. */
   readonly failedVersion: number;
   readonly error: string;
 }
 
 export interface CentralStatus {
   readonly group: string;
-  /** Why what runs may not be what the cluster wants. */
+  /** The reason why the running pipelines may differ from the cluster's. */
   readonly problem?: string | undefined;
   readonly pipelines: readonly CentralPipelineStatus[];
 }
 
 interface Slot {
   wanted: Version;
-  /** The newest that has ever started here. It is saved, and stays so while it cannot run. */
+  /** The newest version that ever started on this agent. This version stays saved even while it cannot run. */
   good?: Version | undefined;
   running?: Version | undefined;
-  /** Why `wanted` does not run. */
+  /** The reason why `wanted` does not run. */
   error?: string | undefined;
 }
 
 const retryLimits = { minMs: 250, maxMs: 5000 };
-/** The server's limit. */
+/** The server accepts no longer error texts. */
 const errorLengthMax = 500;
 
 export class CentralPipelines {
@@ -62,7 +65,7 @@ export class CentralPipelines {
   #epoch = 0;
   #tag = '';
   readonly #problems: Readonly<Record<'server' | 'cluster' | 'disk', Problem>>;
-  /** Ends the heartbeat that waits, and the pause after it. */
+  /** Aborts the pending heartbeat and the pause after it. */
   #round = new AbortController();
   #isClosed = false;
   #beating: Promise<void> | undefined;
@@ -80,7 +83,7 @@ export class CentralPipelines {
     };
   }
 
-  /** Resolves when the saved pipelines run. It does not wait for the server. */
+  /** Resolves when the saved pipelines run, without waiting for the server. */
   async start(): Promise<void> {
     await this.#change(async () => {
       const { epoch, pipelines } = await this.#saved.read();
@@ -90,7 +93,7 @@ export class CentralPipelines {
     this.#beating = this.#beat();
   }
 
-  /** After a reload of the agent's own configuration: starts every pipeline again, and stops one that is not allowed any more. */
+  /** Restarts every pipeline after a reload of the agent's configuration, and stops those that are no longer allowed. */
   async retry(): Promise<void> {
     await this.#change(async () => {
       for (const slot of this.#slots.values()) {
@@ -129,7 +132,7 @@ export class CentralPipelines {
       const { signal } = this.#round;
       const tag = this.#tag;
       try {
-        // After a failure the answer comes at once, so that the problem is not shown for longer than it lasts.
+        // After a failure the heartbeat does not long-poll, so that the problem is cleared as soon as it ends.
         const heartbeat = { ...sender, tag, pipelines: this.status().pipelines, waitMs: failures > 0 ? 0 : waitMs };
         const told = this.#parts.progress?.();
         const progress = told && { ...told, problem: told.problem.slice(0, errorLengthMax) };
@@ -142,7 +145,7 @@ export class CentralPipelines {
         failures += 1;
         this.#problems.server.set(`the heartbeat failed: ${messageOf(error)}`);
       }
-      // What a change has led to is reported at once.
+      // The result of a change is reported immediately.
       if (this.#tag !== tag) continue;
       await delay(withJitter(backoffMs(retryLimits, failures), Math.random()), undefined, { signal }).catch(() => {});
     }
@@ -173,7 +176,7 @@ export class CentralPipelines {
     this.#tag = tag;
   }
 
-  /** Runs `edit` when no other change is in progress, starts what is wanted after it, and saves what is good. */
+  /** Runs `edit` when no other change is in progress, then starts the wanted versions and saves the good ones. */
   #change(edit: () => Promise<void> | undefined): Promise<void> {
     return this.#changes.run(async () => {
       if (this.#isClosed) return;
@@ -198,7 +201,7 @@ export class CentralPipelines {
     } else {
       if (error !== slot.error) this.#parts.logger.warn('a central pipeline cannot run', { ...fields, cause: error });
       const redaction = redactionOf(wanted.definition);
-      // An earlier version would send what this one is to keep on the machine.
+      // An earlier version would send data that this version is meant to redact.
       if (good !== undefined && redaction !== undefined && redaction !== redactionOf(good.definition)) {
         if (slot.running !== undefined) await this.#parts.stop(wanted.name);
         slot.running = slot.good = undefined;
@@ -209,10 +212,11 @@ export class CentralPipelines {
     slot.error = error;
   }
 
-  /** Answers why it could not. */
+  /** Returns the error message if the version cannot run. */
   async #tryToRun(slot: Slot, version: Version): Promise<string | undefined> {
     try {
-      // The server is not trusted: without a place of its own, the schema refuses a module.
+      // The server is not trusted. Without a local directory as an argument, the parser refuses pipelines that load a
+      // module.
       const pipeline = parsePipeline(JSON.parse(version.definition));
       if (pipeline.name !== version.name) return `its definition has another name, ${pipeline.name}`;
       await this.#parts.run(pipeline);

@@ -6,7 +6,7 @@ import { stateFilesIn, type StateFiles } from '../common/state-files.js';
 export interface Version {
   readonly name: string;
   readonly version: number;
-  /** JSON, as the server sent it. */
+  /** The JSON text that the server sent. */
   readonly definition: string;
 }
 
@@ -24,7 +24,7 @@ export class SavedPipelines {
   readonly #files: StateFiles;
   readonly #group: string;
   readonly #logger: Logger;
-  /** What the file stands for. */
+  /** The file's current content, which is kept to skip redundant writes. */
   #text: string;
 
   constructor(directory: string, group: string, logger: Logger) {
@@ -34,7 +34,7 @@ export class SavedPipelines {
     this.#text = this.#encode(none);
   }
 
-  /** None if the file is missing, damaged or of another group: the server sends them again. */
+  /** Returns no pipelines if the file is missing, damaged or belongs to another group. The server then sends them again. */
   async read(): Promise<Saved> {
     try {
       const text = await this.#files.read(file);
