@@ -5,37 +5,52 @@ export interface Line {
   readonly buffer: Buffer;
   readonly start: number;
   readonly end: number;
-  /** In the file, behind the line. */
+  /** The file offset after the line. */
   readonly offset: number;
-  /** Its size before it was cut, or 0. */
+  /** The line's original size if it was cut, otherwise 0. */
   readonly oversizeBytes: number;
-  /** It is a piece of a line, of which more follows. */
+  /** Whether this is a fragment of a line that continues. */
   readonly isPartial?: boolean;
   readonly warning: string | undefined;
 }
 
 /** Turns the lines of one source into records: container format, multiline, parser, event time. It reports cuts and parse failures. */
 export interface LineProcessor {
-  /** The next line is the first of a file, also of the source's first. Unfinished records stay, because a rotation may fall inside one. */
+  /**
+   * Must be called before the first line of every file. Unfinished records are kept, because a rotation may fall inside
+   * one.
+   */
   beginFile(): void;
-  /** It lacks a CSV file's header. If the next line is not the first of its file, `readHeader` should come before it. */
+  /** Whether the CSV header is unknown. If so, call `readHeader` before pushing a line from the middle of a file. */
   readonly needsHeader: boolean;
   /** Takes the first lines of the current file, up to the offset at which reading begins, and makes no records of them. */
   readHeader(chunks: AsyncIterable<Iterable<Line>> | Iterable<Iterable<Line>>): Promise<void>;
-  /** A longer line should come in pieces, because it may hold many records. Undefined when it takes no pieces. */
+  /**
+   * A longer line should be pushed in fragments, because it may hold many records. Undefined if fragments are not
+   * supported.
+   */
   readonly pieceBytes: number | undefined;
-  /** A line or a flush had more records than the output took. `catchUp` must write them before the source goes on or ends. */
+  /**
+   * A line or a flush had more records than the output accepted. `catchUp` must write them before the source continues
+   * or ends.
+   */
   readonly isBehind: boolean;
   catchUp(out: RecordOutput): void;
-  /** Takes the modification time of the current file, for dates without a year. */
+  /** Sets the modification time of the current file, for dates without a year. */
   setWrittenMs(writtenMs: number): void;
   /** A CR at the end of the line is dropped. */
   push(line: Line, out: RecordOutput): void;
-  /** How long the source must be silent before `flush` is due; undefined while it would write nothing but at the end. */
+  /** The idle time after which `flush` is due. Undefined while only a final flush would write anything. */
   readonly flushAfterMs: number | undefined;
-  /** Writes what is held back. @param isEnd nothing can follow, so a container's partial line goes too */
+  /**
+   * Writes the buffered records.
+   * @param isEnd whether the input has ended, so that a container's partial line is written too
+   */
   flush(out: RecordOutput, isEnd: boolean): void;
-  /** What is held back or remembered, for the checkpoint; undefined when nothing is. The same Buffer while it does not change. */
+  /**
+   * Returns the buffered data and parser state for the checkpoint, if any. The Buffer is the same object until they
+   * change.
+   */
   state(): Buffer | undefined;
 }
 
@@ -44,9 +59,9 @@ export interface LineProcessorOptions {
   /** With `docker` and `cri`, records also get the label `stream`. */
   readonly format: 'plain' | 'docker' | 'cri';
   readonly limits: RecordLimits;
-  /** From `state()`, perhaps under another configuration. Nothing of it is lost. */
+  /** An earlier result of `state()`. No buffered data is lost, even if the configuration has changed since. */
   readonly state: Buffer | undefined;
 }
 
-/** One for each pipeline: patterns and formats are compiled once. */
+/** Each pipeline has one factory, so that its patterns and formats are compiled once. */
 export type LineProcessorFactory = (options: LineProcessorOptions) => LineProcessor;

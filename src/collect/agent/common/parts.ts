@@ -4,7 +4,7 @@ import type { LineProcessorFactory } from './line-processor.js';
 import type { Redactor } from './redactor.js';
 import type { Labels, SourceRegistry } from './source.js';
 
-/** What every collector is given. */
+/** The dependencies of every collector. */
 export interface CollectorParts {
   readonly registry: SourceRegistry;
   readonly logger: Logger;
@@ -16,8 +16,11 @@ export interface CollectorParts {
 export interface PreparedPipeline<Source extends PipelineSpec['source'] = PipelineSpec['source']> extends PipelineSpec {
   readonly source: Source;
   readonly processor: LineProcessorFactory;
-  /** The processor applies it by itself. Undefined for a pipeline that neither drops nor masks. */
+  /** `processor` already applies this redactor. Undefined for a pipeline that neither drops nor masks. */
   readonly redactor?: Redactor | undefined;
-  /** Whether it may read the file at this real path. A central pipeline may read only what the agent's configuration allows. */
+  /**
+   * Whether the pipeline may read this real path. A central pipeline may read only paths that the agent's configuration
+   * allows.
+   */
   readonly mayRead: (realPath: string) => boolean;
 }

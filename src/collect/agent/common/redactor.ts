@@ -1,4 +1,4 @@
-/** A pipeline's `drop` and `mask`, applied to bytes. Whatever a mask does not replace stays as it is, also if it is not UTF-8. */
+/** Applies a pipeline's `drop` and `mask` to bytes. Unmasked bytes are preserved, even if they are not UTF-8. */
 import { isUtf8 } from '../../../lib/base/protobuf.js';
 import type { Pattern, Span } from '../../../lib/parsers/pattern.js';
 import type { CompiledRedaction } from '../../../server/pipelines/check-parsing.js';
@@ -11,11 +11,11 @@ export interface RedactionCounts {
 
 export interface Masked {
   readonly bytes: Buffer;
-  /** How much more is missing at the end of a text that was cut. */
+  /** The number of additional bytes removed from the end of a text that was already cut. */
   readonly cutBytes: number;
 }
 
-/** In bytes. */
+/** `start` and `end` are byte offsets. */
 interface Replacement {
   readonly start: number;
   readonly end: number;
@@ -42,12 +42,12 @@ export class Redactor {
     return isDropped;
   }
 
-  /** Whether a record with this text would be dropped or masked. Counts nothing. */
+  /** Whether a record with this text would be dropped or masked. The counters do not change. */
   matches(bytes: Buffer): boolean {
     return this.#isDropped(bytes) || this.#find(bytes).length > 0;
   }
 
-  /** Answers the same Buffer if nothing is replaced. */
+  /** Returns the same Buffer if nothing is replaced. */
   mask(bytes: Buffer, isCut = false): Masked {
     return this.#replace(bytes, this.#find(bytes), isCut);
   }
@@ -56,7 +56,10 @@ export class Redactor {
     return this.mask(Buffer.from(text)).bytes.toString();
   }
 
-  /** For a field that has come apart from its name. A pattern that finds a secret by its name sees it as lines usually spell it. */
+  /**
+   * Masks a value that is stored apart from its name. Patterns may find a secret by its name, so they are also run on
+   * the usual spellings, such as `name=value`.
+   */
   maskField(name: string, value: Buffer, isCut = false): Masked {
     if (this.#rules.mask.length === 0) return { bytes: value, cutBytes: 0 };
     const spellings = [
@@ -98,7 +101,7 @@ export class Redactor {
     return this.#rules.drop.some((pattern) => pattern.test(text));
   }
 
-  /** Every pattern sees the original text, so that no mask takes away what another one looks for. */
+  /** Every pattern sees the original text, so that one mask cannot remove the text that another matches on. */
   #find(bytes: Buffer): Replacement[] {
     if (this.#rules.mask.length === 0) return [];
     const text = bytes.toString();
@@ -117,7 +120,7 @@ export class Redactor {
     const cutBytes = isCut && this.#rules.mask.length > 0 ? Math.min(cutMarginBytes, bytes.length >> 1) : 0;
     if (found.length === 0 && cutBytes === 0) return { bytes, cutBytes };
     let keptEnd = bytes.length - cutBytes;
-    // The margin splits no character.
+    // The margin must not split a UTF-8 character.
     for (let steps = 0; steps < 3 && ((bytes[keptEnd] ?? 0) & 0xc0) === 0x80; steps += 1) keptEnd += 1;
     const parts: Buffer[] = [];
     let at = 0;
@@ -134,7 +137,7 @@ export class Redactor {
   }
 }
 
-/** The named groups of each match, or all of a match in which none took part. */
+/** Returns the named groups of each match, or the whole match if no named group took part. */
 function secretsIn(text: string, pattern: Pattern): Span[] {
   const named = [...pattern.groups.values()];
   return pattern.spans(text).flatMap((groups) => {
@@ -143,7 +146,7 @@ function secretsIn(text: string, pattern: Pattern): Span[] {
   });
 }
 
-/** Where each UTF-16 unit of `text` that is no NUL begins and ends in the bytes that it was decoded from. */
+/** Maps each UTF-16 unit of `text`, except NULs, to its range in the bytes that it was decoded from. */
 function offsetsOf(text: string, bytes: Buffer): { starts: number[]; ends: number[] } {
   const [starts, ends]: [number[], number[]] = [[], []];
   let at = 0;

@@ -1,11 +1,14 @@
-/** How sources and delivery meet. Delivery pulls: a source is read only while there is room for its records. */
+/**
+ * The contracts between sources and delivery. Delivery pulls: it reads a source only while there is capacity for its
+ * records. Each call of `AgentSource.read` is one time slice, or "slice" for short.
+ */
 
 export type Labels = Readonly<Record<string, string>>;
 
-/** Where a source stands. The server stores it with the records, atomically. Only entries that changed are sent. */
+/** The position of a source. The server stores it with the records, atomically. Only entries that changed are sent. */
 export type SourceCheckpoint = ReadonlyMap<string, Buffer>;
 
-/** What a record may hold. Whoever writes one keeps within these. */
+/** The limits that every writer of a record must respect. */
 export interface RecordLimits {
   /** This limits the value and the attributes together. */
   readonly recordBytes: number;
@@ -20,16 +23,16 @@ export interface TopicTime {
   readonly timeZone?: string | undefined;
 }
 
-/** Takes records. It copies the bytes at once. */
+/** Receives records. The bytes are copied immediately, so the caller may reuse its buffers. */
 export interface RecordOutput {
-  /** The turn is over. The few records that the current line completes are still taken. */
+  /** Whether the time slice is used up. The few records that the current line completes are still accepted. */
   readonly isFull: boolean;
   readonly topicTime?: TopicTime | undefined;
-  /** Labels are told apart by identity first: keep the object for as long as they stay the same. */
+  /** Labels are compared by identity first, so reuse the object while they stay the same. */
   write(labels: Labels, value: Buffer, start: number, end: number, timeNanos?: bigint): void;
   /** Adds an attribute to the record that `write` is called for next. The value is UTF-8. */
   attribute(key: string, value: Buffer, start: number, end: number): void;
-  /** It reaches the ledger before a checkpoint passes it. */
+  /** Reports a loss, which reaches the ledger before a checkpoint moves past it. */
   loss(loss: Loss): void;
 }
 
@@ -37,7 +40,7 @@ export interface RecordOutput {
 export interface Loss {
   readonly labels: Labels;
   readonly cause: 'truncated' | 'deleted' | 'damaged' | 'unreadable' | 'cut' | 'unparsed' | 'dropped' | 'repeated';
-  /** What is known to be missing; of `unparsed` and `repeated`, the size of the record. */
+  /** The number of bytes known to be missing. For `unparsed` and `repeated`, this is the size of the record. */
   readonly bytes: number;
   readonly file?: string | undefined;
   readonly offset?: number | undefined;
@@ -45,28 +48,38 @@ export interface Loss {
 }
 
 /**
- * `more`: the source wants another turn. `idle`: no turn until it wakes. `ended`: it is permanently gone, so delivery
- * closes it and its checkpoint can be deleted.
+ * - `more`: the source needs another slice.
+ * - `idle`: the source needs no slice until it calls `wake`.
+ * - `ended`: the source is permanently gone, so delivery closes it and can delete its checkpoint.
  */
 export type TurnOutcome = 'more' | 'idle' | 'ended';
 
 /** One ordered origin of lines. Delivery never calls one source concurrently. */
 export interface AgentSource {
-  /** The same in every run, whatever the pipeline and the topic: `file:/var/log/app.log`. */
+  /** An id that is stable across runs, pipelines and topics, such as `file:/var/log/app.log`. */
   readonly id: string;
   /**
-   * Comes before the first `read`; `saved` is empty for a new source. It comes again when records that were read turn out not
-   * to be stored: the source then goes back, and keeps its files open.
+   * Runs before the first `read`, with an empty `saved` for a new source. Delivery calls it again if records that were
+   * read were not stored. The source then rewinds, and keeps its files open.
    */
   restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void>;
   /** A source that fails is tried again later, after another `restore`. */
   read(out: RecordOutput): Promise<TurnOutcome>;
-  /** Behind all that `read` has written. An entry that has not changed should be the same Buffer as before. */
+  /**
+   * Returns the position after everything that `read` has written. An unchanged entry should be the same Buffer as
+   * before.
+   */
   checkpoint(): SourceCheckpoint;
-  /** The server has stored all before this result of `checkpoint`, also of the last turn. For a source that may not be able to read it again. */
+  /**
+   * Notifies the source that the server has stored everything before this result of `checkpoint`, even after the final
+   * slice. A source needs this if it may be unable to reread its data.
+   */
   stored?(checkpoint: SourceCheckpoint): void;
   status(): SourceStatus;
-  /** Nothing more will be written: the turns that follow also give what is held back. A dry run calls it after `restore`. */
+  /**
+   * Declares the input complete, so that later slices also flush buffered records. A dry run calls this after
+   * `restore`.
+   */
   finish?(): void;
   close(): Promise<void>;
 }
@@ -74,37 +87,41 @@ export interface AgentSource {
 export interface SourceStatus {
   readonly pipeline: string;
   readonly labels: Labels;
-  /** Seen and not yet read. */
+  /** The number of bytes that were seen but not yet read. */
   readonly unreadBytes: number;
-  /** Why it cannot be read now. */
+  /** The reason why the source cannot be read now. */
   readonly problem?: string | undefined;
 }
 
 export interface SourceHandle {
-  /** The source may have something to read. It gets a first turn without this. */
+  /** Signals that the source may have data. The first slice is scheduled without this call. */
   wake(): void;
-  /** Closes the source, and keeps its checkpoint. A source of the same id that is added later goes on behind all that was read. */
+  /** Closes the source and keeps its checkpoint. A later source with the same id resumes after everything that was read. */
   remove(): Promise<void>;
 }
 
-/** Delivery, as those who find sources see it. */
+/** The interface that delivery offers to collectors. */
 export interface SourceRegistry {
-  /** Never waits for the server. An id is free again as soon as `remove` was called, or a turn has answered `ended`. */
+  /**
+   * Adds a source without waiting for the server. An id may be reused once `remove` was called or `read` returned
+   * `ended`.
+   */
   add(source: AgentSource, topic: string): SourceHandle;
-  /** The checkpoints of the sources that this agent has sent to the topic, by id. Waits until they are known. */
+  /** Returns the checkpoints of this agent's sources in the topic, by id, once they are known. */
   saved(topic: string): Promise<ReadonlyMap<string, SourceCheckpoint>>;
   /** Drops the checkpoint of a source that is not added and will not come back. */
   forget(id: string): void;
-  /** For a loss that belongs to no source's turn. */
+  /** Reports a loss outside of any source's slice. */
   loss(loss: Loss): void;
 }
 
 /** Finds and runs the sources of one type of pipeline. */
 export interface Collector<Given> {
   /**
-   * Runs these pipelines from now on; those that have not changed go on undisturbed. The first that matches a source gets it.
+   * Replaces the running pipelines, leaving unchanged ones undisturbed. A source belongs to the first pipeline that
+   * matches it.
    *
-   * @returns why a pipeline cannot run, by its name
+   * @returns the error of each pipeline that cannot run, by name
    */
   apply(pipelines: readonly Given[]): Promise<ReadonlyMap<string, Error>>;
   close(): Promise<void>;

@@ -1,15 +1,18 @@
-/** Files of the state directory. The server's disk port is not used, because it loads the storage code. */
+/**
+ * Reads and writes the files of the state directory. The server's disk port is not used, because it loads the storage
+ * code.
+ */
 import { mkdir, open, readFile, rename } from 'node:fs/promises';
 import { join } from 'node:path';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 
-/** Writes are durable when they resolve. One file takes one write at a time. */
+/** Writes are durable when they resolve. Writes to one file must not overlap. */
 export interface StateFiles {
-  /** Undefined when there is no such file. */
+  /** Returns undefined if the file does not exist. */
   read(name: string): Promise<string | undefined>;
-  /** In one step. */
+  /** Replaces the file atomically. */
   replace(name: string, text: string): Promise<void>;
-  /** To a file that `replace` has made. A crash may leave a part of the text. */
+  /** Appends to a file that `replace` created. A crash may leave only part of the text. */
   append(name: string, text: string): Promise<void>;
 }
 
@@ -32,7 +35,7 @@ export function stateFilesIn(directory: string): StateFiles {
 }
 
 async function writeAndSync(path: string, flags: string, text?: string): Promise<void> {
-  // Checkpoints hold pieces of log lines.
+  // The file is private because checkpoints hold parts of log lines.
   const file = await open(path, flags, 0o600);
   try {
     if (text !== undefined) await file.writeFile(text);
@@ -42,7 +45,10 @@ async function writeAndSync(path: string, flags: string, text?: string): Promise
   }
 }
 
-/** Group commit: each call is answered by a run of `write` that begins after it. Runs do not overlap. `write` must not reject. */
+/**
+ * Group commit: each call resolves with a run of `write` that begins after it. Runs do not overlap. `write` must not
+ * reject.
+ */
 export function groupCommit<Result>(write: () => Promise<Result>): () => Promise<Result> {
   const mutex = new Semaphore(1);
   let next: Promise<Result> | undefined;
