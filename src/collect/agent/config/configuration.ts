@@ -1,4 +1,4 @@
-/** Puts the settings together from the file and the flags, as often as the file changes. */
+/** Merges the settings from the file and the flags, at startup and whenever the file changes. */
 import { stat } from 'node:fs/promises';
 import path from 'node:path';
 import { LogboomError } from '../../../lib/base/errors.js';
@@ -9,7 +9,7 @@ import type { LocalPlace } from '../../../server/pipelines/values.js';
 import { mergeSettings, readSettings } from './settings.js';
 import type { AgentSettings, GivenSettings } from './settings.js';
 
-/** What the environment gives. */
+/** The defaults that come from the environment. */
 export interface Defaults {
   readonly home: string;
   readonly stateDir: string;
@@ -20,7 +20,7 @@ export class Configuration {
   readonly file: string | undefined;
   readonly #flags: GivenSettings;
   readonly #defaults: Defaults;
-  /** The file's content at the last `load` and at the last look; undefined when it could not be read. */
+  /** The file's content at the last `load` and at the last poll; undefined when it could not be read. */
   #loaded: string | undefined;
   #seen: string | undefined;
 
@@ -43,7 +43,10 @@ export class Configuration {
     return { stateDir, ...given, containers: { ...(nodeName !== undefined && { nodeName }), ...given.containers } };
   }
 
-  /** Also of a file whose other settings are wrong. @throws LogboomError CONFIGURATION_INVALID */
+  /**
+   * Returns the state directory, even if the file's other settings are invalid.
+   * @throws LogboomError CONFIGURATION_INVALID
+   */
   async stateDirectory(): Promise<string> {
     const inFile = (root: Field, place: LocalPlace): string | undefined => {
       const field = new Map(root.value === null ? [] : root.entries()).get('stateDir');
@@ -52,7 +55,7 @@ export class Configuration {
     return this.#flags.stateDir ?? (await this.#read(inFile)) ?? this.#defaults.stateDir;
   }
 
-  /** As `load`, for an agent that is to run. */
+  /** Works like `load`, but refuses a configuration with nothing to collect. */
   async loadRunnable(): Promise<AgentSettings> {
     const settings = await this.load();
     if (settings.pipelines.length > 0 || settings.group !== undefined) return settings;
@@ -61,8 +64,8 @@ export class Configuration {
   }
 
   /**
-   * True once the file has differed from what was loaded, in the same way, at two looks in a row: one that is being written
-   * is left alone. Content is compared, because editors and Kubernetes replace files and links in ways that a watch misses.
+   * Returns true once two consecutive polls see the same new content, so that a half-written file is not loaded.
+   * Content is compared because editors and Kubernetes replace files and links in ways that a watch misses.
    */
   async hasChanged(): Promise<boolean> {
     const { file } = this;
@@ -75,7 +78,7 @@ export class Configuration {
     return this.#seen === before && this.#seen !== this.#loaded;
   }
 
-  /** Undefined without a file. */
+  /** Returns undefined if no file is configured. */
   async #read<Result>(read: (root: Field, place: LocalPlace) => Result): Promise<Result | undefined> {
     const { file } = this;
     if (file === undefined) return undefined;

@@ -13,17 +13,17 @@ import { readGlob, readLabels, readListenAddress, readName, readPath } from '../
 import type { LocalPlace } from '../../../server/pipelines/values.js';
 import type { Labels } from '../common/source.js';
 
-/** What is not given is absent, not undefined, so that one source of settings can be spread over another. */
+/** A setting that is not given is absent, not undefined, so that one source of settings can be spread over another. */
 export interface GivenSettings {
   readonly address?: string;
   readonly tokenFile?: string;
   readonly allowPlaintextToken?: boolean;
-  /** Present, even if empty, when TLS is used. */
+  /** This is present, even if empty, when TLS is used. */
   readonly tls?: Readonly<Partial<Record<'caFile' | 'certFile' | 'keyFile' | 'serverName', string>>>;
   readonly stateDir?: string;
   readonly name?: string;
   readonly group?: string;
-  /** HOST:PORT */
+  /** The address of the metrics listener, as HOST:PORT. */
   readonly metrics?: string;
   readonly labels: Labels;
   readonly allowedPaths: readonly string[];
@@ -79,7 +79,7 @@ const hints = {
 };
 
 /**
- * @param isDryRun which can also try the file of `logboom pipeline apply`
+ * @param isDryRun whether to also accept a file written for `logboom pipeline apply`
  * @throws FieldError
  */
 export function readSettings(root: Field, place: LocalPlace, isDryRun = false): GivenSettings {
@@ -179,19 +179,19 @@ function withoutGroups(pipeline: Field): Field {
   return pipeline.isMap ? pipeline.with({ ...(pipeline.value as object), groups: undefined }) : pipeline;
 }
 
-/** A share of one core: `25%` or `0.25`. */
+/** Parses a share of one core, such as `25%` or `0.25`. */
 function readCpu(field: Field): number {
   const [, amount, percent] = /^(\d*\.?\d+)\s*(%?)$/.exec(field.text().trim()) ?? [];
   const share = Number(amount) / (percent ? 100 : 1);
   return share >= 0.01 && share <= 1 ? share : field.refuseValue('is not a share of one core from 1% to 100%');
 }
 
-/** Bytes per second: `10MB/s` or `10MB`. */
+/** Parses bytes per second, such as `10MB/s` or `10MB`. */
 function readRate(field: Field): number {
   return field.with(field.text().replace(/\s*\/\s*s(ec)?$/i, '')).bytes(1 << 10, 2 ** 40);
 }
 
-/** Single values of `above` win; lists and maps are joined, its pipelines first. */
+/** Scalar values of `above` take precedence. Lists and maps are merged, with the pipelines of `above` first. */
 export function mergeSettings(below: GivenSettings, above: GivenSettings): GivenSettings {
   return {
     ...below,
