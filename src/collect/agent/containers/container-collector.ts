@@ -19,7 +19,7 @@ import { selects } from './selection.js';
 const defaultTimings = {
   listEveryMs: 10_000,
   metadataWaitMs: 30_000,
-  /** The first answer about checkpoints may come from a copy that is out of date. */
+  /** Leftovers are checked repeatedly, because the first checkpoints may come from an outdated local copy. */
   settleEveryMs: 60_000,
 };
 
@@ -29,9 +29,9 @@ interface Tracked {
   files?: InnerFiles | undefined;
   /** A container keeps its pipelines until the configuration changes, whatever becomes of its labels. */
   filePipelines: readonly ContainersPipeline[];
-  /** Why its output is not read, though a pipeline may want it. */
+  /** The reason why the container's output is not read, although a pipeline may select it. */
   problem?: string | undefined;
-  /** Its pipeline depends on an answer of the server, so its log is not open yet. */
+  /** The choice of pipeline awaits a response from the server, so the container's log is not open yet. */
   isUndecided?: boolean;
   readonly work: Semaphore;
 }
@@ -60,12 +60,15 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     this.#leftovers = new Leftovers(this.#parts);
   }
 
-  /** Resolves when the runtimes have been asked once. One that does not answer is asked again, and shows in `problems`. */
+  /**
+   * Resolves after one attempt to query the runtimes. A runtime that does not respond is retried, and appears in
+   * `problems`.
+   */
   apply(pipelines: readonly ContainersPipeline[]): Promise<ReadonlyMap<string, Error>> {
     return this.#applying.run(() => this.#apply(pipelines));
   }
 
-  /** Those that belong to no source. */
+  /** Returns the problems that belong to no source. */
   problems(): string[] {
     const ofContainers = [...this.#tracked.values()].flatMap(({ container, problem, files }) =>
       [...(problem ? [problem] : []), ...(files?.problems() ?? [])].map((text) => `${nameOf(container)}: ${text}`),
@@ -218,7 +221,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     });
   }
 
-  /** Those that take the container's output or might, up to the first that certainly does. */
+  /** Returns the pipelines that may select the container's output, up to the first that certainly does. */
   #candidatesFor(facts: ContainerFacts): ContainersPipeline[] {
     const possible = this.#pipelines.filter(
       ({ source }) => source.paths.length === 0 && selects(source, facts) !== false,
@@ -232,7 +235,8 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     const candidates = this.#candidatesFor(container);
     const [first] = candidates;
     if (!first || selects(first.source, container)) return this.#setOutput(tracked, first);
-    // Without metadata, a pod goes on where an earlier run has sent it. That is asked of the server, which may be away for long.
+    // Without metadata, a pod stays in the topic that an earlier run sent it to. That requires the server, which may be
+    // down for a long time.
     await this.#setOutput(tracked, undefined, tracked.problem);
     tracked.isUndecided = tracked.problem === undefined;
     const pipelines = this.#pipelines;
@@ -276,7 +280,7 @@ export class ContainerCollector implements Collector<ContainersPipeline> {
     return [{ labels: { ...this.#parts.labels, ...labels }, cause: 'deleted', bytes: 0, detail: missedDetail }];
   }
 
-  /** Its checkpoint is kept in the topic of the first pipeline. */
+  /** Registers the `Downtime` source, whose checkpoint is kept in the topic of the first pipeline. */
   async #placeDowntime(): Promise<void> {
     const docker = this.#runtimes.find((runtime) => runtime instanceof Docker);
     const pipeline = docker && this.#pipelines[0];

@@ -15,7 +15,7 @@ import { isAbsence } from '../../tailer/paths.js';
 import { isWithin } from '../files/globs.js';
 import type { ContainerLayout, Mount } from './container.js';
 
-/** `base` is out of the container's reach, and `rest` is not. */
+/** A path in two parts. The container cannot modify `base`, but controls `rest`. */
 interface Place {
   readonly base: string;
   readonly rest: string;
@@ -24,9 +24,9 @@ interface Place {
 interface View {
   readonly layers: readonly string[];
   readonly adviceOnLayers?: string | undefined;
-  /** Longest destination first. */
+  /** The mounts, with the longest destination first. */
   readonly mounts: readonly (Mount & { readonly isVisible: boolean; readonly isDirect: boolean })[];
-  /** The root of its process. It stays usable when the process has gone. */
+  /** The root directory of the container's process. The handle stays usable after the process exits. */
   readonly root: FileHandle | undefined;
   readonly calls: Set<Promise<unknown>>;
 }
@@ -43,7 +43,7 @@ const pathOf = (handle: FileHandle): string => `/proc/self/fd/${handle.fd}`;
 const isOfKernel = (at: string): boolean => /^\/(proc|sys|dev)\//.test(at) && !isWithin(at, '/dev/shm');
 
 export class ContainerFiles implements FileSystem {
-  /** The container has been removed: what cannot be reached now is gone. */
+  /** The container has been removed, so an unreachable file counts as deleted. */
   isRemoved = false;
   readonly #hostRoot: string;
   readonly #realDirectories = new Map<string, string>();
@@ -53,7 +53,7 @@ export class ContainerFiles implements FileSystem {
     this.#hostRoot = hostRoot;
   }
 
-  /** One call at a time. */
+  /** Calls must not overlap. */
   async update({ layers, adviceOnLayers, process, mounts }: ContainerLayout): Promise<void> {
     const former = this.#view;
     const root = (process && (await openRoot(this.#hostRoot, process))) ?? former.root;
@@ -83,23 +83,23 @@ export class ContainerFiles implements FileSystem {
     await closeRoot(former);
   }
 
-  /** The host's path of a file in a mount, if the agent can look there. */
+  /** Returns the host path of a file in a mount, if the agent can see the mount. */
   hostPathOf(at: string): string | undefined {
     const mount = mountOf(this.#view, at);
     if (mount?.source === undefined || !mount.isVisible) return undefined;
     return path.join(mount.source, path.relative(mount.destination, at));
   }
 
-  /** What a pipeline must be allowed to read for this file. */
+  /** Returns the paths that a pipeline must be allowed to read in order to read this file. */
   permissionsFor(real: string): string[] {
     const mount = mountOf(this.#view, real);
     if (!mount?.isOfHost) return [`container:${real}`];
     const hostPath = this.hostPathOf(real) ?? '/';
-    // Behind a link, or where the source is not known, it may be any file of the host.
+    // If the mount's source is behind a link or unknown, the file may be any file of the host.
     return mount.isDirect ? [hostPath] : [hostPath, '/'];
   }
 
-  /** The path with the links above its last name resolved, as `realpath` has last found them. */
+  /** Resolves the links in the path's directory, using the results cached by `realpath`. */
   inRealDirectory(at: string): string {
     return path.join(this.#realDirectories.get(path.dirname(at)) ?? path.dirname(at), path.basename(at));
   }
@@ -153,7 +153,7 @@ export class ContainerFiles implements FileSystem {
   watchPath(directory: string): Promise<string | undefined> {
     return this.#call(async (view) => {
       const [place] = this.#placesOf(view, await this.#resolve(view, directory));
-      // The number of a descriptor is used again, so it cannot name a watch.
+      // The number of a descriptor is reused, so it cannot name a watch.
       return place?.base === (view.root && pathOf(view.root)) ? undefined : place && path.join(place.base, place.rest);
     });
   }
@@ -171,7 +171,7 @@ export class ContainerFiles implements FileSystem {
     let links = 0;
     for (let name = names.shift(); name !== undefined; name = names.shift()) {
       const next = path.join(real, name);
-      // What leads to a mount is a directory, also while the container's root cannot be seen.
+      // Every ancestor of a mount point is a directory, even while the container's root is not visible.
       const isKnown = name === '..' || view.mounts.some(({ destination }) => isWithin(destination, next));
       const found = isKnown ? undefined : await this.#find(view, next);
       if (!found?.stats.isSymbolicLink()) {
@@ -186,7 +186,7 @@ export class ContainerFiles implements FileSystem {
     return real;
   }
 
-  /** The topmost layer that has this name. */
+  /** Finds the topmost layer that has this name. */
   async #find(view: View, real: string): Promise<{ place: Place; at: string; stats: BigIntStats }> {
     for (const [depth, place] of this.#placesOf(view, real).entries()) {
       const at = path.join(place.base, place.rest);
@@ -229,13 +229,16 @@ async function openBeneath({ base, rest }: Place, flags: number): Promise<FileHa
   return handle;
 }
 
-/** Not before the calls that name it by its number are over. */
+/** Waits for the calls in progress first, because they refer to the root by its descriptor number. */
 async function closeRoot({ root, calls }: View): Promise<void> {
   await Promise.allSettled(calls);
   await root?.close();
 }
 
-/** The root of the container's first process. Every runtime has the container's id in the name of its control group. */
+/**
+ * Opens the root of the container's first process. Every runtime has the container's id in the name of its control
+ * group.
+ */
 async function openRoot(
   hostRoot: string,
   { containerId, pid }: NonNullable<ContainerLayout['process']>,
@@ -249,7 +252,7 @@ async function openRoot(
     if (!(await isOfContainer(candidate))) continue;
     const root = await open(`${processes}/${candidate}/root`, O_RDONLY | O_DIRECTORY).catch(() => undefined);
     if (!root) continue;
-    // A runtime's helper is in that group too, with the host's root. And the pid may have been used again by now.
+    // A runtime's helper is in that group too, with the host's root. And the pid may have been reused by now.
     const { dev, ino } = await root.stat({ bigint: true });
     if ((dev !== host.dev || ino !== host.ino) && (await isOfContainer(candidate))) return root;
     await root.close();

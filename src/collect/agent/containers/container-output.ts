@@ -33,7 +33,7 @@ export interface ContainerParts extends CollectorParts {
 export interface OutputOptions {
   readonly parts: ContainerParts;
   readonly pipeline: PreparedPipeline;
-  /** The server has a checkpoint of it for the first time, or it is closed. */
+  /** Runs when the server first stores a checkpoint of this source, and when the source closes. */
   readonly onChange: () => void;
 }
 
@@ -49,7 +49,7 @@ export const missedDetail = 'the container was removed before its log could be o
 const replacedDetail = 'the pod was re-created and its earlier logs were deleted, perhaps with unread lines';
 const unreachedDetail = 'the log was behind a link that the agent could not follow, and was passed over';
 
-/** Its size is 0, because nothing is lost while the log is there. */
+/** The reported size is 0, because nothing is lost while the log exists. */
 export function reportUnreadable({ logger, registry, labels }: ContainerParts, own: Labels, problem: string): void {
   logger.warn("A container's output is not read", { ...own, cause: problem });
   registry.loss({ labels: { ...labels, ...own }, cause: 'unreadable', bytes: 0, detail: problem });
@@ -62,26 +62,26 @@ export class ContainerOutput implements AgentSource {
   isClosed = false;
   readonly #options: OutputOptions;
   readonly #directory: string;
-  /** By the number of the restart. Each holds its files open from the moment it is found. */
+  /** The logs by restart number. Each keeps its files open from the moment it is found. */
   readonly #logs = new Map<number, Log>();
-  /** Why the logs of some restarts are not found. Each is a link whose target has never been there. */
+  /** The problem of each restart whose log is a link to a target that was never found. */
   readonly #dangling = new Map<number, string>();
   #container: Container;
   #hasRun: boolean;
-  /** As they were when the first record was sent, since `context` goes by equal labels. */
+  /** The labels are frozen when the first record is sent, because `context` finds neighbouring records by equal labels. */
   #ownLabels: Labels;
   #handle: SourceHandle | undefined;
   #watch: Watch | undefined;
   readonly #searches = new Semaphore(1);
   #limits: RecordLimits | undefined;
   #current: { readonly restart: number; readonly log: Log; readonly origin: Buffer } | undefined;
-  /** The logs of earlier restarts are stored. */
+  /** The first restart whose log is not fully stored. */
   #firstNeeded = 0;
   /** The checkpoint is of an earlier pod with the same directory, as static pods have. */
   #isReplaced = false;
   #isFinished = false;
 
-  /** @param former its source under another pipeline, whose open files it takes over */
+  /** @param former the container's source under another pipeline, whose open files this one takes over */
   constructor(container: Container, options: OutputOptions, former?: ContainerOutput) {
     this.id = outputIdOf(container.key);
     this.#options = options;
@@ -152,11 +152,11 @@ export class ContainerOutput implements AgentSource {
     this.#firstNeeded = 0;
     await this.search();
     const restart = Number(origin?.restart ?? 0);
-    // The kubelet deletes the oldest logs first, so only a new count leaves none but lower numbers.
+    // The kubelet deletes the oldest logs first, so having only lower numbers means that the restart count was reset.
     this.#isReplaced = this.#logs.size > 0 && Math.max(...this.#logs.keys()) < restart;
     if (!origin || this.#isReplaced) return;
     this.#firstNeeded = restart;
-    // Where its log has gone meanwhile, this reports the loss and writes what was held back.
+    // If the log was deleted meanwhile, its source reports the loss and flushes the buffered records.
     this.#open(restart, origin.path, origin.format, undefined, origin.path !== this.#ownPath(restart));
     await this.#begin(restart, saved);
     this.stored(saved);
@@ -237,7 +237,7 @@ export class ContainerOutput implements AgentSource {
     return `there is no log in ${this.#directory}; ${advice}`;
   }
 
-  /** Where the agent finds the log of a restart. With cri-dockerd, the kubelet has only a link to Docker's log. */
+  /** Returns the agent's path to the log of a restart. With cri-dockerd, the kubelet has only a link to Docker's log. */
   async #locate(restart: number): Promise<string> {
     const { parts } = this.#options;
     const own = this.#ownPath(restart);
@@ -273,7 +273,10 @@ export class ContainerOutput implements AgentSource {
     this.#current = { restart, log, origin };
   }
 
-  /** @param isGone only a checkpoint names it, and whoever may append to the topic can write one: it is never opened */
+  /**
+   * @param isGone whether only a checkpoint names the log. Such a log is never opened, because anyone who may append to
+   *   the topic can write a checkpoint.
+   */
   #open(restart: number, at: string, format: Origin['format'], former?: FileSource, isGone = false): void {
     if (this.isClosed || this.#logs.has(restart)) return;
     const { registry, resources, logger } = this.#options.parts;
@@ -282,7 +285,7 @@ export class ContainerOutput implements AgentSource {
       id: this.id,
       path: at,
       pipeline: this.pipeline,
-      // Known only when the source is restored.
+      // The labels are known only once the source is restored.
       get labels() {
         return labels();
       },
@@ -290,7 +293,7 @@ export class ContainerOutput implements AgentSource {
       resources,
       logger,
       files: isGone ? noFiles : undefined,
-      // The log and its rotations, whatever other files a checkpoint names.
+      // Only the log and its rotated files may be read, whatever other files a checkpoint names.
       mayRead: (real) => path.basename(real).startsWith(path.basename(at)),
     };
     const source = former?.successor(options) ?? new FileSource(options);

@@ -1,71 +1,77 @@
 /** A container as the agent sees it, whichever runtime runs it. */
 import type { Labels } from '../common/source.js';
 
-/** What pipelines select by. Only `selection.ts` reads `env` and `labels`: the environment has secrets. */
+/**
+ * The properties by which pipelines select a container. Only `selection.ts` reads `env` and `labels`, because the
+ * environment holds secrets.
+ */
 export interface ContainerFacts {
   readonly name: string;
-  /** Empty outside Kubernetes. */
+  /** The namespace is empty outside Kubernetes. */
   readonly namespace: string;
-  /** Undefined when the runtime cannot tell. */
+  /** Undefined if the runtime does not report the environment. */
   readonly env: ReadonlyMap<string, string> | undefined;
   readonly labels: ReadonlyMap<string, string> | undefined;
 }
 
 export interface Mount {
-  /** In the container. */
+  /** The path in the container. */
   readonly destination: string;
-  /** On the host. Undefined for what is reached only through the container's process, such as a tmpfs. */
+  /**
+   * The path on the host. Undefined for a mount that is reachable only through the container's process, such as a
+   * tmpfs.
+   */
   readonly source: string | undefined;
-  /** A bind mount or `hostPath`: these are the host's own files, not those of a volume. */
+  /** Whether this is a bind mount or `hostPath`, which exposes the host's own files rather than a volume. */
   readonly isOfHost: boolean;
 }
 
-/** Where a container's files are. Paths are the host's. */
+/** The location of a container's files, as host paths. */
 export interface ContainerLayout {
-  /** The directories of its overlay, the writable one first. Empty where the runtime does not tell. */
+  /** The overlay's directories, with the writable one first. The list is empty if the runtime does not report them. */
   readonly layers: readonly string[];
-  /** What to do where an engine hides the layers, though its users may count on them. */
+  /** Advice for the operator if the engine hides the layers. */
   readonly adviceOnLayers?: string | undefined;
-  /** While it runs. Where the runtime tells no pid, the process is searched. */
+  /** Undefined unless the container is running. Without a pid, the agent searches for the process. */
   readonly process: { readonly containerId: string; readonly pid?: number } | undefined;
   readonly mounts: readonly Mount[];
 }
 
 export interface Container extends ContainerFacts {
-  /** The same in every run of the agent and across restarts of the container. It has no space. */
+  /** A key that is stable across restarts of the agent and of the container, and contains no space. */
   readonly key: string;
   readonly recordLabels: Labels;
-  /** The host's directory with its output. */
+  /** The host directory that holds the container's output. */
   readonly logDirectory: string;
-  /** Its one log there. Undefined for the kubelet's, which has one for each restart. */
+  /** The single log in that directory. Undefined for the kubelet, which keeps a log per restart. */
   readonly log: { readonly name: string; readonly format: 'docker' | 'cri' } | undefined;
-  /** Why its output cannot be read. */
+  /** The reason why the output cannot be read. */
   readonly outputProblem: string | undefined;
-  /** It is known to have been started, so it has a log. */
+  /** Whether the container is known to have started, and so has a log. */
   readonly hasRun: boolean;
-  /** False only when it is known that it writes nothing before it is started again. */
+  /** False only if the container is known to write nothing until it is restarted. */
   readonly mayWrite: boolean;
   readonly layout: ContainerLayout;
 }
 
-/** How a runtime tells what it finds. */
+/** The callbacks through which a runtime reports containers. */
 export interface ContainerEvents {
-  /** It is new, or has changed. */
+  /** A container is new or has changed. */
   seen(container: Container): void;
   /** The container was removed permanently. */
   removed(key: string): void;
-  /** It ran, and was gone before its output could be opened. */
+  /** A container ran and was removed before its output could be opened. */
   missed(facts: ContainerFacts, recordLabels: Labels): void;
-  /** The output of what these labels name cannot be found. */
+  /** The output of the pod or container with these labels cannot be found. */
   unreadable(recordLabels: Labels, problem: string): void;
-  /** A full list is through: a key with this prefix that is not among `keys` is gone. */
+  /** A full listing has completed: a key with this prefix that is not among `keys` is gone. */
   listed(prefix: string, keys: ReadonlySet<string>): void;
 }
 
 export interface Runtime {
   /** Resolves after the first attempt to list the containers, whether that worked or not. */
   start(): Promise<void>;
-  /** Why containers cannot be found or selected now. */
+  /** The reason why containers cannot be found or selected now. */
   readonly problem: string | undefined;
   close(): Promise<void>;
 }

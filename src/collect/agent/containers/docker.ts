@@ -1,4 +1,4 @@
-/** Finds containers through the Docker Engine API, which Podman has too: by its events, and by a full list now and then. */
+/** Finds containers through the Docker Engine API, which Podman has too: by its events, and by a periodic full listing. */
 import { request } from 'node:http';
 import path from 'node:path';
 import { sleep } from '../../../lib/base/ports/clock.js';
@@ -40,7 +40,7 @@ export interface DockerOptions {
   readonly onProblem: (problem: string) => void;
 }
 
-/** The last two are Podman's names for the two before them. */
+/** `died` and `remove` are Podman's names for `die` and `destroy`. */
 const filters = encodeURIComponent(
   JSON.stringify({ type: ['container'], event: ['create', 'start', 'die', 'destroy', 'died', 'remove'] }),
 );
@@ -54,16 +54,16 @@ const adviceOnLayers =
 
 export class Docker implements Runtime {
   problem: string | undefined;
-  /** From when on its events are followed. */
+  /** The time since which the engine's events have been followed. */
   followedSinceMs: number | undefined;
   readonly #options: DockerOptions;
   readonly #api: JsonApi;
   readonly #closing = new AbortController();
-  /** By id, with the state that a list would show. */
+  /** The containers by id, each with the state that a listing would show. */
   readonly #known = new Map<string, { readonly container: Container; readonly state: string }>();
-  /** Those that were started and have not been inspected since. */
+  /** The containers that were started and have not been inspected since. */
   readonly #started = new Map<string, DockerEvent['Actor']>();
-  /** One container's tasks run in order, so a late answer cannot bring it back. */
+  /** One container's tasks run in order, so a late response cannot bring it back. */
   readonly #tasks = new Map<string, Semaphore>();
   #dataDirectory = '';
   #lastEventMs: number | undefined;
@@ -87,9 +87,9 @@ export class Docker implements Runtime {
     });
   }
 
-  /** What the engine remembers of that time: its last 256 events, unless it was restarted. */
+  /** Returns the events of that period that the engine still has. An engine keeps its last 256 events until it restarts. */
   async eventsBetween(sinceMs: number, untilMs: number): Promise<DockerEvent[]> {
-    // Without `stream`, Podman may keep the answer open. Docker ignores it.
+    // Without `stream`, Podman may keep the response open. Docker ignores it.
     const query = `since=${secondsOf(sinceMs)}&until=${secondsOf(untilMs)}&stream=false&filters=${filters}`;
     const events: DockerEvent[] = [];
     for await (const event of await this.#api.stream<DockerEvent>(`/events?${query}`, this.#closing.signal))
@@ -112,7 +112,8 @@ export class Docker implements Runtime {
 
   async #session(signal: AbortSignal, onListed: () => void): Promise<void> {
     this.#dataDirectory = (await this.#api.get<{ DockerRootDir: string }>('/info', signal)).DockerRootDir;
-    // Events first, so that nothing falls between them and the list. After a break, the engine repeats those that it still has.
+    // Subscribe before listing, so that no change falls between the two. After a reconnect, the engine replays the
+    // events that it still has.
     this.#lastEventMs ??= this.followedSinceMs = Date.now();
     const query = `since=${secondsOf(this.#lastEventMs)}&filters=${filters}`;
     const events = await this.#api.stream<DockerEvent>(`/events?${query}`, signal);
@@ -130,7 +131,7 @@ export class Docker implements Runtime {
   }
 
   #onEvent({ Action: action, Actor: actor, timeNano }: DockerEvent): void {
-    // A microsecond later, because `since` includes its moment.
+    // Add a microsecond, because `since` is inclusive.
     this.#lastEventMs = timeNano / 1e6 + 0.001;
     const id = actor.ID;
     void this.#inOrder(id, async () => {
@@ -138,13 +139,13 @@ export class Docker implements Runtime {
       if (action === 'start') this.#started.set(id, actor);
       if (!(await this.#inspect(id)) && action === 'start') this.#remove(id);
     }).catch(() => {
-      // The next list inspects it again, or says what is wrong with the engine.
+      // The next listing inspects the container again, or reports the engine's error.
       const known = this.#known.get(id);
       if (known) this.#known.set(id, { ...known, state: '' });
     });
   }
 
-  /** @returns why a container cannot be inspected. That may last, so it must not end the session and its events. */
+  /** @returns the first error from inspecting a container. Such an error may persist, so it must not end the session. */
   async #list(signal: AbortSignal): Promise<Error | undefined> {
     const unlisted = new Set([...this.#known.keys(), ...this.#started.keys()]);
     const listed = await this.#api.get<{ Id: string; State: string }[]>('/containers/json?all=1', signal);
@@ -162,7 +163,7 @@ export class Docker implements Runtime {
     return failures[0];
   }
 
-  /** False when the container is gone. */
+  /** Returns false if the container is gone. */
   async #inspect(id: string): Promise<boolean> {
     try {
       const inspected = await this.#api.get<Inspected>(`/containers/${id}/json`, this.#closing.signal);
@@ -198,7 +199,7 @@ export class Docker implements Runtime {
 
 const secondsOf = (timeMs: number): string => (timeMs / 1000).toFixed(6);
 
-/** What an event says of its container. It has no environment. */
+/** Describes a container from an event, which does not include the environment. */
 export function describeActor({ ID: id, Attributes: attributes = {} }: DockerEvent['Actor']): [ContainerFacts, Labels] {
   const { name = '', image = '', ...labels } = attributes;
   return describe(id, name, image, labels);

@@ -5,7 +5,10 @@ const downtimeId = 'containers:docker';
 export interface DowntimeOptions {
   readonly pipeline: string;
   readonly labels: SourceStatus['labels'];
-  /** The containers that came and went between that time and the start of this run. Undefined while it cannot be told. */
+  /**
+   * Returns the containers that came and went between that time and the start of this run, or undefined if not yet
+   * known.
+   */
   readonly missedSince: (timeMs: number) => Promise<Loss[] | undefined>;
   /** Whether every container that has been seen so far has a checkpoint, or needs none. */
   readonly isCaughtUp: () => boolean;

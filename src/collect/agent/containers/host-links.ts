@@ -1,11 +1,14 @@
-/** Symbolic links among the runtime's logs. Their targets are paths of the host, which an agent in a container has below `hostRoot`. */
+/**
+ * Resolves symbolic links among the runtime's logs. Their targets are paths of the host, which an agent in a container
+ * has below `hostRoot`.
+ */
 import { readlink, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { isAbsence } from '../../tailer/paths.js';
 
 const linksMax = 40;
 
-/** The host's path with all links resolved. What does not exist is taken as it is written. */
+/** Returns the host path with all links resolved. Components that do not exist are kept as written. */
 export async function followHostLinks(hostRoot: string, given: string): Promise<string> {
   const names = given.split('/');
   let real = '/';
@@ -26,7 +29,7 @@ export async function followHostLinks(hostRoot: string, given: string): Promise<
 
 export const isMissing = (at: string): Promise<boolean> => stat(at).then(() => false, isAbsence);
 
-/** Both paths are the host's. */
+/** `link` and `target` are host paths. */
 export function danglingLinkProblem(hostRoot: string, link: string, target: string): string {
   // Docker has a directory for each container.
   const directory = /^(.*\/containers)\/[^/]+\/[^/]+-json\.log$/.exec(target)?.[1] ?? path.dirname(target);
@@ -34,7 +37,7 @@ export function danglingLinkProblem(hostRoot: string, link: string, target: stri
   return `${link} is a link to ${target}, which the agent does not find; ${remedy} (Helm: agent.linkedLogDirectories)`;
 }
 
-/** SELinux answers like any missing permission, so root is left to guess. */
+/** An SELinux denial looks like any missing permission, which would leave a root user guessing. */
 export function withAdviceOnDenial({ message, code }: NodeJS.ErrnoException): string {
   if (code !== 'EACCES') return message;
   return `${message}; run the agent as root, and under SELinux give its container the type spc_t`;

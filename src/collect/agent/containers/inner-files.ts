@@ -17,9 +17,12 @@ import { encodeOrigin, withOrigin } from './origin.js';
 
 export type ContainersPipeline = PreparedPipeline<ContainersSource>;
 
-/** Followed by the container's key, a space, and the path in the container. */
+/** In a source id, this prefix is followed by the container's key, a space, and the path in the container. */
 export const ownFilePrefix = 'container-file:';
-/** Followed by the path on the host. Such a file outlives its container, and other containers may have it too. */
+/**
+ * This prefix is followed by the path on the host. Such a file outlives its container, and other containers may have it
+ * too.
+ */
 export const mountedFilePrefix = 'mounted-file:';
 
 export const isGoneFromHost = (hostRoot: string, id: string): Promise<boolean> =>
@@ -31,7 +34,7 @@ export class InnerFiles {
   readonly #prefix: string;
   readonly #files: ContainerFiles;
   readonly #set: FileSet;
-  /** The ids of its files that another container reads. */
+  /** The ids of this container's files that another container reads. */
   readonly #yielded = new Set<string>();
   #rules = new Map<ContainersPipeline, FileRule>();
   #running = 0;
@@ -68,7 +71,8 @@ export class InnerFiles {
     return this.#inOrder(async () => {
       const hasMoved = JSON.stringify(layout) !== this.#layout;
       this.#layout = JSON.stringify(layout);
-      // What a stopped container had in memory is gone, and nobody can mend that. Its hidden layers still hold their lines.
+      // A stopped container's in-memory files are gone, which no operator can fix. Hidden layers still hold their
+      // lines, so that problem stays visible.
       this.#showsProblems = mayWrite || layout.adviceOnLayers !== undefined;
       if (hasMoved) await this.#files.update(layout);
       this.#rules = new Map(
@@ -83,7 +87,7 @@ export class InnerFiles {
     });
   }
 
-  /** Takes up the files that another container has stopped reading. */
+  /** Takes over the files that another container has stopped reading. */
   retry(): void {
     if ([...this.#yielded].every((id) => this.#parts.claims.has(id))) return;
     this.#yielded.clear();
@@ -151,7 +155,7 @@ export class InnerFiles {
           const outcome = await source.read(out);
           if (outcome !== 'ended' || hostPath === undefined || !this.#files.isRemoved) return outcome;
           if (await isGoneFromHost(hostRoot, id)) return outcome;
-          // The next container that mounts the file goes on from this checkpoint.
+          // The next container that mounts the file resumes from this checkpoint.
           setImmediate(() => void handle.remove());
           return 'idle';
         },

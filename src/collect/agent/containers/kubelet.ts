@@ -13,12 +13,12 @@ import type { ApiServer, Pod } from './pods.js';
 export const podKeyPrefix = 'pod:';
 
 export interface KubeletOptions {
-  /** On the host. */
+  /** The kubelet's log directory, as a host path. */
   readonly logDirectory: string;
   readonly hostRoot: string;
   readonly apiServer: ApiServer | undefined;
   readonly listEveryMs: number;
-  /** For so long a pod that the API server does not know may yet appear there. */
+  /** The time to wait for an unknown pod to appear in the API server. */
   readonly metadataWaitMs: number;
   readonly watcher: DirectoryWatcher;
   readonly events: ContainerEvents;
@@ -32,7 +32,7 @@ interface Found {
   readonly name: string;
   readonly directory: string;
   readonly foundAtMs: number;
-  /** The metadata that it was last announced with. Undefined while it is held. */
+  /** The metadata with which the container was last announced. Undefined while it waits for metadata. */
   announced?: { readonly pod: Pod | undefined };
 }
 
@@ -42,7 +42,7 @@ export class Kubelet implements Runtime {
   readonly #found = new Map<string, Found>();
   readonly #watches = new Map<string, Watch>();
   #scanProblem: string | undefined;
-  /** Why directories that are links cannot be listed, by the name of their pod's directory. */
+  /** The problems of linked directories that cannot be listed, by the name of their pod's directory. */
   #linkProblems = new Map<string, string>();
   readonly #scans = new Semaphore(1);
   #isScanQueued = false;
@@ -184,7 +184,7 @@ export class Kubelet implements Runtime {
       namespace,
       env,
       labels: pod?.labels,
-      // No container_id: each restart has another, and the labels of a source must stay the same.
+      // `container_id` is omitted because it changes with each restart, and a source's labels must stay the same.
       recordLabels: { container: name, pod: podName, namespace, ...(image ? { image } : {}) },
       logDirectory: directory,
       log: undefined,

@@ -7,8 +7,8 @@ import type { ContainersPipeline } from './inner-files.js';
 import { noFiles, originOf } from './origin.js';
 
 /**
- * Settles the checkpoints of containers that vanished while the agent was down: what they held back is written, what may be lost
- * goes to the ledger, and they are forgotten.
+ * Cleans up after containers that vanished while the agent was down: flushes their buffered records, reports possible
+ * losses to the ledger, and deletes their checkpoints.
  */
 export class Leftovers {
   readonly #parts: ContainerParts;
@@ -20,7 +20,7 @@ export class Leftovers {
     this.#parts = parts;
   }
 
-  /** It waits for the checkpoints, perhaps for as long as the server is away. */
+  /** Waits for the checkpoints, which may take as long as the server is down. */
   async settle(pipeline: ContainersPipeline, isGone: (containerKey: string) => boolean): Promise<void> {
     const { registry, hostRoot, claims } = this.#parts;
     if (this.#askedTopics.has(pipeline.topic)) return;

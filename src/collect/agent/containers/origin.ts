@@ -1,10 +1,13 @@
-/** What a container's source adds to the checkpoint of its file, so that it can be settled when the container has gone. */
+/**
+ * The metadata that a container's source adds to its file's checkpoint, which `Leftovers` needs once the container is
+ * gone.
+ */
 import type { FileSystem } from '../../tailer/file-system.js';
 import type { LineProcessorOptions } from '../common/line-processor.js';
 import type { SourceCheckpoint, Labels } from '../common/source.js';
 
 export interface Origin {
-  /** Those that come from the container. */
+  /** The labels that come from the container. */
   readonly labels: Labels;
   readonly path: string;
   readonly format: LineProcessorOptions['format'];
@@ -12,7 +15,7 @@ export interface Origin {
   readonly restart?: number;
 }
 
-/** A `FileSource` passes over it. */
+/** A `FileSource` ignores this checkpoint key. */
 const key = 'c';
 
 export const encodeOrigin = (origin: Origin): Buffer => Buffer.from(JSON.stringify(origin));

@@ -14,17 +14,17 @@ export interface ApiServer extends ApiAccess {
 
 export interface PodContainer {
   readonly image: string;
-  /** Only the variables whose value is written in the pod. */
+  /** This holds only the variables that have a literal value in the pod's spec. */
   readonly env: ReadonlyMap<string, string>;
   readonly mounts: readonly Mount[];
-  /** The runtime's id, while it runs. */
+  /** The runtime's id of the container, while it is running. */
   readonly runningId: string | undefined;
 }
 
 export interface Pod {
   readonly labels: ReadonlyMap<string, string>;
   readonly containers: ReadonlyMap<string, PodContainer>;
-  /** It has succeeded or failed: none of its containers runs again. */
+  /** Whether the pod has succeeded or failed, so that none of its containers runs again. */
   readonly isOver: boolean;
   deletedAtMs?: number;
 }
@@ -77,12 +77,15 @@ const watchMs = 5 * 60_000;
 const keptAfterDeletionMs = 5 * 60_000;
 const gone = 410;
 
-/** Whoever creates a pod can give it the annotation of a mirror pod, and so any uid. It must not stand for a pod of another namespace. */
+/**
+ * A pod's creator can claim any uid through the mirror pod annotation. The id includes the namespace, so that a pod
+ * cannot impersonate one in another namespace.
+ */
 export const podIdOf = ({ namespace, uid }: { namespace: string; uid: string }): string => `${namespace}/${uid}`;
 
 export class Pods {
   problem: string | undefined;
-  /** When the last list that succeeded was asked for, on the monotonic clock. */
+  /** The monotonic time at which the last successful listing was requested. */
   listedAtMs = -Infinity;
   readonly #server: ApiServer;
   readonly #api: JsonApi;
@@ -90,9 +93,9 @@ export class Pods {
   readonly #onChange: () => void;
   readonly #onProblem: (problem: string) => void;
   readonly #closing = new AbortController();
-  /** By `podIdOf` the name of the log directory. */
+  /** The pods by `podIdOf`, with the uid that appears in the name of their log directory. */
   readonly #pods = new Map<string, Pod>();
-  /** Where the watch goes on. Undefined when a list is due. */
+  /** The resource version from which the watch resumes. Undefined when a listing is due. */
   #version: string | undefined;
   #endWatch: (() => void) | undefined;
   #running: Promise<void> | undefined;

@@ -1,4 +1,4 @@
-/** Which runtimes the agent asks, from its configuration and from what is on the machine. */
+/** Chooses the runtimes to query, from the configuration or by probing the machine. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import { findApiServer, isHttpUrl } from '../../../lib/kubernetes/api-server.js';
@@ -6,11 +6,11 @@ import type { ApiServer } from './pods.js';
 
 /** The section `containers` of the agent's configuration. */
 export interface ContainerOptions {
-  /** As the agent reaches it. */
+  /** The socket's path as the agent sees it. */
   readonly dockerSocket?: string | undefined;
-  /** Where an agent in a container sees the host's `/`. */
+  /** The path at which an agent in a container sees the host's `/`. */
   readonly hostRoot?: string | undefined;
-  /** On the host. */
+  /** The kubelet's log directory, as a host path. */
   readonly podLogDirectory?: string | undefined;
   readonly apiServer?: string | undefined;
   readonly nodeName?: string | undefined;

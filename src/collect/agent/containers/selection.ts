@@ -1,8 +1,8 @@
-/** Which containers a pipeline takes. */
+/** Decides which containers a pipeline collects. */
 import type { ContainerSelector, ContainersSource } from '../../../server/pipelines/pipeline.js';
 import type { ContainerFacts } from './container.js';
 
-/** Undefined: it depends on an environment or on labels that are not known. */
+/** Undefined means that the result depends on an unknown environment or on unknown labels. */
 export type Verdict = boolean | undefined;
 
 /** A container must meet every condition of `include`, and none of `exclude`. */
@@ -29,7 +29,7 @@ function conditions(selector: ContainerSelector, container: ContainerFacts): Ver
   ];
 }
 
-/** `*` stands for any text. Without a regular expression, so that no value can make it backtrack. */
+/** `*` matches any text. No regular expression is used, so no value can cause backtracking. */
 export function matchesPattern(pattern: string, text: string): boolean {
   const [first = '', ...middle] = pattern.split('*');
   const last = middle.pop();
