@@ -1,4 +1,4 @@
-/** What to tell the operator when a lane stores nothing. */
+/** Advises the operator when a lane cannot store records. */
 import { GrpcStatus, isLogboomError } from '../../../lib/base/errors.js';
 import type { Reason } from '../../../lib/base/errors.js';
 import { isRetryable } from '../../../client/common/errors.js';
@@ -19,7 +19,7 @@ const adviceByReason: Partial<Record<Reason, string>> = {
   CHECKPOINT_MISMATCH: rereads,
 };
 
-/** @returns `kind` is the same for all ways in which a server can be away */
+/** @returns the advice, and a `kind` that is the same for all errors of an unavailable server */
 export function adviceOn(error: unknown): { readonly kind: string; readonly text: string } {
   const cause = messageOf(error).replace(/\.$/, '');
   if (isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED'))

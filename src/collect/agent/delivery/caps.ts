@@ -7,9 +7,9 @@ export interface CapOptions {
   readonly cpuShare?: number | undefined;
 }
 
-/** What was not used in so long may be used at once. */
+/** Unused budget accumulates for at most this long, and may then be spent in a burst. */
 const burstMs = 200;
-/** Work that no pause can save, such as the start of the process, must not stop collection. */
+/** Pauses are capped, because unavoidable work such as process startup must not stop collection. */
 const cpuPauseMsMax = 5000;
 
 /** A token bucket that may be overdrawn, kept as the time at which the debt is paid. */
@@ -30,9 +30,9 @@ function processCpuMs(): number {
   return (user + system) / 1000;
 }
 
-/** Keeps bandwidth and processor time below their caps, by pauses between turns. */
+/** Keeps bandwidth and processor time below their caps, by pauses between time slices. */
 export class Caps {
-  /** A turn of this size is a small step for the bandwidth's cap. */
+  /** A slice size that is small enough for the bandwidth cap to throttle smoothly. */
   readonly turnBytesMax: number;
   readonly #options: CapOptions;
   readonly #clock: Clock;
@@ -49,7 +49,7 @@ export class Caps {
     this.turnBytesMax = (options.bandwidthBytesPerSecond ?? Infinity) / 16;
   }
 
-  /** After each turn. It also counts the processor time since the one before. */
+  /** Charges the bytes of a finished slice, and the processor time since the previous call. */
   spend(bytes: number): void {
     const { bandwidthBytesPerSecond: rate, cpuShare } = this.#options;
     const nowMs = this.#clock.monotonicMs();
@@ -57,11 +57,11 @@ export class Caps {
     if (cpuShare === undefined) return;
     const { cpuMs, atMs } = this.#counted;
     this.#counted = { cpuMs: this.#cpuMs(), atMs: nowMs };
-    // As of the last count: the time since then has paid for some of it.
+    // The charge is dated at the previous call, because the time since then has paid for part of it.
     this.#cpu.spend((this.#counted.cpuMs - cpuMs) / cpuShare, atMs, nowMs - atMs + cpuPauseMsMax);
   }
 
-  /** How long the next turn has to wait. */
+  /** Returns how long the next slice must wait. */
   pauseMs(): number {
     const nowMs = this.#clock.monotonicMs();
     return Math.max(this.#bandwidth.pauseMs(nowMs), this.#cpu.pauseMs(nowMs));

@@ -25,7 +25,7 @@ export interface DeliveryOptions extends CapOptions {
   readonly stateDirectory: string;
   /** The agent's producer id in every topic. */
   readonly identity: string;
-  /** The ledger's records get these. */
+  /** The labels of the ledger's records. */
   readonly labels: Labels;
   readonly logger: Logger;
   /** Another live agent has this identity, or an invariant is broken. Nothing is sent any more. */
@@ -38,7 +38,7 @@ export interface DeliveryPorts {
   readonly files: StateFiles;
 }
 
-/** So long `saved` waits for the server when the local copy can answer. */
+/** The time that `saved` waits for the server before it falls back to the local copy. */
 const savedMsMax = 2000;
 /** More new sources than this get their positions together. */
 const singleClaimsMax = 32;
@@ -55,13 +55,13 @@ export class Delivery implements SourceRegistry {
   readonly #laneParts: LaneParts;
   readonly #feedParts: FeedParts;
   readonly #lanes = new Map<string, TopicLane>();
-  /** By id. The first of a list has the source's position; the others were added before it was done. */
+  /** The feeds by source id. The first in a list holds the source's position, and the others wait until it is done. */
   readonly #feeds = new Map<string, Feed[]>();
-  /** Their claims were refused. */
+  /** The feeds whose claims were refused, and which retry at the next change. */
   readonly #waitingFeeds = new Set<Feed>();
   /** The feeds of each lane that have not claimed a position yet. */
   readonly #newFeeds = new Map<TopicLane, Set<Feed>>();
-  /** Called at each change, until they are taken out. */
+  /** These callbacks run at every change until they are removed. */
   readonly #watchers = new Set<() => void>();
   #closing: Promise<void> | undefined;
   #isStopped = false;
@@ -152,7 +152,10 @@ export class Delivery implements SourceRegistry {
     };
   }
 
-  /** Goes on for at most `graceMs`, while there is something to store and a server to take it. Then it closes the sources. */
+  /**
+   * Keeps delivering for at most `graceMs`, while there are records and the server accepts them. Then closes the
+   * sources.
+   */
   close(graceMs = 3000): Promise<void> {
     return (this.#closing ??= this.#close(graceMs));
   }
@@ -173,7 +176,7 @@ export class Delivery implements SourceRegistry {
     this.#stop();
     const feeds = [...this.#feeds.values()].flat().filter((feed) => feed !== this.#ledgerFeed);
     await this.#closeAll(feeds);
-    // Last, since a source that closes may report what it leaves unread.
+    // The ledger closes last, because a closing source may report unread data.
     await this.#ledgerFeed.close();
     await this.#positions.close();
   }
@@ -223,14 +226,14 @@ export class Delivery implements SourceRegistry {
   }
 
   /**
-   * A source is restored only from a checkpoint that nothing can overtake: the feed before it is done, and neither its lane nor the
-   * one that it comes from has anything of it in flight.
+   * A source is restored only from a final checkpoint. That requires that its previous feed is done, and that neither
+   * its lane nor its previous lane has any of its slices in flight.
    */
   #claim(feed: Feed): Position | undefined {
     const { source, lane } = feed;
     const first = this.#feeds.get(source.id)?.[0];
     assert(first !== undefined, () => `${source.id} claims its position after it is done`);
-    // It would wait for ever for the acknowledgement of its last turn.
+    // Otherwise the previous feed would wait forever for the acknowledgement of its final slice.
     if (first !== feed && first.state === 'ended' && first.lane !== lane && first.lane.isRefused) void first.close();
     if (first !== feed) first.lane.hurry();
     const home = this.#laneOf(this.#positions.get(source.id)?.topic ?? lane.topic);
@@ -243,7 +246,10 @@ export class Delivery implements SourceRegistry {
     return this.#positions.claim(source.id, lane.topic);
   }
 
-  /** All positions are written before a batch with a new one leaves. Thousands that came one by one would take quadratic time. */
+  /**
+   * Claims in bulk. All positions are rewritten before a batch with a new one is sent, so thousands of single claims
+   * would take quadratic time.
+   */
   #claimForNewSources(lane: TopicLane): void {
     const feeds = this.#newFeeds.get(lane);
     if (feeds === undefined || feeds.size <= singleClaimsMax) return;
@@ -308,5 +314,8 @@ export class Delivery implements SourceRegistry {
 
 const isInUse = ({ users, pendingBytes }: TopicLane): boolean => users > 0 || pendingBytes > 0;
 
-/** Also one that nobody uses any more, while sources that have moved on may wait for its checkpoint. */
+/**
+ * An unused lane with a problem is shown too, because sources that moved to another topic may be waiting for its
+ * checkpoint.
+ */
 const isShown = (lane: TopicLane): boolean => isInUse(lane) || (lane.problem !== undefined && !lane.isRefused);

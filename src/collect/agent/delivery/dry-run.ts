@@ -13,12 +13,15 @@ export interface PrintedRecord {
 export interface Printer {
   record(record: PrintedRecord): void;
   loss(loss: Loss): void;
-  /** Awaited after each turn, so that a slow reader of the output holds the sources back. */
+  /** This is awaited after each slice, so that a slow reader of the output applies backpressure. */
   ready?(): Promise<void>;
 }
 
 export interface PrintingRegistry extends SourceRegistry {
-  /** Reads all sources that were added to their end, one after the other, and closes them. @returns why some could not be read, by id */
+  /**
+   * Reads each added source to its end, and closes it.
+   * @returns the problem of each source that could not be read, by id
+   */
   drain(): Promise<ReadonlyMap<string, string>>;
 }
 
@@ -37,7 +40,7 @@ export function printingRegistry(printer: Printer): PrintingRegistry {
     loss: (loss) => printer.loss(loss),
     async drain() {
       const problems = new Map<string, string>();
-      // Collectors add some sources only when they have the answer of `saved`.
+      // Collectors add some sources only after `saved` has resolved.
       await nextTurn();
       for (const [source, topic] of waiting) {
         const problem = await print(source, topic, printer).catch((error: Error) => error.message);

@@ -24,42 +24,48 @@ export interface FeedParts {
   readonly pool: BufferPool;
   readonly clock: ClientClock;
   readonly logger: Logger;
-  /** Where the source goes on. Undefined while that is not certain; the feed is then woken when it may be. */
+  /**
+   * Returns the position from which the source resumes. Returns undefined while that is uncertain, and wakes the feed
+   * later.
+   */
   readonly claim: (feed: Feed) => Position | undefined;
-  /** The first acknowledgement after a claim. */
+  /** Runs at the first acknowledgement after a claim. */
   readonly onArrived: (feed: Feed) => void;
-  /** The last turn of the source is stored. */
+  /** Runs when the source's final slice is stored. */
   readonly onEnded: (id: string) => void;
-  /** It will commit nothing more. */
+  /** Runs when the feed will commit nothing more. */
   readonly onDone: (feed: Feed) => void;
-  /** An invariant is broken. */
+  /** Runs when an invariant is broken. */
   readonly onFatal: (error: Error) => void;
 }
 
-/** So long a source waits for the server's checkpoint, before it is given the local copy to follow its files meanwhile. */
+/**
+ * If the server's checkpoint takes longer than this, the source gets the local copy so that it can follow its files
+ * meanwhile.
+ */
 const localCopyAfterMs = 500;
 /** How long a removal waits for the source's current call, and for its `close`. */
 const removalMsMax = 2000;
 const hangingMs = 10_000;
 const retryLimits = { minMs: 200, maxMs: 10_000 };
 
-/** Drives one source: restores it, reads it in turns, and hands them to its lane. */
+/** Drives one source: restores it, reads it in time slices, and hands them to its lane. */
 export class Feed implements SourceHandle, Schedulable {
   readonly source: AgentSource;
   readonly lane: TopicLane;
-  /** `ended`: it stays open until its last turn is acknowledged, because that may have to be read again. */
+  /** An `ended` source stays open until its final slice is acknowledged, because that slice may have to be reread. */
   state: 'running' | 'ended' | 'removed' | 'done' = 'running';
   /** The source's checkpoint is deleted when this feed is done. */
   isForgotten = false;
   readonly #parts: FeedParts;
-  /** Most sources never have one. */
+  /** This is created lazily, because most sources never fail. */
   #problem: Problem | undefined;
   readonly #stored = new StoredCount();
   #localCopyTimer: Timer | undefined;
   #losses: LossTotals = {};
-  /** What the source was last restored for. It may be read only while this is the lane's session. */
+  /** The session and position of the last restore. The source may be read only while that is the lane's current session. */
   #restored: { readonly session: object; readonly position: Position } | undefined;
-  /** The last that the source was given, by `restore` or `stored`. */
+  /** The last checkpoint passed to the source's `restore` or `stored`. */
   #given: SourceCheckpoint | undefined;
   #hasArrived = false;
   #isAwake = false;
@@ -86,7 +92,7 @@ export class Feed implements SourceHandle, Schedulable {
 
   readonly remove = (): Promise<void> => (this.state === 'ended' ? Promise.resolve() : this.close());
 
-  /** As `remove`, also for a source that has ended. */
+  /** Works like `remove`, but also closes a source that has ended. */
   close(): Promise<void> {
     return (this.#removal ??= new Promise((resolve) => {
       const timer = this.#parts.clock.setAwaitedTimer(removalMsMax, () => {
@@ -94,16 +100,16 @@ export class Feed implements SourceHandle, Schedulable {
         resolve();
       });
       if (this.state !== 'done') this.state = 'removed';
-      // A turn that is in progress is committed first.
+      // A slice that is in progress is committed first.
       void Promise.resolve(this.#turn)
         .then(() => (this.state === 'removed' ? this.#finish() : this.#closing))
         .then(() => resolve(timer.cancel()));
     }));
   }
 
-  /** The lane has a new session, and has dropped what was not acknowledged. */
+  /** Restarts the source after the lane has begun a new session and dropped its unacknowledged slices. */
   reopened(): void {
-    // Without a position, the server has said that it has the last turn.
+    // A missing position means that the server has stored the final slice.
     if (this.state === 'ended' && this.#parts.positions.get(this.source.id) === undefined)
       return this.#lastTurnStored();
     if (this.state === 'ended') this.state = 'running';
@@ -113,12 +119,12 @@ export class Feed implements SourceHandle, Schedulable {
   takeTurn(quotaBytes: number): Promise<number> | undefined {
     if (this.state !== 'running' || this.#turn !== undefined || this.#retryTimer !== undefined) return undefined;
     this.#turnBeganMs = this.#parts.clock.monotonicMs();
-    // Not at once: the source may call `wake` or `remove` before its first wait.
+    // The read is deferred, because the source may call `wake` or `remove` before its first await.
     this.#turn = Promise.resolve(quotaBytes)
       .then((bytes) => this.#restoreAndRead(bytes))
       .catch((error: unknown) => this.#failed(error))
       .finally(() => {
-        // These losses belong to a dropped turn. Its records are read again, but a source tells of a gap only once.
+        // These losses belong to a dropped slice. Its records are reread, but a source reports a gap only once.
         void this.#record(this.#output?.losses.filter(({ cause }) => !isMarked(cause)) ?? []);
         this.#turn = undefined;
         this.#output = undefined;
@@ -212,13 +218,13 @@ export class Feed implements SourceHandle, Schedulable {
 
   #record(losses: readonly CountedLoss[]): Promise<void> | undefined {
     const { ledger } = this.#parts;
-    // An entry about an entry of the ledger would never end.
+    // Recording the ledger's own losses would recurse forever.
     if (losses.length === 0 || this.source === ledger) return undefined;
     this.#losses = withLosses(this.#losses, losses);
     return ledger.add(losses, this.source.id, this.lane.topic);
   }
 
-  /** @param checkpoint undefined for the last turn */
+  /** @param checkpoint undefined for the final slice */
   #acknowledged(recordCount: number, valueBytes: number, checkpoint: SourceCheckpoint | undefined): void {
     this.#stored.add(recordCount, valueBytes, this.#parts.clock.wallMs());
     if (!this.#hasArrived) this.#parts.onArrived(this);
@@ -235,7 +241,7 @@ export class Feed implements SourceHandle, Schedulable {
     void this.#finish();
   }
 
-  /** What the turn has written is dropped, and the source goes back to its checkpoint. */
+  /** Drops the output of the failed slice, and rewinds the source to its checkpoint. */
   #failed(error: unknown): number {
     this.#restored = undefined;
     if (error instanceof InvariantViolation) {
@@ -273,7 +279,7 @@ export class Feed implements SourceHandle, Schedulable {
     return this.#closing;
   }
 
-  /** A source that closes reports as lost what it holds beyond its checkpoint, so it must not be left with an outdated one. */
+  /** A closing source reports the data that it holds beyond its checkpoint as lost, so its checkpoint must be current. */
   async #closeSource(acknowledged: SourceCheckpoint | undefined): Promise<void> {
     try {
       if (acknowledged !== undefined && acknowledged !== this.#given)

@@ -1,8 +1,7 @@
 import type { RecordLimits } from '../common/source.js';
 
-/** What the server takes. */
 export interface ServerLimits {
-  /** Encoded. */
+  /** This limits the encoded size of a record. */
   readonly recordBytes: number;
   readonly attributes: number;
   readonly labels: number;
@@ -13,7 +12,7 @@ export interface ServerLimits {
   readonly changeEntries: number;
 }
 
-/** Those of the default settings. They stand in until a server has answered. */
+/** The limits of a server with default settings, which apply until the server has responded. */
 export const defaultLimits: ServerLimits = {
   recordBytes: 1024 * 1024,
   attributes: 1024,
@@ -24,11 +23,11 @@ export const defaultLimits: ServerLimits = {
   changeEntries: 4096,
 };
 
-/** More than a record's encoding takes besides its value and attributes. */
+/** An upper bound on a record's encoding overhead, besides its value and attributes. */
 export const recordFramingBytes = 24;
 const attributeFramingBytes = 8;
 
-/** A turn is stored in one batch, so that must have room for several of the largest records, and for what a source holds back. */
+/** A slice is stored in one batch, so a batch must fit several of the largest records plus the source's buffered data. */
 export function recordLimitsOf(limits: ServerLimits): RecordLimits {
   const encodedBytes = Math.min(limits.recordBytes, Math.floor(limits.batchBytes / 4));
   const attributes = Math.min(limits.attributes, Math.max(2, Math.floor(encodedBytes / 16 / attributeFramingBytes)));

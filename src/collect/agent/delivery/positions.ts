@@ -1,8 +1,8 @@
 /**
- * Which topic has the checkpoint of each source, and a copy of it: the file `checkpoints.json`.
+ * Records which topic holds each source's checkpoint, with a local copy of that checkpoint, in `checkpoints.json`.
  *
- * The copy is written lazily. That a source has come to a topic, or is forgotten, is written before the server hears of it, so the
- * next run knows which topic to ask, whatever its configuration says.
+ * The copy is written lazily. But when a source joins a topic or is forgotten, the file is written before the server is
+ * updated. So the next run knows which topic to query, whatever its configuration says.
  */
 import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
@@ -15,17 +15,20 @@ import type { TopicLife } from './server.js';
 
 export interface Position {
   readonly topic: string;
-  /** Rises whenever a source comes to a topic. What a topic has under a lower one is left from an earlier stay. */
+  /**
+   * A number that rises whenever a source joins a topic. A checkpoint with a lower one is left from an earlier
+   * assignment.
+   */
   readonly generation: number;
-  /** Where the source stood when it came. It holds until the topic has a checkpoint of this generation. */
+  /** The source's checkpoint when it joined the topic, which applies until the topic has one of this generation. */
   origin: SourceCheckpoint;
   acknowledged: SourceCheckpoint;
-  /** A source of this run relies on it. */
+  /** Whether a source of this run relies on the position. */
   isClaimed?: boolean;
 }
 
 interface KnownTopic extends TopicLife {
-  /** All sources that came to it up to this generation are here, unless they have left or are forgotten. */
+  /** Every source that joined the topic up to this generation has a local position, unless it has left or was forgotten. */
   generation: number;
 }
 
@@ -46,7 +49,7 @@ interface FileContent {
 const fileName = 'checkpoints.json';
 const formatVersion = 1;
 const saveAfterMs = 5000;
-/** With this gap for each source, writing the copy takes the same share of the time however many there are. */
+/** The save interval grows by this much per source, so that saving takes a constant share of the time. */
 const saveGapMs = 5;
 
 export const noCheckpoint: SourceCheckpoint = new Map();
@@ -109,12 +112,15 @@ export class Positions {
     return checkpoints;
   }
 
-  /** The source goes to `topic`, which was reconciled, from now on. Nothing of it may be in flight to the topic that it had. */
+  /**
+   * Assigns the source to `topic`, which must be reconciled. The source must have nothing in flight to its previous
+   * topic.
+   */
   claim(id: string, topic: string): Position {
     let position = this.#positions.get(id);
     if (position?.topic !== topic) {
       const origin = position?.acknowledged ?? noCheckpoint;
-      // By the clock, so that it also rises over a lost state directory.
+      // The wall clock keeps generations rising even if the state directory is lost.
       const generation = Math.max(this.#generation + 1, Math.floor(this.#clock.wallMs()));
       position = this.#set(id, { topic, generation, origin, acknowledged: origin });
       (this.#topics.get(topic) as KnownTopic).generation = generation;
@@ -134,13 +140,15 @@ export class Positions {
   }
 
   /**
-   * Takes in what the server has for a topic. Afterwards, a stored source whose position is not at this topic is obsolete there.
+   * Merges in the server's checkpoints for a topic. Afterwards, a stored source whose position is not at this topic is
+   * obsolete there.
    *
    * @param stored undefined when the server has no checkpoint of this agent
    */
   reconcile(topic: string, life: TopicLife, stored: ReadonlyMap<string, StoredSource> | undefined): void {
     const before = this.#topics.get(topic);
-    // A topic that is newer than the snapshot is created again, and only the cluster's id tells that from a deletion.
+    // A topic that is newer than the snapshot is created again, and only the cluster's id distinguishes that from a
+    // deletion.
     const isOtherCluster = before?.clusterId !== undefined && before.clusterId !== life.clusterId;
     const wasRestored = isOtherCluster || (before?.createdMs === life.createdMs && before.epoch !== life.epoch);
     const known = { ...life, generation: before?.generation ?? 0 };
@@ -158,7 +166,10 @@ export class Positions {
     this.#saveBeforeSending();
   }
 
-  /** Resolves when what must be written first is written, or cannot be: a full disk does not stop collection. */
+  /**
+   * Resolves when the changes that must precede a batch are written, or the write has failed. A full disk does not stop
+   * collection.
+   */
   durable(): Promise<void> {
     if (this.#mustSave) this.#saving = this.#save();
     this.#mustSave = false;
@@ -170,7 +181,7 @@ export class Positions {
     return this.durable();
   }
 
-  /** For when the file was lost, or could not be written. */
+  /** Adopts the sources that only the server knows, because the local file was lost or could not be written. */
   #adopt(topic: string, known: KnownTopic, stored: ReadonlyMap<string, StoredSource>): void {
     const unknown = [...stored].filter(([, { generation }]) => generation > known.generation);
     for (const [id, { generation, hasEnded, checkpoint }] of unknown) {

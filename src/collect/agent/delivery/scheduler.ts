@@ -3,35 +3,41 @@ import type { ClientClock } from '../../../client/common/ports.js';
 import type { Caps } from './caps.js';
 
 export interface Schedulable {
-  /** Resolves to the bytes that it has to send; never rejects. Undefined when it has no use for a turn now. */
+  /**
+   * Runs one time slice, and resolves to the number of bytes to send. Never rejects. Returns undefined if the task
+   * cannot run now.
+   */
   takeTurn(quotaBytes: number): Promise<number> | undefined;
-  /** Its turn is overdue, and should end soon. */
+  /** Asks the task to end its overdue slice soon. */
   cutShort(): void;
 }
 
-/** Takes the records of its tasks, which get turns only while it has room. */
+/** The receiver of some tasks' records. Those tasks run only while it has capacity. */
 export interface TaskDestination {
-  /** Undefined while it takes nothing. */
+  /** Undefined while the destination accepts no records. */
   readonly session: object | undefined;
   readonly pendingBytes: number;
 }
 
-/** This limits the records that are read and not acknowledged. Destinations get equal shares, so one that is stuck leaves room for the others. */
+/**
+ * This limits the records that are read and not acknowledged. Destinations get equal shares, so one that is stuck
+ * leaves capacity for the others.
+ */
 const pendingBytesMax = 12 * 1024 * 1024;
 const shareBytesMax = 3 * 1024 * 1024;
 const quotaBytesMax = 512 * 1024;
-/** Some wait for the disk while another computes. */
+/** Several slices run concurrently, so that one can compute while others wait for the disk. */
 const turnsMax = 3;
-/** A turn that takes longer no longer counts among those: its read may hang for ever. */
+/** A slice that takes longer stops counting towards `slicesMax`, because its read may hang forever. */
 const overdueMs = 250;
 
-/** Gives turns round-robin: among destinations, and among the tasks of each. */
+/** Assigns time slices round-robin: among destinations, and among the tasks of each. */
 export class Scheduler {
   readonly #clock: ClientClock;
   readonly #caps: Caps;
   readonly #destinationCount: () => number;
   readonly #onTurnOver: () => void;
-  /** Both in the order of their next turns. No queue is empty. */
+  /** The map and each queue are in round-robin order. No queue is empty. */
   readonly #queues = new Map<TaskDestination | undefined, Set<Schedulable>>();
   #runningCount = 0;
   #isScheduled = false;
@@ -45,7 +51,7 @@ export class Scheduler {
     this.#onTurnOver = onTurnOver;
   }
 
-  /** Whether turns are in progress that are not overdue. */
+  /** Whether slices are in progress that are not overdue. */
   get isRunning(): boolean {
     return this.#runningCount > 0;
   }
@@ -58,7 +64,7 @@ export class Scheduler {
     return session !== undefined && pendingBytes < this.#shareBytes();
   }
 
-  /** @param destination the turn waits until this has room */
+  /** Queues the task for a slice, which starts once `destination` has capacity. */
   request(task: Schedulable, destination: TaskDestination | undefined): void {
     this.#queues.set(destination, (this.#queues.get(destination) ?? new Set()).add(task));
     this.poke();
@@ -69,11 +75,11 @@ export class Scheduler {
     if (queue?.delete(task) === true && queue.size === 0) this.#queues.delete(destination);
   }
 
-  /** A destination may have room now. */
+  /** Schedules a dispatch, because a destination may have capacity now. */
   poke(): void {
     if (this.#isScheduled || this.#pauseTimer !== undefined || this.#queues.size === 0) return;
     this.#isScheduled = true;
-    // A source that never waits must not keep answers and timers from being heard.
+    // A source that never waits must not starve responses and timers.
     setImmediate(this.#giveTurns);
   }
 

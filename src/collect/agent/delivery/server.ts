@@ -5,9 +5,12 @@ import type { LogboomClient } from '../../../client/index.js';
 import type { LaneWriter } from '../../sending/lane.js';
 import type { ServerLimits } from './limits.js';
 
-/** A restore changes the cluster and the epoch; a topic that is deleted and created again differs in time and epoch. */
+/**
+ * Identifies one incarnation of a topic. A restore changes `clusterId` and `epoch`. Deleting and re-creating the topic
+ * changes `createdMs` and `epoch`.
+ */
 export interface TopicLife {
-  /** Missing in the state that release 0.2.0 stored. */
+  /** This is missing in the state that release 0.2.0 stored. */
   readonly clusterId?: string | undefined;
   readonly createdMs: number;
   readonly epoch: number;
@@ -19,9 +22,9 @@ export interface Writer extends LaneWriter {
   readonly life: TopicLife;
   readonly limits: ServerLimits;
   readonly topicTime?: TopicTime | undefined;
-  /** Asks the server in the background. After a failure the last answer stays. */
+  /** Refreshes `topicTime` in the background. On failure, the previous value stays. */
   refreshTopicTime?(): void;
-  /** False when a `send` would fail for what has happened to the stream or the producer. */
+  /** Returns false if a change to the stream or the producer would make `send` fail. */
   isCurrent(): Promise<boolean>;
 }
 
@@ -29,12 +32,12 @@ export interface OpenOptions {
   /** Whether a missing topic is created. */
   readonly mayCreate: boolean;
   readonly signal: AbortSignal;
-  /** Nothing was stored for a while, and the writer goes on trying. */
+  /** Runs when nothing was stored for a while. The writer keeps retrying. */
   readonly onInterruption: (error: Error) => void;
 }
 
 export interface Server {
-  /** @throws RivalError when somebody else has taken the producer since this server last opened it */
+  /** @throws ProducerTakenError if another process has taken the producer since this object last opened it */
   open(topic: string, producerId: string, options: OpenOptions): Promise<Writer>;
 }
 
@@ -49,11 +52,11 @@ export class RivalError extends Error {
   }
 }
 
-/** Giving up costs only a second reading of what was not acknowledged. */
+/** Giving up costs only a reread of the unacknowledged records. */
 const giveUpAfterMs = 5 * 60_000;
 
 export function serverOf(client: LogboomClient): Server {
-  /** By stream: the epochs under which this process last wrote. */
+  /** The epochs under which this process last wrote to each stream. */
   const held = new Map<string, { readonly epoch: number; readonly streamEpoch: number }>();
   return {
     async open(topic, producerId, { mayCreate, signal, onInterruption }) {
@@ -72,7 +75,8 @@ export function serverOf(client: LogboomClient): Server {
       const { entries, version, epoch, streamEpoch } = writer.saved;
       const { recordBytes, batchBytes, batchRecords, labels, checkpoints } = writer.limits;
       held.set(stream, { epoch, streamEpoch });
-      // It is asked last, so that a checkpoint that a restore has lost never comes with the id of the old cluster.
+      // The cluster id is fetched last, so that a checkpoint lost in a restore is never paired with the old cluster's
+      // id.
       const { clusterId } = await client.cluster.describe({ ownView: true, signal }).catch((error: unknown) => {
         writer.close();
         throw error;

@@ -1,4 +1,4 @@
-/** What delivery tells of itself. It is plain data, and goes into JSON as it is. Counts are since the agent started. */
+/** The status of delivery, which is serialized to JSON unchanged. Counts start when the agent starts. */
 import type { LedgerStatus, LossTotals } from '../ledger/ledger.js';
 import type { Labels } from '../common/source.js';
 
@@ -6,17 +6,17 @@ export interface Stored {
   readonly storedRecords: number;
   /** Only the values count. */
   readonly storedBytes: number;
-  /** Since the Unix epoch. */
+  /** The Unix time of the last acknowledgement. */
   readonly lastAcknowledgedMs: number | undefined;
 }
 
 export interface LaneStatus extends Stored {
   readonly topic: string;
-  /** The shard; undefined until the server has answered. */
+  /** The shard, or undefined until the server has responded. */
   readonly stream: string | undefined;
-  /** Read, and not acknowledged yet. */
+  /** The number of bytes that were read but not yet acknowledged. */
   readonly pendingBytes: number;
-  /** Why nothing is stored now, and what to do. */
+  /** The reason why nothing is being stored, with advice. */
   readonly problem: string | undefined;
 }
 
@@ -25,7 +25,7 @@ export interface DeliveredSourceStatus extends Stored {
   readonly pipeline: string;
   readonly topic: string;
   readonly labels: Labels;
-  /** Not read yet, or read and not acknowledged. */
+  /** The number of bytes that are unread or unacknowledged. */
   readonly lagBytes: number;
   readonly problem: string | undefined;
   readonly losses: LossTotals;

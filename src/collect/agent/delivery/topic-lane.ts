@@ -25,26 +25,32 @@ export interface LaneParts {
   readonly clock: ClientClock;
   readonly random: () => number;
   readonly logger: Logger;
-  /** It has a new session, and its sources must be restored. */
+  /** Runs when the lane has a new session, so that its sources must be restored. */
   readonly onOpened: (lane: TopicLane) => void;
-  /** It has opened or failed, or a batch was stored. */
+  /** Runs when the lane opens, fails or stores a batch. */
   readonly onChange: () => void;
   /** Another agent has taken over, or an invariant is broken. */
   readonly onFatal: (error: Error) => void;
 }
 
 const retryLimits = { minMs: 100, maxMs: 5000 };
-/** An idle lane asks so often whether its producer is as it was left: a restore of the cluster must not wait for the next line. */
+/**
+ * An idle lane checks its producer at this interval, so that it notices a cluster restore without waiting for the next
+ * line.
+ */
 const checkEveryMs = 10_000;
 /** The server forgets a producer that is idle for long. */
 const idleChecksMax = (60 * 60_000) / checkEveryMs;
 
-/** The agent's lane to one shard of a topic. It keeps the positions in step, never gives up, and says what stands in its way. */
+/**
+ * The agent's lane to one shard of a topic. The lane keeps the local positions in sync, retries forever, and reports
+ * its problem.
+ */
 export class TopicLane {
   readonly topic: string;
-  /** Sources and callers that need the topic. Without any it is not created, and a refusal is final. */
+  /** The number of sources and callers that need the topic. At 0, the topic is not created and a refusal is final. */
   users = 0;
-  /** The topic is gone, or closed to this agent: what it has stored cannot be learned by waiting. */
+  /** The topic is gone or denies this agent access, so waiting will not reveal its checkpoints. */
   isRefused = false;
   readonly #parts: LaneParts;
   readonly #problem: Problem;
@@ -74,7 +80,7 @@ export class TopicLane {
     });
   }
 
-  /** Undefined while it is not open. Another object after each recovery. */
+  /** A token that changes with each recovery, or undefined while the lane is not open. */
   get session(): object | undefined {
     return this.#lane.writer;
   }
@@ -103,7 +109,7 @@ export class TopicLane {
     if (!this.#retryTimer) this.#lane.open();
   }
 
-  /** Whether the acknowledged checkpoint of the source is all that the topic will ever have. If not, the lane works towards it. */
+  /** Returns whether the source's acknowledged checkpoint is final in this topic. If not, opens and flushes the lane. */
   settle(id: string): boolean {
     this.open();
     if (this.session !== undefined && this.#lane.pendingBytesOf(id) === undefined) return true;
@@ -125,7 +131,10 @@ export class TopicLane {
     return this.#lane.commit({ ...turn, onStored: count }) ?? 0;
   }
 
-  /** Removes what the topic has of a source, unless it is the source's topic. A lane that is not open does so when it opens. */
+  /**
+   * Removes a source's checkpoint from this topic, unless the source is assigned to it. A lane that is not open does so
+   * on opening.
+   */
   dropObsolete(id: string): void {
     if (this.#parts.positions.get(id)?.topic !== this.topic) this.#lane.drop(id);
   }
@@ -186,7 +195,7 @@ export class TopicLane {
       this.#problem.text = error.message;
       return onFatal(error);
     }
-    // Only of an attempt to open: after a batch has failed, the checkpoint may still be readable.
+    // Only a failure to open counts. After a failed batch, the checkpoint may still be readable.
     this.isRefused =
       !wasOpen && (isLogboomError(error, 'STREAM_NOT_FOUND') || isLogboomError(error, 'PERMISSION_DENIED'));
     if (this.users > 0 || !isLogboomError(error, 'STREAM_NOT_FOUND')) this.#tell(error);

@@ -11,21 +11,22 @@ import type { ServerLimits } from './limits.js';
 import type { BufferPool } from '../../sending/buffer-pool.js';
 import { lastingCopy } from '../../sending/lasting-copy.js';
 
-/** Beyond so many in one turn, gaps too are summed up. */
+/** Beyond this many losses in one slice, gaps are aggregated too. */
 const lossesMax = 100;
 const overdueQuotaBytes = 64 * 1024;
 
 const labelSets = new WeakMap<Labels, LabelSet | undefined>();
 
 /**
- * The attributes of the next record. All turns share it, because a source writes a record and its attributes without waiting in
- * between.
+ * The attributes of the next record. All slices share this buffer, because a source writes a record and its attributes
+ * without waiting in between.
  */
 const staged = new ByteBuffer(16 * 1024);
 
 /**
- * What one turn of a source writes. It joins a batch only when the turn is over, so a source that hangs or throws affects no other.
- * A record that the server would refuse, and with it the whole lane, is cut down here, and the ledger is told.
+ * Collects the output of one time slice. The records join a batch only when the slice ends, so a source that hangs or
+ * throws affects no other. An oversized record would block the whole lane, so it is cut here and reported to the
+ * ledger.
  */
 export class TurnOutput implements RecordOutput {
   isFull = false;
@@ -47,11 +48,15 @@ export class TurnOutput implements RecordOutput {
     this.#pool = pool;
     this.#limits = limits;
     this.#quotaBytes = Math.min(quotaBytes, limits.batchBytes / 8);
-    // The rest is for the records that the last line completes: some 200 for each of a container's outputs, when a trace was none.
+    // The margin is for the records that the last line completes. When a suspected stack trace turns out not to be one,
+    // these are about 200 for each of a container's outputs.
     this.#recordsMax = Math.max(limits.batchRecords / 2, limits.batchRecords - 1024);
   }
 
-  /** The turn ends soon. Not with its next record: a source that is slow to begin each turn would never get anywhere. */
+  /**
+   * Shrinks the slice's quota. Ending the slice at once would keep a source that starts each slice slowly from making
+   * progress.
+   */
   cutShort(): void {
     this.#quotaBytes = Math.min(this.#quotaBytes, overdueQuotaBytes);
   }
@@ -91,7 +96,7 @@ export class TurnOutput implements RecordOutput {
     else losses[index] = { ...sum, count: sum.count + 1, bytes: sum.bytes + loss.bytes };
   }
 
-  /** Drops the attributes. @returns how much of the value fits */
+  /** Drops the attributes, and returns how many bytes of the value fit. */
   #cutDown(labels: Labels, valueBytes: number): number {
     const keptBytes = Math.max(0, Math.min(valueBytes, this.#limits.recordBytes - recordFramingBytes));
     const bytes = valueBytes - keptBytes + this.#stagedBytes;
