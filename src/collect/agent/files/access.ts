@@ -7,7 +7,7 @@ import type { LogFileOptions } from '../../tailer/log-file.js';
 
 export const notAllowed = 'the configuration of this agent does not allow the pipeline to read it';
 
-/** The path of an open file, where the system tells. */
+/** Returns the path of an open file, on systems that report it. */
 function pathOf(link: string): string | undefined {
   try {
     return decodePath(readlinkSync(link, 'latin1')).replace(/ \(deleted\)$/, '');
@@ -29,7 +29,8 @@ export async function openAllowed(
   const link = `/proc/self/fd/${handle.fd}`;
   let isLocal: boolean;
   try {
-    // A link may have taken the place of the file, or of a directory above it, since the check. Linux says what is open.
+    // A link may have taken the place of the file, or of a directory above it, since the check. Linux reports which
+    // file is open.
     const opened = files === hostFiles ? (pathOf(link) ?? real) : real;
     if (opened !== real && !mayRead(opened)) throw new Error(notAllowed);
     const stats = await handle.stat({ bigint: true });
@@ -42,7 +43,7 @@ export async function openAllowed(
   return LogFile.of(handle, { ...options, isLocal });
 }
 
-/** False when an archive begins otherwise than the file whose name it has. */
+/** Returns false if an archive's content begins differently from the file that it is named after. */
 export async function mayBeArchiveOf(
   files: FileSystem,
   archive: string,
@@ -60,7 +61,7 @@ export async function mayBeArchiveOf(
     const head = await headOf(archive);
     return head.equals((await headOf(original)).subarray(0, head.length));
   } catch {
-    // A compressor lets nobody else read its output until that is complete.
+    // A compressor denies other users access to its output until that is complete.
     return true;
   }
 }

@@ -18,8 +18,8 @@ import type { SourceCheckpoint } from '../common/source.js';
 type Mark = [offset: number, head: string, tail: string, sum?: number | null];
 
 /**
- * Null stands for what is usual: the path of the source, nothing seen behind the position, undefined. Release 0.2.0 neither
- * writes nor reads the optional fields.
+ * Null stands for the default: the source's path for `path`, the position for `seen`, and otherwise undefined. Release
+ * 0.2.0 neither writes nor reads the optional fields.
  */
 type Row = [
   id: number,
@@ -83,10 +83,10 @@ function keyOf({ id, state, position, finishedStamp }: GenerationRecord): string
   return isBeingRead ? `g${id}` : `g${Math.floor(id / groupSize)}+`;
 }
 
-/** Makes one checkpoint after another, which share the entries that have not changed. */
+/** Encodes successive checkpoints, which share their unchanged entries. */
 export class CheckpointWriter {
   checkpoint: SourceCheckpoint;
-  /** What each entry was made of. */
+  /** The input from which each entry was encoded, to detect changes. */
   #origins = new Map<string, string | Trail>();
   /** The time of the live file when it was last read to its end. */
   #modified: string | undefined;
@@ -109,7 +109,7 @@ export class CheckpointWriter {
       const [key, row] = [keyOf(record), rowOf(record)];
       if (groups.get(key)?.push(row) === undefined) groups.set(key, [row]);
       const { id, trail, modified } = record;
-      // The next run would take a time that it does not know for a sign that the file was written anew.
+      // The next run would mistake an unknown modification time for a rewrite of the file.
       if (record.state === 'live' && record.seen.offset === record.position.offset && modified !== this.#modified) {
         this.#origins.delete(key);
         this.#modified = modified;

@@ -5,13 +5,13 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 /** Keeps the files of one log open. */
 export interface Holder {
   readonly openFiles: number;
-  /** Closing its files now would lose nothing, even if they were deleted right after. */
+  /** Whether closing the files now would lose nothing, even if they were deleted right after. */
   readonly isCaughtUp: boolean;
-  /** Closes what can be opened again. */
+  /** Closes the files that can be reopened. */
   release(): Promise<void>;
 }
 
-/** Half of what the process may open; the rest is for sockets. */
+/** Returns half of the process's descriptor limit, which leaves the rest for sockets. */
 export function defaultOpenFilesMax(): number {
   try {
     const limit = /^Max open files +(\d+)/m.exec(readFileSync('/proc/self/limits', 'utf8'))?.[1];
@@ -22,16 +22,17 @@ export function defaultOpenFilesMax(): number {
 }
 
 /**
- * Caps the open files: a few holders work at a time, and those that have been unused for longest close theirs. A deleted file with
- * unread lines stays open regardless, and a holder at work opens all rotated files that it needs.
+ * Caps the number of open files. A few holders are active at a time, and the least recently used ones close their
+ * files. A deleted file with unread lines stays open regardless, and an active holder opens all rotated files that it
+ * needs.
  */
 export class Descriptors {
   readonly #workers: Semaphore;
   readonly #background: Semaphore;
   readonly #keptMax: number;
-  /** The holders that are not at work, with their open files; least recently used first. */
+  /** The idle holders and their numbers of open files, least recently used first. */
   readonly #resting = new Map<Holder, number>();
-  /** Those of them that were caught up when their work ended. */
+  /** The idle holders that were caught up when their work ended. */
   readonly #caughtUp = new Set<Holder>();
   readonly #work = new WeakMap<Holder, Semaphore>();
   #kept = 0;
@@ -57,7 +58,7 @@ export class Descriptors {
     });
   }
 
-  /** As `use`, for work that can wait. It has a queue of its own, so that reading does not wait behind thousands of looks. */
+  /** Works like `use`, for low-priority work. A separate queue keeps reads from waiting behind thousands of scans. */
   useInBackground(holder: Holder, work: () => Promise<unknown>): Promise<unknown> {
     return this.#background.run(async () => {
       // Calls to a local disk do not yield, and a long queue of them would hold up signals and timers.
@@ -78,7 +79,10 @@ export class Descriptors {
     this.#caughtUp.delete(holder);
   }
 
-  /** For the files of a holder whose work has just ended. If there is none, it closes its own. */
+  /**
+   * Evicts other holders to fit the files of one whose work just ended. If none can be evicted, that holder closes its
+   * own.
+   */
   async #makeRoom(holder: Holder): Promise<void> {
     while (holder.openFiles > 0 && this.#kept + holder.openFiles > this.#keptMax) {
       const other = this.#leastNeeded();
@@ -92,11 +96,11 @@ export class Descriptors {
     this.#kept += holder.openFiles;
   }
 
-  /** One that waits for its turn cannot be asked: it would wait for the worker that asks. */
+  /** A holder with queued work cannot be evicted, because that work may be waiting for the caller's permit. */
   #leastNeeded(): Holder | undefined {
     for (const holder of this.#caughtUp) {
       if (holder.isCaughtUp && this.#work.get(holder)?.used === 0) return holder;
-      // It has work ahead, after which it comes back.
+      // The holder has pending work, and is added again afterwards.
       this.#caughtUp.delete(holder);
     }
     return undefined;

@@ -2,20 +2,20 @@ import path from 'node:path';
 import type { FileSystem } from '../../tailer/file-system.js';
 import { byLiveName, factsOf, liveNamesOf } from '../../tailer/paths.js';
 
-/** What a name stands for, behind any symbolic links. */
+/** The file or directory that a name resolves to. */
 export interface Target {
   readonly inode: string;
   readonly isDirectory: boolean;
 }
 
-/** The names of a directory at one moment. What is derived from them is computed once. */
+/** The names of a directory at one moment. Derived values are cached. */
 export class DirectoryListing {
   readonly inode: string;
   readonly names: readonly string[];
   readonly #path: string;
   readonly #files: FileSystem;
   readonly #targets = new Map<string, Target>();
-  /** Taken over from the former listing, since most names stay. */
+  /** This cache is inherited from the previous listing, because most names stay. */
   #liveNames: ReadonlyMap<string, readonly string[]>;
   #rotated: Map<string, string[]> | undefined;
   #byInode: Promise<Map<string, string>> | undefined;
@@ -63,7 +63,7 @@ export class DirectoryListing {
 
 interface Cached {
   listing?: DirectoryListing;
-  /** When the names were read, by our clock, and the last change of the directory before that, by the file system's. */
+  /** The local time at which the names were read, and the directory's ctime before that read. */
   read?: { readonly atMs: number; readonly changedNs: bigint };
   stamp?: string;
   stampSeenAtMs: number;
@@ -74,10 +74,10 @@ interface Cached {
 }
 
 const cachedMax = 20_000;
-/** A listing of so many names is expensive, and counts as recent for this long for each name. */
+/** A listing with this many names is expensive, so it counts as recent for a time proportional to its size. */
 const large = { names: 200, recentMsPerName: 1 };
 
-/** Lists directories for many callers. Without it, each of a thousand files in a directory would read the thousand names. */
+/** Caches directory listings. Otherwise each of a thousand logs in a directory would read the thousand names. */
 export class Directories {
   readonly #files: FileSystem;
   readonly #cached = new Map<string, Cached>();
@@ -86,7 +86,7 @@ export class Directories {
     this.#files = files;
   }
 
-  /** No older than this call. Those who ask while a look is in progress share the next one. */
+  /** Returns a listing that is no older than this call. Callers that arrive during a scan share the next one. */
   list(directory: string): Promise<DirectoryListing> {
     if (this.#cached.size >= cachedMax) this.#cached.clear();
     const cached = this.#cached.get(directory) ?? { stampSeenAtMs: 0, isSettled: false, running: Promise.resolve() };

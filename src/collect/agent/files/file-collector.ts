@@ -16,7 +16,7 @@ export class FileCollector implements Collector<FilesPipeline> {
   readonly #parts: CollectorParts;
   readonly #set: FileSet;
   readonly #rules = new WeakMap<FilesPipeline, FileRule>();
-  /** By the name of the pipeline. */
+  /** The first run of each pipeline, by name. */
   readonly #firstRuns = new Map<string, FirstRun>();
   readonly #applying = new Semaphore(1);
 
@@ -25,22 +25,22 @@ export class FileCollector implements Collector<FilesPipeline> {
     this.#set = new FileSet({ idPrefix: 'file:', registry: parts.registry, resources, logger: parts.logger });
   }
 
-  /** Resolves when the files that are there are open. */
+  /** Resolves when the existing files are open. */
   apply(pipelines: readonly FilesPipeline[]): Promise<ReadonlyMap<string, Error>> {
     return this.#applying.run(() => this.#apply(pipelines));
   }
 
-  /** Directories and files that match and cannot be read, and have no source to say so. */
+  /** Returns the problems of matching directories and files that have no source to report them. */
   problems(): string[] {
     return this.#set.problems();
   }
 
-  /** The live names of its sources. */
+  /** The live paths of the sources. */
   get paths(): string[] {
     return this.#set.paths;
   }
 
-  /** Takes the files as complete: every source ends when it is read. */
+  /** Treats the files as complete: every source ends when it is read. */
   finish(): Promise<void> {
     return this.#set.finish();
   }

@@ -25,14 +25,20 @@ import type { FileResources } from './resources.js';
 export interface FileRule {
   readonly pipeline: PreparedPipeline;
   readonly globs: Globs;
-  /** Its sources get these and `file`. */
+  /** The labels of the rule's sources, to which `file` is added. */
   readonly labels: Labels;
   readonly encoding?: string | undefined;
-  /** In place of the pipeline's. */
+  /** Overrides the pipeline's `mayRead`. */
   readonly mayRead?: (realPath: string) => boolean;
-  /** Asked, once `ready` has resolved, of a file that `apply` has found and that has no checkpoint. */
+  /**
+   * Decides whether to skip the content of a file that `apply` found and that has no checkpoint. `ready` has resolved
+   * by then.
+   */
   readonly startsAtEnd?: ((live: GenerationRecord) => boolean) | undefined;
-  /** When the pipeline first ran, once `ready` has resolved. A rotated file that was written later is never history. */
+  /**
+   * Returns when the pipeline first ran, once `ready` has resolved. A rotated file that was written later is never
+   * history.
+   */
   readonly firstRunMs?: () => number;
   readonly ready?: Promise<void> | undefined;
 }
@@ -54,19 +60,19 @@ interface Running {
 }
 
 interface Topic {
-  /** The sources that the topic's checkpoints name are running, and `Owners` knows their files. */
+  /** Resolves when the sources named in the topic's checkpoints are running, and `Owners` knows their files. */
   readonly ready: Promise<void>;
   isAsking: boolean;
   askedAtMs: number;
 }
 
-/** What a name that matches leads to. */
+/** The result of resolving a name that matches a glob. */
 type Probe =
   { readonly real: string; readonly changedNs: bigint; readonly kind: 'file' | 'directory' | 'special' } | Error;
 
 const probesMax = 256;
 
-/** The first answer about checkpoints may come from a copy that is out of date. */
+/** Checkpoints are fetched repeatedly, because the first result may come from an outdated local copy. */
 const askAgainMs = 60_000;
 
 /** Runs one source for each log that some globs match, and for each that has vanished with lines unread. */
@@ -85,12 +91,12 @@ export class FileSet {
   readonly #owners = new Owners(this.#naming);
   /** The regular files that the globs match, with their real paths. */
   readonly #realPaths = new Map<string, string>();
-  /** The names that are left to a log as its rotated files, with its live path. */
+  /** Maps each name that is treated as a rotated file to the live path of its log. */
   readonly #rotated = new Map<string, string>();
-  /** By live path. */
+  /** The running sources, by live path. */
   readonly #running = new Map<string, Running>();
   readonly #topics = new Map<string, Topic>();
-  /** Why a name that matches has no source. */
+  /** The reason for each matching name that has no source. */
   #refused = new Map<string, string>();
   /** The paths whose present problems are in the ledger. */
   #toldProblems = new Set<string>();
@@ -122,12 +128,15 @@ export class FileSet {
     return [...this.#running.keys()];
   }
 
-  /** Those that belong to no source. */
+  /** Returns the problems that belong to no source. */
   problems(): string[] {
     return [...(this.#finder?.problems().values() ?? []), ...this.#refused.values()].map(printablePath);
   }
 
-  /** The first rule that matches a file gets it. Resolves when the files that are there are open. One call at a time. */
+  /**
+   * Resolves when the existing files are open. A file belongs to the first rule that matches it. Calls must not
+   * overlap.
+   */
   async apply(rules: readonly FileRule[]): Promise<void> {
     if (rules.length === this.#rules.length && rules.every((rule, index) => rule === this.#rules[index])) return;
     const former = this.#finder;
@@ -234,7 +243,7 @@ export class FileSet {
         continue;
       }
       if (real !== at) {
-        // A link is passed over if its target is read under its own name, or through another link.
+        // A link is skipped if its target is read under its own name, or through another link.
         livePaths ??= new Set(this.sources.map(({ livePath }) => livePath));
         const isOwnRotation = !this.#running.has(real) && this.#naming.rotatedFrom(real, live) === live;
         if (livePaths.has(real) || (this.#ruleFor(real, real) && !isOwnRotation)) continue;
@@ -268,7 +277,10 @@ export class FileSet {
     return probes;
   }
 
-  /** What matches and is not read gets one entry in the ledger. Its size is 0, because nothing is lost while the file is there. */
+  /**
+   * Each matching path that is not read gets one ledger entry. Its size is 0, because nothing is lost while the file
+   * exists.
+   */
   #tellOfProblems(): void {
     const { registry, logger } = this.#options;
     const directories = this.#finder?.problems() ?? new Map<string, string>();
@@ -310,16 +322,16 @@ export class FileSet {
       isHistory: (entry) => !isMatched(entry.path) && isOld(Number(entry.modifiedNs / 1_000_000n)),
       mayComeBack: true,
       startsAtEnd,
-      // The first look finds the end.
+      // The first scan finds the end of the file.
       ready: Promise.all([this.#topic(pipeline.topic).ready, rule.ready]).then(
         () => startsAtEnd && this.#running.get(live)?.source.opened,
       ),
       onClosed: (hasEnded) => {
-        // A reload during the last turn has put a successor in its place.
+        // A reload during the final slice may have replaced the source with a successor.
         if (!hasEnded || this.#running.get(live)?.rule !== rule) return;
         this.#running.delete(live);
         if (this.#isFinished) return;
-        // A new file of that name may have been passed over while the source was ending.
+        // A new file of that name may have been skipped while the source was ending.
         void this.#inOrder(() => this.#consider([live], false));
       },
     };
@@ -364,13 +376,13 @@ export class FileSet {
 
   async #ask(topic: string, state: Omit<Topic, 'ready'>): Promise<void> {
     state.isAsking = true;
-    // It fails only when the agent stops.
+    // `saved` fails only when the agent stops.
     const saved = await this.#options.registry.saved(topic).catch(() => undefined);
     if (saved) await this.#inOrder(() => this.#recover(topic, saved));
     Object.assign(state, { isAsking: false, askedAtMs: performance.now() });
   }
 
-  /** Takes up the logs that only a checkpoint knows of. */
+  /** Resumes the logs that are known only from a checkpoint. */
   async #recover(topic: string, saved: ReadonlyMap<string, SourceCheckpoint>): Promise<void> {
     const { idPrefix } = this.#options;
     const owners = new Set<string>();
@@ -383,7 +395,7 @@ export class FileSet {
       try {
         records = filesOf(checkpoint, live).generations;
       } catch {
-        // Its source reports a checkpoint that cannot be read.
+        // The source itself reports an unreadable checkpoint.
         continue;
       }
       this.#owners.saved(live, records, false);

@@ -33,7 +33,7 @@ import { linesAbove } from './start.js';
 
 export interface FileSourceOptions {
   readonly id: string;
-  /** The live name, absolute, in `files`. */
+  /** The absolute path of the live file in `files`. */
   readonly path: string;
   readonly pipeline: Pick<PreparedPipeline, 'name' | 'processor' | 'mayRead'>;
   readonly labels: Labels;
@@ -42,40 +42,46 @@ export interface FileSourceOptions {
   readonly resources: FileResources;
   readonly logger: Logger;
   readonly files?: FileSystem | undefined;
-  /** In place of the pipeline's. */
+  /** Overrides the pipeline's `mayRead`. */
   readonly mayRead?: ((realPath: string) => boolean) | undefined;
-  /** Which of the rotated files that are there at first are passed over, if there is no checkpoint. Default: none. */
+  /** Selects the existing rotated files to skip if there is no checkpoint. By default, none are skipped. */
   readonly isHistory?: (entry: Entry) => boolean;
-  /** Whether what is there at first is passed over, if there is no checkpoint. */
+  /** Decides whether to skip the existing content if there is no checkpoint. */
   readonly startsAtEnd?: ((live: GenerationRecord) => boolean) | undefined;
-  /** It does not end while a rotated file is left. A later source would take what is rotated meanwhile for history. */
+  /**
+   * If set, the source does not end while a rotated file remains. A later source would mistake files rotated meanwhile
+   * for history.
+   */
   readonly mayComeBack?: boolean;
   readonly owners?: Owners;
   /** The files are held, but not read, until this has resolved. */
   readonly ready?: Promise<void>;
-  /** @param hasEnded its checkpoint is gone */
+  /** @param hasEnded whether the source's checkpoint was deleted */
   readonly onClosed?: (hasEnded: boolean) => void;
 }
 
-/** What `restore` begins anew. */
+/** The state that each `restore` re-creates. */
 interface Run extends Processing {
   readonly reading: Reading;
   readonly writer: CheckpointWriter;
-  /** Until the tracker has been given them. */
+  /** The saved positions, until they are passed to the tracker. */
   saved: TrackedFiles | undefined;
-  /** `doubted`: the file was truncated while its header was read, so the processor may have another. */
+  /** `doubted` means that the file was truncated while its header was read, so the processor may have the wrong header. */
   header: 'unchecked' | 'doubted' | 'checked';
 }
 
-/** A writer with a buffer stops in the middle of a line at a multiple of its size, and may take long to go on. */
+/** A writer with a buffer stops in the middle of a line at a multiple of its size, and may take long to continue. */
 const buffered = { bytes: 4096, waitFactor: 30 };
-/** A trail takes up to four kilobytes. With this gap between any two, many logs cost no more than few. */
+/**
+ * A trail takes up to four kilobytes. Its renewal interval grows by this much per log, which keeps the total cost
+ * constant.
+ */
 const trailGapMs = 200;
 
-/** Bytes that become no record do not fill the output, and must not make a turn endless. */
+/** Bytes that become no record do not fill the output, and must not make a slice endless. */
 const turnBytes = 4 * 1024 * 1024;
 
-/** The lines of one log: its live file and what rotation has made of it. */
+/** The source of one log, which consists of a live file and its rotated files. */
 export class FileSource implements AgentSource {
   readonly id: string;
   readonly #options: FileSourceOptions;
@@ -89,7 +95,7 @@ export class FileSource implements AgentSource {
   #isReady: boolean;
   #isFinished = false;
   #isFlushDue = false;
-  /** The current turn takes the files as complete. */
+  /** Whether the current slice treats the files as complete. */
   #isAtRest = false;
   #hasEnded = false;
   #hasBacklog = false;
@@ -100,7 +106,10 @@ export class FileSource implements AgentSource {
   #goneAtMs: number | undefined;
   #trail: { readonly position: Fingerprint; readonly atMs: number } | undefined;
 
-  /** Opens the files at once. @param follower that of a predecessor */
+  /**
+   * Opens the files immediately.
+   * @param follower the follower of a predecessor, to take over
+   */
   constructor(options: FileSourceOptions, follower?: Follower) {
     this.id = options.id;
     this.#options = options;
@@ -124,7 +133,7 @@ export class FileSource implements AgentSource {
     });
   }
 
-  /** Resolves when the files that were there at first are open. */
+  /** Resolves when the files that existed at the start are open. */
   get opened(): Promise<void> {
     return this.#follower.opened;
   }
@@ -134,7 +143,7 @@ export class FileSource implements AgentSource {
     return this.#follower.tracker.generations.find(({ entry }) => entry?.isLive)?.entry?.path;
   }
 
-  /** Its last turn is over. It is closed when that is acknowledged. */
+  /** Whether the final slice was read. The source is closed when that is acknowledged. */
   get hasEnded(): boolean {
     return this.#hasEnded;
   }
@@ -145,8 +154,8 @@ export class FileSource implements AgentSource {
   }
 
   /**
-   * The same log under another pipeline. It takes over the open files, deleted ones too, if it may read them. Add it when this one
-   * has been removed.
+   * Creates a source for the same log under another pipeline. The successor takes over the open files, including
+   * deleted ones, if it may read them. Add it after this source has been removed.
    */
   successor(options: FileSourceOptions): FileSource {
     const mayRead = options.mayRead ?? options.pipeline.mayRead;
@@ -155,12 +164,12 @@ export class FileSource implements AgentSource {
     return new FileSource(options, isKept ? this.#follower : undefined);
   }
 
-  /** For a caller who knows of a change that no event announces. */
+  /** Requests a scan after a change that raises no file system event. */
   notice(): void {
     this.#follower.notice();
   }
 
-  /** The writer has stopped, but may come back: what is held back goes out. */
+  /** Flushes the buffered records because the writer has stopped. The writer may start again. */
   flush(): void {
     this.#isFlushDue = true;
     this.#follower.notice();
@@ -281,7 +290,7 @@ export class FileSource implements AgentSource {
     const read = processor.isBehind ? 'full' : await run.reading.readAll(tracker, consumer);
     const outcome = processor.isBehind && read !== 'stale' ? 'full' : read;
     if (consumer.hasTaken) this.#lineAtMs = performance.now();
-    // The reader may be gone by the next turn, which must then get further into a very long line.
+    // The reader may be evicted before the next slice, which must then get further into a very long line.
     this.#turnBytes = outcome === 'full' && !consumer.hasTaken && !out.isFull ? 2 * this.#turnBytes : turnBytes;
     for (const loss of follower.losses.take()) out.loss({ ...loss, labels });
     if (outcome === 'stale') follower.notice();
@@ -295,7 +304,7 @@ export class FileSource implements AgentSource {
       this.#goneAtMs = this.#isGone() ? (this.#goneAtMs ?? performance.now()) : undefined;
       const isDrained = tracker.generations.every((generation) => run.reading.incompleteBytes(generation) === 0);
       const isLast = this.#isAtRest && (isFinished || !isFlushDue);
-      // A successor that has come during this turn would have the files, and no checkpoint for them.
+      // A successor that was created during this slice would have the files, and no checkpoint for them.
       this.#hasEnded = isLast && isDrained && !follower.problem && follower.user === this.#user;
       // A line that waits for its line feed may belong to the unfinished record.
       const mayTimeOut = isDrained || this.#options.format !== 'plain';
@@ -321,7 +330,10 @@ export class FileSource implements AgentSource {
     return hasMore || processor.isBehind ? 'more' : 'idle';
   }
 
-  /** A known log goes to its positions without waiting for a turn, so that it holds, and shows as unread, only what is. */
+  /**
+   * Restores a known log's positions without waiting for a slice, so that only unread files are held open and counted
+   * as lag.
+   */
   #resume(): Promise<void> {
     const run = this.#run;
     if (this.#isReady && run?.saved?.sources.length && this.#follower.user === this.#user && !this.#isClosed) {
@@ -341,7 +353,7 @@ export class FileSource implements AgentSource {
     return { sources: [path], generations: endRecords };
   }
 
-  /** When reading begins in the middle of a file. */
+  /** Reads the CSV header if reading starts in the middle of a file. */
   async #readHeader({ processor, header }: Run): Promise<Run['header']> {
     const [first] = this.#follower.tracker.readable();
     const isNeeded = processor.needsHeader || header === 'doubted';
@@ -351,11 +363,11 @@ export class FileSource implements AgentSource {
   }
 
   async #reportAbandoned(): Promise<void> {
-    // Until then nobody knows what earlier runs have stored.
+    // Until the source is restored and ready, the positions of earlier runs are unknown.
     if (!this.#isReady || !this.#run) return;
     const { path } = this.#options;
     const follower = this.#follower;
-    // A file may have been deleted because it was compressed, which only a complete look shows.
+    // A file may have been deleted because it was compressed, which only a full scan shows.
     const { holdsDeletedFiles } = follower.tracker;
     if (holdsDeletedFiles) follower.doubt();
     const deleted = holdsDeletedFiles && (await follower.look()) ? follower.deleted : [];
@@ -364,7 +376,7 @@ export class FileSource implements AgentSource {
     for (const loss of follower.losses.abandon(generations, deleted)) this.#user.lose(loss);
   }
 
-  /** False while it must wait for room. */
+  /** Returns false while the source must wait for a slot in the reader cache. */
   #keepReaders(): boolean {
     const { resources } = this.#options;
     if (!this.#hasBacklog) return resources.keepReader(this.#forgetReaders, undefined);
@@ -385,18 +397,18 @@ export class FileSource implements AgentSource {
     return !this.#follower.problem && !this.#follower.tracker.generations.some(isNeeded);
   }
 
-  /** How much longer a log without a live file is followed. */
+  /** Returns how much longer a log without a live file is followed. */
   #lingerMs(): number {
     const activeAtMs = this.#follower.tracker.generations.map((generation) => generation.activeAtMs);
     return Math.max(this.#goneAtMs ?? 0, ...activeAtMs) + this.#options.resources.timings.lingerMs - performance.now();
   }
 
-  /** How much longer an unfinished record waits for more lines. */
+  /** Returns how much longer an unfinished record waits for more lines. */
   #silenceMs({ flushAfterMs = Infinity }: LineProcessor): number {
     return this.#lineAtMs + flushAfterMs - performance.now();
   }
 
-  /** How much longer the end of a file waits for a line feed. A container's runtime always completes its line. */
+  /** Returns how much longer the end of a file waits for a line feed. A container's runtime always completes its line. */
   #lineFeedWaitMs({ entry }: Generation, file: LogFile): number {
     const { format, resources } = this.#options;
     if (entry?.isLive && format !== 'plain') return Infinity;
@@ -404,7 +416,7 @@ export class FileSource implements AgentSource {
     return factor * resources.timings.lastLineMs - file.quietMs;
   }
 
-  /** When a line without a line feed is due. */
+  /** Returns the time until an unterminated line is due to be read. */
   #halfLineMs({ reading }: Run): number {
     const { tracker } = this.#follower;
     const { halfLineMs } = this.#options.resources.timings;
@@ -417,9 +429,9 @@ export class FileSource implements AgentSource {
   }
 
   /**
-   * The trail finds the position again after an edit. One that lags behind repeats the lines since, and loses none.
+   * The trail finds the position again after an edit. An outdated trail repeats the lines since, and loses none.
    *
-   * @returns when to try again
+   * @returns the delay until the next attempt
    */
   async #renewTrail(): Promise<number> {
     const { resources, format } = this.#options;

@@ -13,13 +13,16 @@ export interface FileFinderOptions {
   readonly globs: readonly Globs[];
   readonly files?: FileSystem | undefined;
   readonly resources: FileResources;
-  /** Gets names that match, known ones too; some may be no files. It must not throw. @param isAll of a full search */
+  /**
+   * Receives matching names, which may already be known or may not be files. The callback must not throw.
+   * @param isAll whether the names are the result of a full search
+   */
   readonly onFound: (paths: readonly string[], isAll: boolean) => Promise<void>;
 }
 
 interface Visited {
   watch: Watch | undefined;
-  /** With those of the directories above it, as far as they are searched. */
+  /** The inodes of the directory and its searched ancestors, to detect loops. */
   inodes: readonly string[];
   searchId: number;
   /** The listing, and those of its names that match or may lead to a match. */
@@ -28,16 +31,22 @@ interface Visited {
 
 /** Links can make a small tree endless without a loop. */
 const directoriesMax = 20_000;
-/** A look at an unchanged directory takes some 100 µs of processor time. With this gap, many cost no more than few. */
+/**
+ * Scanning an unchanged directory takes about 100 µs of processor time. The search interval grows by this much per
+ * directory, which keeps the total cost constant.
+ */
 const directoryGapMs = 30;
 
-/** Finds the names that match some globs: at once by watching directories, and for certain by searching them again and again. */
+/**
+ * Finds the names that match some globs. Watches report them quickly, and periodic searches catch those that watches
+ * miss.
+ */
 export class FileFinder {
   readonly #options: FileFinderOptions;
   readonly #files: FileSystem;
   readonly #visited = new Map<string, Visited>();
   readonly #problems = new Map<string, string>();
-  /** Paths that events have named; with a final slash, directories in which anything may have changed. */
+  /** The paths named by events. A trailing slash marks a directory in which anything may have changed. */
   readonly #announced = new Set<string>();
   readonly #work = new Semaphore(1);
   #searchId = 0;
@@ -49,7 +58,7 @@ export class FileFinder {
     this.#files = options.files ?? hostFiles;
   }
 
-  /** Why a directory cannot be searched, by its path. */
+  /** Returns the problem of each directory that cannot be searched, by path. */
   problems(): ReadonlyMap<string, string> {
     return this.#problems;
   }
@@ -96,7 +105,7 @@ export class FileFinder {
     return roots;
   }
 
-  /** @param isDeep also into the directories that are known */
+  /** @param isDeep whether to also descend into known directories */
   async #visit(directory: string, above: readonly string[], found: string[], isDeep: boolean): Promise<void> {
     const known = this.#visited.get(directory);
     if (this.#isClosed || (isDeep && known?.searchId === this.#searchId && above.length === 0)) return;
@@ -172,7 +181,7 @@ export class FileFinder {
     if (found.length > 0) await this.#options.onFound(found, false);
   }
 
-  /** If it was a base, the directory above is watched from now on. */
+  /** If `top` was the base of a glob, its nearest existing ancestor is watched from now on. */
   async #leaveTree(top: string, found: string[]): Promise<void> {
     for (const directory of this.#visited.keys()) if (isWithin(directory, top)) this.#leave(directory);
     for (const root of await this.#roots()) if (!this.#visited.has(root)) await this.#visit(root, [], found, false);

@@ -10,8 +10,9 @@ import type {
 } from '../common/source.js';
 
 /**
- * Remembers when a pipeline first ran, so that what is written later is read also if its log has no checkpoint. It is a source
- * without records. The one entry of its checkpoint is that time, in decimal milliseconds, under the pipeline's `start` as its key.
+ * Remembers when a pipeline first ran, so that later lines are read even if their log has no checkpoint. It is a source
+ * without records. The one entry of its checkpoint is that time, in decimal milliseconds, under the pipeline's `start`
+ * as its key.
  */
 export class FirstRun implements AgentSource {
   readonly id: string;

@@ -27,7 +27,7 @@ export interface FollowerOptions {
   readonly resources: FileResources;
   readonly logger: Logger;
   readonly owners: Owners | undefined;
-  /** Which of the rotated files that are there at first are passed over, if the log has no checkpoint. */
+  /** Selects the existing rotated files to skip if the log has no checkpoint. */
   readonly isHistory: ((entry: Entry) => boolean) | undefined;
   readonly notesEnd: boolean;
 }
@@ -37,7 +37,7 @@ export interface FollowerUser {
   mayRead(realPath: string): boolean;
   isStored(record: GenerationRecord): boolean;
   wake(): void;
-  /** For a loss that cannot wait for a turn, since the source may have ended. */
+  /** Reports a loss outside of a slice, because the source may have ended. */
   lose(loss: FileLoss): void;
 }
 
@@ -45,26 +45,26 @@ export interface FollowerUser {
 const distrustMs = 60_000;
 const askParentEveryMs = 100;
 const scanAttemptsMax = 4;
-/** After so many in a row it is a problem, and left to the polls. */
+/** After this many failed scans in a row, the follower reports a problem and retries only when polled. */
 const failedLooksMax = 50;
 
 /** Keeps the files of one log open and its tracker up to date, whether or not they are being read. */
 export class Follower implements Holder, Polled {
   readonly tracker: Tracker;
   readonly losses = new Losses();
-  /** The first look is over. */
+  /** Resolves when the first scan is over. */
   readonly opened: Promise<void>;
   user: FollowerUser;
-  /** The generations of the first look, behind their last lines. */
+  /** The generations of the first scan, positioned after their last lines. */
   endRecords: GenerationRecord[] | undefined;
   readonly #options: FollowerOptions;
   readonly #lookAlikes: LookAlikes | undefined;
-  /** The key is the path of a live name: that of the log, and those that its links lead to. */
+  /** The watches by live path: the log's own path, and the targets of its links. */
   readonly #watches = new Map<string, Watch | undefined>();
   #listing: Listing = { entries: [], obstacles: [], names: [] };
-  /** The rotated files of the first look. Which of them are history may be known only later. */
+  /** The rotated files of the first scan. Which of them are history may be known only later. */
   #firstRotated: readonly Entry[] | undefined;
-  /** Until then the tracker only holds the files: all of them, since nobody knows yet which have been read. */
+  /** Until the first restore, the tracker keeps all files open, because it does not know yet which were read. */
   #isRestored = false;
   #change: 'none' | 'growth' | 'any' = 'any';
   #isReleased = false;
@@ -74,7 +74,7 @@ export class Follower implements Holder, Polled {
   #lookedAtMs = -Infinity;
   #namesChangedAtMs = -Infinity;
   #queuedLook: Promise<unknown> | undefined;
-  /** Whether an archive beside its original may be made of it, by the stamps of both. */
+  /** Caches whether an archive may be made from the plain file beside it, by the stamps of both. */
   #archivePairs: Map<string, boolean> | undefined;
   #scannedAtMs = -Infinity;
   #distrustUntilMs = 0;
@@ -139,7 +139,7 @@ export class Follower implements Holder, Polled {
     return this.#failure?.message ?? (obstacles.join('; ') || undefined);
   }
 
-  /** The generations that go when their files are closed. */
+  /** The generations that would be lost if their files were closed. */
   get deleted(): GenerationRecord[] {
     const { generations } = this.tracker;
     return generations.flatMap(({ record, file }) => {
@@ -154,7 +154,7 @@ export class Follower implements Holder, Polled {
     return this.#options.resources.descriptors.use(this, work);
   }
 
-  /** Within `use`. */
+  /** Must be called within `use`. */
   restore(saved: TrackedFiles): void {
     this.losses.restore(saved.generations);
     this.tracker.restore(saved);
@@ -163,20 +163,21 @@ export class Follower implements Holder, Polled {
     this.#change = 'any';
   }
 
-  /** Anything may have happened to the files. */
+  /** Schedules a full scan. */
   notice(): void {
     this.#noticed('any');
   }
 
-  /** Within `use`: the next `look` is a full one. */
+  /** Makes the next `refresh` a full scan. Must be called within `use`. */
   doubt(): void {
     this.#change = 'any';
   }
 
   /**
-   * Within `use`: brings the tracker up to date. False when nothing may be read now; the user is then woken later.
+   * Brings the tracker up to date, and must be called within `use`. Returns false if nothing may be read now, in which
+   * case the user is woken later.
    *
-   * @param hasBacklog growth can wait, since there is enough to read
+   * @param hasBacklog whether there is enough to read, so that growth can be ignored for now
    */
   async look(hasBacklog = false): Promise<boolean> {
     const change = this.#isReleased ? 'any' : this.#change;
@@ -185,8 +186,8 @@ export class Follower implements Holder, Polled {
     this.#lookedAtMs = performance.now();
     try {
       if (change === 'growth' && (await this.tracker.scanGrowth())) {
-        // Lines that a copy lacks must not be read before the copy is known. Its event is older than they are, and is heard by
-        // the second turn of the event loop from now.
+        // Lines that are missing from a copy must not be read before the copy is known. The copy's event is older than
+        // those lines, and arrives within two turns of the event loop.
         await nextTurn().then(() => nextTurn());
         if (!this.#needsScan()) return true;
         this.#change = 'none';
@@ -219,7 +220,7 @@ export class Follower implements Holder, Polled {
     if (!isDue && this.#change === 'none' && this.tracker.obstacles.length === 0) {
       const lookedAtMs = this.#lookedAtMs;
       if (!(await this.#hasChanged().catch(() => true))) return;
-      // Otherwise an event has announced the change meanwhile.
+      // If an event announced the change meanwhile, the watch still works.
       if (this.#change !== 'none' || this.#lookedAtMs !== lookedAtMs) return;
       this.#distrustUntilMs = performance.now() + distrustMs;
       for (const watch of this.#watches.values()) watch?.renew();
@@ -260,7 +261,7 @@ export class Follower implements Holder, Polled {
   }
 
   async #lookInBackground(): Promise<void> {
-    // Growth is left to the next turn, which needs the new bytes anyway.
+    // Growth is left to the next slice, which needs the new bytes anyway.
     await (this.#queuedLook ??= this.#options.resources.descriptors.useInBackground(this, async () => {
       this.#queuedLook = undefined;
       if (!this.#isClosed && this.#needsScan()) await this.look();
@@ -295,7 +296,7 @@ export class Follower implements Holder, Polled {
     return true;
   }
 
-  /** An archive has another stamp than its original, but the same time, at least to the second. */
+  /** An archive has a different stamp from its original, but the same time, at least to the second. */
   #isHistory({ stamp, modifiedNs, path: file }: Pick<Entry, 'stamp' | 'modifiedNs' | 'path'>): boolean {
     const isArchiveOf = (old: Entry): boolean =>
       path.extname(file) !== path.extname(old.path) &&
@@ -333,7 +334,7 @@ export class Follower implements Holder, Polled {
       return answer;
     });
     this.#archivePairs = pairs.size > 0 ? pairs : undefined;
-    // A rotation changes or removes one of the files, so older names will do while all are there and have not changed since.
+    // A rotation changes or removes one of the files, so a cached listing is valid while all its files exist unchanged.
     const isOutdated = (atNs: bigint): boolean =>
       listing.entries.length <= listing.names.length || listing.entries.some(({ changedNs }) => changedNs >= atNs);
     if (listedNs.some(isOutdated)) return this.#list(false);

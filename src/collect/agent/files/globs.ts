@@ -7,13 +7,13 @@ interface Glob {
   /** The directory before the first wildcard. */
   readonly base: string;
   readonly matches: Matcher;
-  /** Its last level has no wildcard but braces. */
+  /** Whether the last path component has no wildcards other than braces. */
   readonly spellsName: boolean;
-  /** For each level below `base`. Undefined stands for any number of levels. */
+  /** A matcher for each level below `base`. Undefined stands for any number of levels. */
   readonly levels: readonly (Matcher | undefined)[];
 }
 
-/** The flag lets wildcards match line feeds. */
+/** The flag `s` lets wildcards match line feeds. */
 const options = { nonegate: true, flags: 's' };
 
 /** Whether a text matches one of some globs, in which wildcards also match names that begin with a dot. */
@@ -58,7 +58,10 @@ export function isWithin(inner: string, outer: string): boolean {
   return inner === outer || inner.startsWith(outer.endsWith('/') ? outer : `${outer}/`);
 }
 
-/** The library takes parentheses and bars for those of a regular expression, and drops quotes. In a file name they are more likely text. */
+/**
+ * Escapes parentheses, bars and quotes, which in a file name are most likely literal. picomatch would treat the first
+ * two as regular expression syntax, and drop quotes.
+ */
 function withPlainParentheses(pattern: string): string {
   return pattern.replace(/\\.|[()|"]/g, (found) => (found.length > 1 ? found : `\\${found}`));
 }

@@ -1,7 +1,7 @@
 /**
- * `shop.2.log` may be a rotation of `shop.log`, or the log of another program. Where it has a source of its own, both sources list
- * it. The source of `shop.log`, the parent, looks first and keeps the file if it finds one of its generations there. Otherwise it
- * leaves the file to the other source, and only keeps track of it.
+ * `shop.2.log` may be a rotation of `shop.log`, or the log of another program. Where it has a source of its own, both
+ * sources list it. The source of `shop.log`, the parent, scans first and keeps the file if it finds one of its
+ * generations there. Otherwise it leaves the file to the other source, and only keeps track of it.
  */
 import { fingerprintOf, noEdges } from '../../tailer/fingerprint.js';
 import { isOwn } from '../../tailer/generation.js';
@@ -20,7 +20,7 @@ export class ParentUndecided extends Error {
 
 const fromStart = { position: fingerprintOf(noEdges), lines: 0, lacksLineFeed: false };
 
-/** One log's part in this, as a parent and as a look-alike. */
+/** Resolves these conflicts for one log, in its roles as a parent and as a look-alike. */
 export class LookAlikes {
   readonly #source: string;
   readonly #owners: Owners;
@@ -29,7 +29,7 @@ export class LookAlikes {
   #before = new Map<number, GenerationRecord>();
   /** The files that this run has known under the live name. A late writer may still add to them. */
   #liveInodes: string[] = [];
-  /** The tracker asks about the live file first. */
+  /** This is known before rotated files are classified, because the tracker asks about the live file first. */
   #hasNewLiveFile = false;
   readonly #judgedInodes = new Set<string>();
   #waitingSinceMs: number | undefined;
@@ -50,7 +50,7 @@ export class LookAlikes {
   }
 
   /**
-   * As `Owners.judge`, for a file that holds none of this log's generations.
+   * Works like `Owners.claim`, for a file that holds none of this log's generations.
    *
    * @throws ParentUndecided
    */
@@ -77,14 +77,14 @@ export class LookAlikes {
       const hasGrown = !file?.isCompressed && this.#hasGrown(record);
       const isCopyApart = record.copyOf !== undefined && naming.isNamedApart(this.#source, entry.path);
       if (hasGrown || isCopyApart) naming.separate(this.#source, entry.path);
-      // A copy that the tracker has come to doubt would be read here from its start.
+      // A file that the tracker no longer trusts to be a copy would be read here from its start.
       const isDoubted = isOwn(record) && record.position.offset === 0 && this.#wasCopy(record);
       const isTaken =
         isDoubted || (record.copyOf !== undefined && this.#owners.isReadAs(beside(this.#source, entry.path), record));
       if (!(hasGrown || isTaken || record.isHistory) || !naming.isOthers(this.#source, entry.path)) continue;
       if (isTaken || (record.isHistory && naming.isNamedApart(this.#source, entry.path)))
         Object.assign(record, fromStart);
-      // The other log goes on at this position, so no line before it may need to be read again.
+      // The other log resumes at this position, so all lines before it must be stored first.
       else if (record.lines > 0 && !isStored(record)) continue;
       Object.assign(record, { owner: { source: entry.path, id: unclaimedId }, copyOf: undefined, isHistory: false });
     }
@@ -100,7 +100,7 @@ export class LookAlikes {
     return other !== undefined && !this.#owners.hasGeneration(other);
   }
 
-  /** The tracker asks about every new file but a copy. */
+  /** The tracker calls `classify` for every new file except a copy. */
   #wasCopy({ id, inode }: GenerationRecord): boolean {
     const before = this.#before.get(id);
     return before ? before.copyOf !== undefined : !this.#judgedInodes.has(inode);
@@ -125,7 +125,8 @@ export class LookAlikes {
   async #ask(parent: string, file: LogFile): Promise<NewRecord | undefined> {
     const record = await this.#owners.recordOf(parent, file);
     if (record?.owner?.id === unclaimedId) return startOf(record);
-    // The parent's position in the file of another log may be ahead of what is stored, so only that log can tell it.
+    // The parent's position in the file of another log may be ahead of what is stored, so only that log knows the
+    // position.
     if (record?.owner) return record.owner.source === this.#source ? undefined : { ...fromStart, owner: record.owner };
     if (record && isOwn(record) && !record.isHistory)
       return { ...startOf(record), owner: { source: parent, id: record.id } };

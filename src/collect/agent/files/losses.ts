@@ -7,7 +7,7 @@ export type FileLoss = Omit<Loss, 'labels'>;
 
 interface Pending {
   readonly loss: FileLoss;
-  /** As it was when the loss was found. */
+  /** A copy of the record from when the loss was found. */
   readonly record?: GenerationRecord;
 }
 
@@ -28,18 +28,24 @@ export function lateWriteOf({ file, cause, bytes, offset }: TailerLoss): FileLos
   return { file, cause, bytes, offset, detail };
 }
 
-/** The losses of one log, from the scan that finds them to the turn that reports them. */
+/** Buffers the losses of one log, between the scan that finds them and the slice that reports them. */
 export class Losses {
   #pending: Pending[] = [];
-  /** After a restore the tracker finds a loss again, and a damaged live file is damaged at every look. */
+  /**
+   * These keys suppress duplicates. The tracker finds a loss again after a restore, and a damaged live file fails at
+   * every scan.
+   */
   #reported: readonly string[] = [];
   #restoredIds: readonly number[] = [];
-  /** Reported losses of whole generations. They begin behind what was read, which may yet turn out not to be stored. */
+  /**
+   * The reported losses of whole generations. Each begins at the read position, but the lines before that may still
+   * fail to be stored.
+   */
   #passed: Pending[] = [];
-  /** By inode. */
+  /** The files that could not be opened, by inode. */
   #unreadable: Map<string, Obstacle> | undefined;
 
-  /** `abandon` would find nothing here. */
+  /** Whether no loss is pending or remembered for `abandon`. */
   get isEmpty(): boolean {
     return this.#pending.length === 0 && this.#passed.length === 0;
   }
@@ -70,7 +76,10 @@ export class Losses {
     this.#pending.push({ loss: { file, cause: 'truncated', bytes: 0, detail } });
   }
 
-  /** After a scan. A file that could never be opened has no generation, so the tracker does not miss it. */
+  /**
+   * Must be called after a scan. A file that was never opened has no generation, so the tracker would not report its
+   * loss.
+   */
   noteUnreadable(obstacles: readonly Obstacle[], { entries }: Listing, isHistory: (entry: Entry) => boolean): void {
     for (const [inode, { entry, path: file, error }] of this.#unreadable ?? [])
       if (entry && !entries.some((other) => other.inode === inode))
@@ -82,8 +91,8 @@ export class Losses {
   }
 
   /**
-   * The tracker is about to go to these records. It will find the losses of their generations again, measured from the saved
-   * positions, once they show how much there was.
+   * Must be called before the tracker is restored to these records. Extends their `seen`, so that the tracker finds the
+   * pending losses again and measures them from the saved positions.
    */
   restore(records: readonly GenerationRecord[]): void {
     const unmatched = new Set(records.filter(({ state }) => state !== 'missing'));
@@ -105,9 +114,10 @@ export class Losses {
   }
 
   /**
-   * The files are closed before all was stored. Answers the losses that a later run cannot find from the saved records.
+   * Returns the losses that a later run could not derive from the saved records, when files are closed before
+   * everything is stored.
    *
-   * @param deleted the generations that only their open files still have
+   * @param deleted the generations that exist only in their open files
    */
   abandon(saved: readonly GenerationRecord[], deleted: readonly GenerationRecord[]): FileLoss[] {
     return [
@@ -144,7 +154,10 @@ function isArchiveOf(archive: GenerationRecord, original: GenerationRecord): boo
 /** Only the beginning of an archive is seen. */
 const endOf = ({ seen, position }: GenerationRecord): number => Math.max(seen.offset, position.offset);
 
-/** The part of a generation before `end` that no saved record knows of. Ids rise, so one that is absent and older is settled. */
+/**
+ * Returns the part of a generation before `end` that no saved record covers. Ids only rise, so a generation that is
+ * absent and older than a saved one is already accounted for.
+ */
 function unknownTo(
   saved: readonly GenerationRecord[],
   { id, path: file, storedBytes = 0 }: GenerationRecord,

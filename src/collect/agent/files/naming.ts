@@ -1,4 +1,4 @@
-/** What the names of files and the globs of the pipelines say about which log a file belongs to. */
+/** Decides which log a file belongs to, from its name and the globs of the pipelines. */
 import path from 'node:path';
 import { liveNamesOf, withoutArchiveSuffix } from '../../tailer/paths.js';
 import type { Globs } from './globs.js';
@@ -12,7 +12,7 @@ interface Rule {
 export interface Logs {
   ruleFor(at: string, real: string | undefined): Rule | undefined;
   isRunning(live: string): boolean;
-  /** Where a name that a glob matches leads. */
+  /** Returns the real path of a name that a glob matches. */
   realPathOf(at: string): string | undefined;
   start(live: string, real: string): void;
 }
@@ -27,19 +27,22 @@ export class Naming {
     this.#logs = logs;
   }
 
-  /** The log that lists this file among its rotations: of `app.log.1` that is `app.log`. @param starting counts as running */
+  /**
+   * Returns the log that lists this file among its rotations, such as `app.log` for `app.log.1`.
+   * @param starting a log to treat as running
+   */
   rotatedFrom(at: string, starting?: string): string | undefined {
     const isKnown = (live: string): boolean => live === starting || this.#logs.isRunning(live);
     const known = livePathsOf(at).find((live) => isKnown(live) && !this.#isApart(live, at, undefined));
     if (known !== undefined) return known;
-    // These endings show a rotation also while there is no live file.
+    // These endings show a rotation even while there is no live file.
     const plain = withoutArchiveSuffix(at).replace(/(?<=\.[a-z]+)\.\d{1,3}$/i, '');
     return plain !== at && this.#logs.ruleFor(plain, undefined) && !this.#isApart(plain, at, undefined)
       ? plain
       : undefined;
   }
 
-  /** Whether the configuration makes it a log of its own. */
+  /** Whether the configuration makes the file a log of its own. */
   isNamedApart(source: string, real: string): boolean {
     return this.#isApart(source, beside(source, real), real);
   }
@@ -52,7 +55,10 @@ export class Naming {
     return this.#isApart(source, at, real);
   }
 
-  /** Whether only a wildcard gives it to its pipeline, and that matches the live name too or the name is logrotate's. */
+  /**
+   * Whether the file is matched only by a wildcard, and either that also matches the live name or the name is in
+   * logrotate's style.
+   */
   isLikelyRotation(source: string, real: string): boolean {
     const at = beside(source, real);
     const globs = this.#logs.ruleFor(at, real)?.globs;
@@ -69,7 +75,10 @@ export class Naming {
       .filter((live) => isAfterFirstRun(live) || isAfterFirstRun(source) || !this.isNamedApart(live, real));
   }
 
-  /** The file is written or rotated on its own. It gets a source, if a glob matches it and it is named like a live file. */
+  /**
+   * Starts a source for a file that is written or rotated on its own, if a glob matches it and it is named like a live
+   * file.
+   */
   separate(source: string, real: string): void {
     const at = beside(source, real);
     if (hasSameExtension(source, at) && !this.#logs.isRunning(at) && this.#isSibling(source, real))
@@ -99,7 +108,7 @@ export class Naming {
   }
 }
 
-/** The path under which a glob sees a rotated file. That of an entry is real, while a glob may go through links. */
+/** The path under which a glob sees a rotated file. An entry's path is real, while a glob may go through links. */
 export function beside(source: string, real: string): string {
   return path.join(path.dirname(source), path.basename(real));
 }

@@ -1,7 +1,7 @@
 /**
- * One file may be found under the names of several logs: through links, or because it was renamed from one to another. The log
- * that had it first owns it and reads it, wherever it goes. The others keep track of it without reading, tell the owner where it
- * is, and go on at the owner's position if that one lets go of it.
+ * One file may be found under the names of several logs: through links, or because it was renamed from one to another.
+ * The log that had it first owns it and reads it, wherever it goes. The others keep track of it without reading, notify
+ * the owner where it is, and resume at the owner's position if the owner releases it.
  */
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isOwn } from '../../tailer/generation.js';
@@ -13,37 +13,37 @@ import type { Naming } from './naming.js';
 /** The id in the `owner` of a file that is left to another log, until that log has a record of it. */
 export const unclaimedId = -1;
 
-/** What follows the files of a running log. */
+/** The follower of a running log. */
 interface Member {
   readonly problem: string | undefined;
-  /** Another log has seen a file of this one change. */
+  /** Requests a scan, because another log has seen one of this log's files change. */
   notice(): void;
 }
 
 interface Log {
   records: readonly GenerationRecord[];
-  /** The inodes under which it is in the index. */
+  /** The inodes under which the log is indexed. */
   inodes: readonly string[];
-  /** The inodes that its current scan has found to be new. It has no records of them yet. */
+  /** The new inodes that the log's current scan has claimed, which have no records yet. */
   readonly claimed: Set<string>;
-  /** The owners for which it has found entries. */
+  /** The owners whose files this log has listed. */
   lendsTo: readonly string[];
-  /** Undefined when no source runs for it. */
+  /** Undefined if the log has no running source. */
   member: Member | undefined;
-  /** It has been restored and has not looked at its files since, so its records may be incomplete. */
+  /** The log has not been scanned since it was restored, so its records may be incomplete. */
   isRestored: boolean;
 }
 
 export class Owners {
   readonly naming: Naming;
-  /** When all logs end, the later ones must still learn what the earlier ones have read. */
+  /** Whether ended logs are remembered. When all logs end, the later ones must still know what the earlier ones read. */
   keepsEnded = false;
   /** The key is the path of the source. */
   readonly #logs = new Map<string, Log>();
   readonly #ownerOfInode = new Map<string, string>();
   /** For each owner, the entries that other logs have found for it. */
   readonly #lent = new Map<string, Map<string, Entry[]>>();
-  /** Where the owner stands, also after it has dropped the generation. */
+  /** Maps a record to its owner's record, whose position is needed even after the owner drops the generation. */
   readonly #originals = new WeakMap<GenerationRecord, GenerationRecord>();
   readonly #judging = new Semaphore(1);
 
@@ -55,7 +55,7 @@ export class Owners {
     this.#log(source).member = member;
   }
 
-  /** @param isForgotten its checkpoint goes too */
+  /** @param isForgotten whether the log's checkpoint is deleted too */
   leave(source: string, isForgotten: boolean): void {
     this.#log(source).member = undefined;
     this.#lend(source, []);
@@ -64,14 +64,17 @@ export class Owners {
     this.#logs.delete(source);
   }
 
-  /** From a checkpoint. @param isRestore false when the source may know better by now */
+  /**
+   * Indexes the records of a checkpoint.
+   * @param isRestore false if the source may already have newer records
+   */
   saved(source: string, records: readonly GenerationRecord[], isRestore: boolean): void {
     if (!isRestore && this.#log(source).records.length > 0) return;
     this.#index(source, records);
     this.#log(source).isRestored = true;
   }
 
-  /** After a scan. */
+  /** Indexes the result of a successful scan. */
   publish(source: string, generations: readonly Generation[]): void {
     this.#index(
       source,
@@ -81,7 +84,7 @@ export class Owners {
     this.#lend(source, generations);
   }
 
-  /** After a scan that has failed. */
+  /** Drops the claims that a scan made but did not publish. */
   withdraw(source: string): void {
     const { claimed, inodes } = this.#log(source);
     for (const inode of claimed)
@@ -101,7 +104,7 @@ export class Owners {
     return this.#logs.get(source)?.records.some((other) => isOwn(other) && isSameInode(other, record)) ?? false;
   }
 
-  /** What `source` found in this file at its last scan. An archive stands for its original. */
+  /** Returns the record that `source` had for this file at its last scan. An archive stands for its original. */
   async recordOf(source: string, file: LogFile): Promise<GenerationRecord | undefined> {
     const { records, isRestored } = this.#log(source);
     for (const record of isRestored ? [] : records)
@@ -118,7 +121,7 @@ export class Owners {
     return this.isRunning(source) && this.#log(source).records.some((record) => record.id === id && isOwn(record));
   }
 
-  /** Why a log cannot get at its files. */
+  /** Returns the reason why a log cannot read its files. */
   problemOf(source: string): string | undefined {
     return this.#logs.get(source)?.member?.problem;
   }
@@ -127,7 +130,7 @@ export class Owners {
     return this.#logs.get(source)?.member !== undefined;
   }
 
-  /** Has a log look at its files. */
+  /** Asks a log to scan its files. */
   notify(source: string): void {
     this.#logs.get(source)?.member?.notice();
   }
@@ -136,14 +139,15 @@ export class Owners {
     return [...(this.#lent.get(source)?.values() ?? [])].flat();
   }
 
-  /**
-   * Where `source` begins in a file that is new to it, if another log knows the file. Otherwise the file is its own from now on.
-   */
+  /** Returns where `source` starts in a new file if another log knows that file. Otherwise makes `source` its owner. */
   judge(source: string, file: LogFile): Promise<NewRecord | undefined> {
     return this.#judging.run(() => this.#judge(source, file));
   }
 
-  /** Before a scan: moves the positions in the files of others, and takes over those that their owners have let go. */
+  /**
+   * Must be called before a scan. Copies the owners' positions into the records, and takes over files that their owners
+   * released.
+   */
   follow(generations: readonly Generation[]): void {
     for (const { record } of generations) {
       if (!record.owner) continue;
@@ -172,7 +176,7 @@ export class Owners {
     const log = owner === source ? undefined : this.#logs.get(owner);
     const own = log?.records.filter((record) => isOwn(record) && record.inode === inode) ?? [];
     for (const record of own) {
-      // Where the time of birth is that of the last change, only content shows that an inode was not used again.
+      // Where the birth time is really ctime, only the content shows that an inode was not reused.
       const isSame = record.born === String(bornNs) || (bornNs === file.facts.changedNs && record.seen.offset > 0);
       if (!isSame || record.isHistory || !(await file.has(record.seen))) continue;
       return { ...startOf(record), owner: log?.member && { source: owner, id: record.id } };

@@ -7,7 +7,7 @@ import type { LineProcessor } from '../common/line-processor.js';
 import type { Labels, Loss, RecordLimits, RecordOutput } from '../common/source.js';
 import { dropByteOrderMark } from './start.js';
 
-/** What lasts from one turn to the next. */
+/** The state that lasts from one slice to the next. */
 export interface Processing {
   readonly processor: LineProcessor;
   readonly limits: RecordLimits;
@@ -21,7 +21,7 @@ const attributeOverheadBytes = 12;
 const repeatDetail = `the file was written anew or edited, so these lines may be stored twice; they have the attribute ${repeatMark.key}`;
 const holeDetail = 'the file has NUL bytes in place of lines, as after a power loss';
 
-/** Gives the lines of one turn to the processor. */
+/** Gives the lines of one slice to the processor. */
 export class ProcessorFeed implements LineConsumer {
   hasTaken = false;
   readonly #processing: Processing;
@@ -97,7 +97,10 @@ export class ProcessorFeed implements LineConsumer {
 
 const holdsLines = (processor: LineProcessor): boolean => processor.isBehind || processor.flushAfterMs !== undefined;
 
-/** Marks each record as a possible repeat. A record without room for that stays whole, and only the ledger tells of it. */
+/**
+ * Marks each record as a possible repeat. If the mark does not fit, the record stays whole and only the ledger reports
+ * it.
+ */
 class MarkingOutput implements RecordOutput {
   hasWritten = false;
   readonly #out: RecordOutput;

@@ -7,17 +7,20 @@ import { Directories } from './directories.js';
 import { DirectoryWatcher } from './watcher.js';
 
 const defaultTimings = {
-  /** Between two looks at a file that no event announces, while there are few files. */
+  /** The interval between polls of an unwatched file, while there are few files. */
   pollMs: 1000,
-  /** Between two full searches of the globs, while there are few directories and all are watched. */
+  /** The interval between full searches of the globs, while there are few directories and all are watched. */
   searchMs: 10_000,
-  /** Events of a log are gathered for this long after a look at it. */
+  /** A log's events are batched for this long after each scan. */
   gatherMs: 50,
-  /** A rotated or deleted file is followed until it has been quiet for this long. */
+  /** A rotated or deleted file is followed until it has been idle for this long. */
   lingerMs: 30_000,
-  /** How long a copy of a live file, under a name that another pipeline has, waits for `copytruncate` to truncate. */
+  /**
+   * The time to wait for `copytruncate` to truncate, when a copy of a live file has a name that another pipeline
+   * matches.
+   */
   copyMs: 5000,
-  /** How long the end of a rotated file waits for its line feed, and that of a live file. */
+  /** The time to wait for a missing line feed: `halfLineMs` in a rotated file, `lastLineMs` in a live one. */
   halfLineMs: 5000,
   lastLineMs: 10_000,
 };
@@ -31,31 +34,31 @@ export interface FileResourcesOptions {
 }
 
 export interface Polled {
-  /** Its changes are not announced by events. */
+  /** Whether the log may change without raising events. */
   readonly isUnwatched: boolean;
   poll(): Promise<void>;
 }
 
-/** A poll takes some 200 µs of processor time. With these gaps between two polls, many files cost no more than few. */
+/** A poll takes about 200 µs of processor time. These gaps between any two polls bound the total cost. */
 const pollGapMs = { watched: 40, unwatched: 5 };
-/** All logs are asked whether they are watched, at an interval of this much for each log. */
+/** The list of unwatched logs is rebuilt at an interval of this much per log. */
 const askGapMs = 5;
 /** Each reader holds a chunk of its file. */
 const readersMax = 16;
 
-/** What all files of an agent share. */
+/** The watches, descriptors, caches and poll timer that all logs of an agent share. */
 export class FileResources {
   readonly timings: FileTimings;
   readonly watcher: DirectoryWatcher;
   readonly descriptors: Descriptors;
   readonly #directories = new WeakMap<FileSystem, Directories>();
-  /** In the order of their turns, with the time of the last poll; Infinity during one. */
+  /** The logs in round-robin order, each with the time of its last poll, or Infinity during one. */
   readonly #polled = new Map<Polled, number>();
   #turnsDue = 0;
-  /** Those that are polled out of turn too. */
+  /** The logs that get extra polls. */
   #unwatched: Polled[] = [];
   #askedAtMs = -Infinity;
-  /** With the time of their last turns, oldest first. */
+  /** The cached readers and their times of last use, oldest first. */
   readonly #readers = { plain: new Map<() => void, number>(), archive: new Map<() => void, number>() };
   #timer: NodeJS.Timeout | undefined;
 
@@ -65,7 +68,7 @@ export class FileResources {
     this.descriptors = new Descriptors(openFilesMax ?? defaultOpenFilesMax());
   }
 
-  /** How many logs are followed. */
+  /** The number of logs that are followed. */
   get logs(): number {
     return this.#polled.size;
   }
@@ -77,7 +80,7 @@ export class FileResources {
   }
 
   startPolling(polled: Polled): void {
-    // Logs that begin together are not polled together.
+    // Stagger the polls of logs that start together.
     this.#polled.set(polled, performance.now() - this.#polled.size * pollGapMs.unwatched);
     this.#timer ??= setInterval(() => this.#pollDue(), this.timings.pollMs / 2).unref();
   }
@@ -87,11 +90,12 @@ export class FileResources {
   }
 
   /**
-   * A reader stays in the middle of its file between two turns. If many do, the oldest is told to `forget` its chunk. In an archive
-   * it would have to decompress all again to get back there, so the newest gives way instead, unless the oldest is stuck.
+   * Caches a reader between two slices. When the cache is full, the oldest reader is evicted through its `forget`. An
+   * archive's reader would have to decompress from the start again, so there the newest waits instead, unless the
+   * oldest is stuck.
    *
-   * @param kind undefined when there is no reader to keep
-   * @returns false when the caller must wait, and ask again
+   * @param kind undefined if there is no reader to keep
+   * @returns false if the caller must wait and try again
    */
   keepReader(forget: () => void, kind: 'plain' | 'archive' | undefined): boolean {
     for (const readers of Object.values(this.#readers)) readers.delete(forget);
@@ -111,7 +115,7 @@ export class FileResources {
     this.watcher.close();
   }
 
-  /** It touches only the logs that are due: merely to visit a thousand twice a second would take 0.5 % of a core. */
+  /** Only due logs are touched, because merely visiting a thousand twice per second would take 0.5 % of a core. */
   #pollDue(): void {
     const nowMs = performance.now();
     const { size } = this.#polled;

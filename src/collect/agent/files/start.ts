@@ -1,4 +1,4 @@
-/** Beginning in the middle of a file. */
+/** Supports sources that start reading in the middle of a file. */
 import { encodingOf, lineFeedOf } from '../../../lib/content/encoding.js';
 import { carriageReturnFor, lineEndsBehind } from '../../../lib/content/line-ends.js';
 import { LineReader } from '../../../lib/content/line-reader.js';
@@ -8,11 +8,11 @@ import type { LogFile } from '../../tailer/log-file.js';
 
 const lastLineBytesMax = 1024 * 1024;
 const headerBytesMax = 64 * 1024;
-/** A header may change anywhere, but of a larger file only the beginning is searched, so that starting stays quick. */
+/** A header may change anywhere, but in a larger file only the beginning is searched, so that starting stays quick. */
 const searchedBytesMax = 16 * 1024 * 1024;
 const utf8Mark = Buffer.from('\ufeff');
 
-/** The records of generations whose complete lines are passed over. Undefined when a file was truncated since its scan. */
+/** Returns records positioned after the last complete lines, or undefined if a file was truncated since its scan. */
 export async function recordsAtEnd(
   generations: readonly Generation[],
   encoding: string | undefined,
@@ -47,7 +47,7 @@ async function lastLineStart(file: LogFile, encoding: string | undefined): Promi
   return end > lastLineBytesMax ? end : 0;
 }
 
-/** The lines in which the header for `offset` may be, chunk by chunk. */
+/** Yields the lines that may hold the CSV header in effect at `offset`, chunk by chunk. */
 export async function* linesAbove(
   file: LogFile,
   encoding: string | undefined,
@@ -74,7 +74,7 @@ export async function* linesAbove(
   }
 }
 
-/** The tailer keeps that of UTF-8, since `append` stores it byte for byte. */
+/** The tailer keeps a UTF-8 byte order mark, because `append` stores files byte for byte. */
 export function dropByteOrderMark(first: LineReader): void {
   if (first.buffer.subarray(first.start, first.end).indexOf(utf8Mark) === 0) first.start += utf8Mark.length;
 }

@@ -4,20 +4,23 @@ import type { Logger } from '../../../lib/base/ports/logger.js';
 import { decodePath, encodePath } from '../../tailer/file-names.js';
 import { isAbsence, liveNamesOf } from '../../tailer/paths.js';
 
-/** @param name undefined when anything in the directory may have changed @param isWrite the name still stands for the same file */
+/**
+ * @param name undefined if anything in the directory may have changed
+ * @param isWrite whether the name still refers to the same file
+ */
 export type WatchListener = (name: string | undefined, isWrite: boolean) => void;
 
 export interface Watch {
   /** False while the directory is absent, or the system has no watch left. The caller must then poll. */
   readonly isActive: boolean;
-  /** Watches the directory that has the path now. */
+  /** Restarts the watch on whichever directory is now at the path. */
   renew(): void;
   close(): void;
 }
 
 interface Watched {
   readonly path: string;
-  /** By live name; under undefined, those that hear of all names. */
+  /** The listeners by live name. Those under undefined receive the events of all names. */
   readonly listeners: Map<string | undefined, Set<WatchListener>>;
   watcher: fs.FSWatcher | undefined;
   pause: NodeJS.Timeout | undefined;
@@ -26,12 +29,15 @@ interface Watched {
 }
 
 /**
- * The system reports every write, which costs more than reading the line. So a directory with more events than this in one period
- * is not watched during the next, unless it has so many files that looking at them all would cost more.
+ * The system reports every write, which costs more than reading the line. So a directory with more events than this in
+ * one period is not watched during the next, unless it has so many files that scanning them all would cost more.
  */
 const flood = { events: 50, periodMs: 100, namesMax: 16 };
 
-/** A class, since an object literal with a getter takes several times the memory, for each of thousands of logs. */
+/**
+ * This is a class because an object literal with a getter takes several times the memory, for each of thousands of
+ * logs.
+ */
 class DirectoryWatch implements Watch {
   readonly renew: () => void;
   readonly close: () => void;
@@ -48,7 +54,7 @@ class DirectoryWatch implements Watch {
   }
 }
 
-/** One watch for each directory, however many listen to it. Events can get lost, so listeners also poll now and then. */
+/** Shares one watch per directory among all its listeners. Events can be lost, so listeners must also poll. */
 export class DirectoryWatcher {
   readonly #watched = new Map<string, Watched>();
   readonly #logger: Logger;
@@ -60,7 +66,7 @@ export class DirectoryWatcher {
     this.#watch = watch;
   }
 
-  /** @param liveName only this name and those that rotation makes of it are of interest */
+  /** @param liveName limits the events to this name and its rotated names */
   watch(directory: string, liveName: string | undefined, listener: WatchListener): Watch {
     const watched: Watched = this.#watched.get(directory) ?? {
       path: directory,
@@ -109,7 +115,7 @@ export class DirectoryWatcher {
         tellAll(watched);
       });
     } catch (error) {
-      // Whoever lists the directory tells of missing rights.
+      // The code that lists the directory reports missing permissions.
       if (isAbsence(error) || (error as NodeJS.ErrnoException).code === 'EACCES' || this.#hasWarned) return;
       this.#hasWarned = true;
       this.#logger.warn(
@@ -144,7 +150,7 @@ export class DirectoryWatcher {
       this.#start(watched);
       tellAll(watched);
     }, flood.periodMs);
-    // What is read during the pause must not rely on events.
+    // Reads during the pause must not rely on events.
     tellAll(watched);
   }
 }
