@@ -1,4 +1,7 @@
-/** Makes a record of an entry. Its MESSAGE goes through the pipeline's parser, and the other fields join what that finds. */
+/**
+ * Converts journal entries to records. MESSAGE goes through the pipeline's parser, and the other fields become further
+ * attributes.
+ */
 import { StringDecoder } from 'node:string_decoder';
 import { isUtf8 } from '../../../lib/base/protobuf.js';
 import { levelOfLine } from '../../../lib/parsers/level-of-line.js';
@@ -26,7 +29,7 @@ export class EntryWriter {
   readonly #pipeline: PreparedPipeline<JournaldSource>;
   readonly #ownLabels: Labels;
   readonly #labelSets = new Map<string, Labels>();
-  /** They begin with one entry of a usual size. */
+  /** The running mean starts with one entry of typical size. */
   #count = 1;
   #bytes = 700;
 
@@ -40,7 +43,7 @@ export class EntryWriter {
     return Math.round(this.#bytes / this.#count);
   }
 
-  /** @param receivedMicros when journald got it */
+  /** @param receivedMicros the time at which journald received the entry */
   write(entry: JournalEntry, receivedMicros: number, out: RecordOutput): void {
     const message = entry.find(({ name }) => name === 'MESSAGE') ?? noMessage;
     const { redactor } = this.#pipeline;
@@ -73,7 +76,7 @@ export class EntryWriter {
 
   #labelsOf(entry: JournalEntry): Labels {
     const found = {
-      // The journal of this machine has the agent's name, as its files have.
+      // The local journal keeps the agent's name as its host, as local files do.
       host: this.#pipeline.source.directory === undefined ? undefined : textOf(entry, '_HOSTNAME'),
       unit: subjectOf(entry) ?? textOf(entry, '_SYSTEMD_UNIT'),
       app: textOf(entry, 'SYSLOG_IDENTIFIER') ?? textOf(entry, '_COMM'),
@@ -122,7 +125,10 @@ function levelOf(entry: JournalEntry, message: Buffer): string | undefined {
   return stated === 'warn' ? 'warning' : stated;
 }
 
-/** They have different names, and values in UTF-8. A name of the journal has no dot, so the suffixes hide no other field. */
+/**
+ * Returns attributes with unique names and UTF-8 values. Journal field names contain no dots, so the suffixes cannot
+ * collide.
+ */
 function attributesOf(entry: JournalEntry, message: JournalField): JournalField[] {
   const level = levelOf(entry, message.value);
   const attributes: JournalField[] = level ? [{ name: 'level', value: Buffer.from(level), cutBytes: 0 }] : [];
@@ -144,7 +150,7 @@ function sizeOf(fields: readonly JournalField[]): number {
   return fields.reduce((sum, { name, value }) => sum + name.length + value.length + fieldOverheadBytes, 0);
 }
 
-/** It splits no character, and no group of base64. */
+/** The cut never splits a character or a base64 group. */
 function cutTo({ name, value, cutBytes }: JournalField, bytes: number): JournalField {
   const isBase64 = name.endsWith(base64Suffix);
   const wholeBytes = isBase64 ? bytes & ~3 : Buffer.byteLength(new StringDecoder().write(value.subarray(0, bytes)));
@@ -156,7 +162,7 @@ function cutTo({ name, value, cutBytes }: JournalField, bytes: number): JournalF
 /** Adds the fields and the time of an entry to the records that a processor writes. */
 class JoinedOutput implements RecordOutput {
   readonly isFull = false;
-  /** It has only the zone, because the topic's mode is for records that come without a time. */
+  /** Only the zone is passed on, because the topic's mode is for records that come without a time. */
   readonly topicTime: TopicTime | undefined;
   hasWritten = false;
   readonly #out: RecordOutput;
@@ -202,7 +208,7 @@ class JoinedOutput implements RecordOutput {
     this.#out.loss({ ...loss, offset: undefined });
   }
 
-  /** Where room is short, the largest fields are cut. @returns how many bytes are missing */
+  /** Cuts the largest fields if space is short, and returns the number of bytes cut. */
   #writeFields(valueBytes: number): number {
     const { recordBytes, attributeBytes, attributes } = this.#limits;
     let roomBytes = Math.min(recordBytes - valueBytes, attributeBytes) - this.#parsedBytes - cutMarkBytes;

@@ -10,7 +10,7 @@
 export interface JournalField {
   readonly name: string;
   readonly value: Buffer;
-  /** How much is missing at the end of the value. */
+  /** The number of bytes cut from the end of the value. */
   readonly cutBytes: number;
 }
 
@@ -24,7 +24,7 @@ export function textOf(entry: JournalEntry, name: string): string | undefined {
 const lineFeed = 0x0a;
 const equalsSign = 0x3d;
 const lengthBytes = 8;
-/** Both are far above what journald accepts. */
+/** Both limits are far above what journald accepts. */
 const nameBytesMax = 256;
 const fieldsMax = 16_384;
 /** A field keeps this much however large its entry is, so that filters and labels still work. */
@@ -45,7 +45,7 @@ export class ExportReader {
   #fields: JournalField[] = [];
   #keptBytes = 0;
   #open: OpenField | undefined;
-  /** The beginning of a name or a length. */
+  /** An incomplete name or length from the previous chunk. */
   #rest = noBytes;
 
   /** @param keptBytesMax limits an entry's message, and its other fields together: a core dump can be a field */
@@ -53,7 +53,7 @@ export class ExportReader {
     this.#keptBytesMax = keptBytesMax;
   }
 
-  /** @returns the entries that the chunk completes. They refer to its bytes. */
+  /** @returns the entries that the chunk completes, which share its memory */
   push(chunk: Buffer): JournalEntry[] {
     const bytes = this.#rest.length === 0 ? chunk : Buffer.concat([this.#rest, chunk]);
     const entries: JournalEntry[] = [];

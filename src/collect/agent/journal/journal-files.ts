@@ -13,26 +13,26 @@ import { systemJournalDirectories } from '../../../server/pipelines/pipeline.js'
 
 export interface JournalFile {
   readonly path: string;
-  /** It stays the same when the file is rotated. */
+  /** An id that stays the same when the file is rotated. */
   readonly id: string;
   /** The files of one writer number their entries in one sequence. */
   readonly sequence: string;
   /** In a file without entries, `first` is `last + 1`. */
   readonly first: number;
   readonly last: number;
-  /** It has an entry for each number between the two. */
+  /** Whether the file has an entry for every number from `first` to `last`. */
   readonly isDense: boolean;
   readonly firstMicros: number;
   readonly lastMicros: number;
   readonly isArchived: boolean;
-  /** It changes when there may be more to read. */
+  /** A version tag that changes when there may be more to read. */
   readonly stamp: string;
 }
 
 export interface Listing {
   readonly paths: readonly string[];
   readonly files: readonly JournalFile[];
-  /** They are named like journal files, and are none. */
+  /** The files that have a journal's name but no valid header. */
   readonly invalidPaths: readonly string[];
 }
 
@@ -40,13 +40,13 @@ const signature = 'LPKSHHRH';
 const headerBytes = 200;
 const archivedState = 2;
 const attemptsMax = 10;
-/** The id of a machine, perhaps with a namespace. */
+/** Matches the id of a machine, perhaps with a namespace. */
 const machineDirectory = /^[\da-f]{32}(\..+)?$/;
 
 export class JournalFiles {
   readonly #directory: string | undefined;
   readonly #mayRead: (realPath: string) => boolean;
-  /** By path. Nearly all files are archived, and need not be opened again. */
+  /** Caches the headers of archived files by path. Nearly all files are archived, and need not be reopened. */
   #archived = new Map<string, JournalFile>();
 
   /** @param directory undefined for the journal of this machine */
@@ -59,7 +59,7 @@ export class JournalFiles {
     return this.#directory ?? systemJournalDirectories.join(' or ');
   }
 
-  /** @throws if any file may not be read: it can share its sequence with others, so reading those would pass over its entries */
+  /** @throws if any file may not be read: it can share its sequence with others, so reading those would skip its entries */
   async list(): Promise<Listing> {
     for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
       const paths = await this.#paths().catch(explain);

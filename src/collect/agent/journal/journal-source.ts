@@ -1,4 +1,7 @@
-/** One pipeline's reading of a journal. It lists the files at intervals, and runs journalctl for each sequence that has grown. */
+/**
+ * Reads a journal for one pipeline. The source lists the files periodically, and runs journalctl for each sequence that
+ * has grown.
+ */
 import { assert, InvariantViolation } from '../../../lib/base/assert.js';
 import { messageOf, Problem } from '../../../lib/base/problem.js';
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
@@ -29,18 +32,21 @@ export interface JournalOptions {
 interface Run {
   readonly stretch: Stretch;
   readonly journalctl: Journalctl;
-  /** The next one is at the end. */
+  /** The buffered entries, in reverse order. */
   entries: JournalEntry[];
-  /** An entry of its own sequence has come. */
+  /** Whether an entry of the range's own sequence has arrived. */
   hasBegun: boolean;
-  /** Another sequence has come after that. journalctl skips entries when it merges sequences whose clocks contradict each other. */
+  /**
+   * Whether another sequence has appeared since. journalctl skips entries when it merges sequences whose clocks
+   * contradict each other.
+   */
   isMixed: boolean;
 }
 
-/** A run that did not reach the end of its stretch. */
+/** A run that did not reach the end of its range. */
 interface Setback {
   readonly problem: string | undefined;
-  /** With a change of the files it is tried again before its time. */
+  /** The stamps of the files. If they change, the run is retried early. */
   readonly stamp: string;
   readonly retryAtMs: number;
 }
@@ -48,7 +54,7 @@ interface Setback {
 /** The other entries of the checkpoint are positions. This one also shows that the pipeline has run before. */
 const versionKey = 'version';
 const version = Buffer.from('1');
-/** A turn also ends when the pipeline selects nothing. */
+/** A time limit ends the slice even if the pipeline selects no entries. */
 const turnMsMax = 200;
 const watchingMsMax = 5000;
 const pollsAfterFailure = 3;
@@ -64,11 +70,11 @@ export class JournalSource implements AgentSource {
   readonly #files: JournalFiles;
   readonly #selects: (entry: JournalEntry) => boolean;
   readonly #problem: Problem;
-  /** Both by sequence. */
+  /** Both maps are keyed by sequence. */
   #positions = new Map<string, Position>();
   readonly #setbacks = new Map<string, Setback>();
   #writer: EntryWriter | undefined;
-  /** For `start: end`. They are kept, so that the end does not move while the server is away. */
+  /** The first listing, which is kept so that `start: end` does not move while the server is unavailable. */
   #filesAtStart: readonly JournalFile[] | undefined;
   #listing: Listing = { paths: [], files: [], invalidPaths: [] };
   #listedAtMs = -Infinity;
@@ -112,7 +118,7 @@ export class JournalSource implements AgentSource {
         await this.#advance(run, out);
       } catch (error) {
         if (error instanceof InvariantViolation) throw error;
-        // The other sequences go on.
+        // A failure in one sequence must not stop the others.
         this.#setBack(run, messageOf(error), pollsAfterFailure);
       }
     }

@@ -1,6 +1,6 @@
 /**
- * One run of journalctl. It has neither `--follow`, with which many versions show only the last boot, nor `--after-cursor`, with
- * which they skip an entry if that of the cursor is gone.
+ * Runs journalctl once. `--follow` is avoided because many versions then show only the last boot. `--after-cursor` is
+ * avoided because they skip an entry if the cursor's own entry is gone.
  */
 import { spawn } from 'node:child_process';
 import type { ChildProcessByStdio } from 'node:child_process';
@@ -31,10 +31,10 @@ export class Journalctl {
 
   /** The output begins with the sequence of `from`. The entries of others get mixed in if their files grow meanwhile. */
   constructor(program: string, directory: string, from: Omit<Cursor, 'micros'>, keptBytesMax: number) {
-    // The files of other sequences are searched for the time, which none of them has reached.
+    // journalctl seeks by time in the files of other sequences, so a time in the far future excludes them.
     const cursor = `s=${from.sequence};i=${from.number.toString(16)};t=${Number.MAX_SAFE_INTEGER.toString(16)}`;
     const args = [`--directory=${directory}`, `--cursor=${cursor}`, '--output=export', '--all', '--no-pager'];
-    // The agent's token stays with the agent. Under systemd, journalctl would complain to the journal.
+    // The child must not inherit the agent's token. Under systemd, it would send its errors to the journal by default.
     const env = { ...process.env, LOGBOOM_TOKEN: undefined, SYSTEMD_LOG_TARGET: 'console', SYSTEMD_COLORS: '0' };
     this.#reader = new ExportReader(keptBytesMax);
     this.#child = spawn(program, args, { env, stdio: ['ignore', 'pipe', 'pipe'] });
@@ -56,7 +56,7 @@ export class Journalctl {
     });
   }
 
-  /** Its standard error in parentheses, to be appended to a message. */
+  /** The child's standard error in parentheses, to be appended to a message. */
   get complaint(): string {
     const text = this.#stderr.trim().replaceAll(/\s+/g, ' ');
     return text && ` (${text})`;
@@ -65,7 +65,7 @@ export class Journalctl {
   /**
    * Between calls the pipe fills up, and journalctl waits.
    *
-   * @returns the next entries, which are none after a short wait in vain; undefined at the end
+   * @returns the next entries, an empty list after a short wait, or undefined at the end
    */
   async next(): Promise<JournalEntry[] | undefined> {
     const chunk = this.#child.stdout.read() as Buffer | null;

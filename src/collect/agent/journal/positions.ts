@@ -1,8 +1,8 @@
 /**
- * Where reading stands, and what is to be read next.
+ * Tracks the read position in a journal, and plans the next reads.
  *
- * Each sequence has its own cursor. journalctl orders different sequences by the clock, so one cursor for all would pass over the
- * entries of a host that uploads late, or of a boot whose clock is behind.
+ * Each sequence has its own cursor. journalctl orders different sequences by the clock, so one cursor for all would
+ * skip the entries of a host that uploads late, or of a boot whose clock is behind.
  */
 import path from 'node:path';
 import type { JournalFile } from './journal-files.js';
@@ -13,23 +13,23 @@ export interface Cursor {
   readonly micros: number;
 }
 
-/** The checkpoint has it as JSON, under the id of its sequence. */
+/** The position in one sequence. The checkpoint stores it as JSON, under the sequence's id. */
 export interface Position {
-  /** The entries up to this number are dealt with. */
+  /** The entries up to this number are processed. */
   done: number;
-  /** The last entry that was read, also if the pipeline did not select it. */
+  /** The last entry that was read, even if the pipeline did not select it. */
   cursor?: Cursor | undefined;
   /** The highest number that a file was seen to have. */
   last: number;
-  /** By id: whether the file had unread entries, or could still get some. */
+  /** Records for each file id whether the file had unread entries, or could still get some. */
   files: Record<string, boolean>;
   /** After `rollBack`, the entries up to the time of the cursor are stored already. */
   isRolledBack?: boolean;
-  /** No file has the sequence any more. The position is kept for a while, in case they come back. */
+  /** No file has the sequence any more. The position is kept for a while, in case the files come back. */
   isGone?: boolean;
 }
 
-/** What one run of journalctl is to read: the entries after `position.done`, up to `last`. */
+/** The entries that one run of journalctl reads: those after `position.done`, up to `last`. */
 export interface Stretch {
   readonly sequence: string;
   readonly position: Position;
@@ -39,16 +39,16 @@ export interface Stretch {
 }
 
 export interface Plan {
-  /** The oldest comes first. */
+  /** The ranges to read, oldest first. */
   readonly stretches: Stretch[];
-  /** What was deleted unread, in words. */
+  /** A description of each range that was deleted unread. */
   readonly gaps: string[];
 }
 
 const gonePositionsMax = 64;
 
 /**
- * Brings the positions up to date with the files, and moves them over what was deleted.
+ * Brings the positions up to date with the files, and moves them past deleted entries.
  *
  * @param wasWatching the files were last listed a moment ago
  */
@@ -79,7 +79,7 @@ export function planReading(
   return { stretches: stretches.sort((left, right) => beginMicros(left) - beginMicros(right)), gaps };
 }
 
-/** The positions behind all that the files have. */
+/** Returns the positions after the last entries of the files. */
 export function positionsAtEnd(files: readonly JournalFile[]): Map<string, Position> {
   const positions = new Map<string, Position>();
   planReading(positions, files, true);
@@ -87,14 +87,17 @@ export function positionsAtEnd(files: readonly JournalFile[]): Map<string, Posit
   return positions;
 }
 
-/** The files were set back, as by a snapshot of the disk, and other entries now have numbers that were read. */
+/**
+ * Rewinds after the files were rolled back, as by a disk snapshot, so that new entries reuse numbers that were already
+ * read.
+ */
 export function rollBack(position: Position, files: readonly JournalFile[]): void {
   const newer = files.filter(({ lastMicros }) => lastMicros > microsOf(position));
   position.done = Math.min(position.done, ...newer.map(({ first }) => first - 1));
   position.isRolledBack = true;
 }
 
-/** The file of which something is missing, if journalctl gives no entry between the position and the number `next`. */
+/** Returns the file that was read incompletely, given that journalctl printed no entry between the position and `next`. */
 export function unfinishedFile({ position, files }: Stretch, next: number): JournalFile | undefined {
   const { done } = position;
   return files.find(({ first, last, isDense, lastMicros }) => {
@@ -107,7 +110,7 @@ export function unfinishedFile({ position, files }: Stretch, next: number): Jour
 
 const microsOf = ({ cursor }: Position): number => cursor?.micros ?? 0;
 
-/** Marks the sequences that have no file left. @returns their gaps */
+/** Marks the sequences that have no file left, and returns their gaps. */
 function retire(positions: Map<string, Position>, present: ReadonlySet<string>, wasWatching: boolean): string[] {
   const gaps: string[] = [];
   const newestFirst = [...positions].sort(([, left], [, right]) => microsOf(right) - microsOf(left));
@@ -156,7 +159,7 @@ function gapText({ cursor }: Position, count: string | undefined): string {
     : `journal files were vacuumed or deleted with ${count} unread ${count === '1' ? 'entry' : 'entries'}${after}`;
 }
 
-/** It ends before the next gap, which a later plan then reports. */
+/** The range ends before the next gap, which a later plan then reports. */
 function nextStretch(sequence: string, position: Position, all: readonly JournalFile[]): Stretch | undefined {
   const unread = all.filter(({ first, last }) => last > position.done && first <= last);
   if (unread[0] === undefined) return undefined;

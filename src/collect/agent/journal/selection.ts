@@ -1,6 +1,6 @@
 /**
- * Which entries a pipeline takes. The agent selects them itself: if journalctl did, the cursor would stay at the last match, and an
- * entry that was left out could not be told from one that is lost.
+ * Selects the entries of a pipeline. If journalctl did the filtering, the cursor would stay at the last match, and a
+ * filtered entry could not be distinguished from a lost one.
  */
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import { matchesPattern } from '../containers/selection.js';
@@ -26,7 +26,7 @@ export function priorityOf(entry: JournalEntry): number | undefined {
   return /^[0-7]$/.test(text) ? Number(text) : undefined;
 }
 
-/** The unit that the entry tells of. Any program can set these fields, so they count only from systemd or root. */
+/** Returns the unit that the entry is about. Any program can set these fields, so they count only from systemd or root. */
 export function subjectOf(entry: JournalEntry): string | undefined {
   if (textOf(entry, '_PID') === '1') return textOf(entry, 'UNIT');
   if (textOf(entry, '_UID') !== '0') return undefined;
