@@ -14,19 +14,19 @@ import type { StateFiles } from '../common/state-files.js';
 import { Spool } from './spool.js';
 import type { SpooledEntry } from './spool.js';
 
-/** By cause. */
+/** The totals for each cause of loss. */
 export type LossTotals = Readonly<Record<string, { readonly count: number; readonly bytes: number }>>;
 
 export interface LedgerStatus {
   readonly losses: LossTotals;
-  /** Entries that the ledger's topic does not have yet. */
+  /** The number of entries that the ledger's topic does not have yet. */
   readonly spooledEntries: number;
-  /** Entries for which the spool had no room. They are summed up by cause and topic. */
+  /** The number of entries that did not fit into the spool, and were summed by cause and topic. */
   readonly overflowedEntries: number;
   readonly problem: string | undefined;
 }
 
-/** One loss, or several of one cause and source: then `bytes` is their sum, and the rest is of the first. */
+/** One or more losses with the same cause and source. `bytes` is their sum, and the other fields describe the first. */
 export interface CountedLoss extends Loss {
   readonly count: number;
 }
@@ -37,7 +37,7 @@ export interface LedgerOptions {
   readonly logger: Logger;
   readonly identity: string;
   readonly labels: Labels;
-  /** There is something to read. */
+  /** Signals that the ledger has entries to read. */
   readonly wake: () => void;
 }
 
@@ -67,13 +67,13 @@ export class Ledger implements AgentSource {
   readonly #run = randomBytes(6).toString('hex');
   readonly #labelsByCause = new Map<string, Labels>();
   #number = 0;
-  /** Entries at the head of the spool that are on their way. */
+  /** The number of entries at the head of the spool that are in flight. */
   #readCount = 0;
   #checkpoint: SourceCheckpoint = new Map();
   #totals: LossTotals = {};
   #overflowedEntries = 0;
   #isOverflowing = false;
-  /** They wait for the acknowledgement of entries that could not be written to the disk. */
+  /** These callers wait for the acknowledgement of entries that could not be written to the disk. */
   readonly #waiters = new Set<{ readonly last: SpooledEntry; readonly resolve: () => void }>();
   #isTopicSilent = false;
 
@@ -88,7 +88,10 @@ export class Ledger implements AgentSource {
     this.#spool = new Spool(options.files, options.logger);
   }
 
-  /** Resolves when the entries are on the disk or acknowledged, or when neither can be had: collection goes on then. */
+  /**
+   * Resolves when the entries are on the disk or acknowledged. If both fail it resolves anyway, so that collection
+   * continues.
+   */
   async add(losses: readonly CountedLoss[], source?: string, topic?: string): Promise<void> {
     const time = new Date(this.#options.clock.wallMs()).toISOString();
     this.#totals = withLosses(this.#totals, losses);
@@ -174,7 +177,7 @@ export class Ledger implements AgentSource {
     void this.#spool.save();
   }
 
-  /** Waits in vain only once for a topic that does not answer. */
+  /** After one timeout, callers stop waiting until the topic responds again. */
   async #acknowledged(): Promise<void> {
     const last = this.#spool.entries.at(-1);
     if (last === undefined || this.#isTopicSilent) return;

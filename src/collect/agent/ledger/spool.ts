@@ -1,6 +1,7 @@
 /**
- * The ledger's entries that its topic does not have yet, in memory and in the file `ledger.jsonl`. A line of the file is an entry,
- * or `{"overflow":[...]}`, of which the last one holds. Lines are appended; the file is replaced when most of it has been sent.
+ * The ledger's entries that its topic does not have yet, in memory and in the file `ledger.jsonl`. A line of the file
+ * is an entry, or `{"overflow":[...]}`, of which the last one counts. Lines are appended; the file is replaced when
+ * most of it has been sent.
  */
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import { messageOf, Problem } from '../../../lib/base/problem.js';
@@ -10,11 +11,11 @@ import type { StateFiles } from '../common/state-files.js';
 export interface SpooledEntry {
   readonly id: string;
   readonly cause: string;
-  /** JSON. */
+  /** The entry as JSON. */
   readonly line: string;
 }
 
-/** The sum of the entries of one cause and topic for which there was no room. */
+/** The sum of the entries of one cause and topic that did not fit into the spool. */
 export interface Overflow {
   readonly cause: string;
   readonly topic: string | undefined;
@@ -77,14 +78,14 @@ export class Spool {
     return this.#overflow.splice(0);
   }
 
-  /** Drops the entries up to this one, if it is here. @returns how many */
+  /** Drops the entries up to and including `id`, if it is present, and returns their number. */
   dropThrough(id: string | undefined): number {
     const dropped = this.entries.splice(0, this.entries.findIndex((entry) => entry.id === id) + 1);
     for (const { line } of dropped) this.bytes -= Buffer.byteLength(line);
     return dropped.length;
   }
 
-  /** Answers whether all that was added before is on the disk. */
+  /** Returns whether all entries added so far are on the disk. */
   readonly save = groupCommit(async (): Promise<boolean> => {
     const mustReplace = this.#mustReplace || this.#fileBytes > 2 * this.bytes + sentBytesMax;
     const lines = mustReplace ? this.entries.map(({ line }) => line) : this.#unwritten;
@@ -106,7 +107,7 @@ export class Spool {
     }
   });
 
-  /** Leaves only what has not been sent. */
+  /** Compacts the file to the unsent entries. */
   async close(): Promise<void> {
     if (this.#fileBytes === 0 && this.entries.length === 0) return;
     this.#mustReplace = true;
