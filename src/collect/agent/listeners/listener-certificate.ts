@@ -1,4 +1,4 @@
-/** The certificate that the agent's listeners show. Its files are read again when they change. */
+/** The certificate that the agent's listeners present. Its files are read again when they change. */
 import { readFile } from 'node:fs/promises';
 import { readAuthorities, readOwnCertificate, requireUsable } from '../../../server/auth/certificates.js';
 import { WatchedFiles } from '../../../server/auth/watched-files.js';
@@ -13,7 +13,7 @@ import type { ListenerTls } from '../../../services/protocols/common/listener.js
 export interface CertificateFiles {
   readonly certificateFile: string;
   readonly keyFile: string;
-  /** With it, senders must show a certificate of one of these authorities. */
+  /** If set, senders must present a certificate from one of these authorities. */
   readonly clientCaFile?: string | undefined;
 }
 

@@ -28,7 +28,7 @@ export interface ListenerOptions {
 
 type ListenerPipeline = PreparedPipeline<ListenerSource>;
 
-/** An agent runs no consensus, so its main thread may inflate a window. */
+/** An agent runs no consensus, so its main thread may inflate a Lumberjack window. */
 const mainThread: Workers = {
   run: async <Input, Output>(task: unknown, input: Input) => await (task as Task<Input, Output>).run(input),
 };
@@ -36,7 +36,7 @@ const mainThread: Workers = {
 export class ListenerCollector implements Collector<ListenerPipeline> {
   readonly #parts: CollectorParts;
   readonly #options: ListenerOptions;
-  /** With the function that stops it. */
+  /** Maps each running pipeline to the function that stops it. */
   readonly #running = new Map<ListenerPipeline, () => Promise<void>>();
 
   constructor(parts: CollectorParts, options: ListenerOptions = {}) {
@@ -45,7 +45,7 @@ export class ListenerCollector implements Collector<ListenerPipeline> {
   }
 
   async apply(pipelines: readonly ListenerPipeline[]): Promise<ReadonlyMap<string, Error>> {
-    // These stop first, because their successors may need the same ports.
+    // Removed pipelines stop first, because their successors may need the same ports.
     const gone = [...this.#running].filter(([pipeline]) => !pipelines.includes(pipeline));
     for (const [pipeline] of gone) this.#running.delete(pipeline);
     await Promise.all(gone.map(([, stop]) => stop()));
@@ -60,7 +60,7 @@ export class ListenerCollector implements Collector<ListenerPipeline> {
     return problems;
   }
 
-  /** To be called while delivery still runs, so that what was received is stored. */
+  /** Must be called while delivery still runs, so that the received messages are stored. */
   async close(): Promise<void> {
     await this.apply([]);
   }
@@ -121,7 +121,7 @@ export class ListenerCollector implements Collector<ListenerPipeline> {
   }
 }
 
-/** Beyond loopback a listener is encrypted and knows its senders, as on the server. */
+/** A listener beyond loopback must use TLS and authenticate its senders, as on the server. */
 function securityGap(source: ListenerSource, options: ListenerOptions): string | undefined {
   if (options.allowInsecure === true) return undefined;
   if (options.certificateFile === undefined) return 'listeners.certificateFile is not set';

@@ -1,4 +1,4 @@
-/** Where a listener of the agent writes: bodies go to its source, and what it has to drop goes to the ledger. */
+/** Receives the output of a listener. Bodies go to the listener's source, and drops are reported to the ledger. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { nodeClock } from '../../../lib/platform/node-clock.js';
@@ -14,7 +14,7 @@ import type { Labels, SourceHandle } from '../common/source.js';
 
 export const receiverLimits = { bodyBytes: 16 * 2 ** 20, connections: 1024, receiveTimeoutMs: 60_000 };
 
-/** Drops come one datagram at a time, so those of this period are one entry of the ledger. Refusals are logged as seldom. */
+/** Drops happen one datagram at a time, so they are aggregated over this period. Refusals are logged at the same rate. */
 const reportMs = 10_000;
 
 /** The protocols' own messages for these name settings of the server, which an agent does not have. */
@@ -34,7 +34,7 @@ export class ListenerSink implements ReceiverSink {
   readonly #handle: SourceHandle;
   readonly #memory = new Semaphore(receiverLimits.bodyBytes);
   readonly #logRate = new LogRate(reportMs);
-  /** Not in the ledger yet, by their cause. */
+  /** The drops that are not yet in the ledger, by cause. */
   readonly #drops = new Map<string, { messages: number; bytes: number }>();
   #dropTimer: Timer | undefined;
 

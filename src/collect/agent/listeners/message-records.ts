@@ -1,4 +1,4 @@
-/** Collects the records that the server's formats make of a body, so that delivery can take them in several turns. */
+/** Collects the records that the server's formats make of a body, so that delivery can take them in several slices. */
 import { LabelSets } from '../../../services/ingest/label-sets.js';
 import type { LabelPair, LabelSet } from '../../../services/ingest/label-sets.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
@@ -11,11 +11,11 @@ export interface MessageRecord {
   timeNanos: bigint | undefined;
   readonly attributes: LabelPair[];
   cutBytes: number;
-  /** Why it did not parse. */
+  /** The reason why the message did not parse. */
   unparsed: string | undefined;
 }
 
-/** As the server's default of `ingest.nesting`. */
+/** This matches the server's default of `ingest.nesting`. */
 const nesting = 64;
 const cutKey = 'truncated_bytes';
 /** Only the largest parts of a message are cut. */
@@ -23,7 +23,7 @@ const uncutBytesMax = 1024;
 const nothing = Buffer.alloc(0);
 
 export class MessageRecords implements MessageOutput {
-  /** With false the formats also keep within the limit on the bytes of attributes. */
+  /** False makes the formats also enforce the byte limit on attributes. */
   readonly hasLabelCodec = false;
   readonly limits: MessageOutput['limits'];
   readonly #ownLabels: Labels;
@@ -32,7 +32,7 @@ export class MessageRecords implements MessageOutput {
   #records: MessageRecord[] = [];
   #open: MessageRecord;
 
-  /** @param ownLabels of every record, unless its message has a label of the same name */
+  /** @param ownLabels the labels of every record, unless its message has a label of the same name */
   constructor(ownLabels: Labels, limits: RecordLimits, bodyBytes: number) {
     this.#ownLabels = ownLabels;
     this.#open = this.#emptyRecord();
@@ -64,7 +64,7 @@ export class MessageRecords implements MessageOutput {
   }
 
   value(bytes: Uint8Array, start = 0, end = bytes.length): void {
-    // A copy, because the JSON parser reuses its buffer.
+    // The value is copied because the JSON parser reuses its buffer.
     this.#open.value = Buffer.from(bytes.subarray(start, end));
   }
 
@@ -100,7 +100,10 @@ export class MessageRecords implements MessageOutput {
   }
 }
 
-/** Undefined if it is dropped. A value that was cut loses some more, as does an attribute that may have been. */
+/**
+ * Returns undefined if the record is dropped. A cut value also loses a safety margin, as does an attribute that may
+ * have been cut.
+ */
 export function redacted(record: MessageRecord, redactor: Redactor, ownLabels: Labels): MessageRecord | undefined {
   if (redactor.drops(record.value)) return undefined;
   const isCut = (bytes: Buffer): boolean => record.cutBytes > 0 && bytes.length > uncutBytesMax;

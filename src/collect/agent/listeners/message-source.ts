@@ -1,6 +1,6 @@
 /**
- * The bodies that a listener has received, as a source. They cannot be read again from anywhere, so each is kept until the
- * server has stored it. The checkpoint says how far that is, which makes a retry store nothing twice.
+ * Presents the bodies that a listener received as a source. Bodies cannot be reread, so each is kept until the server
+ * has stored it. The checkpoint records that progress, so a retry stores nothing twice.
  */
 import { randomUUID } from 'node:crypto';
 import { assert } from '../../../lib/base/assert.js';
@@ -28,16 +28,16 @@ export interface MessageSourceOptions {
 }
 
 interface Body {
-  /** From 0, in the order of arrival. */
+  /** Bodies are numbered from 0 in order of arrival. */
   readonly number: number;
   readonly bytes: number;
-  /** Gives the same number of records each time. */
+  /** Must produce the same number of records each time. */
   readonly decode: (out: MessageOutput) => void;
   readonly resolve: () => void;
   readonly reject: (error: unknown) => void;
 }
 
-/** Where the next record is. */
+/** The position of the next record. */
 interface Position {
   readonly body: number;
   readonly record: number;
@@ -54,9 +54,9 @@ export class MessageSource implements AgentSource {
   readonly closed: AbortSignal;
   readonly #closing = new AbortController();
   readonly #options: MessageSourceOptions;
-  /** Tells its checkpoints from those of earlier listeners at the same address. */
+  /** Distinguishes this source's checkpoints from those of earlier listeners at the same address. */
   readonly #run = randomUUID();
-  /** Those that are not stored yet, by number. The listener bounds them. */
+  /** The bodies that are not stored yet, by number. The listener limits their total size. */
   readonly #bodies = new Map<number, Body>();
   #received = 0;
   #stored: Position = { body: 0, record: 0 };
