@@ -1,4 +1,4 @@
-/** Nothing in CSV marks a header, so these functions weigh what speaks for one and against it. */
+/** Nothing in CSV marks a header, so these functions weigh the evidence for and against one. */
 import { splitCsv } from '../../../lib/parsers/common/csv.js';
 import { fieldKey, Fields } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey } from '../../../lib/parsers/common/fields.js';
@@ -18,10 +18,13 @@ const usualNames: ReadonlySet<string> = new Set(
     /\s+/,
   ),
 );
-/** Not any two words that end in a usual name will do, since a row may have `unknown user`. */
+/**
+ * Phrases are listed explicitly, because a row may also have two words that end in a usual name, such as `unknown
+ * user`.
+ */
 const usualPhrase =
   /^(first|last|middle|full|start|end|birth|user|host|file|event|status|error|log|ip|email|phone|zip|order|customer|product|account|request)[ -](name|id|date|time|type|code|level|number|address|count|message)$/i;
-/** A number, a date, a time of day, an address, a path or an id. */
+/** Matches a number, a date, a time of day, an address, a path or an id. */
 const value =
   /^[-+$€£#]?\d[\d\s.,:/TZ+%-]*$|\d:\d\d|^\d+[-/. ]\w+[-/. ]\d|^[a-z]{3,9} \d\d?,? \d{4}|^\/\w|:\/\/|\w@\w+\.|^[\da-f]{8}-/i;
 /** A row has these in place of a number or a time. */
@@ -79,7 +82,7 @@ export function countsColumns(cells: readonly string[]): boolean {
   return names.length > 1 && names.every((name, index) => name === String(index));
 }
 
-/** Numbers that rise in equal steps, such as years or channels. */
+/** Whether the cells are numbers that rise in equal steps, such as years or channels. */
 export function isSeries(cells: readonly string[]): boolean {
   if (countsColumns(cells)) return true;
   if (cells.length < 3 || !cells.every((cell) => /^\d+$/.test(cell))) return false;
@@ -92,7 +95,7 @@ export function mayHeadCrossTable(cells: readonly string[]): boolean {
   return cells.findIndex(isValue) > 0 && couldAllBeNames(cells);
 }
 
-/** Its times run either down the first column or along the header. */
+/** A cross table's times run either down the first column or along the header. */
 export function headsCrossTable(names: readonly string[], row: readonly string[]): boolean {
   const isTime = (cell = ''): boolean => time.test(cell);
   if (row.length !== names.length) return false;
@@ -127,7 +130,10 @@ export function areAlike(first: readonly string[], second: readonly string[]): b
   );
 }
 
-/** Whether words among rows of values may be a new header. Some of its names may be such as `error`. */
+/**
+ * Whether words among rows of values may be a new header. A few of its names may look like placeholders, such as
+ * `error`.
+ */
 export function mayBeNewNames(words: readonly string[]): boolean {
   const names = words.slice(0, widthOf(words));
   const placeholders = names.filter((name) => placeholder.test(name));
@@ -156,9 +162,10 @@ export function shapeOf(row: readonly string[]): number {
 }
 
 /**
- * Words above numbers prove nothing, since a row may have `offline` where the next has `12`. A usual name above a number does.
+ * Words above numbers prove nothing, since a row may have `offline` where the next has `12`. A usual name above a
+ * number does.
  *
- * @param shape that of the row below
+ * @param shape the shape of the row below
  */
 export function namesNumber(names: readonly string[], shape: number): boolean {
   const isName = (name: string, index: number): boolean => isUsualName(name) || (index === 0 && name === 'a');
@@ -202,7 +209,7 @@ export function keysOf(names: readonly string[]): FieldKey[] {
   });
 }
 
-/** It leaves out case, blanks and quotes. */
+/** The hash ignores case, blanks and quotes. */
 function withByte(hash: number, byte: number): number {
   return byte <= 0x22 ? hash : (Math.imul(hash, 31) + (byte | 0x20)) & 0x3fffffff;
 }
@@ -224,8 +231,8 @@ export function hashNames(names: readonly string[]): HashedNames {
 }
 
 /**
- * Tells most rows from a new header without making strings: the first column of numbers has a digit, or the table is one of words and
- * the line has a cell for each of the current names, of which at most one is such a name or a usual one.
+ * Recognizes most rows without allocating strings. A line is a row if its first numeric column starts with a digit. In
+ * a table of words, it is a row if it has one cell per column and at most one cell is a current or usual column name.
  */
 export function isPlainRow(
   { buffer, start, end }: Entry,

@@ -1,6 +1,6 @@
 /**
- * The rows of CSV files: finds delimiter and header, and joins the lines of a row that has line breaks in quotes. A line that may be a
- * header waits for the next one, and is stored unless the two show that it is.
+ * Parses CSV files: finds delimiter and header, and joins the lines of a row that has line breaks in quotes. A line
+ * that may be a header waits for the next one, and is stored unless the two show that it is.
  */
 import { plural } from '../../../lib/base/format.js';
 import { csvDelimiters, endsInQuotes, splitCsv, splitUnquoted } from '../../../lib/parsers/common/csv.js';
@@ -52,17 +52,17 @@ const headerBytesMax = 64 * 1024;
 const [tab, space, hash] = [0x09, 0x20, 0x23];
 const byteOrderMark = Buffer.from('\ufeff');
 
-/** The bits of the phase. */
+/** The following constants are the bits of `#phase`. */
 const awaitsHeader = 1;
 /** The header has one name, so it may be a title above the real one. */
 const mayBeTitle = 2;
-/** What is held is of the file before. */
+/** The held lines belong to the previous file. */
 const fileHasEnded = 4;
 /** The first held entry is the candidate. */
 const hasCandidate = 8;
 /** A row has shown the header to be one, which its names alone do not. */
 const isShown = 16;
-/** Nothing speaks for the header but its place, so the rows are marked. */
+/** Only its position suggests that the line is a header, so the rows are marked. */
 const isGuess = 32;
 /** A line `sep=;` has given the delimiter. */
 const hasSeparator = 64;
@@ -70,7 +70,10 @@ const hasSeparator = 64;
 const lacksHeader = 128;
 /** Another header may have come since this one, so the rows are marked. */
 const isDoubted = 256;
-/** A saved phase has the shape above its own bits. That of a table of words is saved as 0, or release 0.2.0 would expect a header. */
+/**
+ * A saved phase has the shape above its own bits. The shape of a table of words is saved as 0, or release 0.2.0 would
+ * expect a header.
+ */
 const shapeShift = 10;
 
 const mayBeRow = 'the line is taken for the header, but may be a row; name the columns';
@@ -85,17 +88,17 @@ export class CsvRows implements Joiner {
   #phase = 0;
   #delimiters: readonly number[];
   #keys: readonly FieldKey[] | undefined;
-  /** As it was written. */
+  /** The header line, exactly as written. */
   #header: Buffer | undefined;
   #names: readonly string[] = [];
   #hashedNames = hashNames([]);
-  /** That of the first row below the header, or 0. */
+  /** The shape of the first row below the header, or 0. */
   #shape = 0;
   #hasUsualNames = false;
   /** The header is a directive, so every line with `#` is one too, and no row has several lines. */
   #isDeclared = false;
   #namedCount: number;
-  /** The header has a space behind each delimiter, so one in a row is no part of its cell. */
+  /** The header has a space after each delimiter, so such a space in a row is not part of the cell. */
   #isSpaced = false;
 
   constructor(writer: RecordWriter, options: CsvOptions, isContainer: boolean) {
@@ -126,7 +129,7 @@ export class CsvRows implements Joiner {
     const row = this.#row;
     if (this.#phase & fileHasEnded || (row.isOpen && !row.canTakeLine(line, this.#writer.joinedBytesMax)))
       this.flush(out);
-    // Files are joined with cat, each with its mark.
+    // Files joined with `cat` have a byte order mark at the start of each part.
     if (!row.isOpen && hasAt(line.buffer, line.start, line.end, byteOrderMark)) line.start += byteOrderMark.length;
     if (!row.isOpen && (this.#isDeclared || isComment(line))) return this.#take(line, out);
     const delimiters = this.#isAtTop() ? this.#possibleDelimiters() : this.#delimiters;
@@ -150,7 +153,7 @@ export class CsvRows implements Joiner {
     if (hasEnded) this.beginFile();
   }
 
-  /** The memory is the delimiter, 0 while it is not known, and the header. */
+  /** `memory` holds the delimiter, or 0 while that is unknown, followed by the header. */
   save(): JoinerState {
     const delimiter = Buffer.of(this.#delimiters.length === 1 ? (this.#delimiters[0] as number) : 0);
     const memory = this.#header === undefined ? delimiter : Buffer.concat([delimiter, this.#header]);
@@ -171,7 +174,7 @@ export class CsvRows implements Joiner {
     if (memory.length === 1) return;
     this.#setHeader(memory.subarray(1), delimiter);
     this.#shape = (phase >> shapeShift) ^ Shape.isKnown;
-    // Version 0.2.0 took rows, and other directives than that of the fields, for headers.
+    // Version 0.2.0 could mistake rows, and directives other than `#Fields`, for headers.
     const isWrong = !(phase & isShown || mayBeNames(this.#names)) || isOtherDirective(memory.subarray(1));
     if (isWrong && !this.#isDeclared && this.#options.columns === undefined) this.#forgetHeader();
   }
@@ -277,7 +280,7 @@ export class CsvRows implements Joiner {
 
   #noteRow(own: readonly string[]): void {
     if (this.#fits(own)) {
-      // After copytruncate a program goes on without a new header.
+      // After copytruncate a program continues without a new header.
       this.#phase &= ~awaitsHeader;
       if (!this.#isHeaderSure() && showsHeader(this.#names, own)) this.#phase = isShown;
     } else if (this.#phase & awaitsHeader && this.#keys === undefined) this.#forgetHeader();
@@ -334,7 +337,10 @@ export class CsvRows implements Joiner {
     return isTyped || isUsual || !mayMixWithWords(cells, row, this.#shape) ? 'doubt' : 'row';
   }
 
-  /** Decides what the candidate is. @param next the line after it, if one has come that may be a row */
+  /**
+   * Decides whether the candidate is a header, a title or a row.
+   * @param next the following line, if it has arrived and may be a row
+   */
   #settle(next: Buffer | undefined, out: RecordOutput): void {
     const candidate = this.#candidate;
     const line = textOf(candidate);
@@ -365,7 +371,7 @@ export class CsvRows implements Joiner {
       this.#setHeader(line, delimiter);
       this.#phase = isUsual ? 0 : isShownByRow ? isShown : isKnown || isLikelyHeader(cells, row) ? 0 : isGuess;
       if (!isSure || !mayReplace) candidate.problem = mayBeRow;
-      // What seemed to be a title may have been the header of a single column, and this line a row of it.
+      // The supposed title may have been the header of a single column, and this line a row of it.
       if (followsTitle || candidate.problem !== undefined) this.#writer.write(candidate, undefined, out);
     } else {
       if (isFirst && !fits) this.#forgetHeader();
@@ -437,7 +443,7 @@ export class CsvRows implements Joiner {
     this.#shape = 0;
     this.#hasUsualNames = areUsualNames(names);
     this.#isDeclared = declared !== undefined;
-    // What is taken for a header may be a row.
+    // The names are masked, because the supposed header may really be a row.
     this.#keys = this.#options.columns ?? keysOf(names.map((name) => this.#writer.redactor?.maskText(name) ?? name));
     this.#namedCount = this.#options.columns?.length ?? widthOf(names);
     this.#isSpaced = others.length > 0 && others.every((text) => text.startsWith(' '));
@@ -474,7 +480,7 @@ function isComment({ buffer, start, end }: Entry): boolean {
   return end - start > 1 && buffer[start] === hash && (buffer[start + 1] === space || buffer[start + 1] === hash);
 }
 
-/** Those of the W3C format and of Zeek that come before the fields. */
+/** Whether the line is one of the W3C or Zeek directives that precede the list of fields. */
 function isOtherDirective(line: Buffer): boolean {
   return /^#([A-Z][\w -]*:|(set_separator|empty_field|unset_field|path|open)\t[^\t]*$)/.test(line.toString());
 }

@@ -2,23 +2,26 @@ import { copyBytes } from '../../../lib/parsers/common/json-scanner.js';
 
 const noBytes: Buffer = Buffer.alloc(0);
 const heldBytesMin = 512;
-/** A larger buffer is given up after use: a thousand sources must not each keep that of their longest record. */
+/**
+ * A larger buffer is released after use, so that a thousand sources do not each keep the buffer of their longest
+ * record.
+ */
 const keptBytesMax = 16 * 1024;
 
-/** One or more lines on their way to a record. Whoever is given one copies what it keeps. */
+/** One or more lines that will become a record. Entries are reused, so a receiver must copy any data that it keeps. */
 export class Entry {
   buffer: Buffer = noBytes;
   start = 0;
   end = 0;
-  /** In the file, behind its first line. */
+  /** The file offset after the first line. */
   offset = 0;
-  /** How much is missing at its end. */
+  /** The number of bytes cut from the end. */
   cutBytes = 0;
-  /** As that of Line. */
+  /** See `SourceLine.isPartial`. */
   isPartial = false;
-  /** The container runtime's, of its first line. */
+  /** The container runtime's timestamp of the first line. */
   timeNanos: bigint | undefined = undefined;
-  /** Why it cannot be parsed. */
+  /** The reason why the entry cannot be parsed. */
   problem: string | undefined = undefined;
 
   /** A carriage return comes from CRLF, or from a container's terminal. */
@@ -40,11 +43,11 @@ export class HeldEntry extends Entry {
     this.problem = undefined;
   }
 
-  /** What goes beyond `bytesMax` is counted as cut, and so is all that follows a cut. */
+  /** Bytes beyond `bytesMax` count as cut, and so does everything after a cut. */
   append(more: Entry, bytesMax = Infinity): void {
     const bytes = more.end - more.start;
     const taken = this.cutBytes > 0 ? 0 : Math.max(0, Math.min(bytes, bytesMax - this.end));
-    // One more byte, for `appendLine`.
+    // The extra byte is for the line feed that `appendLine` adds.
     if (this.end + taken + 1 > this.buffer.length) {
       const larger = Buffer.allocUnsafeSlow(Math.max(this.end + taken + 1, 2 * this.end, heldBytesMin));
       this.buffer.copy(larger, 0, 0, this.end);

@@ -1,4 +1,4 @@
-/** The event times of the records of one output: from the field that the pipeline names, or wherever they are found. */
+/** Finds the event times of one output's records, in the field that the pipeline names or by detection. */
 import { absurdTime, EventTimeFinder, timeKeys, timeModes } from '../../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory } from '../../../lib/parsers/event-time/finder.js';
 import type { FieldKey, Fields } from '../../../lib/parsers/common/fields.js';
@@ -7,7 +7,7 @@ import type { EventTime } from '../../../server/pipelines/pipeline.js';
 import type { TopicTime } from '../common/source.js';
 import type { Entry } from './entry.js';
 
-/** What the sources of a pipeline share. */
+/** The time settings that all sources of a pipeline share. */
 export interface TimePlan {
   readonly given: EventTime | undefined;
   /** The finder knows JSON and logfmt itself, but not the fields of other parsers. */
@@ -17,7 +17,7 @@ export interface TimePlan {
   inZone(topicZone: string | undefined): Pick<CompiledParsing, 'zone' | 'time' | 'namesake'>;
 }
 
-/** Nanoseconds, or what is wrong with the time, or both, or undefined for a record that has none. */
+/** A time in nanoseconds, a problem with the time, both, or undefined if the record has no time. */
 type Found = bigint | string | { readonly nanos: bigint; readonly problem: string } | undefined;
 
 export function nanosOf(found: Found): bigint | undefined {
@@ -34,7 +34,7 @@ const timeNames = timeKeys.map(simplified);
 const ranks = new WeakMap<FieldKey, number>();
 
 export class EventTimes {
-  /** When the current file was last written. */
+  /** The modification time of the current file. */
   writtenMs: number | undefined;
   /** The pipeline's zone, else the topic's, else the machine's. */
   zone: CompiledParsing['zone'] | undefined;
@@ -43,7 +43,7 @@ export class EventTimes {
   #named: CompiledTime | undefined;
   #namesake: CompiledTime | undefined;
   #finder: EventTimeFinder | undefined;
-  /** It waits for the finder, which may come only with the topic's setting. */
+  /** The saved state, which is kept until there is a finder. That may need the topic's setting. */
   #restored: Buffer | undefined;
 
   constructor(plan: TimePlan) {
@@ -51,7 +51,7 @@ export class EventTimes {
     this.#configure(undefined);
   }
 
-  /** Whether `find` may answer anything. */
+  /** Whether `find` may return anything. */
   isActive(topic: TopicTime | undefined): boolean {
     if (topic !== this.#topic) this.#configure(topic);
     return this.#finder !== undefined || this.#namesake !== undefined;
@@ -91,7 +91,7 @@ export class EventTimes {
     this.#restored = saved;
   }
 
-  /** However long the agent was away, the next line may be the rest of a stack trace. */
+  /** However long the agent was down, the next line may be the rest of a stack trace. */
   #remember(finder: EventTimeFinder, saved: Buffer): void {
     const memory = JSON.parse(saved.toString()) as EventTimeMemory;
     finder.memory = { ...memory, foundMs: memory.foundMs === undefined ? undefined : finder.nowMs };
@@ -117,7 +117,7 @@ export class EventTimes {
     if (index < 0) return readText(finder, objectAt(field, fields)) ?? `there is no field "${field}" for the time`;
     const layout = this.#plan.given?.layout;
     const nanos = read(fields.buffers[index] as Buffer, fields.starts[index] as number, fields.ends[index] as number);
-    // Whoever spells out a calendar's layout may mean any year.
+    // An explicit layout with `%Y` accepts any year.
     const absurdity = nanos === undefined || layout?.includes('%Y') ? undefined : absurdTime(nanos, finder.nowMs);
     if (nanos !== undefined && absurdity === undefined) return nanos;
     const found = layout === undefined ? readText(finder, this.#timeText(fields, index)) : undefined;
@@ -167,7 +167,10 @@ function readIfPresent({ field, read }: CompiledTime, fields: Fields): Found {
   return absurdity === undefined ? nanos : ifMeant(nanos, absurdity, fields.text(index));
 }
 
-/** An absurd date that is written out is used beside its mark. A number is more likely in the wrong unit. */
+/**
+ * An implausible date in text form is used, and the record is marked. An implausible number more likely has the wrong
+ * unit.
+ */
 function ifMeant(nanos: bigint | undefined, problem: string | undefined, text: string): Found {
   if (nanos === undefined || problem === undefined) return undefined;
   return Number.isNaN(Number(text)) ? { nanos, problem } : undefined;
@@ -188,7 +191,7 @@ function objectAt(field: string, fields: Fields): string {
   return JSON.stringify(Object.fromEntries(members));
 }
 
-/** -1 for a name that is not that of a time. */
+/** Returns -1 if the name does not suggest a time. */
 function rankOf(key: FieldKey): number {
   let rank = ranks.get(key);
   if (rank === undefined) ranks.set(key, (rank = timeNames.indexOf(simplified(key.text))));

@@ -5,7 +5,7 @@ import type { RecordWriter } from './record-writer.js';
 
 /** Decides where the records of one output end, and gives them to its writer. */
 export interface Joiner {
-  /** As that of LineProcessor. */
+  /** See `LineProcessor.flushAfterMs`. */
   readonly flushAfterMs: number | undefined;
   readonly needsHeader?: boolean;
   readonly isBehind?: boolean;
@@ -13,16 +13,16 @@ export interface Joiner {
   beginFile?(): void;
   push(line: Entry, out: RecordOutput): void;
   flush(out: RecordOutput): void;
-  /** Undefined while a new joiner would do the same. */
+  /** Returns undefined if the state equals that of a new joiner. */
   save(): JoinerState | undefined;
-  /** From a joiner of the same configuration. */
+  /** The state must come from a joiner with the same configuration. */
   restore(state: JoinerState): void;
 }
 
 export interface JoinerState {
   /** The text that is not yet in a record, oldest first. */
   readonly held: readonly Entry[];
-  /** Only this kind of joiner knows what the two mean. */
+  /** The meaning of `phase` and `memory` depends on the kind of joiner. */
   readonly phase: number;
   readonly memory: Buffer | undefined;
   /** A line of the source that `memory` repeats. It is not stored by itself. */

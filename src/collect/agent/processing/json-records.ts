@@ -15,9 +15,9 @@ export class JsonRecords implements Joiner {
   readonly #parser: FieldParser;
   readonly #hasWrappers: boolean;
   readonly #events: JsonEvents;
-  /** It has the offset and the time of the line in which the held text begins. */
+  /** This entry has the offset and the time of the line in which the held text begins. */
   readonly #event = new Entry();
-  /** Both are set only during a call. */
+  /** `#out` and `#line` are set only during a call. */
   #out: RecordOutput | undefined;
   #line: Entry | undefined;
   #isInLine = false;
@@ -45,7 +45,7 @@ export class JsonRecords implements Joiner {
     this.#writingTo(out, () => this.#events.catchUp());
   }
 
-  /** The file before may have been truncated in the middle of a long line. */
+  /** The previous file may have been truncated in the middle of a long line. */
   beginFile(): void {
     if (this.#isInLine) this.#events.push(Buffer.from('\n'));
     this.#isInLine = false;
@@ -102,7 +102,7 @@ export class JsonRecords implements Joiner {
 
   readonly #write: JsonEventSink = (buffer, start, end, problem, cutBytes) => {
     const entry = Object.assign(new Entry(), this.#event, { buffer, start, end, cutBytes });
-    // The parser tells where a line is broken, but cannot know that it is part of something larger.
+    // The parser reports where a line is broken, but cannot know that it is part of something larger.
     const parse: FieldParser = (...range) => {
       const own = this.#parser(...range);
       return problem === JsonEvents.tooLarge ? problem : (own ?? problem);

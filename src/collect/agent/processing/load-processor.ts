@@ -17,10 +17,13 @@ import { Processor } from './processor.js';
 import type { Plan } from './processor.js';
 import { newStateKey } from './state-cipher.js';
 
-/** What a full turn leaves of a piece goes into the checkpoint, so pieces are small. */
+/** Fragments are small, because the part that a full slice leaves unprocessed goes into the checkpoint. */
 const jsonPieceBytes = 32 * 1024;
 
-/** Undefined for a pipeline that neither drops nor masks. @throws FieldError */
+/**
+ * Returns undefined for a pipeline that neither drops nor masks.
+ * @throws FieldError
+ */
 export function redactorOf(
   pipeline: Parsing,
   counts: RedactionCounts = { droppedRecords: 0, maskedMatches: 0 },

@@ -8,7 +8,10 @@ import { FieldError } from '../../../server/pipelines/field.js';
 
 type Parse = (line: string) => unknown;
 
-/** @param json flattens what the function returns, so that its fields are those of a JSON line. @throws FieldError */
+/**
+ * @param json flattens the function's result, so that its fields match those of a JSON line
+ * @throws FieldError
+ */
 export async function loadModuleParser(path: string, json: FieldParser): Promise<FieldParser> {
   const parse = await importFunction(path);
   return (bytes, start, end, fields) => {
@@ -16,7 +19,7 @@ export async function loadModuleParser(path: string, json: FieldParser): Promise
     try {
       const result = parse(bytes.toString('utf8', start, end));
       if (types.isPromise(result)) {
-        // Its rejection would end the process.
+        // An unhandled rejection would crash the process.
         result.catch(() => undefined);
         return 'the function returned a promise; it must return the fields themselves';
       }
@@ -35,14 +38,14 @@ async function importFunction(path: string): Promise<Parse> {
   const refuse = (problem: string): Error => new FieldError(['parser', 'module'], `${path} ${problem}`);
   let exported: unknown;
   try {
-    // Node would otherwise answer a reload with the module, or the syntax error, that it saw first.
+    // On a reload, Node would otherwise return the cached module or syntax error.
     const real = await realpath(path);
     delete createRequire(import.meta.url).cache[real];
     exported = await import(`${pathToFileURL(real).href}?changed=${(await stat(real, { bigint: true })).mtimeNs}`);
   } catch (error) {
     throw refuse(`cannot be loaded: ${shown(error)}`);
   }
-  // What a CommonJS module exports is its default export.
+  // The exports of a CommonJS module appear as its default export.
   const outer = exported as { default?: { default?: unknown; parse?: unknown }; parse?: unknown };
   const parse = [outer.default, outer.parse, outer.default?.default, outer.default?.parse].find(
     (candidate) => typeof candidate === 'function',

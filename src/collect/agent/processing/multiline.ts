@@ -7,7 +7,7 @@ import { Entry, HeldEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
 import type { RecordWriter } from './record-writer.js';
 
-/** With more in a row, the trace is taken to have ended before them. */
+/** After more doubtful lines in a row, the trace is assumed to have ended before them. */
 const doubtfulLinesMax = 200;
 
 export class Multiline implements Joiner {
@@ -15,9 +15,9 @@ export class Multiline implements Joiner {
   readonly #parser: FieldParser | undefined;
   readonly #rule: LineRule;
   readonly #timeoutMs: number;
-  /** With its doubtful lines, which are at its end. */
+  /** The current record, followed by its doubtful lines: those that belong to it only if the trace continues. */
   readonly #record = new HeldEntry();
-  /** Where each doubtful line begins in the record, and what it would need as a record of its own. */
+  /** The start of each doubtful line in the record, and the offset and time that it would have as a record of its own. */
   readonly #starts: number[] = [];
   readonly #offsets: number[] = [];
   readonly #times: (bigint | undefined)[] = [];
@@ -46,7 +46,7 @@ export class Multiline implements Joiner {
     }
     if (verdict !== mayContinue) this.#doubtful = 0;
     if (verdict === begins || !fits) {
-      // What does not fit goes on in a further record.
+      // A line that does not fit starts another record.
       if (record.isOpen) this.#close(out);
       record.hold(line);
     } else if (verdict === mayContinue) this.#appendDoubtful(line);
@@ -72,7 +72,7 @@ export class Multiline implements Joiner {
     this.#phase = phase;
   }
 
-  /** Whether the record ends before its doubtful lines, after which `line` must be judged anew. */
+  /** Whether the record ends before its doubtful lines, after which `line` must be classified again. */
   #endsDoubt(verdict: number, line: Entry, fits: boolean): boolean {
     if (verdict === continues) return false;
     if (verdict === begins || verdict === follows) return this.#doubtful > 0;
@@ -87,7 +87,7 @@ export class Multiline implements Joiner {
     this.#record.appendLine(line);
   }
 
-  /** Writes the record without its doubtful lines, and takes those again. */
+  /** Writes the record without its doubtful lines, and pushes those again. */
   #close(out: RecordOutput): void {
     const record = this.#record;
     const again =

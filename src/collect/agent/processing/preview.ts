@@ -8,7 +8,7 @@ import { loadProcessor } from './load-processor.js';
 
 const recordsMax = 200;
 const answerLengthMax = 2 ** 20;
-/** About those of a server with the default settings. */
+/** These approximate the limits of a server with default settings. */
 const limits = { recordBytes: 1_000_000, attributes: 1024, attributeBytes: 1_000_000 };
 
 /** Keeps each record as JSON. */
@@ -54,7 +54,7 @@ export async function previewParsing(body: Uint8Array): Promise<string> {
   const { sample, multiline, parser, time } = request.fields(['sample', 'multiline', 'parser', 'time']);
   const text = sample?.value;
   if (typeof text !== 'string') throw new LogboomError('INVALID_ARGUMENT', 'sample: must be the lines, as one string');
-  // Read as a central pipeline, which can name no module.
+  // The settings are parsed as a central pipeline, which cannot load a module.
   const parsing = { multiline: multiline?.value, parser: parser?.value, time: time?.value };
   const create = await loadProcessor(parsePipeline({ name: 'sample', topic: 'sample', files: '/sample', ...parsing }));
   const processor = create({ labels: { host: '', file: '' }, format: 'plain', limits, state: undefined });

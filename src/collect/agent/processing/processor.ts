@@ -1,4 +1,7 @@
-/** The chain of one source: container format, then for each output its partial line, its joiner and its writer. */
+/**
+ * Processes the lines of one source. After the container format is decoded, each output reassembles partial lines,
+ * joins lines into records, and writes them.
+ */
 import { ContainerLineParser } from '../../../lib/parsers/container-lines.js';
 import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { Line, LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
@@ -13,16 +16,19 @@ import { decryptState, encryptState, isEncrypted } from './state-cipher.js';
 import { decodeState, encodeState } from './state.js';
 import type { OutputState, ProcessorState } from './state.js';
 
-/** What the sources of a pipeline share. */
+/** The compiled settings that all sources of a pipeline share. */
 export interface Plan {
-  /** As in ProcessorState. */
+  /** See `ProcessorState.configuration`. */
   readonly configuration: number;
   readonly parser: FieldParser | undefined;
   readonly redactor: Redactor | undefined;
-  /** With a redactor there is one, and states with unfinished text are encrypted. Without, it opens the states of earlier versions of the pipeline. */
+  /**
+   * With a redactor, this key encrypts states that hold unfinished text. Without one, it decrypts the states of earlier
+   * versions of the pipeline.
+   */
   readonly stateKey: Buffer | undefined;
   readonly time: TimePlan;
-  /** As that of LineProcessor. */
+  /** See `LineProcessor.fragmentBytes`. */
   readonly pieceBytes: number | undefined;
   joiner(writer: RecordWriter, isContainer: boolean): Joiner;
 }
@@ -31,7 +37,7 @@ interface Output {
   readonly writer: RecordWriter;
   readonly joiner: Joiner;
   readonly partial: HeldEntry;
-  /** As in OutputState. */
+  /** See `OutputState.timeNanos`. */
   timeNanos: bigint | undefined;
 }
 
@@ -42,21 +48,21 @@ const warnings: Readonly<Record<string, string>> = {
 };
 const damaged = { docker: "the line is not in Docker's JSON format", cri: 'the line is not in the CRI format' };
 
-/** Shared by all sources: a line is processed in one go. */
+/** All sources share this parser, because a line is processed synchronously. */
 const container = new ContainerLineParser();
-/** With one for each source, each would keep the chunk of its last line in memory. */
+/** This entry is shared too. One per source would keep the chunk of each source's last line in memory. */
 const currentLine = new Entry();
 const nowhere: RecordOutput = { isFull: false, write() {}, attribute() {}, loss() {} };
 
 export class Processor implements LineProcessor {
   readonly #plan: Plan;
   readonly #options: LineProcessorOptions;
-  /** By the number of the stream: lines without one, then stdout and stderr of a container. */
+  /** Index 0 is for lines without a stream, 1 for a container's stdout, and 2 for its stderr. */
   readonly #outputs: Output[] = [];
-  /** Writes what a saved state held that cannot be continued. It comes before anything else. */
+  /** Writes the text of a saved state that this configuration cannot continue. This must run before any other output. */
   #writeForeign: ((out: RecordOutput) => void) | undefined;
   #state: Buffer | undefined;
-  /** What `#state` was made of. */
+  /** The unencrypted form of `#state`. */
   #plainState: Buffer | undefined;
   #hasChanged = false;
 
@@ -104,7 +110,7 @@ export class Processor implements LineProcessor {
 
   async readHeader(chunks: AsyncIterable<Iterable<Line>> | Iterable<Iterable<Line>>): Promise<void> {
     const { labels, limits } = this.#options;
-    // A joiner of its own keeps the times of these lines from being continued.
+    // A separate joiner keeps later lines from inheriting the times of these.
     const reader = this.#plan.joiner(new RecordWriter(labels, limits, new EventTimes(this.#plan.time)), false);
     reader.beginFile?.();
     for await (const lines of chunks) for (const line of lines) reader.push(this.#plainEntry(line), nowhere);
@@ -188,7 +194,7 @@ export class Processor implements LineProcessor {
     return entry;
   }
 
-  /** Takes what `container` has just read. */
+  /** Pushes the fragment that `container` has just parsed. */
   #pushPiece(piece: Entry, out: RecordOutput): void {
     const { timeNanos, isPartial } = container;
     const output = this.#outputs[container.isStderr ? 2 : 1] as Output;
@@ -197,7 +203,7 @@ export class Processor implements LineProcessor {
     piece.start = container.start;
     piece.end = container.end;
     piece.timeNanos = timeNanos;
-    // A source whose stdout is busy is never silent, so the runtime's clock tells when its stderr has been.
+    // A source with a busy stdout is never idle, so the runtime's timestamps decide when its stderr has timed out.
     const waitMs = other.joiner.flushAfterMs;
     if (waitMs !== undefined && Number(timeNanos - (other.timeNanos ?? 0n)) > waitMs * 1e6) other.joiner.flush(out);
     output.timeNanos = timeNanos;
@@ -243,7 +249,7 @@ export class Processor implements LineProcessor {
       for (const entry of foreign) steps.push((out) => writer.write(entry, parser, out));
     }
     this.#keep(bytes, !isEncrypted(bytes));
-    // The joiners know which of its parts are text, so `state` judges it anew.
+    // Only the joiners know which parts of the state are text, so `state()` must decide again whether to encrypt.
     if (redactor !== undefined) this.#plainState = undefined;
     this.#hasChanged = true;
     if (steps.length === 0) return;

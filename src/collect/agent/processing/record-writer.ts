@@ -14,10 +14,10 @@ const cutKey = 'cut_bytes';
 const attributeOverheadBytes = 12;
 const problemBytesMax = 200;
 const cutMarkBytes = cutKey.length + 16 + attributeOverheadBytes;
-/** What a record that is cut or joined leaves free, so that it can be marked. */
+/** The space that a cut or joined record reserves for its marks. */
 const marksBytes = cutMarkBytes + parseErrorKey.length + problemBytesMax + attributeOverheadBytes;
 
-/** Shared by all sources: a record is written in one go. */
+/** All sources share this object, because a record is written synchronously. */
 const fields = new Fields();
 
 export class RecordWriter {
@@ -39,7 +39,7 @@ export class RecordWriter {
     return this.#limits.recordBytes;
   }
 
-  /** How large lines that are joined may get. */
+  /** The maximum size of a multiline record. */
   get joinedBytesMax(): number {
     const { recordBytes } = this.#limits;
     return Math.max(recordBytes - marksBytes, recordBytes >> 1);
@@ -73,7 +73,7 @@ export class RecordWriter {
     );
   }
 
-  /** Writes nothing, and answers false, unless the parser takes the entry as it is and no redactor has to see it. */
+  /** Writes nothing, and returns false, unless the parser accepts the entry as it is and no redactor has to see it. */
   writeIfParsed(entry: Entry, parser: FieldParser, out: RecordOutput): boolean {
     if (this.redactor !== undefined) return false;
     const { buffer, start, end } = entry;
@@ -105,7 +105,7 @@ export class RecordWriter {
         fields.ends[index] as number,
       );
     }
-    // A line that fills the record stays whole; then only the ledger tells of it.
+    // A line that fills the record stays whole; then only the ledger reports it.
     if (mark !== undefined && this.#excess(end - start, mark) === undefined)
       out.attribute(parseErrorKey, mark, 0, mark.length);
     out.write(this.#labels, buffer, start, end, timeNanos);
@@ -119,7 +119,7 @@ export class RecordWriter {
       });
   }
 
-  /** It is not parsed: its last field would be wrong without a sign. */
+  /** A cut line is not parsed, because its last field would be silently wrong. */
   #writeCut(entry: Entry, out: RecordOutput): void {
     const { buffer, start, end, cutBytes, offset } = entry;
     const time = this.times.isActive(out.topicTime) ? this.times.find(entry, undefined) : undefined;
@@ -153,7 +153,7 @@ export class RecordWriter {
     return problem;
   }
 
-  /** Which limit the record would pass with the fields and the mark. */
+  /** Describes the limit that the record would exceed with its fields and the mark, if any. */
   #excess(valueBytes: number, mark: Buffer | undefined): string | undefined {
     const { recordBytes, attributes, attributeBytes } = this.#limits;
     const count = fields.count + (mark === undefined ? 0 : 1);
@@ -198,7 +198,7 @@ function markOf(problem: string): Buffer {
   return bytes.subarray(0, characterStart(bytes, 0, Math.min(bytes.length, problemBytesMax)));
 }
 
-/** `end`, or the start of the character of UTF-8 that it would split. */
+/** Returns `end`, or the start of the UTF-8 character that it would split. */
 function characterStart(bytes: Buffer, start: number, end: number): number {
   for (let at = end - 1; at >= Math.max(start, end - 3); at -= 1) {
     const byte = bytes[at] as number;

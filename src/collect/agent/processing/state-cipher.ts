@@ -29,7 +29,7 @@ export const isEncrypted = (state: Buffer): boolean => state[0] === version;
 export function encryptState(state: Buffer, key: Buffer): Buffer {
   const nonce = randomBytes(nonceEnd - 1);
   const cipher = createCipheriv('aes-256-gcm', key, nonce);
-  // It is kept for long, so it must not pin a pooled buffer.
+  // The result is long-lived, so it must not pin a pooled buffer.
   const encrypted = Buffer.allocUnsafeSlow(tagEnd + state.length);
   encrypted[0] = version;
   nonce.copy(encrypted, 1);
@@ -39,7 +39,10 @@ export function encryptState(state: Buffer, key: Buffer): Buffer {
   return encrypted;
 }
 
-/** A state that is not encrypted is answered as it is. @throws Error without the right key */
+/**
+ * Returns an unencrypted state unchanged.
+ * @throws Error if the key is wrong or missing
+ */
 export function decryptState(state: Buffer, key: Buffer | undefined): Buffer {
   if (!isEncrypted(state)) return state;
   try {

@@ -1,13 +1,14 @@
 /**
- * What a processor holds back, as it is in a checkpoint. Numbers are varints, and `bytes` is a length and so many bytes.
+ * Encodes a processor's buffered data for a checkpoint. Numbers are varints, and `bytes` is a length and that many
+ * bytes.
  *
  *     state  = version(1, 2) configuration *output
- *     output = stream(0 none, 1 stdout, 2 stderr) time  count(0, 1) *entry  phase memory(bytes) count *entry  [times(bytes)]
- *     entry  = offset cutBytes time problem(bytes) text(bytes)
+ *     output = stream(0 none, 1 stdout, 2 stderr) time  count(0, 1) *entry  phase memory(bytes) count *entry
+ *     [times(bytes)] entry  = offset cutBytes time problem(bytes) text(bytes)
  *     time   = bytes: none, or nanoseconds as a signed 64-bit integer, little-endian
  *
- * The first entries of an output are its partial line, the others are those of its joiner. Only version 2 has `times`, as JSON. A state
- * without any is written as version 1, which release 0.2.0 can read.
+ * The first entries of an output are its partial line, the others are those of its joiner. Only version 2 has `times`,
+ * as JSON. A state without any is written as version 1, which release 0.2.0 can read.
  */
 import { readVarint, varintBytes, writeVarint } from '../../../lib/base/varint.js';
 import { Entry } from './entry.js';
@@ -22,12 +23,12 @@ export interface OutputState {
   readonly timeNanos: bigint | undefined;
   readonly partial: Entry | undefined;
   readonly joiner: JoinerState | undefined;
-  /** What the search for event times remembers. */
+  /** The state of event time detection. */
   readonly times: Buffer | undefined;
 }
 
 export interface ProcessorState {
-  /** A checksum of what decides where records end. */
+  /** A checksum of the settings that decide where records end. */
   readonly configuration: number;
   readonly outputs: readonly OutputState[];
 }
@@ -61,7 +62,10 @@ export function encodeState({ configuration, outputs }: ProcessorState): Buffer 
   return state;
 }
 
-/** The entries are views of `state`. @throws Error when it is damaged, or of a later version */
+/**
+ * The entries are views of `state`.
+ * @throws Error if the state is damaged or has a later version
+ */
 export function decodeState(state: Buffer): ProcessorState {
   let at = 0;
   const number = (): number => {
