@@ -1,4 +1,7 @@
-/** The agent's metrics and health over HTTP. They are made from its status when somebody asks, and cost nothing otherwise. */
+/**
+ * Serves the agent's metrics and health over HTTP. Both are computed from its status on request, and cost nothing
+ * otherwise.
+ */
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { Metrics } from '../../../lib/base/ports/metrics.js';
 import { HealthServer, listeningAt, type ProbeResult } from '../../../lib/platform/health-server.js';
@@ -24,7 +27,7 @@ export async function listenForMetrics(
   const readiness = (): ProbeResult => {
     const { lanes, pipelines } = status();
     const count = [...lanes, ...pipelines].filter(({ problem }) => problem !== undefined).length;
-    // The reasons name paths and addresses, and this listener asks for no token.
+    // The reasons are omitted because they name paths and addresses, and this listener requires no token.
     return count === 0
       ? ok
       : { isHealthy: false, body: `topics and pipelines that fail: ${count}; see logboom agent status` };

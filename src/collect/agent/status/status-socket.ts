@@ -1,7 +1,7 @@
 /**
- * A running agent listens on a Unix socket in its state directory. The socket answers `logboom agent status`, and it is the
- * directory's lock: only a live process can listen, so nothing that a kill or a reboot leaves behind can be mistaken for an
- * agent. Unlike a process id, this also holds between containers that share the directory.
+ * A running agent listens on a Unix socket in its state directory. The socket serves `logboom agent status`, and it is
+ * the directory's lock: only a live process can listen, so nothing that a kill or a reboot leaves behind can be
+ * mistaken for an agent. Unlike a process id, this also holds between containers that share the directory.
  */
 import { randomBytes } from 'node:crypto';
 import { once } from 'node:events';
@@ -23,13 +23,13 @@ const answerTimeoutMs = 10_000;
 /** A connection is reset when the listener closes before it has accepted it. */
 const nobodyListens = ['ECONNREFUSED', 'ECONNRESET', 'ENOENT', 'ENOTSOCK'];
 
-/** A socket's path has about 100 bytes. Through an open directory it is short, however deep the directory lies. */
+/** A socket's path is limited to about 100 bytes. A path through the directory's descriptor is short at any depth. */
 function shortPath(directory: string, handle: FileHandle): string {
   const throughProc = `/proc/self/fd/${handle.fd}`;
   return existsSync(throughProc) ? throughProc : directory;
 }
 
-/** Undefined when nobody listens. */
+/** Returns undefined if no process is listening. */
 async function reach(file: string): Promise<Socket | undefined> {
   const socket = connect(file);
   try {
@@ -62,8 +62,8 @@ export class StatusSocket {
   }
 
   /**
-   * Listens first and looks for others then, so of two agents at least one sees the other. If both do, both step back and
-   * try again.
+   * Listens before checking for other sockets, so that at least one of two agents sees the other. If both do, both back
+   * off and retry.
    *
    * @throws LogboomError STATE_DIRECTORY_LOCKED
    */
@@ -113,7 +113,7 @@ export class StatusSocket {
   }
 }
 
-/** Undefined when no agent is running with this state directory. */
+/** Returns undefined if no agent is running with this state directory. */
 export async function askStatus(directory: string): Promise<StatusReport | undefined> {
   let handle: FileHandle;
   try {

@@ -1,4 +1,4 @@
-/** What a running agent tells of itself. Plain data. */
+/** The status of a running agent, as plain data. */
 import type { DeliveryStatus } from '../delivery/status.js';
 
 export interface PipelineStatus {
@@ -6,7 +6,7 @@ export interface PipelineStatus {
   readonly topic: string;
   readonly type: string;
   readonly origin: 'local' | 'central';
-  /** Why it does not run. */
+  /** The reason why the pipeline does not run. */
   readonly problem: string | undefined;
   /** These two count since the agent's start, and are missing for a pipeline that has never had `drop` or `mask`. */
   readonly droppedRecords?: number;
@@ -18,26 +18,26 @@ export interface AgentStatus extends DeliveryStatus {
   readonly identity: string;
   readonly group: string | undefined;
   readonly pid: number;
-  /** Since the Unix epoch. */
+  /** The Unix time at which the agent started. */
   readonly startedMs: number;
   readonly configFile: string | undefined;
   readonly pipelines: readonly PipelineStatus[];
-  /** Those that belong to no single pipeline, topic or source. */
+  /** The problems that belong to no single pipeline, topic or source. */
   readonly problems: readonly string[];
 }
 
 export interface ServerStatus {
   readonly address: string;
-  /** Why it did not answer just now. */
+  /** The error of the probe that was sent for this report. */
   readonly problem: string | undefined;
 }
 
-/** The answer to `logboom agent status`. */
+/** The response to `logboom agent status`. */
 export interface StatusReport extends AgentStatus {
   readonly server: ServerStatus;
 }
 
-/** Everything that is wrong, a line each. */
+/** Returns one line for each problem. */
 export function problemsOf({ problems, pipelines, lanes, ledger, sources }: AgentStatus): string[] {
   const about = (subject: string, problem: string | undefined): string[] => (problem ? [`${subject}: ${problem}`] : []);
   return [
@@ -49,7 +49,7 @@ export function problemsOf({ problems, pipelines, lanes, ledger, sources }: Agen
   ];
 }
 
-/** What a heartbeat tells of it. */
+/** Summarizes the status for a heartbeat. */
 export function progressOf(status: AgentStatus): { sourceCount: number; lagBytes: number; problem: string } {
   const lagBytes = status.sources.reduce((sum, source) => sum + source.lagBytes, 0);
   return { sourceCount: status.sources.length, lagBytes, problem: problemsOf(status)[0] ?? '' };
