@@ -1,4 +1,4 @@
-/** A whole agent: assembles its parts, keeps them in step with the configuration, and stops them in order. */
+/** Runs an agent: assembles its parts, applies configuration changes to them, and stops them in order. */
 import { mkdir } from 'node:fs/promises';
 import { hostname } from 'node:os';
 import { setTimeout as sleep } from 'node:timers/promises';
@@ -24,7 +24,7 @@ import type { AgentStatus, StatusReport } from './status/status.js';
 
 export interface AgentOptions {
   readonly configuration: Configuration;
-  /** As `configuration` gave them. */
+  /** The settings that `configuration` loaded at startup. */
   readonly settings: AgentSettings;
   readonly client: LogboomClient;
   /** The server's address, for messages. */
@@ -36,7 +36,7 @@ export interface AgentOptions {
   readonly version: string;
   /** Stops the agent. */
   readonly signal: AbortSignal;
-  /** Whether a reload was asked for since the last call. */
+  /** Whether a reload was requested since the last call. */
   readonly takeReloadRequest: () => boolean;
 }
 
@@ -45,9 +45,9 @@ const retryMs = 15_000;
 const probeDeadlineMs = 2000;
 
 /**
- * Runs until the signal. The server need not be there.
+ * Runs until the signal aborts. The server need not be reachable.
  *
- * @throws LogboomError CONFIGURATION_INVALID or STATE_DIRECTORY_LOCKED, or what made delivery give up
+ * @throws LogboomError CONFIGURATION_INVALID or STATE_DIRECTORY_LOCKED, or a fatal error of delivery
  */
 export async function runAgent(options: AgentOptions): Promise<void> {
   const agent = new Agent(options);
@@ -63,7 +63,7 @@ class Agent {
   readonly #options: AgentOptions;
   readonly #directory: string;
   readonly #failed = new AbortController();
-  /** Run last to first. */
+  /** The closers run in reverse order. */
   readonly #closers: (() => unknown)[] = [];
   #central: CentralPipelines | undefined;
   #socket: StatusSocket | undefined;
@@ -161,7 +161,7 @@ class Agent {
         agent: { id: identity, host: name, version },
         run: (pipeline) => pipelines.runCentral(pipeline),
         stop: (pipeline) => pipelines.stopCentral(pipeline),
-        // Without the agent's own problems: a heartbeat that arrives must not say that heartbeats fail.
+        // The agent's own problems are left out, because a heartbeat that arrives must not say that heartbeats fail.
         progress: () => progressOf({ ...status(), problems: collectors.problems() }),
       });
       this.#central = central;
@@ -200,7 +200,10 @@ class Agent {
     }
   }
 
-  /** Somebody deleted it. The positions are on the server, so the agent only needs its lock and its identity there again. */
+  /**
+   * Re-creates a deleted state directory. The positions are on the server, so only the lock and the identity are
+   * needed.
+   */
   async #reclaimDirectory(identity: string): Promise<void> {
     await this.#socket?.close();
     this.#socket = undefined;
@@ -238,7 +241,7 @@ class Agent {
     }
   }
 
-  /** An idle agent makes no calls, so the server is asked now. */
+  /** An idle agent makes no calls, so the report must probe the server. */
   async #report(): Promise<StatusReport> {
     const { client, address } = this.#options;
     const problem = await client.cluster.describe({ deadlineMs: probeDeadlineMs, ownView: true }).then(

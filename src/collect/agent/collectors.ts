@@ -31,7 +31,7 @@ export class Collectors {
     this.#files = new FileCollector(parts, this.#resources);
   }
 
-  /** @returns why a pipeline cannot run, by its name */
+  /** @returns the error of each pipeline that cannot run, by name */
   async apply(pipelines: readonly PreparedPipeline[]): Promise<Map<string, Error>> {
     const having = <Source extends PipelineSpec['source']>(...types: Source['type'][]): PreparedPipeline<Source>[] =>
       pipelines.filter((pipeline): pipeline is PreparedPipeline<Source> => types.includes(pipeline.source.type));
@@ -59,7 +59,7 @@ export class Collectors {
     return new Map(failures.flatMap((byName) => [...(byName ?? [])]));
   }
 
-  /** How many of the files that are followed each glob of the pipeline matches. */
+  /** Counts the followed files that each glob of the pipeline matches. */
   matches({ source }: PipelineSpec): Map<string, number> {
     if (source.type !== 'files') return new Map();
     const { paths } = this.#files;
@@ -67,7 +67,7 @@ export class Collectors {
     return new Map(source.paths.map((glob) => [glob, count(new Globs([glob], source.exclude))]));
   }
 
-  /** For a dry run: takes the files as complete. */
+  /** Treats the files as complete, for a dry run. */
   finish(): Promise<void> {
     return this.#files.finish();
   }
@@ -76,12 +76,12 @@ export class Collectors {
     return [...this.#files.problems(), ...(this.#containers?.problems() ?? [])];
   }
 
-  /** The agent is told to stop, which must not wait until `apply` has opened every file. */
+  /** Makes `apply` return early, because a shutdown must not wait until every file is open. */
   interrupt(): void {
     this.#files.interrupt();
   }
 
-  /** Before delivery closes: listeners wait for what they have received to be stored. */
+  /** Must be called before delivery closes, because listeners wait for their received messages to be stored. */
   async closeListeners(): Promise<void> {
     const listeners = this.#listeners;
     this.#listeners = undefined;

@@ -9,9 +9,9 @@ type Collect = (options?: { type: 'minor' }) => void;
 
 const busyMs = 25;
 const idleMs = 250;
-/** Growth after which the young generation is collected, which takes under a millisecond. */
+/** The growth that triggers a minor collection, which takes under a millisecond. */
 const youngBytesMax = 3 << 20;
-/** The same for all of the heap, which takes ten or more. */
+/** The growth that triggers a full collection, which takes ten milliseconds or more. */
 const oldBytesMax = 12 << 20;
 
 /** Collects earlier than V8 would, until the returned function is called. */
@@ -19,7 +19,10 @@ export function collectDeadBuffers(): () => void {
   setFlagsFromString('--expose-gc');
   const collect = runInNewContext('gc') as Collect;
   const externalBytes = (): number => getHeapStatistics().external_memory;
-  /** The least since the last collection of each kind. V8 frees in the background, so the first reading after one is too high. */
+  /**
+   * These are the lowest readings since the last collection of each kind. V8 frees in the background, so the first
+   * reading after one is too high.
+   */
   let youngFloor = Infinity;
   let oldFloor = Infinity;
   let lastBytes = 0;

@@ -12,7 +12,7 @@ import { RunningPipelines } from './running-pipelines.js';
 /**
  * Reads files from their beginning to their present end. Listeners are not opened.
  *
- * @returns what could not be read, a line each
+ * @returns one message for each input that could not be read
  */
 export async function dryRun(
   settings: AgentSettings,

@@ -6,8 +6,9 @@ const identityBytesMax = 100;
 const nameBytesMax = 80;
 
 /**
- * The producer id under which the server keeps this agent's checkpoints. It follows from the name and the directory's path,
- * so an agent that lost its state directory finds them again. A stored one holds, so a renamed machine does too.
+ * Returns the producer id under which the server keeps this agent's checkpoints. The id is derived from the name and
+ * the directory's path, so an agent that lost its state directory finds them again. A stored id takes precedence, so a
+ * renamed machine finds them too.
  */
 export async function loadIdentity(stateDirectory: string, name: string): Promise<string> {
   const identity = (await storedIdentity(stateDirectory)) ?? deriveIdentity(stateDirectory, name);
@@ -15,7 +16,7 @@ export async function loadIdentity(stateDirectory: string, name: string): Promis
   return identity;
 }
 
-/** Stores it durably, unless it is there. */
+/** Stores the identity durably, unless it is already stored. */
 export async function keepIdentity(stateDirectory: string, identity: string): Promise<void> {
   if ((await storedIdentity(stateDirectory)) === identity) return;
   await stateFilesIn(stateDirectory).replace(fileName, `${JSON.stringify({ formatVersion: 1, identity })}\n`);
@@ -33,7 +34,7 @@ async function storedIdentity(stateDirectory: string): Promise<string | undefine
   }
 }
 
-/** Never to be changed: agents that lose their state directory would send everything again. */
+/** This derivation must never change, or agents that lose their state directory would resend everything. */
 function deriveIdentity(stateDirectory: string, name: string): string {
   const hash = createHash('sha256').update(`${name}\0${stateDirectory}`).digest('hex').slice(0, 12);
   const characters = [...name];

@@ -1,4 +1,7 @@
-/** What a pipeline may read. Whoever can write central pipelines must not thereby get at every file of every machine. */
+/**
+ * Limits what a pipeline may read. Permission to write central pipelines must not give access to every file of every
+ * machine.
+ */
 import { realpath } from 'node:fs/promises';
 import path from 'node:path';
 import { systemJournalDirectories } from '../../server/pipelines/pipeline.js';
@@ -8,7 +11,7 @@ import type { AgentSettings } from './config/settings.js';
 import { globMatcher, Globs, isWithin } from './files/globs.js';
 
 export interface ReadPolicy {
-  /** Equal for policies that decide alike. */
+  /** Policies with equal keys make the same decisions. */
   readonly key: string;
   /** @param what a real path, `container:stdout`, `container:PATH` or `listen:HOST:PORT` */
   readonly mayRead: (what: string) => boolean;
@@ -16,7 +19,7 @@ export interface ReadPolicy {
   check(pipeline: PipelineSpec): Promise<void>;
 }
 
-/** All but the agent's own state and secrets. */
+/** Allows everything except the agent's own state and secrets. */
 export async function localPolicy(settings: AgentSettings): Promise<ReadPolicy> {
   const { stateDir, tokenFile, tls, containers, listeners } = settings;
   const own = [stateDir, tokenFile, tls?.keyFile, containers.tokenFile, listeners.keyFile];
@@ -89,7 +92,7 @@ function matcher(allowed: readonly string[]): (file: string) => boolean {
   return globMatcher(allowed.flatMap((glob) => [glob, path.join(glob, '**')]));
 }
 
-/** The path before the first name that has a wildcard, and the glob from that name on. */
+/** Splits a glob into its literal prefix and the rest, which starts at the first name with a wildcard. */
 function splitGlob(glob: string): [string, string] {
   const names = glob.split('/').filter((name) => name !== '');
   const first = names.findIndex((name) => /[*?[{(]/.test(name.replaceAll(/\\./g, '')));
@@ -103,7 +106,7 @@ async function realGlob(glob: string): Promise<string> {
   return path.join(escapeGlob(await realOrIntended(base)), rest);
 }
 
-/** The real path, or the one that it will have when it is made. */
+/** Returns the real path, or the one that the file will have once it is created. */
 async function realOrIntended(file: string): Promise<string> {
   return realpath(file).catch(async () => path.join(await realOrIntended(path.dirname(file)), path.basename(file)));
 }

@@ -1,4 +1,4 @@
-/** The local and the central pipelines as one list, of which only what changes is disturbed. */
+/** Runs the local and the central pipelines as one list, and restarts only those that change. */
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
@@ -20,7 +20,7 @@ type Origin = PipelineStatus['origin'];
 
 interface Entry {
   readonly origin: Origin;
-  /** As it was given. */
+  /** The pipeline as configured, before the agent's labels and exclusions are added. */
   readonly pipeline: PipelineSpec;
   readonly key: string;
   readonly outcome: PreparedPipeline | Error;
@@ -30,12 +30,12 @@ export class RunningPipelines {
   readonly #collectors: Pick<Collectors, 'apply' | 'matches'>;
   readonly #logger: Logger;
   readonly #stateFiles: StateFiles | undefined;
-  /** By the name of the pipeline, so that they outlast its versions. */
+  /** The counts are keyed by pipeline name, so that they outlast a pipeline's versions. */
   readonly #counts = new Map<string, RedactionCounts>();
   #settings: AgentSettings | undefined;
   #central: readonly PipelineSpec[] = [];
   #entries: readonly Entry[] = [];
-  /** Why the collectors cannot run a pipeline, by its name. */
+  /** The error of each pipeline that the collectors cannot run, by name. */
   #failures: ReadonlyMap<string, Error> = new Map();
   #told: ReadonlySet<string> = new Set();
   readonly #mutex = new Semaphore(1);
@@ -52,7 +52,7 @@ export class RunningPipelines {
     return this.#mutex.run(() => this.#run(settings, this.#central));
   }
 
-  /** Starts it, or replaces the one of its name. If it throws, what ran before still runs. */
+  /** Starts a pipeline, or replaces the one of that name. If this throws, the previous version keeps running. */
   runCentral(pipeline: PipelineSpec): Promise<void> {
     return this.#mutex.run(async () => {
       const settings = this.#settings;
@@ -60,7 +60,7 @@ export class RunningPipelines {
       const before = this.#central;
       const { outcome } = await this.#prepareCentral(pipeline, settings, await this.#centralPolicy(settings));
       if (outcome instanceof Error) throw outcome;
-      // In the order of their names, so that a file that two of them match has the same one in every run.
+      // Sort by name, so that a file that two pipelines match goes to the same one in every run.
       const next = [...before.filter(({ name }) => name !== pipeline.name), pipeline];
       await this.#run(
         settings,
@@ -83,7 +83,7 @@ export class RunningPipelines {
     });
   }
 
-  /** A port may have become free. */
+  /** Retries the failed pipelines, because a port may have become free. */
   retry(): Promise<void> {
     return this.#mutex.run(async () => {
       if (this.#settings && this.#failures.size > 0) await this.#run(this.#settings, this.#central);
@@ -169,7 +169,7 @@ export class RunningPipelines {
     return { redactor, processor: await loadProcessor(pipeline, { redactor, stateKey }) };
   }
 
-  /** Logs what is new. Central pipelines are logged with their versions, by those who know them. */
+  /** Logs the changes to local pipelines. `CentralPipelines` logs the central ones, with their versions. */
   #tell(): void {
     const told = new Set<string>();
     for (const entry of this.#entries.filter(({ origin }) => origin === 'local')) {
