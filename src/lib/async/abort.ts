@@ -1,18 +1,17 @@
-/** Helpers for abort signals. */
-
-/** Waits for `promise`, but not beyond the signal. What `promise` does goes on. */
+/** Waits for `promise` until the signal aborts. The underlying work is not cancelled. */
 export function orAborted<Value>(promise: Promise<Value>, signal: AbortSignal | undefined): Promise<Value> {
   if (signal === undefined) return promise;
   return new Promise((resolve, reject) => {
     const onAbort = (): void => reject(signal.reason as Error);
-    // Nobody else listens to `promise`: without a handler, its rejection would end the process, also when it comes late.
+    // `promise` gets a handler even if the signal has already aborted, because an unhandled rejection would crash the
+    // process.
     if (signal.aborted) onAbort();
     else signal.addEventListener('abort', onAbort, { once: true });
     promise.then(resolve, reject).finally(() => signal.removeEventListener('abort', onAbort));
   });
 }
 
-/** As {@link orAborted}, for work that must not begin when the signal has aborted already. */
+/** Works like {@link orAborted}, for work that must not begin when the signal has aborted already. */
 export async function abortable<Value>(signal: AbortSignal | undefined, work: () => Promise<Value>): Promise<Value> {
   if (signal === undefined) return work();
   signal.throwIfAborted();
@@ -20,7 +19,8 @@ export async function abortable<Value>(signal: AbortSignal | undefined, work: ()
 }
 
 /**
- * Aborts `controller` when `signal` aborts, with its reason, and at once if it has. Answers the function that ends the link.
+ * Aborts `controller` when `signal` aborts, with its reason, and at once if it has. Returns a function that removes the
+ * link.
  *
  * Use this in place of `AbortSignal.any` when the source lives long: in Node 20, each signal that `any` makes leaves
  * something behind in its sources.

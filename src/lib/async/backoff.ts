@@ -7,25 +7,25 @@ export interface BackoffLimits {
   readonly maxMs: number;
 }
 
-/** More would change no delay, and in the end overflow. */
+/** More doublings would change no delay, and would eventually overflow. */
 const doublingsMax = 53;
 
-/** The delay after so many failures in a row (from 1): it doubles with each, up to `maxMs`. */
+/** Returns the delay after `failures` consecutive failures, counted from 1. The delay doubles each time, up to `maxMs`. */
 export function backoffMs({ minMs, maxMs }: BackoffLimits, failures: number): number {
   return Math.min(maxMs, minMs * 2 ** Math.min(Math.max(0, failures - 1), doublingsMax));
 }
 
 /**
- * Between half of `delayMs` and all of it. Jitter keeps those that failed together from coming back together; the fixed
- * half keeps them from wasting an attempt at once.
+ * Returns a delay between half of `delayMs` and all of it. The jitter keeps callers that failed together from retrying
+ * together, and the fixed half prevents an immediate retry.
  *
- * @param fraction random, from 0 to 1
+ * @param fraction a random number from 0 to 1
  */
 export function withJitter(delayMs: number, fraction: number): number {
   return delayMs / 2 + (fraction * delayMs) / 2;
 }
 
-/** {@link backoffMs} {@link withJitter}; draws one random number. */
+/** Combines {@link backoffMs} and {@link withJitter}, and draws exactly one random number. */
 export function jitteredBackoffMs(limits: BackoffLimits, failures: number, random: Random): number {
   return withJitter(backoffMs(limits, failures), random.nextUint32() / 2 ** 32);
 }

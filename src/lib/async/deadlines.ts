@@ -2,8 +2,8 @@
 export const timerMsMax = 2 ** 31 - 1;
 
 /**
- * The longest timeout of a gRPC call; a longer one counts as none. A grpc-js server cuts timeouts to 32 bits, and clients
- * round them up to whole seconds or hours, so this keeps its distance from {@link timerMsMax}.
+ * The longest timeout of a gRPC call; a longer one counts as none. A grpc-js server cuts timeouts to 32 bits, and
+ * clients round them up to whole seconds or hours, so this stays well below {@link timerMsMax}.
  */
 export const grpcTimeoutMsMax = 24 * 86_400_000;
 

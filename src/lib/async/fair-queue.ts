@@ -1,24 +1,24 @@
-/** Turns for work that comes in pieces, and whose size nobody knows beforehand. */
+/** Schedules jobs fairly when each consists of many tasks and its total size is unknown in advance. */
 
-/** Whoever has had less than this may well be small work, also where its code was cold. */
+/** A job that has used less than this may be a small one, even if its code was not yet compiled. */
 const lightMs = 100;
-/** What a piece is expected to cost. */
+/** The expected cost of one task. */
 const pieceMs = 30;
-/** The service that newcomers may have in a row while the oldest share waits. */
+/** The service time that newer shares may use in a row while the oldest share waits. */
 const overtakingMs = 50;
 
 let arrivals = 0;
 
-/** One piece of work's claim on all queues: a query's, for example. */
+/** Accounts for the service time of one job, such as a query, across all queues. */
 export class Share {
   readonly arrival = ++arrivals;
   servedMs = 0;
   running = 0;
-  /** Once it has had this much, it gets only what nobody else wants. */
+  /** After using this much, the share drops to the lowest priority. */
   allowanceMs = Infinity;
 }
 
-/** Ends a turn, and charges its share. Call it once. */
+/** Returns a permit and charges its share. Call this exactly once. */
 export type Release = (costMs: number) => void;
 
 interface Waiter {
@@ -26,28 +26,29 @@ interface Waiter {
   readonly grant: (release: Release) => void;
 }
 
-/** Lower goes first. A piece that runs counts already, so that one share does not take every turn at its start. */
+/** A lower rank goes first. Running tasks are charged in advance, so that a new share does not take every permit. */
 function rankOf({ servedMs, running, allowanceMs }: Share): number {
   return servedMs > allowanceMs ? Infinity : servedMs + running * pieceMs;
 }
 
 function goesBefore(a: Share, b: Share): boolean {
   const [rank, other] = [rankOf(a), rankOf(b)];
-  // The newest, or it would wait for the first piece of each of a burst that came before it.
+  // Among light shares the newest goes first. Otherwise it would wait for the first task of every job in an earlier
+  // burst.
   if (rank < lightMs && other < lightMs) return a.arrival > b.arrival;
   return rank === other ? a.arrival < b.arrival : rank < other;
 }
 
 /**
- * The share that has had the least service goes first, so small work passes large work. The oldest share gets half of the service
- * all the same, so large work ends however much small work comes. Callers without a share are served in the order in which they
- * came, behind those who have had little.
+ * Grants a permit to the share with the least service so far, so that small jobs overtake large ones. The oldest share
+ * still gets half of the service, so that a large job never starves. Callers without a share are served in arrival
+ * order, after the light shares.
  */
 export class FairQueue {
-  /** Each in the order of arrival, and none is empty. */
+  /** The waiters of each share, in arrival order. No set is empty. */
   readonly #lanes = new Map<Share | undefined, Set<Waiter>>();
   #free: number;
-  /** What others had while the oldest share waited, less what it has had in return. */
+  /** The service that others received while the oldest share waited, minus the service that it received in return. */
   #owedMs = 0;
 
   constructor(turns: number) {
@@ -58,7 +59,7 @@ export class FairQueue {
     return this.#lanes.size > 0;
   }
 
-  /** Undefined where `acquire` would wait. */
+  /** Returns undefined if `acquire` would wait. */
   tryAcquire(share = new Share()): Release | undefined {
     return this.#free > 0 ? this.#take(share, 0) : undefined;
   }
@@ -91,7 +92,7 @@ export class FairQueue {
     });
   }
 
-  /** @param owes 1 when the turn passes the oldest share, -1 when it makes up for that */
+  /** @param owes 1 if this permit overtakes the oldest share, -1 if it repays that share */
   #take(share: Share, owes: number): Release {
     this.#free -= 1;
     share.running += 1;

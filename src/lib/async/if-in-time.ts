@@ -2,7 +2,7 @@ import { LogboomError } from '../base/errors.js';
 import type { Clock } from '../base/ports/clock.js';
 import { linkAbort, orAborted } from './abort.js';
 
-/** For what the caller can do without: undefined if `work` fails, or takes too long. */
+/** Runs optional work, and returns undefined if it fails or times out. */
 export async function ifInTime<Result>(
   clock: Clock,
   limit: { readonly ms: number; readonly signal: AbortSignal },

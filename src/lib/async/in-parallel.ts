@@ -1,19 +1,22 @@
 export interface ParallelOptions {
-  /** How many items are worked on at a time. */
+  /** The maximum number of items in progress at once. */
   readonly width: number;
   readonly signal?: AbortSignal;
-  /** Is awaited between items. Without it, work that waits for nothing holds the event loop until the last item. */
+  /** This is awaited between items. Without it, work that waits for nothing blocks the event loop until the last item. */
   readonly pause?: () => Promise<unknown>;
 }
 
-/** Answers the results in the order of the items. The first failure aborts the others, and is thrown when they have ended. */
+/**
+ * Returns the results in the order of the items. The first failure aborts the others, and is thrown when they have
+ * ended.
+ */
 export async function inParallel<Item, Result>(
   items: readonly Item[],
   { width, signal, pause }: ParallelOptions,
   work: (item: Item, signal: AbortSignal, index: number) => Promise<Result>,
 ): Promise<Result[]> {
   signal?.throwIfAborted();
-  // Each lane has its own signal, because Node takes more than ten listeners on one for a leak.
+  // Each lane has its own signal, because Node reports more than ten listeners on one signal as a leak.
   const lanes = Array.from({ length: Math.min(width, items.length) }, () => new AbortController());
   let failure: { readonly error: unknown } | undefined;
   const fail = (error: unknown): void => {

@@ -1,6 +1,7 @@
 /**
- * Memory for reads that may turn out to wait for long, as for a repository that is away. Their holder cannot tell before, because
- * another node may answer. So a read begins in the quick lane, and changes to a slow one with memory of its own when it has taken long.
+ * Budgets memory for reads that may stall, as on an unavailable repository. The caller cannot know that in advance,
+ * because another node may serve the read. So a read starts in the quick lane, and moves to a slow lane with a separate
+ * budget if it takes long.
  */
 import type { Clock } from '../base/ports/clock.js';
 import { linkAbort } from './abort.js';
@@ -8,7 +9,7 @@ import type { Semaphore } from './semaphore.js';
 
 const quickMs = 250;
 
-/** The result of a read, which has its share until `release` is called, once. */
+/** The result of a read. Its memory stays reserved until `release` is called, which must happen exactly once. */
 export interface Held<Result> {
   readonly result: Result;
   readonly release: () => void;
@@ -30,10 +31,11 @@ export class Lanes {
   }
 
   /**
-   * If the slow lane is full and others wait for the quick one, `read` is aborted, and run once more when the slow lane has room.
+   * If the slow lane is full and others wait for the quick one, `read` is aborted, and run once more when the slow lane
+   * has capacity.
    *
    * @param isSlow the read is known to take long
-   * @throws LogboomError QUEUE_FULL; the signal's reason; as `read`
+   * @throws LogboomError QUEUE_FULL; the signal's reason; any error from `read`
    */
   async run<Result>(
     amount: number,
@@ -52,7 +54,7 @@ export class Lanes {
     }
   }
 
-  /** Undefined if the read had to make room. */
+  /** Returns undefined if the read was aborted to free the quick lane. */
   async #runQuick<Result>(
     amount: number,
     signal: AbortSignal,

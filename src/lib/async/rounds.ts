@@ -1,4 +1,4 @@
-/** Work that is done again and again in the background, one round at a time, from `run` to `stop`. */
+/** Runs a task periodically in the background, from `run` until `stop`. Rounds never overlap. */
 import { sleep, untilNextRoundMs, type Clock } from '../base/ports/clock.js';
 
 export class Rounds {
@@ -9,9 +9,9 @@ export class Rounds {
   #running: Promise<void> | undefined;
 
   /**
-   * @param pauseMs a round begins at the next multiple of it, half of it behind the end of the one before at least; a function is
-   *   asked at the end of each
-   * @param round the signal aborts when it is to end. What it throws ends the rounds, and is what `stop` rejects with
+   * @param pauseMs the interval, or a function that returns it after each round. A round starts at the next multiple of
+   *   the interval that is at least half an interval away.
+   * @param round the task, whose signal aborts on `stop`. An error ends the loop, and `stop` rejects with it.
    */
   constructor(clock: Clock, pauseMs: number | (() => number), round: (signal: AbortSignal) => Promise<void> | void) {
     this.#clock = clock;
@@ -35,7 +35,7 @@ export class Rounds {
     if (first === 'later') await this.#pause();
     while (!signal.aborted) {
       const ended = this.#round(signal);
-      // The pause of a round that is over begins now, and not a turn later.
+      // A synchronous round is not awaited, so that its pause starts immediately.
       if (ended !== undefined) await ended;
       await this.#pause();
     }

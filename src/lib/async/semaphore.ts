@@ -9,25 +9,25 @@ interface Waiter {
   readonly onAbort: () => void;
 }
 
-/** How many may wait for a semaphore, and how the error names that limit. */
+/** The maximum number of waiters of a semaphore, with the names to use in the error. */
 export interface WaitingLimit {
   readonly max: number;
-  /** Such as `read.waitingItems`. */
+  /** The name of the setting, such as `read.waitingItems`. */
   readonly setting: string;
-  /** Such as `reads`. */
+  /** A plural noun for the waiters, such as `reads`. */
   readonly what: string;
 }
 
 export const waitingReads = (max: number): WaitingLimit => ({ max, setting: 'read.waitingItems', what: 'reads' });
 
-/** A weighted semaphore, for bytes or for turns: first come, first served. `new Semaphore(1)` is a mutex. */
+/** A weighted FIFO semaphore, which counts bytes or permits. `new Semaphore(1)` is a mutex. */
 export class Semaphore {
   readonly #max: number;
   readonly #waiting: WaitingLimit | undefined;
   readonly #waiters: Waiter[] = [];
   #used = 0;
 
-  /** @param waiting left out where the number of callers has a limit of its own */
+  /** @param waiting may be omitted if the number of callers is limited elsewhere */
   constructor(max: number, waiting?: WaitingLimit) {
     this.#max = max;
     this.#waiting = waiting;
@@ -37,21 +37,22 @@ export class Semaphore {
     return this.#used;
   }
 
-  /** Another semaphore, with this part of the maximum and the same limit of waiters. */
+  /** Creates an independent semaphore with this fraction of the capacity and the same limit on waiters. */
   fraction(part: number): Semaphore {
     return new Semaphore(part * this.#max, this.#waiting);
   }
 
-  /** Whether somebody waits for what others hold. */
+  /** Whether any caller is waiting. */
   get isAwaited(): boolean {
     return this.#waiters.length > 0;
   }
 
   /**
-   * Resolves with a function that gives the share back; call it once. A share above the maximum is let through alone.
+   * Resolves with a release function, which must be called exactly once. An amount above the capacity is admitted
+   * alone.
    *
-   * @param options `alwaysWaits` is for callers whose number has a limit of its own
-   * @throws LogboomError QUEUE_FULL; the signal's reason when it aborts first
+   * @param options `alwaysWaits` ignores the limit on waiters, for callers whose number is limited elsewhere
+   * @throws LogboomError QUEUE_FULL, or the signal's reason if it aborts first
    */
   acquire(amount: number, signal?: AbortSignal, { alwaysWaits = false } = {}): Promise<() => void> {
     if (signal?.aborted) return Promise.reject(signal.reason as Error);
@@ -72,7 +73,7 @@ export class Semaphore {
     });
   }
 
-  /** QUEUE_FULL, if as many wait as may. */
+  /** Returns a QUEUE_FULL error if the limit on waiters is reached. */
   refusal(): LogboomError | undefined {
     const used = this.#waiters.length;
     if (this.#waiting === undefined || used < this.#waiting.max) return undefined;
@@ -81,12 +82,12 @@ export class Semaphore {
     return new LogboomError('QUEUE_FULL', message, { facts: { limit: setting, used, max }, retryAfterMs: 50 });
   }
 
-  /** As `acquire`; undefined where that would wait. */
+  /** Works like `acquire`, but returns undefined instead of waiting. */
   tryAcquire(amount: number): (() => void) | undefined {
     return this.#waiters.length === 0 && this.#fits(amount) ? this.#take(amount) : undefined;
   }
 
-  /** Runs `task` while it holds a share of 1. A task that fails does not affect later ones. */
+  /** Runs `task` while it holds one permit. A task that fails does not affect later ones. */
   async run<Result>(task: () => Result | Promise<Result>): Promise<Result> {
     const release = this.tryAcquire(1) ?? (await this.acquire(1));
     try {
@@ -98,7 +99,7 @@ export class Semaphore {
     }
   }
 
-  /** Resolves when all who hold or await a share now have given it back. */
+  /** Resolves when all current holders and waiters have released their permits. */
   async drained(): Promise<void> {
     const release = await this.acquire(this.#max, undefined, { alwaysWaits: true });
     release();

@@ -1,9 +1,9 @@
-/** Long computations on the main thread, written as generators that yield where other work may have a turn. */
+/** Long computations on the main thread, written as generators that yield where other work may run. */
 import { sleep, type Clock } from '../base/ports/clock.js';
 
 export type Steps<Result> = Generator<void, Result, void>;
 
-/** So many small items take a few milliseconds. */
+/** This many small items take a few milliseconds. */
 const itemsInStep = 2000;
 
 export function atOnce<Result>(steps: Steps<Result>): Result {
@@ -21,7 +21,7 @@ export async function inTurns<Result>(clock: Clock, steps: Steps<Result>): Promi
   }
 }
 
-/** Few items make a single step. */
+/** Yields after every `itemsInStep` items, so a short list runs in one step. */
 export function* forEachInSteps<Item>(items: Iterable<Item>, visit: (item: Item) => void): Steps<void> {
   let count = 0;
   for (const item of items) {

@@ -1,7 +1,7 @@
 /**
- * Tells a second request to stop from one that is delivered twice: a terminal sends Ctrl-C to all processes of its
- * foreground group, and npm and npx, being among them, pass it on to the command they run. Taken for a second request,
- * the echo would end a process that is about to stop in good order.
+ * Distinguishes a second stop request from one that was delivered twice. A terminal sends Ctrl-C to every process of
+ * its foreground group, and npm and npx also forward it to their command. If that echo counted as a second request, it
+ * would kill a process that is shutting down cleanly.
  */
 const echoMs = 1000;
 
@@ -9,8 +9,8 @@ export class StopRequests {
   #last: { readonly signal: string; readonly atMs: number } | undefined;
 
   /**
-   * What a signal at `nowMs` (of any monotonic clock) means: `stop` the first, `now` every other one, `echo` the same
-   * signal within a second of the one before.
+   * Returns `stop` for the first signal, `echo` for the same signal within a second, and `now` for any other. `nowMs`
+   * may come from any monotonic clock.
    */
   take(signal: string, nowMs: number): 'stop' | 'now' | 'echo' {
     const last = this.#last;
