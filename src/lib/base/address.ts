@@ -1,8 +1,11 @@
-/** Hosts and ports as text. An IPv6 address has brackets in front of a port, and a setting may give it with or without them. */
+/**
+ * Formats and classifies network addresses. An IPv6 address has brackets in front of a port, and a setting may give it
+ * with or without them.
+ */
 
 export const withoutBrackets = (host: string): string => host.replace(/^\[(.*)\]$/, '$1');
 
-/** `127.0.0.1:7400`, `[::1]:7400` */
+/** Formats an address as in `127.0.0.1:7400` or `[::1]:7400`. */
 export function formatAddress(host: string, port: number): string {
   const bare = withoutBrackets(host);
   return bare.includes(':') ? `[${bare}]:${port}` : `${bare}:${port}`;

@@ -6,13 +6,13 @@ const byteCopyBytesMax = 24;
 const wordCopyBytesMax = 512;
 const loopTextBytesMax = 48;
 const loopWriteBytesMax = 24;
-/** A tag and a length. */
+/** The maximum size of a field's tag and length. */
 export const fieldHeadBytesMax = 6;
 
-/** Up to this size the way into Node costs more than V8's slow copy into shared memory. */
+/** Up to this size a native call costs more than V8's slow copy into shared memory. */
 const sharedSetBytesMax = 200;
 
-/** The writers behind `Buffer.write`, without its decisions; @types/node does not name them. */
+/** The writers behind `Buffer.write`, without its dispatch on the arguments; @types/node does not name them. */
 type TextWriters = Buffer & Record<'latin1Write' | 'utf8Write', (text: string, at: number, length: number) => number>;
 
 export class ByteBuffer {
@@ -20,30 +20,30 @@ export class ByteBuffer {
   length = 0;
   readonly #isShared: boolean;
   #view: DataView;
-  /** What was copied from last: most copies are out of one body. */
+  /** The last source of a copy. Its view is cached because most copies come from the same body. */
   #source: Uint8Array | undefined;
   #sourceView: DataView;
 
-  /** @param isShared in memory that a worker thread can read in place */
+  /** @param isShared whether to use shared memory, which a worker thread can read in place */
   constructor(capacity: number, isShared = false) {
     this.#isShared = isShared;
     this.bytes = this.#allocate(capacity);
     this.#view = this.#sourceView = viewOf(this.bytes);
   }
 
-  /** A view, good until the next write. */
+  /** A view that is valid until the next write. */
   get written(): Buffer {
     return this.bytes.subarray(0, this.length);
   }
 
-  /** Keeps so many bytes, and lets go of the last source. */
+  /** Truncates to `length` bytes, and releases the cached source. */
   reset(length: number): void {
     this.length = length;
     this.#source = undefined;
     this.#sourceView = this.#view;
   }
 
-  /** Makes room for so many more bytes. The other methods rely on it. */
+  /** Ensures capacity for `count` more bytes. The write methods do not check capacity themselves. */
   reserve(count: number): void {
     if (this.length + count > this.bytes.length) this.#grow(count);
   }
@@ -55,7 +55,7 @@ export class ByteBuffer {
     this.#view = viewOf(larger);
   }
 
-  /** A tag of one byte and a varint: the head of a length-delimited field, or the whole of a numeric one. */
+  /** Writes a one-byte tag and a varint: the head of a length-delimited field, or the whole of a numeric one. */
   head(tag: number, value: number): void {
     const { bytes, length } = this;
     bytes[length] = tag;
@@ -69,7 +69,7 @@ export class ByteBuffer {
     } else this.length = writeVarint(bytes, length + 1, value);
   }
 
-  /** A varint field of 64 bits, given as two words. */
+  /** Writes a varint field of 64 bits, given as two words. */
   words(tag: number, low: number, high: number): void {
     const { bytes } = this;
     let at = this.length;
@@ -107,7 +107,7 @@ export class ByteBuffer {
     else this.#copyWords(other.#view, 0, other.length);
   }
 
-  /** @param byteLength of `text` in UTF-8 */
+  /** @param byteLength the size of `text` in UTF-8 */
   text(text: string, byteLength: number): void {
     const bytes = this.bytes as TextWriters;
     const { length } = this;
@@ -142,7 +142,10 @@ export class ByteBuffer {
   }
 }
 
-/** Gives buffers of exactly the size asked for. Each overwrites the one before. */
+/**
+ * Returns an allocator whose buffers have exactly the requested size and share memory, so each overwrites the previous
+ * one.
+ */
 export function reusedRoom(): (bytes: number) => Buffer {
   let room = Buffer.alloc(0);
   return (bytes) => {
@@ -151,21 +154,21 @@ export function reusedRoom(): (bytes: number) => Buffer {
   };
 }
 
-/** A view, not a copy. */
+/** Returns a view without copying. */
 export const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
 function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
   return new DataView(buffer, byteOffset, length);
 }
 
-/** Bytes of a length-delimited field with a tag of one byte. */
+/** Returns the size of a length-delimited field with a tag of one byte. */
 export function fieldBytes(contentBytes: number): number {
   return 1 + varintBytes(contentBytes) + contentBytes;
 }
 
-/** As `Buffer.byteLength`, which costs a call into the runtime that short ASCII text can do without. */
+/** Works like `Buffer.byteLength`, but avoids the native call for short ASCII text. */
 export function utf8Bytes(text: string): number {
-  // What is no string goes to Node as well, which throws a TypeError for it.
+  // A non-string is also passed to Node, which throws a TypeError.
   if (typeof text !== 'string' || text.length > loopTextBytesMax) return Buffer.byteLength(text);
   for (let index = 0; index < text.length; index += 1)
     if (text.charCodeAt(index) >= 0x80) return Buffer.byteLength(text);

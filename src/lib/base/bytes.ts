@@ -1,4 +1,4 @@
-/** Bytes without `Buffer`: allocation, UTF-8, and big-endian integers (so that key order is numeric order). */
+/** Handles bytes without `Buffer`: allocation, UTF-8, and big-endian integers (so that key order is numeric order). */
 import { joinWords } from './whole-numbers.js';
 
 const utf8Encoder = new TextEncoder();
@@ -10,9 +10,10 @@ let slab = new ArrayBuffer(slabBytes);
 let slabUsed = 0;
 
 /**
- * Zeroed bytes. All but large ones come from a common slab, ten times quicker than with a buffer of their own; they keep the
- * slab alive, which is no waste for values that are made together and dropped together. The shortest V8 would keep on its
- * own heap, until the first one who asks for their buffer, or for a part of them: moving them out then takes longest of all.
+ * Allocates zeroed bytes. All but large arrays come from a shared slab, which is ten times faster than a buffer each.
+ * An array keeps its slab alive, which wastes nothing for values that are created and dropped together. The shortest
+ * arrays use the slab too: V8 would keep them on its heap, and moving them off it at the first use of `buffer` or
+ * `subarray` is slowest of all.
  */
 export function allocateBytes(length: number): Uint8Array {
   if (length > slabShareMax) return new Uint8Array(length);
@@ -27,7 +28,7 @@ export function allocateBytes(length: number): Uint8Array {
 
 const shortText = 128;
 
-/** Short ASCII, which ids and names mostly are, twenty times quicker than by TextEncoder. */
+/** Encodes short ASCII text, such as most ids and names, twenty times faster than TextEncoder. */
 export function encodeUtf8(text: string): Uint8Array {
   const { length } = text;
   if (length > shortText) return utf8Encoder.encode(text);
@@ -68,13 +69,13 @@ export function readUint32(bytes: Uint8Array, offset: number): number {
   );
 }
 
-/** `value`: a safe non-negative integer. */
+/** @param value a safe non-negative integer */
 export function writeUint64(bytes: Uint8Array, offset: number, value: number): void {
   writeUint32(bytes, offset, Math.floor(value / 0x1_0000_0000));
   writeUint32(bytes, offset + 4, value >>> 0);
 }
 
-/** May be beyond 2^53 - 1 when the bytes are not what `writeUint64` wrote; decoders check. */
+/** The result may exceed 2^53 - 1 if `writeUint64` did not write the bytes, so decoders must check it. */
 export function readUint64(bytes: Uint8Array, offset: number): number {
   return joinWords(readUint32(bytes, offset), readUint32(bytes, offset + 4));
 }

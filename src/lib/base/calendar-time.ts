@@ -1,4 +1,4 @@
-/** Dates with or without a time of day, as standards and common programs write them (docs/reference/values.md). */
+/** Parses dates with or without a time of day, as standards and common programs write them (docs/reference/values.md). */
 import type { Quantity } from './units.js';
 
 const minuteMs = 60_000;
@@ -8,7 +8,7 @@ export const monthNames: readonly string[] =
   'january february march april may june july august september october november december'.split(' ');
 const weekdays = 'sunday monday tuesday wednesday thursday friday saturday'.split(' ');
 
-/** Hours ahead of UTC. Several: the abbreviation is in use for several zones. */
+/** The hours by which each zone is ahead of UTC. An ambiguous abbreviation has several. */
 const zoneHours: ReadonlyMap<string, readonly number[]> = new Map(
   Object.entries({
     ...{ z: [0], ut: [0], utc: [0], gmt: [0], wet: [0], west: [1], cet: [1], cest: [2], eet: [2], eest: [3], msk: [3] },
@@ -19,7 +19,7 @@ const zoneHours: ReadonlyMap<string, readonly number[]> = new Map(
     ...{ pst: [-8], cdt: [-5], cst: [-6, 8, -5], ist: [5.5, 2, 1], bst: [1, 6] },
   }),
 );
-/** Meant only on a machine in Manila or Havana: RFC 5322 gives both names to North America. */
+/** These meanings apply only on a machine in Manila or Havana: RFC 5322 gives both names to North America. */
 const rareZoneHours: ReadonlyMap<string, readonly number[]> = new Map(Object.entries({ pst: [8], cdt: [-4] }));
 
 export const zoneAbbreviations: readonly string[] = [...zoneHours.keys()];
@@ -29,11 +29,11 @@ export function zoneOffsetsMs(abbreviation: string): number[] {
   return (zoneHours.get(abbreviation.toLowerCase()) ?? []).map((hours) => hours * hourMs);
 }
 
-/** The time zone of whoever wrote the text. */
+/** The time zone of the text's author. */
 export interface LocalZone {
-  /** How far its clocks are ahead of UTC. */
+  /** Returns how far the zone is ahead of UTC. */
   offsetMs(atMs: number): number;
-  /** `ist` for India Standard Time. */
+  /** Returns the initials of the zone's name, such as `ist` for India Standard Time. */
   initials(atMs: number): string;
 }
 
@@ -46,20 +46,20 @@ const weekday = String.raw`(?:(?<weekday>(?:sun|mon|tue|wed|thu|fri|sat)[a-z]*),
 const year = String.raw`(?<year>\d{4})`;
 const named = [String.raw`(?<month>[a-z]{3,9}) (?<day>\d\d?)`, String.raw`(?<day>\d\d?)[ /-](?<month>[a-z]{3,9})`];
 const layouts = [
-  // ISO 8601, journalctl, nginx
+  // ISO 8601, journalctl and nginx put the year first.
   String.raw`${weekday}${year}[-/](?<month>\d\d?)[-/](?<day>\d\d?)(?:[t ]${clock})?${zone}`,
   String.raw`(?<year>(?:19|20)\d\d)(?<month>\d\d)(?<day>\d\d)(?:t?(?<hour>\d\d)(?<minute>\d\d)(?<second>\d\d)?${zone})?`,
-  // date -R, HTTP, access logs
+  // `date -R`, HTTP and access logs name the month.
   ...named.map((day) => `${weekday}${day},?[ /-]${year}(?:,?[ :]${clock})?${zone}`),
-  // date; git
+  // `date` and git put the year after the time.
   ...named.map((day) => `${weekday}${day} ${clock}${zone} ${year}`),
   `${weekday}${named[0]} ${clock} ${year}${zone}`,
 ].map((layout) => new RegExp(`^${layout}$`));
 const clockAlone = new RegExp(`^${clock}${zone}$`);
 
 /**
- * Milliseconds since the Unix epoch; undefined when the text does not look like a date. A date alone is its first
- * moment in UTC, and a time without a zone is local time.
+ * Returns Unix milliseconds, or undefined when the text does not look like a date. A date alone is its first moment in
+ * UTC, and a time without a zone is local time.
  *
  * @param local without it a time needs a zone, and the text means the same on every machine
  */
@@ -74,7 +74,10 @@ export function parseCalendarTime(text: string, local?: LocalZone): Quantity | u
   return undefined;
 }
 
-/** `18:00` or `6:00 pm UTC`, so many days after the day that `nowMs` is in that zone; undefined when it is no such time. */
+/**
+ * Parses a time such as `18:00` or `6:00 pm UTC`, on the day that is `days` after `nowMs` in that zone. Returns
+ * undefined for other text.
+ */
 export function parseTimeOfDay(text: string, nowMs: number, days: number, local: LocalZone): Quantity | undefined {
   const fields = clockAlone.exec(text.toLowerCase())?.groups;
   if (fields === undefined) return undefined;
@@ -117,7 +120,7 @@ function clockMs({ hour = '0', minute = '0', second = '0', fraction = '', half }
   return totalMs <= dayMs ? totalMs : undefined;
 }
 
-/** Undefined when no zone is given. */
+/** Returns undefined if the text has no zone. */
 function givenOffsetMs({ offset, zone }: Fields, aroundMs: number, local: LocalZone | undefined): Quantity | undefined {
   if (offset !== undefined) {
     const [, sign, hours, minutes = '0'] = /^([+-])(\d\d??):?(\d\d)?$/.exec(offset) ?? [];
@@ -126,7 +129,7 @@ function givenOffsetMs({ offset, zone }: Fields, aroundMs: number, local: LocalZ
   }
   if (zone === undefined) return undefined;
   const hours = zoneHours.get(zone) ?? [];
-  // What `date` prints on this machine is in this machine's zone.
+  // The local zone wins, so that the output of `date` on this machine is never ambiguous.
   const meanings = [...hours, ...(rareZoneHours.get(zone) ?? [])];
   if (local?.initials(aroundMs) === zone && meanings.includes(local.offsetMs(aroundMs) / hourMs))
     return local.offsetMs(aroundMs);
@@ -135,7 +138,7 @@ function givenOffsetMs({ offset, zone }: Fields, aroundMs: number, local: LocalZ
   return { problem: `${what} ${zone.toUpperCase()}; write the offset, such as +05:30` };
 }
 
-/** When the local clock showed `wallMs`: never or twice where daylight saving time begins or ends. */
+/** Returns when the local clock showed `wallMs`. At a daylight saving change, that may have happened never or twice. */
 function localInstant(wallMs: number, local: LocalZone): Quantity {
   const offsetsMs = new Set([local.offsetMs(wallMs - dayMs), local.offsetMs(wallMs + dayMs)]);
   const [first, second] = [...offsetsMs]

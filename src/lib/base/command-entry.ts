@@ -13,13 +13,13 @@ const envelopeVersion = 1;
 const envelopeBytes = 6;
 
 export interface CommandEntry {
-  /** 0 to 255. */
+  /** The command type, from 0 to 255. */
   readonly type: number;
   readonly header: Uint8Array;
   readonly payload: Uint8Array;
 }
 
-/** One copy of header and payload. */
+/** Copies the header and the payload exactly once. */
 export function encodeEntry({ type, header, payload }: CommandEntry): Uint8Array {
   const entry = allocateBytes(envelopeBytes + header.length + payload.length);
   entry[0] = envelopeVersion;
@@ -33,7 +33,7 @@ export function encodeEntry({ type, header, payload }: CommandEntry): Uint8Array
 /**
  * Header and payload are views of `entry`.
  *
- * @throws InvariantViolation: what a quorum has accepted cannot be skipped, so a replica that cannot read it must stop
+ * @throws InvariantViolation because a committed entry cannot be skipped, so a replica that cannot read it must stop
  */
 export function splitEntry(entry: Uint8Array): CommandEntry {
   if (entry[0] !== envelopeVersion) {

@@ -12,15 +12,15 @@ export const errorRegistry = { ...logReasons, ...serviceReasons } as const;
 
 export type Reason = keyof typeof errorRegistry;
 
-/** Facts needed to act on an error; they travel as the metadata of `google.rpc.ErrorInfo`. */
+/** The details needed to act on an error, which are sent as the metadata of `google.rpc.ErrorInfo`. */
 export type ErrorFacts = Readonly<Record<string, string | number>>;
 
-/** Every expected failure. `message` names the field, the value and the limit, and says what to do next. */
+/** The class of every expected failure. `message` names the field, the value and the limit, and says what to do next. */
 export class LogboomError extends Error {
   override readonly name = 'LogboomError';
   readonly reason: Reason;
   readonly facts: ErrorFacts;
-  /** When to try again, for errors that pass by themselves. */
+  /** The suggested delay before a retry, for transient errors. */
   readonly retryAfterMs: number | undefined;
 
   constructor(
@@ -47,7 +47,7 @@ export function isLogboomError(error: unknown, reason?: Reason): error is Logboo
   return error instanceof LogboomError && (reason === undefined || error.reason === reason);
 }
 
-/** The same error, of a request that may have been carried out: who gets it must not take it for a refusal. */
+/** Marks an error to say that the request may have been executed, so the caller must not treat it as a refusal. */
 export function outcomeUnknown({ reason, message, facts, retryAfterMs, cause }: LogboomError): LogboomError {
   return new LogboomError(reason, message, {
     facts: { ...facts, outcome: 'unknown' },

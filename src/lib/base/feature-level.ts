@@ -6,14 +6,17 @@ import { LogboomError } from './errors.js';
 
 export const firstFeatureLevel = 1;
 
-/** What the release after 0.1.0 added to the log and to the stored state; docs/reference/compatibility.md has the list. */
+/**
+ * The level of the features that the release after 0.1.0 added to the log and to the stored state;
+ * docs/reference/compatibility.md has the list.
+ */
 export const secondFeatureLevel = 2;
 
-/** What has been added since release 0.2.0. */
+/** The level of the features that release 0.3.0 added. */
 export const thirdFeatureLevel = 3;
 
 /**
- * For who is about to write `what`, which builds know since the level `needed`.
+ * Must be called before writing `what`, which nodes can read from level `needed` on.
  *
  * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED
  */

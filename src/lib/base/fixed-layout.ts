@@ -1,4 +1,7 @@
-/** Values of fixed layout: a version byte, big-endian integers, and texts behind their length. Strict in both directions. */
+/**
+ * Encodes values with a fixed layout: a version byte, big-endian integers and length-prefixed texts. Both writing and
+ * reading check the exact length.
+ */
 import { assert } from '../base/assert.js';
 import { LogboomError } from '../base/errors.js';
 import { allocateBytes, decodeUtf8, readUint32, readUint64, writeUint32, writeUint64 } from './bytes.js';
@@ -34,7 +37,7 @@ export class LayoutWriter {
     return this;
   }
 
-  /** A u16 of its bytes, and the bytes. */
+  /** Writes the length as a u16, followed by the bytes. */
   text(utf8: Uint8Array): this {
     return this.uint16(utf8.length).raw(utf8);
   }
@@ -54,7 +57,7 @@ export class LayoutWriter {
   }
 }
 
-/** Bytes that `LayoutWriter.text` needs. */
+/** Returns the size that `LayoutWriter.text` writes. */
 export const textBytes = (utf8: Uint8Array): number => 2 + utf8.length;
 
 /** Every method throws LogboomError DATA_CORRUPT when the bytes cannot have been written by `LayoutWriter`. */
@@ -93,7 +96,7 @@ export class LayoutReader {
     return this.rawText(this.uint16());
   }
 
-  /** A text whose length is told elsewhere. */
+  /** Reads a text without a length prefix. */
   rawText(length: number): string {
     const start = this.#advance(length);
     try {
@@ -103,18 +106,18 @@ export class LayoutReader {
     }
   }
 
-  /** Without copy. */
+  /** Returns a view without copying. */
   raw(length: number): Uint8Array {
     const start = this.#advance(length);
     return this.#bytes.subarray(start, this.position);
   }
 
-  /** All that is left, without copy. */
+  /** Returns a view of the remaining bytes. */
   rest(): Uint8Array {
     return this.#bytes.subarray(this.#advance(this.#bytes.length - this.position));
   }
 
-  /** To be called last: nothing may be left. */
+  /** Checks that no bytes remain. Call this last. */
   end(): void {
     if (this.position !== this.#bytes.length)
       throw this.corrupt(`${this.#bytes.length - this.position} bytes too many`);

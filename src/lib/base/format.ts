@@ -1,8 +1,8 @@
-/** Text for people: rounded sizes, counts and durations, and cells of spreadsheets. */
+/** Formats rounded sizes, counts and durations for display, and escapes spreadsheet cells. */
 
 const binaryUnits = ['KiB', 'MiB', 'GiB', 'TiB', 'PiB'];
 
-/** `512 B`, `1.5 KiB`, `12.3 MiB`. */
+/** Formats a size as in `512 B`, `1.5 KiB` or `12.3 MiB`. */
 export function formatBytes(bytes: number): string {
   if (bytes < 1024) return `${Math.round(bytes)} B`;
   let value = bytes;
@@ -15,7 +15,7 @@ export function formatBytes(bytes: number): string {
   return `${value.toFixed(value < 99.95 ? 1 : 0)} ${unit}`;
 }
 
-/** `0.25 s`, `12 s`, `3m 05s`, `2h 10m`, `4d 3h` */
+/** Formats a duration as in `0.25 s`, `12 s`, `3m 05s`, `2h 10m` or `4d 3h`. */
 export function formatDuration(durationMs: number): string {
   const seconds = durationMs / 1000;
   if (seconds < 10) return `${seconds.toFixed(2)} s`;
@@ -29,19 +29,20 @@ export function formatDuration(durationMs: number): string {
     : `${Math.floor(hours / 24)}d ${hours % 24}h`;
 }
 
-/** `1,234,567` */
+/** Formats a count as in `1,234,567`. */
 export function formatCount(count: number): string {
   return String(Math.round(count)).replace(/\B(?=(\d{3})+$)/g, ',');
 }
 
-/** `1 record`, `2,000 records` */
+/** Formats a count with its noun, as in `1 record` or `2,000 records`. */
 export function plural(count: number, noun: string): string {
   return `${formatCount(count)} ${noun}${count === 1 ? '' : 's'}`;
 }
 
 /**
- * What a spreadsheet may take for a formula: `=`, `+`, `-` or `@`, also behind blanks or in their wide forms, or a tab or line break
- * first. A cell that begins with the guard gets another, so that taking one away is always right.
+ * Matches cells that a spreadsheet may take for a formula: `=`, `+`, `-` or `@`, also after blanks or in their wide
+ * forms, or a tab or line break first. A cell that begins with the guard gets another, so that taking one away is
+ * always right.
  */
 const needsGuard = /^(?:['\t\r\n]|\s*[=+\-@＝＋－＠])/;
 const plainNumber = /^[+-]?\d+(?:\.\d+)?$/;

@@ -1,14 +1,15 @@
-/** Which hash slot a stream belongs to; the partition table says which partition has the slot. */
+/** Maps a stream to its hash slot. The partition table maps slots to partitions. */
 import { encodeUtf8 } from './bytes.js';
 import type { Crc32 } from './ports/environment.js';
 import { shardIndexOf, topicOfStream } from './shards.js';
 
 /**
- * The hash slot of a stream, 0 to `slotCount` - 1: CRC-32 of the name's UTF-8 bytes, modulo. Never to be changed.
+ * Returns the hash slot of a stream: the CRC-32 of its name in UTF-8, modulo `slotCount`. This mapping must never
+ * change.
  *
- * The further shards of a topic take the slots next to that of the first. Slots are dealt out to partitions in turn, so no
- * two shards share a partition while there are enough. They count towards the middle of the table, because its last slot
- * and its first may belong to the same partition.
+ * A topic's other shards take the slots next to the first shard's. Slots are assigned to partitions round-robin, so no
+ * two shards share a partition if there are enough partitions. Shards count towards the middle of the table, because
+ * its last and first slots may belong to the same partition.
  */
 export function slotOf(name: string, slotCount: number, crc32: Crc32): number {
   const first = crc32(encodeUtf8(topicOfStream(name))) % slotCount;

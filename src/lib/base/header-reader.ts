@@ -1,7 +1,7 @@
 /** The fields of a command's header, read strictly and in order, whatever encoding they came in. */
 import { InvariantViolation } from './assert.js';
 
-/** A list holds texts, or one array of fields an item. */
+/** A list holds texts, or one array of fields per item. */
 export type HeaderField = number | string | boolean | null | Uint8Array | readonly HeaderField[];
 
 /**
@@ -21,7 +21,7 @@ export function readHeader(codec: { unpack(bytes: Uint8Array): unknown }, bytes:
   return new HeaderReader(header);
 }
 
-/** An entry that does not fit is damage or a bug: it stops the partition. */
+/** A field of the wrong type means damage or a bug, so it stops the partition. */
 export class HeaderReader {
   readonly #fields: readonly unknown[];
   #next = 0;
@@ -30,7 +30,7 @@ export class HeaderReader {
     this.#fields = fields;
   }
 
-  /** A safe non-negative integer. */
+  /** Reads a safe non-negative integer. */
   integer(): number {
     const value = this.#take();
     if (isUnsigned(value)) return value;
@@ -61,14 +61,14 @@ export class HeaderReader {
     throw this.#unexpected(value, 'a list of texts');
   }
 
-  /** A list of safe non-negative integers. */
+  /** Reads a list of safe non-negative integers. */
   integers(): readonly number[] {
     const value = this.#take();
     if (Array.isArray(value) && value.every(isUnsigned)) return value;
     throw this.#unexpected(value, 'a list of unsigned integers');
   }
 
-  /** A list of items as {@link item} reads them. */
+  /** Reads a list, each item of which is read by {@link item}. */
   list<Item>(read: (item: HeaderReader) => Item): readonly Item[] {
     const value = this.#take();
     if (!Array.isArray(value)) throw this.#unexpected(value, 'a list');
@@ -76,7 +76,7 @@ export class HeaderReader {
     return value.map(() => items.item(read));
   }
 
-  /** An array of fields of its own, which `read` takes to the end. */
+  /** Reads a nested array of fields, all of which `read` must consume. */
   item<Item>(read: (item: HeaderReader) => Item): Item {
     const value = this.#take();
     if (!Array.isArray(value)) throw this.#unexpected(value, 'an array of fields');
@@ -110,7 +110,7 @@ export class HeaderReader {
     return this.#isNull() ? undefined : this.boolean();
   }
 
-  /** To be called last. */
+  /** Checks that no fields remain. Call this last. */
   end(): void {
     if (this.#next === this.#fields.length) return;
     throw new InvariantViolation(

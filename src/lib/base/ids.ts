@@ -1,21 +1,21 @@
 /**
- * The numbers that must not be mixed up, as branded types. All are safe integers: at a million entries a second an LSN
- * needs 285 years to leave the range of exact doubles, and numbers are many times cheaper than bigint in V8.
+ * The numbers that must not be mixed up, as branded types. All are safe integers: at a million entries per second an
+ * LSN needs 285 years to leave the range of exact doubles, and numbers are many times cheaper than bigint in V8.
  */
 declare const brand: unique symbol;
 type Branded<Name extends string> = number & { readonly [brand]: Name };
 
-/** Index of an entry in one partition's replicated log; the first entry is 1, and 0 means "before the first". */
+/** The index of an entry in one partition's replicated log; the first entry is 1, and 0 means "before the first". */
 export type Lsn = Branded<'Lsn'>;
-/** Position of a record in its stream: 0, 1, 2 ... dense. */
+/** The position of a record in its stream, counted from 0 without gaps. */
 export type Seq = Branded<'Seq'>;
-/** Raft term; 0 is before the first election. */
+/** A Raft term, which is 0 before the first election. */
 export type Term = Branded<'Term'>;
-/** A partition; 0 is reserved for metadata, stream partitions count from 1. */
+/** The id of a partition. 0 is the metadata partition, and stream partitions count from 1. */
 export type PartitionId = Branded<'PartitionId'>;
-/** A node of the cluster, from 1. */
+/** The id of a node, counted from 1. */
 export type NodeId = Branded<'NodeId'>;
-/** A replica in its Raft group, from 1, never used twice; 0 means "none". */
+/** The id of a replica in its Raft group, counted from 1 and never reused. 0 means none. */
 export type ReplicaId = Branded<'ReplicaId'>;
 
 export const asLsn = (value: number): Lsn => value as Lsn;

@@ -1,6 +1,6 @@
 /**
- * Small JSON files that people can read and that are replaced in one step. Their formats, each with its own version field
- * and checksum, are in platform/checksummed-json.ts and partition/manager/replica-file.ts.
+ * Small JSON files that people can read and that are replaced atomically. Their formats, each with its own version
+ * field and checksum, are in platform/checksummed-json.ts and partition/manager/replica-file.ts.
  */
 import { replaceFile, type Disk } from './ports/disk.js';
 
@@ -16,7 +16,7 @@ export function parseObject(bytes: Uint8Array): Record<string, unknown> {
 }
 
 /**
- * The object in a file; undefined when there is no such file.
+ * Returns the object in a file, or undefined when there is no such file.
  *
  * @param damaged makes the error that is thrown when the file holds anything else
  */
@@ -34,7 +34,7 @@ export async function readJsonFile(
   }
 }
 
-/** Durable when it resolves. */
+/** Resolves when the file is durable. */
 export function writeJsonFile(disk: Disk, file: string, value: object): Promise<void> {
   return replaceFile(disk, file, encodeJson(value));
 }

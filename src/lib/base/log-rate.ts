@@ -8,7 +8,7 @@ export class LogRate {
     this.#intervalMs = intervalMs;
   }
 
-  /** How many lines were suppressed since the last one, if one may be written now; else undefined. */
+  /** Returns undefined if this line must be suppressed, and otherwise the number of lines suppressed before it. */
   take(nowMs: number): number | undefined {
     if (nowMs - this.#lastMs < this.#intervalMs) {
       this.#heldBack += 1;

@@ -1,4 +1,4 @@
-/** A cache of a bounded size whose values expire. When it is full, the value that was not used for longest goes. */
+/** A size-limited cache whose values expire. When it is full, the least recently used value is evicted. */
 import type { Clock } from './ports/clock.js';
 
 export class LruCache<Value> {

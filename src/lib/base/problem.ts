@@ -2,9 +2,9 @@ import type { LogFields, Logger } from './ports/logger.js';
 
 export const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
-/** Something that goes wrong for a while. It is logged when it begins and when it ends, not at each attempt. */
+/** An ongoing failure, which is logged when it begins and when it ends rather than at each attempt. */
 export class Problem {
-  /** The cause, and what to do. */
+  /** The cause and its remedy, or undefined while there is no problem. */
   text: string | undefined;
   readonly #logger: Logger;
   readonly #messages: { readonly begins: string; readonly ends: string };
@@ -17,7 +17,7 @@ export class Problem {
     this.#fields = fields;
   }
 
-  /** @param kind one of a few; each is logged once */
+  /** @param kind one of a few categories, each of which is logged once until `clear` */
   set(text: string, kind = ''): void {
     this.text = text;
     if (this.#loggedKinds.has(kind)) return;

@@ -1,9 +1,9 @@
 /**
  * The protobuf wire format (https://protobuf.dev/programming-guides/encoding/), read and written in place, without
- * schemas. The reader is strict: what it accepts, decoders in use accept and read alike. Refused are truncated values,
- * varints of more than 64 bits or ten bytes, 32-bit values and bools in more bytes than they need at most (protobufjs reads
- * them wrongly), groups, unknown wire types, field number 0, a known field in another wire type than its own, and strings
- * that are not UTF-8. Unknown fields that are well-formed can be skipped.
+ * schemas. The reader is strict: it accepts only input on which common decoders agree. It refuses truncated values,
+ * varints of more than 64 bits or ten bytes, 32-bit values and bools in more bytes than they need at most (protobufjs
+ * reads them wrongly), groups, unknown wire types, field number 0, a known field in another wire type than its own, and
+ * strings that are not UTF-8. Unknown fields that are well-formed can be skipped.
  */
 import { allocateBytes, encodeUtf8 } from './bytes.js';
 import { varintBytesMax, writeVarint } from './varint.js';
@@ -30,25 +30,24 @@ const utf8Decoder = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
  *       }
  *     }
  *
- * After `next()` answered true, exactly one value method or `skip()` is to be called. All methods throw ProtobufError.
+ * After `next()` returns true, exactly one value method or `skip()` must be called. All methods throw ProtobufError.
  */
 export class ProtobufReader {
-  /** Number of the field that `next` found. */
+  /** The number of the field that `next` found. */
   field = 0;
   wireType = 0;
-  /** Offset in the bytes of what is read next. */
+  /** The offset of the next byte to read. */
   position: number;
   readonly #bytes: Uint8Array;
   readonly #end: number;
 
-  /** Reads `bytes` from `start` to before `end`. */
   constructor(bytes: Uint8Array, start = 0, end = bytes.length) {
     this.#bytes = bytes;
     this.position = start;
     this.#end = end;
   }
 
-  /** Moves to the next field; false at the end of the message. */
+  /** Moves to the next field, or returns false at the end of the message. */
   next(): boolean {
     if (this.position >= this.#end) return false;
     const tag = this.#varint32('tag');
@@ -58,13 +57,13 @@ export class ProtobufReader {
     return true;
   }
 
-  /** A uint32; refuses more than 32 bits, and more than five bytes. */
+  /** Refuses values of more than 32 bits, and encodings of more than five bytes. */
   uint32(): number {
     this.#expect(WireType.varint);
     return this.#varint32('uint32');
   }
 
-  /** An int32 or enum: negative ones have ten bytes, others five at most. */
+  /** Reads an int32 or enum. A negative value has ten bytes, and any other at most five. */
   int32(): number {
     this.#expect(WireType.varint);
     const start = this.position;
@@ -76,13 +75,12 @@ export class ProtobufReader {
     return value;
   }
 
-  /** A uint64 up to 2^53 - 1; refuses larger ones. */
+  /** Refuses values above 2^53 - 1. */
   uint64(): number {
     this.#expect(WireType.varint);
     return this.#varint64(false);
   }
 
-  /** Any uint64. */
   bigUint64(): bigint {
     this.#expect(WireType.varint);
     const start = this.position;
@@ -90,7 +88,7 @@ export class ProtobufReader {
     return this.#bytes.subarray(start, this.position).reduceRight((sum, byte) => (sum << 7n) | BigInt(byte & 0x7f), 0n);
   }
 
-  /** An int64 from -(2^53 - 1) to 2^53 - 1; refuses others. */
+  /** Refuses values whose magnitude exceeds 2^53 - 1. */
   int64(): number {
     this.#expect(WireType.varint);
     return this.#varint64(true);
@@ -101,21 +99,21 @@ export class ProtobufReader {
     return this.#varint32('bool') !== 0;
   }
 
-  /** Moves behind a fixed64, sfixed64 or double, and answers where its eight bytes start. */
+  /** Moves past a fixed64, sfixed64 or double, and returns where its eight bytes start. */
   fixed64(): number {
     this.#expect(WireType.fixed64);
     this.skip();
     return this.position - 8;
   }
 
-  /** Moves behind a fixed32, and answers where its four bytes start. */
+  /** Moves past a fixed32, and returns where its four bytes start. */
   fixed32(): number {
     this.#expect(WireType.fixed32);
     this.skip();
     return this.position - 4;
   }
 
-  /** Length-delimited bytes, without copy. */
+  /** Returns a view without copying. */
   bytes(): Uint8Array {
     const start = this.range();
     return this.#bytes.subarray(start, this.position);
@@ -130,7 +128,7 @@ export class ProtobufReader {
     }
   }
 
-  /** A nested message, without copy. */
+  /** Returns a reader of a nested message, without copying. */
   message(): ProtobufReader {
     const start = this.range();
     return new ProtobufReader(this.#bytes, start, this.position);
@@ -146,7 +144,7 @@ export class ProtobufReader {
     }
   }
 
-  /** Moves behind a length-delimited value and answers where it starts; it ends at `position`. */
+  /** Moves past a length-delimited value and returns where it starts; it ends at `position`. */
   range(): number {
     this.#expect(WireType.lengthDelimited);
     const length = this.#varint32('length');
@@ -194,7 +192,7 @@ export class ProtobufReader {
 
 const varint32BytesMax = 5;
 
-/** The varint at `position` when it is complete within five bytes and below 2^32; otherwise -1. Does not say how long it was. */
+/** Returns the varint at `position`, or -1 unless it ends within five bytes and is below 2^32. */
 export function readVarint32(bytes: Uint8Array, position: number, end: number): number {
   let value = 0;
   let factor = 1;
@@ -208,7 +206,7 @@ export function readVarint32(bytes: Uint8Array, position: number, end: number): 
   return -1;
 }
 
-/** The offset behind the varint at `position`. */
+/** Returns the offset after the varint at `position`. */
 export function skipVarint(bytes: Uint8Array, position: number, end: number): number {
   const stop = Math.min(end, position + 10);
   for (let at = position; at < stop; at++) {
@@ -221,7 +219,7 @@ export function skipVarint(bytes: Uint8Array, position: number, end: number): nu
   throw new ProtobufError(`varint at byte ${position} is ${stop === end ? 'truncated' : 'longer than ten bytes'}`);
 }
 
-/** The offset behind the value at `position`, whose tag said `wireType`. */
+/** Returns the offset after the value at `position`, whose tag said `wireType`. */
 export function skipValue(bytes: Uint8Array, position: number, end: number, wireType: number): number {
   switch (wireType) {
     case WireType.varint:
@@ -270,30 +268,29 @@ export function isUtf8(bytes: Uint8Array, start: number, end: number): boolean {
   return true;
 }
 
-/** Few bytes at first, which V8 allocates quickest; then twice as many at a time. */
+/** The scratch buffer starts small, which V8 allocates fastest, and then doubles. */
 const scratchBytesMin = 64;
 const scratchBytesMax = 4096;
 
 /**
- * Writes one message. Every call writes its field, also with a default value. Byte values and nested messages are kept by
- * reference until `finish` puts everything together with one copy: they must not change before.
+ * Writes one message. Every call writes its field, even with a default value. Byte values and nested messages are kept
+ * by reference until `finish` puts everything together with one copy: they must not change before.
  */
 export class ProtobufWriter {
-  /** Bytes written so far. */
   length = 0;
   readonly #parts: Uint8Array[] = [];
   #scratch = allocateBytes(scratchBytesMin);
-  /** Where the open part of the scratch begins and ends. */
+  /** The range of the scratch buffer that is not yet in `#parts`. */
   #from = 0;
   #to = 0;
 
-  /** A uint32, uint64 or enum: a safe non-negative integer. */
+  /** Writes a uint32, uint64 or enum. The value must be a safe non-negative integer. */
   uint64(field: number, value: number): this {
     this.#tag(field, WireType.varint);
     return this.#varint(value);
   }
 
-  /** An int32 or int64: a safe integer. */
+  /** Writes an int32 or int64. The value must be a safe integer. */
   int64(field: number, value: number): this {
     if (value >= 0) return this.uint64(field, value);
     this.#tag(field, WireType.varint);
@@ -327,7 +324,7 @@ export class ProtobufWriter {
     return this.raw(nested);
   }
 
-  /** The fields of `other`, as if they had been written here. */
+  /** Appends the fields of `other`, as if they had been written here. */
   raw(other: ProtobufWriter): this {
     for (const part of other.#closed()) this.#append(part);
     return this;

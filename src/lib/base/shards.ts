@@ -6,17 +6,20 @@ import { encodeUtf8 } from './bytes.js';
 
 export const topicShardsMax = 256;
 
-/** Where agents record what they could not save. An ordinary topic, but for the retention that it is created with. */
+/** The topic in which agents record losses. Only its initial retention differs from an ordinary topic's. */
 export const ledgerTopic = 'logboom.losses';
 
-/** Where nodes and agents store their own logs if `log.topic` is set. Ordinary topics in the same way. */
+/**
+ * The topics in which nodes and agents store their own logs if `log.topic` is set. These too differ only in their
+ * initial retention.
+ */
 export const serverLogTopic = 'logboom.server';
 export const agentLogTopic = 'logboom.agents';
 
-/** Where the changes of alerts' states are recorded. Only nodes write to this topic and the next. */
+/** The topic that records the state changes of alerts. Only nodes write to it. */
 export const alertTopic = 'logboom.alerts';
 
-/** Where erasures, deletions and changes of topics are recorded. */
+/** The topic that records erasures, deletions and changes of topics. Only nodes write to it. */
 export const auditTopic = 'logboom.audit';
 
 /** Streams that hold the server's own state. No name that a user can give begins with `@`, and no call on streams reaches them. */
@@ -30,7 +33,7 @@ export type SystemStream = (typeof systemStreams)[keyof typeof systemStreams];
 
 export const isSystemStream = (name: string): boolean => name.startsWith('@');
 
-/** One spelling for each shard: no sign, no leading zero, and no `#0`. */
+/** Each shard has one spelling: no sign, no leading zero, and no `#0`. */
 const shardSuffix = /#([1-9][0-9]{0,2})$/;
 
 /** The stream that is shard `index` of a topic; shard 0 has the topic's own name. */
@@ -38,7 +41,7 @@ export function shardName(topic: string, index: number): string {
   return index === 0 ? topic : `${topic}#${index}`;
 }
 
-/** Which shard of its topic a stream is. 0 also for a name that no shard can have, such as `web#01`. */
+/** Returns a stream's shard index. A name that no shard can have, such as `web#01`, gives 0. */
 export function shardIndexOf(stream: string): number {
   if (!stream.includes('#')) return 0;
   const index = Number(shardSuffix.exec(stream)?.[1] ?? 0);
@@ -49,12 +52,15 @@ export function topicOfStream(stream: string): string {
   return shardIndexOf(stream) === 0 ? stream : stream.slice(0, stream.lastIndexOf('#'));
 }
 
-/** The shard of a key, 0 to `count` - 1, as Kafka's default partitioner chooses it. Text counts as its UTF-8. Never to be changed. */
+/**
+ * Returns the shard that Kafka's default partitioner chooses for a key. Text is hashed as UTF-8. This mapping must
+ * never change.
+ */
 export function shardOfKey(key: string | Uint8Array, count: number): number {
   return (murmur2(typeof key === 'string' ? encodeUtf8(key) : key) & 0x7fff_ffff) % count;
 }
 
-/** MurmurHash2 with Kafka's seed, as a signed 32-bit number. */
+/** Computes MurmurHash2 with Kafka's seed, as a signed 32-bit number. */
 function murmur2(bytes: Uint8Array): number {
   const multiplier = 0x5bd1_e995;
   const wordAt = (at: number): number =>
@@ -70,7 +76,10 @@ function murmur2(bytes: Uint8Array): number {
   return hash ^ (hash >>> 15);
 }
 
-/** Says what a result lacks. The seqs are those of the whole gap, of which its message may explain only a part. */
+/**
+ * Describes the records that are missing from a result. The seqs are those of the whole gap, of which its message may
+ * explain only a part.
+ */
 export function gapText(gap: {
   topic: string;
   shard: number;
@@ -83,9 +92,12 @@ export function gapText(gap: {
   return `${what} of ${topic}#${shard} are missing: ${message}`;
 }
 
-/** The fencing token of an audit or alert topic that a node has created. It has one shard. */
+/** The fencing token of an audit or alert topic that a node has created. Such a topic has one shard. */
 export const ownTopicMark = '@logboom';
 
-/** The audit topic comes into being by itself, so it is in no list and no count, and has no files: it must not show where nobody asks for it. */
+/**
+ * The audit topic is created automatically and must not appear unless requested, so it is left out of lists and counts,
+ * and has no files.
+ */
 export const isUnlisted = (stream: { readonly name: string; readonly fencingToken: string } | undefined): boolean =>
   stream?.name === auditTopic && stream.fencingToken === ownTopicMark;

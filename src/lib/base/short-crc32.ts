@@ -1,12 +1,12 @@
-/** CRC-32 of a few bytes, without the way into native code and back, which costs more than the sum does. */
+/** Computes the CRC-32 of short inputs in JavaScript, because a native call costs more than the checksum itself. */
 import type { Crc32 } from './ports/environment.js';
 
-/** Measured: here both ways take the same time. Frames of the log, keys and values of the index are shorter, batches longer. */
+/** The measured break-even size. Log frames and index entries are shorter, and batches are longer. */
 const shortBytesMax = 128;
 
 const reversedPolynomial = 0xedb88320;
 
-/** `tables[256 * k + b]`: what byte `b` does to the sum when `k` more bytes of a word follow it (slicing by 4). */
+/** `tables[256 * k + b]` holds the effect of byte `b` on the sum when `k` more bytes of a word follow it (slicing by 4). */
 const tables = new Int32Array(4 * 256);
 for (let byte = 0; byte < 256; byte += 1) {
   let sum = byte;
@@ -18,7 +18,7 @@ for (let at = 256; at < tables.length; at += 1) {
   tables[at] = (before >>> 8) ^ (tables[before & 0xff] as number);
 }
 
-/** The same function, that leaves only what is long to `native`. */
+/** Returns an equivalent function that calls `native` only for long inputs. */
 export function withShortCrc32(native: Crc32): Crc32 {
   return (bytes, seed = 0) => (bytes.length <= shortBytesMax ? shortCrc32(bytes, seed) : native(bytes, seed));
 }

@@ -1,28 +1,29 @@
 /**
- * What a partition replicates. `streams` is one state machine, `metadata` another; the partition processor runs either.
- * A state machine is deterministic: equal entries in equal order give equal writes, results and hash on every replica.
+ * The interface of the state that a partition replicates. `streams` is one state machine, `metadata` another; the
+ * partition processor runs either. A state machine is deterministic: equal entries in equal order give equal writes,
+ * results and hash on every replica.
  */
 import { LogboomError } from './errors.js';
 import type { Lsn } from './ids.js';
 import type { SegmentRef } from './ports/segment-codec.js';
 
-/** A write of the index database; `value` undefined deletes. */
+/** A write to the index database. An undefined `value` deletes the key. */
 export interface IndexWrite {
   readonly key: Uint8Array;
   readonly value: Uint8Array | undefined;
 }
 
-/** Reads of the applied state. Values come without their checksum, which was verified. */
+/** Reads the applied state. Values come without their checksum, which was verified. */
 export interface StateReader {
-  /** Highest LSN whose effects these reads show. */
+  /** The highest LSN whose effects these reads show. */
   readonly appliedLsn: Lsn;
-  /** The value of an index key, from memory or the page cache; for a few keys an entry, not for scans. */
+  /** Reads an index key synchronously, from memory or the page cache. Use this for a few keys per entry, not for scans. */
   getIndex(key: Uint8Array): Uint8Array | undefined;
-  /** The same if it was written so lately that it is at hand without any disk; undefined says nothing. */
+  /** Returns a recently written value without disk access. Undefined does not mean that the key is absent. */
   recentIndex?(key: Uint8Array): Uint8Array | undefined;
-  /** Entries with `from <= key < to`, ascending or, when `reverse`, descending; at most `limit`. */
+  /** Returns at most `limit` entries with `from <= key < to`, in ascending order unless `reverse` is set. */
   scanIndex(range: { from: Uint8Array; to: Uint8Array; reverse?: boolean; limit: number }): Promise<IndexEntry[]>;
-  /** The records value stored under each LSN; undefined where there is none. */
+  /** Returns the records value stored under each LSN, or undefined where there is none. */
   getRecords(lsns: readonly Lsn[]): Promise<(Uint8Array | undefined)[]>;
 }
 export interface IndexEntry {
@@ -39,13 +40,13 @@ export interface StateTransaction {
   putIndex(key: Uint8Array, value: Uint8Array): void;
   deleteIndex(key: Uint8Array): void;
   /**
-   * Stores the records value of the entry that is being applied, under its LSN: the pieces one after another, so that nobody has to
-   * put a large one together. The bytes must not change afterwards.
+   * Stores the records value of the current entry under its LSN. The value is passed in parts, so that callers need not
+   * concatenate a large one. The bytes must not change afterwards.
    */
   putRecords(...pieces: readonly Uint8Array[]): void;
 }
 
-/** Work that follows from applied entries but is not part of the state: deleting what nothing points to any more. */
+/** Work that follows from applied entries but is not part of the state: deleting unreferenced data. */
 export interface PhysicalDeletion {
   /** Records values that no index entry points to any more. */
   readonly recordLsns: readonly Lsn[];
@@ -53,55 +54,61 @@ export interface PhysicalDeletion {
 }
 
 export interface StateMachine<Result> {
-  /** Builds what is kept in memory from the stored state; called once before the first apply, and again after a store was reopened. */
+  /** Builds the in-memory state from the stored state. Runs before the first apply, and again after a store is reopened. */
   load(reader: StateReader): Promise<void>;
   /**
-   * Applies one entry. Never throws for bad commands: it answers a result that says so, and changes nothing. An
+   * Applies one entry. Never throws for bad commands: it returns a result that says so, and changes nothing. An
    * {@link InvariantViolation} stops the partition.
    *
-   * @param command the entry's data, without copy; may be kept by `putRecords`
+   * @param command the entry's data, which is not copied and may be passed to `putRecords`
    */
   apply(lsn: Lsn, command: Uint8Array, transaction: StateTransaction): Result;
-  /** The wall time with which the leader stamped a command. Without it, a command is as old as its apply. */
+  /** Returns the wall time with which the leader stamped a command. Without one, the time of the apply is used. */
   timeOf?(command: Uint8Array): number | undefined;
   /**
-   * Called when the effects of everything applied so far are in the store: readers see them from here on, and not
-   * before. Answers the topics that changed since the last call (for streams: their ids), for those who wait for news.
+   * Makes the applied effects visible to readers, and is called once they are in the store. Returns the notification
+   * keys that changed since the last call, such as stream ids, so that waiting readers can be woken.
    */
   publish(): Iterable<number>;
   /**
-   * What of a stored state is part of the state, as of `state` itself and whatever was applied since: without leftovers that
-   * wait for their physical deletion, and without what is local to a replica. Only index keys from 0x10 on, the machine's.
+   * Returns a filter for the replicated part of a stored state, which excludes replica-local data and leftovers that
+   * await physical deletion. The view reflects `state` itself, regardless of later applies. It covers only the state
+   * machine's index keys, from 0x10 on.
    */
   logicalView(state: StateScan): Promise<LogicalView>;
 }
 
 /** One consistent stored state, which does not change. */
 export interface StateScan {
-  /** Ascending entries with `from <= key < to`; at most `limit`. */
+  /** Returns at most `limit` entries with `from <= key < to`, in ascending order. */
   scanIndex(range: { from: Uint8Array; to: Uint8Array; limit: number }): Promise<IndexEntry[]>;
 }
 
 export interface NamedSegment extends SegmentRef {
-  /** The LSN that sealed it, if the user has asked that it may leave the disks for the repository. */
+  /** The LSN that sealed the segment, if the user allows it to be tiered to the repository. */
   readonly tieredLsn?: number;
 }
 
-/** Equal on equal replicas, whatever they have deleted physically. */
+/** The replicated part of a state, which is equal on all replicas regardless of their physical deletions. */
 export interface LogicalView {
   /** Whether an index entry is part of the state. */
   isLive(key: Uint8Array, value: Uint8Array): boolean;
-  /** The LSN of the records value that a live entry points to: it must be there. No two live entries point to the same. */
+  /**
+   * Returns the LSN of the records value that a live entry points to. That value must exist, and no other live entry
+   * points to it.
+   */
   recordsLsn(key: Uint8Array, value: Uint8Array): Lsn | undefined;
-  /** About how many bytes that records value has. */
+  /** Estimates the size of the records value that an entry points to. */
   recordsBytes(key: Uint8Array, value: Uint8Array): number;
-  /** The sealed segment that a live entry names: whoever is to have the state needs that file too. */
+  /** Returns the sealed segment that a live entry names. Any copy of the state needs that file too. */
   segmentOf(key: Uint8Array, value: Uint8Array): NamedSegment | undefined;
-  /** For an entry that names a segment, the index key that a replica deletes first once it has the file. Until then it has all the records. */
+  /**
+   * For an entry that names a segment, returns the index key that a replica deletes first once it has the file. While
+   * that key exists, the replica has all the records.
+   */
   firstReleasedKey?(key: Uint8Array, value: Uint8Array): Uint8Array;
   /**
-   * The index key of the entry that points to a records value when it is alive: the value is alive when that entry is there,
-   * is live, and points to it.
+   * Returns the index key that owns a records value. The value is live if that entry exists, is live and points to it.
    *
    * @throws LogboomError DATA_CORRUPT
    */

@@ -1,16 +1,15 @@
-/** Validation of stream and topic names. */
 import { LogboomError } from './errors.js';
 import { encodeUtf8 } from './bytes.js';
 import { shardName, topicOfStream } from './shards.js';
 
 export const streamNameBytesMax: number = 255;
 
-/** Letters of every script (with the marks that some need), decimal digits and `. _ - / :`, a letter or digit first. */
+/** Allows letters of any script, combining marks, digits and `. _ - / :`. The first character must be a letter or digit. */
 const allowedName = /^[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._\-/:]*$/u;
 
 /**
- * For the leader and clients only. Apply does not validate names, because the set of letters depends on the Unicode
- * version of the JavaScript engine.
+ * Only the leader and clients may call this. Apply does not validate names, because the set of letters depends on the
+ * Unicode version of the JavaScript engine.
  *
  * @throws LogboomError STREAM_NAME_INVALID
  */

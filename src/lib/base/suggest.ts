@@ -1,4 +1,4 @@
-/** The known name nearest to what was written, when it is near enough to be a slip; undefined otherwise. */
+/** Returns the nearest known name, if it is close enough for `written` to be a typo. */
 export function nearestName(written: string, known: Iterable<string>): string | undefined {
   const plain = (name: string): string => name.toLowerCase().replace(/[^a-z0-9]/g, '');
   const target = plain(written);
@@ -6,14 +6,14 @@ export function nearestName(written: string, known: Iterable<string>): string | 
   let best: { name: string; distance: number } | undefined;
   for (const name of known) {
     const candidate = plain(name);
-    // A section left out, as in `segmentBytes` for `wal.segmentBytes`, is a slip as well.
+    // An omitted section, as in `segmentBytes` for `wal.segmentBytes`, also counts as a typo.
     const distance = target.length >= 4 && candidate.endsWith(target) ? 1 : editDistance(target, candidate);
     if (!best || distance < best.distance) best = { name, distance };
   }
   return best && best.distance <= Math.max(2, Math.floor(target.length / 3)) ? best.name : undefined;
 }
 
-/** Levenshtein distance. */
+/** Returns the Levenshtein distance. */
 export function editDistance(left: string, right: string): number {
   let previous = Array.from({ length: right.length + 1 }, (_, index) => index);
   for (let row = 1; row <= left.length; row++) {

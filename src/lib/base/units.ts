@@ -1,6 +1,9 @@
-/** Sizes, durations and booleans as people write them, the same in flags, variables and files (docs/reference/values.md). */
+/**
+ * Parses sizes, durations and booleans as people write them, the same in flags, variables and files
+ * (docs/reference/values.md).
+ */
 
-/** A number, or why the text is none: the rest of a sentence that begins with the text, such as "is not a size". */
+/** A parsed number, or a problem that is phrased to follow the input text, such as "is not a size". */
 export type Quantity = number | { readonly problem: string };
 
 function unitTable(rows: readonly (readonly [number, string])[]): ReadonlyMap<string, number> {
@@ -32,17 +35,17 @@ const durationUnits = unitTable([
   [365 * dayMs, 'y yr yrs year years'],
 ]);
 
-/** Bytes of `64MiB`, `512Mi`, `1g`, `1.5 GB` or a plain number. */
+/** Parses a size such as `64MiB`, `512Mi`, `1g`, `1.5 GB` or a plain number. */
 export function parseBytes(text: string | number): Quantity {
   const [, amount, name = ''] = /^(\d+(?:\.\d+)?)\s*([a-z]*)$/i.exec(String(text).trim()) ?? [];
   const unit = name === '' ? 1 : byteUnits.get(name.toLowerCase());
-  // A fraction without a unit is rather meant as a share of the disk.
+  // A fraction without a unit is refused, because it was probably meant as a share of the disk.
   if (amount === undefined || unit === undefined || (unit === 1 && !Number.isInteger(Number(amount))))
     return { problem: 'is not a size such as 64MiB, 1.5GB or a whole number of bytes' };
   return rounded(Number(amount) * unit, 'a byte');
 }
 
-/** Bytes a second of `5MB/s` or `5MB`. `none` is 0. */
+/** Parses bytes per second, such as `5MB/s` or `5MB`. `none` is 0. */
 export function parseRate(text: string): Quantity {
   if (text.trim().toLowerCase() === 'none') return 0;
   const bytes = parseBytes(text.replace(/\s*\/\s*s(ec)?\s*$/i, ''));
@@ -50,7 +53,7 @@ export function parseRate(text: string): Quantity {
 }
 
 /**
- * Milliseconds of `500ms`, `10min`, `1h30m` or `2 weeks`.
+ * Parses a duration such as `500ms`, `10min`, `1h30m` or `2 weeks`.
  *
  * @param bareUnit the unit of a whole number that has none, where the name of a setting says it
  */
@@ -82,7 +85,7 @@ export function parseDurationMs(text: string | number, bareUnit?: 'ms' | 's'): Q
   return rounded(totalMs, 'a millisecond');
 }
 
-/** The neighbors of an `M` can tell: `1H30M` and `5M30S` have no months. */
+/** The neighbors of an `M` can disambiguate it: `1H30M` and `5M30S` have no months. */
 function isMinutesBetween(beforeMs = 0, afterMs = Number.POSITIVE_INFINITY): boolean {
   return (beforeMs > minuteMs && beforeMs <= 7 * dayMs) || afterMs < minuteMs;
 }
@@ -94,14 +97,14 @@ function rounded(value: number, least: string): Quantity {
   return Number.isSafeInteger(result) ? result : { problem: 'is too large' };
 }
 
-/** Undefined when it is neither true nor false. */
+/** Returns undefined if the text is neither true nor false. */
 export function parseBoolean(text: string | number | boolean): boolean | undefined {
   const word = String(text).trim().toLowerCase();
   if (['true', 'yes', 'on', '1'].includes(word)) return true;
   return ['false', 'no', 'off', '0'].includes(word) ? false : undefined;
 }
 
-/** The shortest exact form: `64MiB`, `1000` bytes as `1000B`. */
+/** Returns the shortest exact form, such as `64MiB` or `1000B`. */
 export function formatBytes(bytes: number): string {
   for (const unit of ['TiB', 'GiB', 'MiB', 'KiB']) {
     const size = byteUnits.get(unit.toLowerCase()) ?? 1;
@@ -110,7 +113,7 @@ export function formatBytes(bytes: number): string {
   return `${bytes}B`;
 }
 
-/** The shortest exact form: `5MB/s`, `64KiB/s`. */
+/** Returns the shortest exact form, such as `5MB/s` or `64KiB/s`. */
 export function formatRate(bytesPerSecond: number): string {
   const decimal = ['GB', 'MB', 'kB'].flatMap((unit) => {
     const amount = bytesPerSecond / (byteUnits.get(unit.toLowerCase()) ?? 1);
@@ -119,7 +122,7 @@ export function formatRate(bytesPerSecond: number): string {
   return `${[formatBytes(bytesPerSecond), ...decimal].sort((one, other) => one.length - other.length)[0]}/s`;
 }
 
-/** The shortest exact form: `10s`, `1500ms`. */
+/** Returns the shortest exact form, such as `10s` or `1500ms`. */
 export function formatDurationMs(durationMs: number): string {
   for (const unit of ['d', 'h', 'm', 's']) {
     const size = durationUnits.get(unit) ?? 1;

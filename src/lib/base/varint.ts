@@ -1,9 +1,9 @@
-/** Varints (unsigned LEB128): seven bits a byte, lowest first, with the top bit set in every byte but the last. */
+/** Varints (unsigned LEB128) hold seven bits per byte, lowest first, with the top bit set in every byte but the last. */
 
 /** The most bytes that a safe integer takes. */
 export const varintBytesMax = 8;
 
-/** Bytes of the varint of a safe non-negative integer. */
+/** Returns the encoded size of a safe non-negative integer. */
 export function varintBytes(value: number): number {
   if (value < 0x80) return 1;
   if (value < 0x4000) return 2;
@@ -14,7 +14,7 @@ export function varintBytes(value: number): number {
   return length;
 }
 
-/** Writes a safe non-negative integer; answers the position behind it. */
+/** Writes a safe non-negative integer, and returns the position after it. */
 export function writeVarint(target: Uint8Array, position: number, value: number): number {
   let rest = value;
   while (rest >= 0x1000_0000) {
@@ -61,14 +61,14 @@ function readAnyVarint(bytes: Uint8Array, position: number, errorOf: (problem: s
   throw errorOf(`the number at byte ${position} is too large`);
 }
 
-/** Bytes of the varint of a signed 64-bit integer: ten when it is negative. */
+/** Returns the encoded size of a signed 64-bit integer, which is ten bytes for a negative one. */
 export function bigVarintBytes(value: bigint): number {
   let length = 1;
   for (let rest = BigInt.asUintN(64, value) >> 7n; rest > 0n; rest >>= 7n) length += 1;
   return length;
 }
 
-/** Writes a signed 64-bit integer; answers the position behind it. */
+/** Writes a signed 64-bit integer, and returns the position after it. */
 export function writeBigVarint(target: Uint8Array, position: number, value: bigint): number {
   let rest = BigInt.asUintN(64, value);
   while (rest >= 0x80n) {

@@ -1,15 +1,15 @@
 /**
- * Whole numbers as V8 keeps small ones. What code that is not compiled yet computes with an operand beyond 2^31 is a floating-point
- * number to V8, however small it comes out; it spreads to whatever is computed with it or read from a field that had
- * one, and objects that hold it have another shape than their like. LSNs that were read so once made everything slower for
- * as long as the process lived.
+ * Keeps integers in V8's small-integer representation. In unoptimized code, arithmetic with an operand above 2^31
+ * yields a double, however small the result. That representation spreads to derived values and to every field that held
+ * one, and changes the hidden class of those objects. An LSN that is decoded this way slows the process down for the
+ * rest of its life.
  */
 
-/** The same value, as a small integer where it is one. */
+/** Returns the same value, as a small integer if it fits. */
 export function whole(value: number): number {
   const small = value | 0;
   return small === value ? small : value;
 }
 
-/** `high` * 2^32 + `low`; `high` may be negative. Beyond 2^53 - 1 it is not exact: callers check. */
+/** Returns `high` * 2^32 + `low`, where `high` may be negative. Callers must check that the result is a safe integer. */
 export const joinWords = (high: number, low: number): number => (high === 0 ? low : high * 0x1_0000_0000 + low);

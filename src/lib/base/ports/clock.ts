@@ -3,17 +3,17 @@ export interface Timer {
   cancel(): void;
 }
 
-/** Time, real or simulated. Wall time may jump either way; monotonic time never goes back. */
+/** A real or simulated clock. Wall time may jump either way; monotonic time never goes back. */
 export interface Clock {
-  /** Milliseconds since the Unix epoch, possibly fractional. */
+  /** Returns the milliseconds since the Unix epoch, possibly fractional. */
   wallMs(): number;
-  /** Milliseconds since an arbitrary point, possibly fractional. */
+  /** Returns the milliseconds since an arbitrary point, possibly fractional. */
   monotonicMs(): number;
   /** Runs `callback` once, not before `delayMs` from now. A pending timer keeps no process alive. */
   setTimer(delayMs: number, callback: () => void): Timer;
 }
 
-/** Resolves after `delayMs`, or at once when `signal` aborts (it does not reject: callers look at the signal). */
+/** Resolves after `delayMs`, or as soon as `signal` aborts. The promise never rejects, so callers must check the signal. */
 export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     if (signal?.aborted) return resolve();
@@ -28,8 +28,8 @@ export function sleep(clock: Clock, delayMs: number, signal?: AbortSignal): Prom
 }
 
 /**
- * Milliseconds to the next multiple of `everyMs`, of those that are at least half of it away. What is done again and again, in whichever
- * part of a node, is then done at the same moments: to wake an idle process costs more than most of what it is woken for.
+ * Returns the time until the next multiple of `everyMs` that is at least half an interval away. This aligns all
+ * periodic tasks of a node, because waking an idle process costs more than most of those tasks.
  */
 export function untilNextRoundMs(clock: Clock, everyMs: number): number {
   if (everyMs <= 0) return 0;

@@ -8,9 +8,9 @@ export type Codec = (typeof Codec)[keyof typeof Codec];
 export const isCodec = (value: number): value is Codec =>
   value === Codec.none || value === Codec.zstd || value === Codec.zstdLabels;
 
-/** Compression off the JavaScript thread. */
+/** Compresses and decompresses off the JavaScript thread. */
 export interface Compressor {
-  /** Compressed bytes that carry their uncompressed size. */
+  /** Returns compressed bytes that carry their uncompressed size. */
   compress(codec: Codec, bytes: Uint8Array): Promise<Uint8Array>;
   /**
    * @throws CompressionError when the bytes are damaged, declare no size, or declare more than `maxBytes`; never

@@ -1,59 +1,59 @@
 /**
- * A file system as far as the server needs one: real, or simulated with every fault a disk has. Paths are absolute and
+ * The file system operations of the server, on a real disk or on a simulated one with faults. Paths are absolute and
  * use `/`. Operations reject with a {@link DiskError}; nothing is durable before the sync that covers it returned.
  */
 export interface Disk {
-  /** Opens for reading and writing; `create` makes the file and fails with EEXIST when there is one. */
+  /** The mode `create` creates the file for reading and writing, and fails with EEXIST if it exists. */
   open(path: string, mode: 'read' | 'read-write' | 'create'): Promise<DiskFile>;
-  /** The whole file. For small files only; ENOENT when there is none. */
+  /** Reads a small file whole. Fails with ENOENT if it does not exist. */
   readFile(path: string): Promise<Uint8Array>;
-  /** Names in a directory, sorted; ENOENT when there is none. */
+  /** Returns the sorted names in a directory. Fails with ENOENT if it does not exist. */
   list(path: string): Promise<string[]>;
-  /** What is in a directory, sorted by name; ENOENT when there is none. */
+  /** Returns a directory's entries, sorted by name. Fails with ENOENT if it does not exist. */
   entries(path: string): Promise<DiskEntry[]>;
   exists(path: string): Promise<boolean>;
-  /** ENOENT when there is nothing. */
+  /** Fails with ENOENT if the path does not exist. */
   status(path: string): Promise<DiskStatus>;
   makeDirectory(path: string): Promise<void>;
-  /** Replaces `to`; durable after `syncDirectory` of the parent. */
+  /** Replaces `to`. The rename is durable after `syncDirectory` of the parent. */
   rename(from: string, to: string): Promise<void>;
   /**
-   * Gives a file a second name, in one step; durable after `syncDirectory` of the parent of `to`. EEXIST when there is
-   * anything at `to`, which then is left alone: of several that race for one name exactly one succeeds. ENOTSUP where
-   * the file system has no such thing.
+   * Creates a hard link atomically, which is durable after `syncDirectory` of the parent of `to`. Fails with EEXIST and
+   * changes nothing if `to` exists, so exactly one of several racing callers succeeds. Fails with ENOTSUP on a file
+   * system without hard links.
    */
   link(from: string, to: string): Promise<void>;
-  /** ENOENT when there is none. */
+  /** Fails with ENOENT if the file does not exist. */
   removeFile(path: string): Promise<void>;
-  /** A directory with all in it; no error when there is none. */
+  /** Removes a directory recursively. A missing directory is not an error. */
   removeTree(path: string): Promise<void>;
   syncDirectory(path: string): Promise<void>;
-  /** Bytes that an unprivileged writer can still allocate on the file system of `path`. */
+  /** Returns the bytes that an unprivileged writer can still allocate on the file system of `path`. */
   freeBytes(path: string): Promise<number>;
   /**
-   * Takes an exclusive lock that dies with the process, also under kill -9. EBUSY when another process (or another
-   * holder in this one) has it.
+   * Takes an exclusive lock that dies with the process, even under kill -9. Fails with EBUSY if another process (or
+   * another holder in this one) has it.
    */
   lock(path: string): Promise<DiskLock>;
 }
 
 export interface DiskFile {
   readonly path: string;
-  /** Fills `target` from `position`; answers the bytes read, fewer than asked only at the end of the file. */
+  /** Fills `target` from `position` and returns the number of bytes read, which is short only at the end of the file. */
   read(target: Uint8Array, position: number): Promise<number>;
   /** Writes all buffers one after another from `position`, or rejects with an unknown part of them written. */
   write(buffers: readonly Uint8Array[], position: number, options?: WriteOptions): Promise<void>;
   /**
-   * As `write`, and what it wrote is durable when it resolves, as after a `datasync`: in one step, where the system has one. Of
-   * what was written before it says nothing. When it rejects, the same is true as after a `write` or a `datasync` that rejects.
+   * Works like `write` followed by `datasync`, in one system call where possible. Only this write becomes durable, not
+   * earlier ones. A rejection means the same as that of `write` or `datasync`.
    */
   writeDurably(buffers: readonly Uint8Array[], position: number): Promise<void>;
-  /** fdatasync: data, and the size when it grew. */
+  /** Makes the data durable, and the size if the file grew (fdatasync). */
   datasync(): Promise<void>;
   truncate(sizeBytes: number): Promise<void>;
   /**
-   * Grows the file to `sizeBytes` without writing: the new part reads as zeros, and a write to it does not fail for lack of space.
-   * Durable after `datasync`. Answers false when that cannot be had, for whatever reason; the file may have grown all the same.
+   * Preallocates the file to `sizeBytes`. The new part reads as zeros, and writes to it cannot fail for lack of space.
+   * The change is durable after `datasync`. Returns false on any failure, although the file may still have grown.
    */
   reserve(sizeBytes: number): Promise<boolean>;
   sizeBytes(): Promise<number>;
@@ -61,7 +61,7 @@ export interface DiskFile {
 }
 
 export interface WriteOptions {
-  /** Large, and seldom read back: it need not pass through memory that the system keeps for files. What it means stays the same. */
+  /** A hint that the data is large and seldom read back, so it may bypass the page cache. The semantics do not change. */
   readonly uncached?: boolean;
 }
 
@@ -75,7 +75,7 @@ export interface DiskEntry {
 export interface DiskStatus {
   readonly kind: DiskEntryKind;
   readonly sizeBytes: number;
-  /** By the clock of the file system, which may be another machine's. */
+  /** This time comes from the clock of the file system, which may be another machine's. */
   readonly modifiedUnixMs: number;
 }
 
@@ -101,7 +101,10 @@ export function isDiskError(error: unknown, code?: DiskErrorCode): error is Disk
   return error instanceof DiskError && (code === undefined || error.code === code);
 }
 
-/** Makes durable that something is no longer in the directory, whoever deleted it. A directory that is gone is its parent's matter. */
+/**
+ * Makes deletions in the directory durable, whoever made them. If the directory itself is gone, its parent needs the
+ * sync instead.
+ */
 export async function syncIfThere(disk: Disk, directory: string): Promise<void> {
   try {
     await disk.syncDirectory(directory);

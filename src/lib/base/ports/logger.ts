@@ -1,4 +1,4 @@
-/** Structured log lines. Messages are constant sentences; what varies goes into fields. */
+/** Writes structured log lines. Messages are constant, and variable data goes into fields. */
 export interface Logger {
   debug(message: string, fields?: LogFields): void;
   info(message: string, fields?: LogFields): void;

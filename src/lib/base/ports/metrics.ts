@@ -1,13 +1,13 @@
-/** Where components report what they measure. Names are `logboom_<component>_<what>_<unit>`; see docs/reference/metrics.md. */
+/** The registry of metrics. Names are `logboom_<component>_<what>_<unit>`; see docs/reference/metrics.md. */
 export interface Metrics {
   counter(name: string, help: string): Counter;
   gauge(name: string, help: string): Gauge;
-  /** `bounds`: upper bucket bounds, ascending, in the unit of the name. */
+  /** @param bounds the upper bucket bounds, ascending, in the unit of the name. */
   histogram(name: string, help: string, bounds: readonly number[]): Histogram;
-  /** Reports no series any more that has these labels, among others: what they name is gone. */
+  /** Removes every series that has these labels, because the thing that they name is gone. */
   forget(labels: MetricLabels): void;
 }
-/** An object of labels is never changed once it was given; to give the same one each time is what costs least. */
+/** A labels object must not change after it is passed. Reusing the same object is fastest. */
 export type MetricLabels = Readonly<Record<string, string>>;
 export interface Counter {
   add(value: number, labels?: MetricLabels): void;
@@ -25,7 +25,7 @@ export const latencyBoundsSeconds: readonly number[] = [
 ];
 
 const nothing = { add: () => {}, set: () => {}, observe: () => {} };
-/** For tests and tools that report nothing. */
+/** Discards all measurements. */
 export const noMetrics: Metrics = {
   counter: () => nothing,
   gauge: () => nothing,

@@ -1,6 +1,6 @@
-/** How far the removal of hidden data from files has come. Asking for it starts the work, or continues it. */
+/** The progress of removing hidden data from files. Requesting it starts or continues the work. */
 export interface PurgeProgress {
   readonly isDone: boolean;
-  /** A sentence that says what is under way, or what an operator must do. It is empty when all is done. */
+  /** A sentence that says what is in progress, or what an operator must do. It is empty when all is done. */
   readonly waitsFor: string;
 }
