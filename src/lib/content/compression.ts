@@ -7,16 +7,16 @@ export type Compression = 'gzip' | 'zstd' | 'xz' | 'bzip2' | 'lz4' | 'zip';
 const signatures: ReadonlyArray<readonly [Compression, Buffer]> = [
   ['gzip', Buffer.from('1f8b08', 'hex')],
   ['zstd', Buffer.from('28b52ffd', 'hex')],
-  // A skippable frame, with which pzstd begins.
+  // pzstd begins its output with a skippable frame.
   ['zstd', Buffer.from('502a4d18', 'hex')],
   ['xz', Buffer.from('fd377a585a00', 'hex')],
   ['lz4', Buffer.from('04224d18', 'hex')],
   ['zip', Buffer.from('504b0304', 'hex')],
-  // With the magic of the first block, because a line of text may begin with "BZh".
+  // The signature includes the magic of the first block, because a line of text may begin with "BZh".
   ...[1, 2, 3, 4, 5, 6, 7, 8, 9].map((level) => ['bzip2', Buffer.from(`BZh${level}1AY&SY`)] as const),
 ];
 
-/** This many bytes from the start of a file tell its compression and its byte order mark. */
+/** This many bytes from the start of a file identify its compression and its byte order mark. */
 export const headBytes = 10;
 
 /** A logrotate pattern that matches its own archives compresses them again. The limit stops an archive that contains itself. */

@@ -1,6 +1,6 @@
 import { ContentError } from './content-error.js';
 
-/** Longest first: the mark of UTF-32LE begins with that of UTF-16LE. */
+/** The longest marks come first, because the mark of UTF-32LE begins with that of UTF-16LE. */
 const byteOrderMarks: ReadonlyArray<readonly [string, Buffer]> = [
   ['utf-32', Buffer.from('fffe0000', 'hex')],
   ['utf-32', Buffer.from('0000feff', 'hex')],
@@ -28,7 +28,7 @@ export function mayBecomeMark(head: Buffer): boolean {
 
 /**
  * The encoding of content that begins with `head`, and the bytes before its first line. A byte order mark wins over
- * `declared`. That of UTF-8 belongs to the first line, because UTF-8 is stored byte for byte.
+ * `declared`. The UTF-8 mark belongs to the first line, because UTF-8 is stored byte for byte.
  *
  * @throws ContentError FORMAT_UNSUPPORTED
  */

@@ -1,6 +1,6 @@
 /**
- * The members of a gzip file (RFC 1952) are read here, and only their deflate data by zlib. Its own gunzip goes on into whatever
- * follows a member, and drops the last of the good output when that is no gzip.
+ * Parses gzip members (RFC 1952), and uses zlib only for their deflate data. zlib's own gunzip continues into whatever
+ * follows a member, and drops the last valid output if that is not gzip.
  */
 import { crc32, createInflateRaw } from 'node:zlib';
 import { ContentError } from './content-error.js';
@@ -63,7 +63,10 @@ async function skipHeader(input: Input): Promise<void> {
     throw damaged('incorrect header check');
 }
 
-/** Leaves the input behind the deflate data. Not a `pipeline`: a stream that fails drops the output that it has buffered. */
+/**
+ * Leaves the input positioned after the deflate data. `pipeline` is avoided because a failing stream drops its buffered
+ * output.
+ */
 async function* inflate(input: Input): AsyncGenerator<Buffer> {
   const inflater = createInflateRaw({ chunkSize: 64 * 1024 });
   const output: Buffer[] = [];
@@ -96,7 +99,7 @@ async function* inflate(input: Input): AsyncGenerator<Buffer> {
 }
 
 class Input {
-  /** Valid until the next chunk is asked for. */
+  /** These bytes are valid until the next chunk is requested. */
   unread: Buffer = Buffer.alloc(0);
   readonly #source: AsyncIterator<Buffer>;
 

@@ -1,8 +1,9 @@
-/** Tells content whose lines end in CR alone from lines that only contain a CR, as those of a progress bar do. */
+/** Distinguishes content whose lines end in CR alone from lines that only contain a CR, as those of a progress bar do. */
 
 /**
- * It is `unknown` up to the first LF, so no line that fits a record and ends in LF is ever split at a CR. It turns to `cr` when the
- * content ends first, or the line outgrows a record. A CR then ends a line too, until an LF comes.
+ * The line ending is `unknown` up to the first LF, so no line that fits a record and ends in LF is ever split at a CR.
+ * It switches to `cr` when the content ends first, or the line outgrows a record. A CR then ends a line too, until an
+ * LF comes.
  */
 export type LineEnds = 'unknown' | 'lf' | 'cr';
 
@@ -25,7 +26,7 @@ export function seemsToEndLinesWithCr(bytes: Buffer, carriageReturn: Buffer, isW
   return !isWhole || first > 0 || bytes.subarray(-carriageReturn.length).equals(carriageReturn);
 }
 
-/** The line ends behind a position, from the first bytes of the content and the last before the position. */
+/** Infers the line ending at a position from the first bytes of the content and the last before the position. */
 export function lineEndsBehind(head: Buffer, tail: Buffer | undefined, lineFeed: Buffer): LineEnds {
   const seen = tail === undefined ? head : Buffer.concat([head, tail]);
   if (indexOfUnit(seen, lineFeed) >= 0) return 'lf';

@@ -7,17 +7,17 @@ export interface LineReaderOptions {
   readonly lineBytesMax: number;
   /** A name from `encodingNamed`, for content without a byte order mark. Default: the bytes stay as they are. */
   readonly encoding?: string | undefined;
-  /** Ignore a byte order mark too, and end lines only at LF. */
+  /** If set, a byte order mark is ignored and only LF ends a line. */
   readonly binary?: boolean | undefined;
-  /** A long run of NULs, as a power loss leaves it, ends a line and is passed over. */
+  /** A long run of NULs, as a power loss leaves it, ends a line and is skipped. */
   readonly skipsHoles?: boolean | undefined;
-  /** A longer line is not cut, but comes in pieces of about this size, each with its own `offset`. */
+  /** A longer line is not cut, but comes in fragments of about this size, each with its own `offset`. */
   readonly pieceBytes?: number | undefined;
-  /** What an earlier reader has found out about the content at this position. */
+  /** The line ending that an earlier reader detected at this position. */
   readonly lineEnds?: LineEnds | undefined;
 }
 
-/** Where reading resumes. */
+/** The position at which reading resumes. */
 export interface LineReaderStart {
   /** An earlier `offset` of a reader of the same content; the first chunk begins there. */
   readonly offset: number;
@@ -28,7 +28,7 @@ export interface LineReaderStart {
 }
 
 /**
- * What the user should be told about a line, which keeps its bytes in each case:
+ * A warning about a line, which keeps its bytes in each case:
  * - `invalid-encoding`: it is not valid in the encoding, and was not converted.
  * - `cr-line-ends`: the only line has a CR within it, which was too little to take it for a line end.
  * - `utf-16-without-mark`: the content seems to be UTF-16, but has no byte order mark.
@@ -54,7 +54,7 @@ export class LineReader {
   end = 0;
   /** The size of the current line if it is over the limit, otherwise 0. Such a line is cut, before a character of UTF-8. */
   oversizeBytes = 0;
-  /** The current line is a piece, and more of its line follows. */
+  /** Whether the current line is a fragment that continues. */
   isPartial = false;
   warning: LineWarning | undefined;
   /** The number of the current line, from 1, counted from where this reader began. */
@@ -75,12 +75,12 @@ export class LineReader {
     if (start && start.offset > 0) this.#open(start.head, start);
   }
 
-  /** The position in the content behind the current line and its line feed. */
+  /** The position in the content after the current line and its line feed. */
   get offset(): number {
     return this.#firstOffset + (this.#splitter?.consumedBytes ?? 0);
   }
 
-  /** Bytes behind `offset` that wait for their line feed, once `next` has returned false. */
+  /** The size of the unterminated line after `offset`, once `next` has returned false. */
   get incompleteBytes(): number {
     return this.#splitter?.incompleteBytes ?? this.#head.length;
   }
@@ -89,42 +89,45 @@ export class LineReader {
     return this.#splitter?.lineEnds ?? 'unknown';
   }
 
-  /** The lines may then come from earlier chunks than the last. */
+  /** Whether the reader has switched to CR line ends. Lines may then come from earlier chunks than the last. */
   get hasTurnedToCr(): boolean {
     return this.#splitter?.hasTurnedToCr ?? false;
   }
 
-  /** The NULs that were passed over before the current line. */
+  /** The number of NULs that were skipped before the current line. */
   get holeBytes(): number {
     return this.#splitter?.holeBytes ?? 0;
   }
 
-  /** Lets go of the last chunk, once `next` has returned false. */
+  /** Releases the last chunk, once `next` has returned false. */
   release(): void {
     this.buffer = Buffer.alloc(0);
     this.#splitter?.release();
   }
 
-  /** Gives the next bytes, which must stay unchanged until `next` has returned false. */
+  /** Adds the next bytes, which must stay unchanged until `next` has returned false. */
   push(chunk: Buffer): void {
     if (this.#splitter) return this.#splitter.push(chunk);
     this.#head = Buffer.concat([this.#head, chunk]);
     if (!mayBecomeMark(this.#head)) this.#openAtHead();
   }
 
-  /** Moves to the next complete line; false when more bytes are needed. */
+  /** Moves to the next complete line, or returns false when more bytes are needed. */
   next(): boolean {
     if (!this.#splitter?.next()) return false;
     this.#take(this.#splitter, true);
     return true;
   }
 
-  /** Says that no LF is to be expected. True when what is held turns out to be lines that end in CR, which `next` then finds. */
+  /**
+   * Declares that no LF is expected. Returns true if the buffered bytes are lines that end in CR, which `next` then
+   * finds.
+   */
   settle(): boolean {
     return this.#splitter?.settle() ?? false;
   }
 
-  /** Moves to the next line of what follows the last line feed; false when there is none. */
+  /** Moves to the next line after the last line feed, or returns false if there is none. */
   finish(): boolean {
     const splitter = this.#splitter ?? this.#openAtHead();
     if (this.next() || (this.settle() && this.next())) return true;
@@ -146,7 +149,8 @@ export class LineReader {
     const { name, markBytes } = binary ? { name: 'utf-8', markBytes: 0 } : encodingOf(head, encoding);
     if (name !== 'utf-8') this.#decoder = new LineDecoder(name);
     const encodedBytesMax = lineBytesMax * (this.#decoder ? encodedBytesPerByte : 1);
-    // A piece has whole code units, and stays within the limit at twice its size and three bytes of UTF-8 for each.
+    // A fragment has whole code units. It must fit the limit even at twice this size and with each byte expanding to
+    // three in UTF-8.
     const evenPieceBytes = pieceBytes && Math.max(2, Math.min(pieceBytes, lineBytesMax / 6) & ~1);
     const lineFeed = lineFeedOf(name);
     this.#splitter = new LineSplitter(encodedBytesMax, lineFeed, skipsHoles, evenPieceBytes);

@@ -5,31 +5,32 @@ const noBytes = Buffer.alloc(0);
 const shortestHole = Buffer.alloc(16);
 
 /**
- * Splits chunks of bytes into lines at each LF: a CR stays where it is, bytes that are no UTF-8 stay as they are, an empty line
- * is a line, and so is what follows the last LF, once `finish` says that nothing comes any more. See `LineEnds` for CR alone.
+ * Splits chunks of bytes into lines at each LF: a CR stays where it is, bytes that are not UTF-8 stay as they are, an
+ * empty line is a line, and so is what follows the last LF, once `finish` says that nothing comes any more. See
+ * `LineEnds` for CR alone.
  *
- * Lines are given as ranges of a buffer, so that a fast reader makes no object a line:
+ * Lines are given as ranges of a buffer, so that a fast reader makes no object per line:
  *
  *     splitter.push(chunk);
  *     while (splitter.next()) use(splitter.buffer, splitter.start, splitter.end);
  *
- * A line over `lineBytesMax` is cut to that many bytes, and `oversizeBytes` tells its length.
+ * A line over `lineBytesMax` is cut to that many bytes, and `oversizeBytes` holds its length.
  */
 export class LineSplitter {
   /** The line that `next` found: `[start, end)` of `buffer`, valid until the next call of `push`. */
   buffer: Buffer = noBytes;
   start = 0;
   end = 0;
-  /** Length of the line when it is longer than allowed; otherwise 0. */
+  /** The line's original size if it exceeds the limit, otherwise 0. */
   oversizeBytes = 0;
-  /** Bytes of all lines found so far, with their line feeds. */
+  /** The size of all lines found so far, with their line feeds. */
   consumedBytes = 0;
-  /** The NULs that were passed over before the line. */
+  /** The number of NULs that were skipped before the line. */
   holeBytes = 0;
-  /** The line is a piece of a longer one, and more of that follows. */
+  /** Whether the line is a fragment that continues. */
   isPartial = false;
   lineEnds: LineEnds = 'lf';
-  /** It has gone back to split at CR what it had held. */
+  /** Whether the splitter went back to split its buffered bytes at CR. */
   hasTurnedToCr = false;
   readonly #pieceBytes: number;
   readonly #skipsHoles: boolean;
@@ -50,7 +51,7 @@ export class LineSplitter {
   /**
    * @param lineFeed one byte, or the two of UTF-16
    * @param skipsHoles a long run of NULs ends a line too, and belongs to none
-   * @param pieceBytes a longer line comes in pieces of up to twice this size
+   * @param fragmentBytes a longer line comes in fragments of up to twice this size
    */
   constructor(lineBytesMax: number, lineFeed: Buffer = Buffer.from('\n'), skipsHoles = false, pieceBytes = Infinity) {
     this.#pieceBytes = pieceBytes;
@@ -60,12 +61,12 @@ export class LineSplitter {
     this.#carriageReturn = carriageReturnFor(lineFeed);
   }
 
-  /** Bytes of the incomplete line behind the last LF. */
+  /** The size of the incomplete line after the last LF. */
   get incompleteBytes(): number {
     return this.#partBytes + this.#halfUnit.length;
   }
 
-  /** Gives the next bytes; all lines of the chunk before must have been taken. */
+  /** Adds the next bytes. All lines of the previous chunk must have been consumed. */
   push(chunk: Buffer): void {
     this.#chunk = chunk;
     this.#position = 0;
@@ -78,13 +79,13 @@ export class LineSplitter {
     this.#holeAt = isInHole ? 0 : this.#findHole(0);
   }
 
-  /** Lets go of the chunk; all its lines must have been taken. */
+  /** Releases the chunk. All its lines must have been consumed. */
   release(): void {
     this.buffer = this.#chunk = noBytes;
     this.#position = this.#holeAt = 0;
   }
 
-  /** Finds the next complete line; false when the chunk has none any more. */
+  /** Finds the next complete line, or returns false if the chunk has no more. */
   next(): boolean {
     const chunk = this.#chunk;
     if (this.#position === this.#holeAt && this.#partBytes === 0) this.#skipHole();
@@ -118,12 +119,12 @@ export class LineSplitter {
     return true;
   }
 
-  /** At the end of the input: true when what is held turns out to be lines that end in CR, which `next` then finds. */
+  /** At the end of the input, returns true if the buffered bytes are lines that end in CR, which `next` then finds. */
   settle(): boolean {
     return this.lineEnds === 'unknown' && this.#partBytes > 0 && this.#turnToCr(true);
   }
 
-  /** At the end of the input: what follows the last LF; false when nothing does. */
+  /** At the end of the input, moves to the bytes after the last LF. Returns false if there are none. */
   finish(): boolean {
     if (this.incompleteBytes === 0) return false;
     this.isPartial = false;
@@ -133,7 +134,10 @@ export class LineSplitter {
     return true;
   }
 
-  /** Each piece is decoded by itself, so it ends before a character such as a space or a comma, which is part of no other. */
+  /**
+   * Each fragment is decoded separately, so it ends before a byte such as a space or comma that cannot be part of
+   * another character.
+   */
   #pieceEnd(from: number, lineEnd: number): number {
     const unitBytes = this.#lineFeed.length;
     const low = this.#lineFeed.indexOf(10);
@@ -144,7 +148,7 @@ export class LineSplitter {
     return last;
   }
 
-  /** Splits the open line anew, if it has the CRs for that. */
+  /** Switches to CR line ends and rewinds, if the buffered line seems to use them. */
   #turnToCr(isWhole: boolean): boolean {
     const bytes = Buffer.concat([...this.#parts, this.#chunk.subarray(this.#position)]);
     const line = bytes.subarray(0, Math.min(this.#lineBytesMax, this.#pieceBytes));

@@ -1,6 +1,6 @@
 /** Recognises input that is not text by its first bytes. In doubt it is text, because a refusal costs all of its lines. */
 
-/** `describeNotText` looks no further. */
+/** `describeNotText` inspects at most this many bytes. */
 export const notTextHeadBytes = 1024;
 
 /** Each pattern is matched against the head in hexadecimal. None can be the beginning of a line of a log. */
@@ -33,14 +33,14 @@ const kinds: ReadonlyArray<readonly [pattern: RegExp, name: string, advice?: str
   [/^ffd8ff[de]/, 'a JPEG image'],
 ];
 
-/** Holes, white space, the codes of terminals, and separators such as that of FIX. */
+/** Text may contain holes, white space, the codes of terminals, and separators such as that of FIX. */
 const controlsOfText = new Set([0, 1, 7, 8, 9, 10, 11, 12, 13, 14, 15, 27, 28, 29, 30, 31]);
 /** Of random bytes, 6% are other control characters. */
 const binary = { controlShareMin: 0.03, distinctControlsMin: 6 };
 
 /**
- * What an input is and what to do with it, as a predicate: `is a tar archive, not text; unpack it with tar -xf`. Undefined for text,
- * also with NULs or bytes of any encoding in it.
+ * Describes a binary input, phrased to follow its name: `is a tar archive, not text; unpack it with tar -xf`. Returns
+ * undefined for text, even with NULs or bytes of any encoding in it.
  *
  * @param head the first bytes, after decompression
  * @param encoding the declared one, from `encodingNamed`
