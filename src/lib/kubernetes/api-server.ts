@@ -1,4 +1,4 @@
-/** Where the Kubernetes API server is, and a client of it. The agent and the operator share both. */
+/** Locates the Kubernetes API server and creates its client, for the agent and the operator. */
 import { readFile } from 'node:fs/promises';
 import { request as requestPlain } from 'node:http';
 import { request as requestTls } from 'node:https';
@@ -13,7 +13,7 @@ export interface ApiAccess {
 
 const serviceAccount = '/var/run/secrets/kubernetes.io/serviceaccount';
 
-/** The one that is given, or that of the pod in which this runs. */
+/** Returns the configured API server, or else that of the pod in which this process runs. */
 export function findApiServer(
   given: Partial<Readonly<Record<'apiServer' | 'tokenFile' | 'caFile', string | undefined>>>,
   environment: Readonly<Record<string, string | undefined>>,
@@ -33,7 +33,7 @@ export function kubernetesApi({ url, tokenFile, caFile }: ApiAccess): JsonApi {
   return new JsonApi(async (target) => {
     // `kubectl proxy` needs no token, and none is sent unencrypted.
     if (url.startsWith('http:')) return requestPlain(url, target);
-    // Read for each request: the kubelet replaces the token about every hour.
+    // The token is read for each request, because the kubelet replaces it about every hour.
     const token = tokenFile === undefined ? undefined : (await readFile(tokenFile, 'utf8')).trim();
     return requestTls(url, {
       ...target,

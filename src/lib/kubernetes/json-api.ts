@@ -1,4 +1,4 @@
-/** As much of an HTTP client as the APIs of Docker and Kubernetes need: one JSON document, or one on each line. */
+/** A minimal HTTP client for the Docker and Kubernetes APIs, which send one JSON document or one per line. */
 import type { ClientRequest, IncomingMessage, RequestOptions } from 'node:http';
 import { linkAbort } from '../async/abort.js';
 import { backoffMs, withJitter } from '../async/backoff.js';
@@ -18,7 +18,7 @@ export class HttpStatusError extends Error {
   }
 }
 
-/** No error of it quotes an answer, because answers hold the containers' environments. */
+/** Errors never quote a response, because responses hold the containers' environments. */
 export class JsonApi {
   readonly #request: (options: RequestOptions) => ClientRequest | Promise<ClientRequest>;
 
@@ -62,7 +62,7 @@ export class JsonApi {
       request.on('error', reject);
       request.on('timeout', () => request.destroy(new Error(`it did not answer within ${answerTimeoutMs / 1000} s`)));
       request.on('response', (response) => {
-        // Whoever reads the response gets its error, also later.
+        // The reader of the response still gets the error, even if it starts later.
         response.on('error', () => {});
         if (response.statusCode === 200 || response.statusCode === 202) return resolve(response);
         request.destroy();
