@@ -1,11 +1,14 @@
-/** Lines of a web server's access log: values between the fixed texts of its format. */
+/** Parses a web server's access log, whose values lie between the literal texts of its format. */
 import { isUtf8 } from '../base/protobuf.js';
 import { fieldKey, FormatError, hasAt, indexOfByte, skipBlanks, skipDigits } from './common/fields.js';
 import type { FieldKey, FieldParser, Fields } from './common/fields.js';
 
 export interface Variable {
   readonly name: string;
-  /** It has at least so many bytes, among which the text that follows it may occur: a time has spaces and colons. */
+  /**
+   * The minimum size of the value. A delimiter within these bytes is ignored, because a time contains spaces and
+   * colons.
+   */
   readonly bytesMin?: number;
 }
 
@@ -15,7 +18,7 @@ export interface AccessLogFormat {
   readonly hasEscapes: boolean;
   /** The most exact time in the line. */
   readonly time: { readonly field: string; readonly layout: string } | undefined;
-  /** For a line that does not fit: the other formats that the server ships with. No line fits two of them. */
+  /** The server's other stock formats, which are tried if a line does not match. No line matches two of them. */
   readonly alternatives?: readonly AccessLogFormat[];
 }
 
@@ -24,11 +27,11 @@ type Check = (bytes: Buffer, start: number, end: number) => boolean;
 
 interface Step {
   readonly key: FieldKey;
-  /** `list`: `a, b : c`. `number`: digits or a dash, which shows a line that only seems to fit. */
+  /** A `list` looks like `a, b : c`. A `number` must be digits or a dash, which rejects lines that only seem to match. */
   readonly kind: 'text' | 'number' | 'list' | 'request';
   readonly bytesMin: number;
   readonly check: Check | undefined;
-  /** Empty only at the end of the line. */
+  /** The literal text after the value, which is empty only at the end of the line. */
   readonly following: Buffer;
 }
 
@@ -37,7 +40,7 @@ const space = 0x20;
 const numbers = /^(status|(body_)?bytes_sent|request_length)$/;
 const lists = /^upstream_(addr|status|\w+_time|response_length|bytes_\w+)$|x_forwarded_for$|^remote_addr$/;
 const [protocol, redirect] = [Buffer.from(' HTTP/'), Buffer.from(' : ')];
-/** What the letter after a backslash stands for; 0 where it is no escape of one letter. */
+/** Maps the letter after a backslash to its byte, or to 0 if it is not a one-letter escape. */
 const escapes = new Uint8Array(256);
 for (const [letter, byte] of Object.entries({ '"': 34, '\\': 92, b: 8, f: 12, n: 10, r: 13, t: 9, v: 11 }))
   escapes[letter.charCodeAt(0)] = byte;
@@ -58,7 +61,7 @@ const checks: ReadonlyMap<string, Check> = new Map<string, Check>([
   ['server_name', isWord],
   ['server_port', matching(/^(?:\d*|-)$/)],
 ]);
-/** A format that nobody has named must show more, or a site's own last field would be stored under a wrong name. */
+/** A format that the user did not name needs stricter checks, or a site's custom last field would get the wrong name. */
 const alternativeChecks: ReadonlyMap<string, Check> = new Map([
   ...checks,
   ['http_x_forwarded_for', matching(/^(?:-?$|unknown\b|\d+\.\d+\.\d+\.\d+(?:[, ]|$)|[\da-f]*:[\da-f]*:)/i)],
@@ -90,7 +93,7 @@ export function accessLogFields(format: AccessLogFormat): AccessLogParser {
   return { parser, names: own.names };
 }
 
-/** Nothing tells where one of two variables without text between them ends, so they are one field: `host_request_uri`. */
+/** Two adjacent variables cannot be separated, so they become one field, such as `host_request_uri`. */
 function compile({ parts, hasEscapes }: AccessLogFormat, valueChecks: ReadonlyMap<string, Check>): AccessLogParser {
   const texts = [''];
   const variables: Variable[] = [];
@@ -133,7 +136,7 @@ function compile({ parts, hasEscapes }: AccessLogFormat, valueChecks: ReadonlyMa
 /** The second result of `findEnd`: the value may have an escape. */
 let sawBackslash = false;
 
-/** -1 when the line does not fit. */
+/** Returns -1 if the line does not match. */
 function findEnd(step: Step, bytes: Buffer, start: number, end: number, hasEscapes: boolean): number {
   const { kind, following } = step;
   sawBackslash = false;
@@ -186,7 +189,7 @@ function addUnescaped(key: FieldKey, bytes: Buffer, start: number, end: number, 
   else fields.add(key, bytes, start, end);
 }
 
-/** -1 when they are no hexadecimal digits, or more than a byte. */
+/** Returns -1 if the bytes are not hexadecimal digits, or their value exceeds 0xff. */
 function hexByte(bytes: Buffer, start: number, end: number): number {
   let value = 0;
   for (let at = start; at < end; at += 1) {

@@ -1,4 +1,4 @@
-/** Apache's `LogFormat`. Fields are named like nginx's variables, so that one query serves both. */
+/** Parses Apache's `LogFormat`. Fields are named like nginx's variables, so that one query serves both. */
 import type { AccessLogFormat, Variable } from './access-log.js';
 import { FormatError } from './common/fields.js';
 
@@ -26,7 +26,7 @@ const names: Readonly<Record<string, string>> = {
   ...{ v: 'server_name', V: 'server_host', A: 'server_addr', p: 'server_port', f: 'request_filename', P: 'pid' },
   ...{ k: 'keepalive_requests', L: 'log_id', R: 'handler', X: 'connection_status', '^FB': 'first_byte_time_us' },
 };
-/** Of the directives whose argument names the field. */
+/** The field prefixes of the directives whose argument names the field. */
 const prefixes: Readonly<Record<string, string>> = {
   ...{ i: 'http_', o: 'sent_http_', C: 'cookie_', e: 'env_', n: 'note_', x: '', c: 'ssl_' },
   ...{ '^ti': 'trailer_', '^to': 'sent_trailer_' },
@@ -34,7 +34,7 @@ const prefixes: Readonly<Record<string, string>> = {
 const epochLayouts: ReadonlyMap<string, string> = new Map(
   Object.entries({ sec: 'unix', msec: 'unix_ms', usec: 'unix_us' }),
 );
-/** The least bytes that strftime writes for a directive, where they are not two. */
+/** The minimum width of each strftime directive. The default is two. */
 const widths: Readonly<Record<string, number>> = {
   Y: 4,
   F: 10,

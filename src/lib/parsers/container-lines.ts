@@ -1,4 +1,4 @@
-/** The lines in which container runtimes keep what a container printed. */
+/** Parses the log formats in which container runtimes store a container's output. */
 import { hasAt } from './common/fields.js';
 import { copyBytes, JsonError, JsonScanner } from './common/json-scanner.js';
 import { TimeParser } from './time/time.js';
@@ -12,19 +12,22 @@ const nestingMax = 16;
 
 /** The result stays in this object until the next line. */
 export class ContainerLineParser {
-  /** What the container printed, without the line feed: `[start, end)` of `buffer`. */
+  /** The container's output, without the line feed: `[start, end)` of `buffer`. */
   buffer: Buffer = Buffer.alloc(0);
   start = 0;
   end = 0;
   isStderr = false;
-  /** The line goes on in the next piece of the same output. */
+  /** Whether the line continues in the next fragment of the same output. */
   isPartial = false;
   timeNanos = 0n;
   readonly #time = new TimeParser();
   readonly #scanner = new JsonScanner(nestingMax);
   #copy: Buffer = Buffer.alloc(0);
 
-  /** `2026-01-31T12:00:00.000000000Z stdout F text`, with `P` for a partial line. More tags may follow behind colons. */
+  /**
+   * Reads `2026-01-31T12:00:00.000000000Z stdout F text`, with `P` for a partial line. More tags may follow after
+   * colons.
+   */
   readCri(bytes: Buffer, start: number, end: number): boolean {
     const timeEnd = wordEnd(bytes, start, end);
     const tag = timeEnd + stdout.length + 2;
@@ -38,7 +41,7 @@ export class ContainerLineParser {
     return this.#readTime(bytes, start, timeEnd);
   }
 
-  /** `{"log":"text\n","stream":"stdout","time":"2026-01-31T12:00:00.000000000Z"}`; a partial line lacks the `\n`. */
+  /** Reads `{"log":"text\n","stream":"stdout","time":"2026-01-31T12:00:00.000000000Z"}`; a partial line lacks the `\n`. */
   readDocker(bytes: Buffer, start: number, end: number): boolean {
     const scanner = this.#scanner;
     let hasLog = false;
@@ -66,7 +69,7 @@ export class ContainerLineParser {
     return end - start === key.length && hasAt(bytes, start, end, key);
   }
 
-  /** Copies, because the scanner unescapes every string into one buffer. */
+  /** Copies the text, because the scanner unescapes every string into one buffer. */
   #readLog(): true {
     const { bytes, start, end } = this.#scanner;
     if (this.#copy.length < end - start) this.#copy = Buffer.allocUnsafeSlow(2 * (end - start));

@@ -1,4 +1,7 @@
-/** Passes over text that says nothing of a line's level. It has no branch for each word, whose ends no processor predicts. */
+/**
+ * Skips text that says nothing about a line's level. The loop has no branch per word, because a CPU cannot predict word
+ * ends.
+ */
 import { folded as importedFolded, levelSpellings } from './level.js';
 
 // V8 folds a module's own constants into hot loops, but not imported ones.
@@ -17,22 +20,22 @@ const withByte = (trigram: number, byte: number): number => ((trigram << 5) | (k
 
 const endsInMark = 1;
 const beginsLevel = 2;
-/** By the kinds of three bytes in a row, the reason to stop at them. */
+/** Maps the kinds of three consecutive bytes to the reason to stop there, or to 0. */
 const stops = Uint8Array.from({ length: trigramMask + 1 }, (_, trigram) => ((trigram & 31) === mark ? endsInMark : 0));
 // klog writes its level as in `E0314`.
 for (const word of [...levelSpellings, ...Array.from('VTDIWECF', (letter) => `${letter}00`)])
   stops[Buffer.from(word.slice(0, 3)).reduce(withByte, 0)] = beginsLevel;
 
-/** By the first three bytes of the word. */
+/** Checks only the first three bytes of the word. */
 export function mayBeLevelWord(bytes: Buffer, start: number): boolean {
   const two = withByte(withByte(0, bytes[start] as number), bytes[start + 1] as number);
   return stops[withByte(two, bytes[start + 2] as number)] === beginsLevel;
 }
 
 /**
- * Where the next word begins that may be a level or has a mark behind it; or where the next mark is, or `end`.
+ * Returns the start of the next word that may be a level or precedes a mark, or else the next mark, or `end`.
  *
- * @param start not within a word
+ * @param start must not be within a word
  */
 export function endOfDullWords(bytes: Buffer, start: number, end: number): number {
   for (let at = start, trigram = 0; at < end; at += 1) {

@@ -1,20 +1,28 @@
 /**
- * Finds the events in a stream of JSON: objects on one line or on many, the items of arrays, and those of a list in a wrapper such
- * as `{"Records":[...]}`. It follows only strings and brackets, so whoever parses an event may still find it invalid.
+ * Finds the events in a stream of JSON: objects on one line or on many, the items of arrays, and those of a list in a
+ * wrapper such as `{"Records":[...]}`. It follows only strings and brackets, so the parser of an event may still find
+ * it invalid.
  *
- * All other text is given line by line, with a problem. Only the punctuation of lists and the fields beside events are left out.
+ * All other text is emitted line by line, with a problem. Only the punctuation of lists and the fields beside events
+ * are left out.
  */
 
 export interface JsonEventsOptions {
-  /** It bounds the memory. A larger event is cut if it is on one line, and otherwise given line by line. */
+  /** This limit bounds the memory. A larger event is cut if it is on one line, and otherwise emitted line by line. */
   readonly eventBytesMax: number;
   /** The key of the wrapper's list, with dots if it is nested. An object without it is an event itself. */
   readonly recordsField?: string | undefined;
-  /** A blank line outside lists and objects is given as text. */
+  /** A blank line outside lists and objects is emitted as text. */
   readonly keepsBlankLines?: boolean;
-  /** While it answers true, the sink gets nothing and input is held. The caller then uses `catchUp` before it gives more. */
+  /**
+   * While this returns true, input is buffered and nothing is emitted. The caller must then call `catchUp` before
+   * pushing more.
+   */
   readonly isFull?: () => boolean;
-  /** A caller that parses the events anyway saves the splitter its own pass: it answers the end of a valid object at `start`, or -1. */
+  /**
+   * Returns the end of a valid object at `start`, or -1. A caller that parses the events anyway saves the splitter a
+   * pass this way.
+   */
   readonly endOfObject?: (bytes: Buffer, start: number, end: number) => number;
 }
 
@@ -32,32 +40,35 @@ export type JsonEventSink = (
   cutBytes: number,
 ) => void;
 
-/** Plain data. Checkpoints hold it as JSON, so its names and meanings must stay. */
+/** Checkpoints store this state as JSON, so its names and meanings must never change. */
 export interface JsonEventsState {
-  /** `closed`: an object has ended, and the rest of its line decides whether it is an event. `text`: no event, up to the line's end. */
+  /**
+   * In `closed`, an object has ended and the rest of its line decides whether it is an event. In `text`, the rest of
+   * the line is not an event.
+   */
   mode: 'between' | 'object' | 'closed' | 'text';
-  /** How many of the held bytes were read. */
+  /** The number of held bytes that were read. */
   readBytes: number;
   isBehind: boolean;
   cutBytes: number;
-  /** How many objects of a wrapper are open around the current list; -1 outside a list. */
+  /** The number of wrapper objects that are open around the current list, or -1 outside a list. */
   listDepth: number;
   /** The held bytes begin a line. */
   beginsLine: boolean;
-  /** That of the line in which the held bytes begin. */
+  /** The indentation of the line in which the held bytes begin. */
   indentation: number;
   /** The brackets that are open in the object. */
   open: number[];
-  /** The keys that lead to each, as long as they may lead to the list. */
+  /** The keys that lead to each open bracket, as long as they may lead to the list. */
   path: string[];
   /** The last byte outside strings that is not blank. */
   previous: number;
-  /** Where the open string begins in the held bytes, or -1. */
+  /** The offset of the open string in the held bytes, or -1. */
   stringStart: number;
-  /** The blanks of a further line of the object, while it has had nothing else; otherwise -1. */
+  /** The number of leading blanks on a continuation line of the object, or -1 once the line has other text. */
   blanks: number;
   hasLines: boolean;
-  /** The object is what follows the list in its wrapper. */
+  /** Whether the object is the rest of a wrapper, after its list. */
   isWrapperEnd: boolean;
   /** The object is a wrapper without events. */
   hasEmptyList: boolean;
@@ -74,10 +85,10 @@ const lineEnd = Buffer.of(lineFeed);
 const noBytes: Buffer = Buffer.alloc(0);
 const punctuation = Buffer.from('"{}[],:');
 const scalarStarts = Buffer.from('-0123456789tfn');
-/** What follows the first line of a broken object is read again, at worst once for each open bracket. */
+/** The text after the first line of a broken object is read again, at worst once for each open bracket. */
 const nestingMax = 128;
 const lookaheadBytesMax = 1024;
-/** What objects that turned out broken may have read beyond their first lines, as a multiple of the input. */
+/** The budget for rereading broken objects, as a multiple of the input size. */
 const rereadingMax = 4;
 const scalarItems = /^(?:\s*(?:-?\d[\d.eE+-]*|true|false|null|"(?:[^"\\\n]|\\.)*")\s*,)*\s*/;
 
@@ -104,7 +115,7 @@ export class JsonEvents {
   #start = 0;
   #at = 0;
   #end = 0;
-  /** While it is negative, an object must end in its line. */
+  /** The remaining budget for rereading. While it is negative, an object must end on its first line. */
   #rereadingLeft = 2 ** 20;
 
   constructor(options: JsonEventsOptions, sink: JsonEventSink) {
@@ -112,12 +123,12 @@ export class JsonEvents {
     this.#sink = sink;
   }
 
-  /** What has not reached the sink yet. */
+  /** The number of bytes that have not reached the sink yet. */
   get heldBytes(): number {
     return this.#end - this.#start;
   }
 
-  /** A new splitter would do the same with what follows, so the caller may take a line that is one object by itself. */
+  /** Whether the state equals that of a new splitter, so that the caller may handle a single-object line itself. */
   get isIdle(): boolean {
     const { mode, listDepth, beginsLine, brokenIndentation } = this.#state;
     return this.#end === this.#start && mode === 'between' && beginsLine && listDepth < 0 && brokenIndentation < 0;
@@ -127,7 +138,7 @@ export class JsonEvents {
     return this.#state.listDepth >= 0;
   }
 
-  /** It has stopped because the sink was full. */
+  /** Whether the splitter stopped because the sink was full. */
   get isBehind(): boolean {
     return this.#state.isBehind;
   }
@@ -144,7 +155,7 @@ export class JsonEvents {
     this.push(lineEnd);
   }
 
-  /** Gives all that is held, at the end of the input or after a long silence. An open list may still go on. */
+  /** Emits all held bytes, at the end of the input or after an idle timeout. An open list may still continue. */
   flush(): void {
     if (this.heldBytes > 0 && this.#bytes[this.#end - 1] !== lineFeed) this.push(lineEnd);
     else this.catchUp();
@@ -154,13 +165,16 @@ export class JsonEvents {
     }
   }
 
-  /** Both are valid until the next call. */
+  /** The result is valid until the next call of any method. */
   save(): { state: JsonEventsState; held: Buffer } {
     this.#state.readBytes = this.#at - this.#start;
     return { state: this.#state, held: this.#bytes.subarray(this.#start, this.#end) };
   }
 
-  /** Without arguments it begins a new input. `held` is not copied, and may have more bytes behind those that were saved. */
+  /**
+   * Without arguments, this begins a new input. `held` is not copied, and may have more bytes after those that were
+   * saved.
+   */
   restore(state: JsonEventsState = initialState(), held: Buffer = noBytes): void {
     this.#state = state;
     [this.#bytes, this.#start, this.#at, this.#end] = [held, 0, state.readBytes, held.length];
@@ -178,7 +192,7 @@ export class JsonEvents {
     this.#end += bytes.copy(this.#bytes, this.#end, start, end);
   }
 
-  /** Reads what is held, as far as the sink has room. */
+  /** Processes the held bytes until the sink is full. */
   catchUp(): void {
     const state = this.#state;
     for (let goesOn = true; goesOn;) {
@@ -198,7 +212,7 @@ export class JsonEvents {
     if (this.heldBytes === 0) [this.#bytes, this.#start, this.#at, this.#end] = [noBytes, 0, 0, 0];
   }
 
-  /** Like the other steps, it answers false when it needs more bytes. */
+  /** Like the other steps, this returns false when it needs more bytes. */
   #readBetween(): boolean {
     const state = this.#state;
     const at = this.#skipBlanks(this.#start);
@@ -251,7 +265,7 @@ export class JsonEvents {
     return this.#passTo(at + 1);
   }
 
-  /** Undefined when more bytes will tell. */
+  /** Returns undefined if more bytes are needed to decide. */
   #hasObjectBehindScalars(from: number): boolean | undefined {
     const first = this.#byteAt(this.#skipBlanks(from, true));
     if (first !== quote && !scalarStarts.includes(first)) return false;
@@ -326,7 +340,7 @@ export class JsonEvents {
     return true;
   }
 
-  /** Answers the byte that ends the string: a quote, a line feed, or -1 when it has not come. */
+  /** Returns the byte that ends the string: a quote, a line feed, or -1 when it has not come. */
   #readString(): number {
     const [state, bytes, end] = [this.#state, this.#bytes, this.#end];
     let at = this.#at;
@@ -362,7 +376,7 @@ export class JsonEvents {
     return this.#mayBeWrapper() && path.slice(0, open.length).join('.') === this.#options.recordsField;
   }
 
-  /** False where the brackets can no longer be trusted to show the end of the object. */
+  /** Returns false if the brackets can no longer be trusted to show the end of the object. */
   #mayFollow(byte: number): boolean {
     const { open, previous, blanks, indentation, hasLines, beginsLine, listDepth } = this.#state;
     const inner = open[open.length - 1];
@@ -372,7 +386,7 @@ export class JsonEvents {
     if (byte === openingBrace || byte === openingBracket) return isValue && open.length < nestingMax;
     if (byte === quote)
       return isValue || previous === comma || previous === openingBrace || (hasLines && blanks > indentation);
-    // Behind another object in its line, a brace can hardly begin a line of text.
+    // After another object in its line, a brace can hardly begin a line of text.
     if (previous === openingBrace) return !beginsLine && !hasLines && listDepth < 0;
     return blanks < 0 || blanks > indentation || punctuation.includes(byte) || (isValue && scalarStarts.includes(byte));
   }
@@ -445,7 +459,7 @@ export class JsonEvents {
     this.#sink(this.#bytes, this.#start, keptEnd, problem, this.#state.cutBytes + end - keptEnd);
   }
 
-  /** Lets go of all before `at`. */
+  /** Discards the bytes before `at`. */
   #passTo(at: number, beginsLine: boolean = this.#bytes[at - 1] === lineFeed): true {
     const state = this.#state;
     state.mode = 'between';

@@ -3,12 +3,12 @@ import { KnownKeys } from './common/fields.js';
 import type { FieldParser } from './common/fields.js';
 import { copyBytes, JsonError, JsonScanner } from './common/json-scanner.js';
 
-/** Far above what a record can hold; they bound the memory that one object takes. */
+/** These limits bound the memory of one object, and are far above what a record can hold. */
 const fieldsMax = 10_000;
 /** A long key is repeated for every field below it, so a small object could ask for gigabytes. */
 const flattenedKeyBytesMax = 1024 * 1024;
 
-/** Numbers of a field in `#table`: start and end of the key, start and end of the value, flags. */
+/** Each field has five numbers in `#table`: start and end of the key, start and end of the value, flags. */
 const stride = 5;
 const keyIsCopy = 1;
 const valueIsCopy = 2;
@@ -26,7 +26,7 @@ export class JsonFields {
   readonly scanner: JsonScanner;
   count = 0;
   #table = new Int32Array(64 * stride);
-  /** Flattened keys, and strings that had escapes. */
+  /** This buffer holds flattened keys and unescaped strings. */
   #copies: Buffer = Buffer.allocUnsafeSlow(4096);
   #used = 0;
   #flattenedKeyBytes = 0;
@@ -35,7 +35,10 @@ export class JsonFields {
     this.scanner = new JsonScanner(nestingMax);
   }
 
-  /** Reads the object that the scanner is at, in place of the one before. @throws JsonError */
+  /**
+   * Reads the object at the scanner's position, replacing the previous fields.
+   * @throws JsonError
+   */
   read(): void {
     this.count = 0;
     this.#used = 0;
@@ -67,7 +70,7 @@ export class JsonFields {
     return this.#table[index * stride + 3] as number;
   }
 
-  /** Tells `null` from `"null"`. */
+  /** Distinguishes `null` from `"null"`. */
   isNull(index: number): boolean {
     return (this.#flags(index) & valueIsNull) !== 0;
   }
@@ -92,7 +95,10 @@ export class JsonFields {
     return this.#table[index * stride + 4] as number;
   }
 
-  /** The key of the object itself is `[parentStart, parentEnd)`, in the input or in the copies; -1 as the end: it has none. */
+  /**
+   * The key of the object itself is `[parentStart, parentEnd)`, in the input or in the copies. The top-level object has
+   * `parentEnd` -1.
+   */
   #readObject(parentFlags: number, parentStart: number, parentEnd: number): void {
     const { scanner } = this;
     const { input } = scanner;
@@ -129,7 +135,7 @@ export class JsonFields {
     this.#copies[this.#used++] = 0x2e;
   }
 
-  /** Answers the end of the copy, and leaves room for one more byte. */
+  /** Returns the end of the copy, and leaves space for one more byte. */
   #copy(bytes: Buffer, start: number, end: number): number {
     const needed = this.#used + end - start + 1;
     if (needed > this.#copies.length) {
@@ -160,7 +166,7 @@ export class JsonFields {
   }
 }
 
-/** For lines that are one object each. */
+/** Returns a parser for lines that hold one object each. */
 export function jsonFields(nestingMax: number): FieldParser {
   const json = new JsonFields(nestingMax);
   const keys = new KnownKeys();

@@ -27,21 +27,21 @@ const rareLevel = /^(?:SUCCESS {2}\||LOG \[)/;
 const tagBeforeLevel =
   /^(?:[Tt]race|[Aa]lert|[Nn]ote|[Ff]ine)\W+(?:DEBUG|INFO|NOTICE|WARN|WARNING|ERROR|CRITICAL|FATAL)\b/;
 
-/** Bytes between words that have no meaning here. */
+/** Marks the bytes between words that the search can ignore. */
 const isPlain = folded.map((letter, byte) =>
   Number(letter === 0 && ![quote, equals, questionMark, backslash, brace, 0x1b].includes(byte)),
 );
 
 const ofJson = new StatedLevel();
 const ofText = new StatedLevel();
-/** For each open object, where `keys` stands behind the path to it. No key lies deeper. */
+/** The state of the `keys` trie after the path to each open object. No known key is nested more deeply. */
 const paths = new Uint16Array(6);
 const messageRoom = Buffer.alloc(textBytesMax);
 
 /**
- * The level that the line states; else the hint; else its first level word.
+ * Returns the level that the line states, or else the hint, or else its first level word.
  *
- * @param hint as in `FieldsLevel`
+ * @param hint see `FieldsLevel`
  */
 export function levelOfLine(bytes: Buffer, start: number, end: number, hint?: Level): Level | undefined {
   const isJson = bytes[start] === brace;
@@ -103,14 +103,14 @@ function levelOfWrapped(bytes: Buffer, start: number, lineEnd: number, isDocker:
   return inner && (isDocker ? levelOfLine : levelOfJson)(inner.bytes, 1, inner.end);
 }
 
-/** One pass over the words. The header of a line ends at its first field. */
+/** Makes one pass over the words. The header of a line ends at its first field. */
 function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number, given?: Level): Level | undefined {
   let hint = given;
   let firstWord: Level | undefined;
   let isHeader = bytes[start] !== brace;
   let mayHaveJson = isHeader;
   let isQuoted = false;
-  /** Words that are no part of a time, and no keys or values. */
+  /** This counts the words that are not part of a time, a key or a value. */
   let words = 0;
   ofText.clear();
   for (let at = start; at < end;) {
@@ -125,7 +125,7 @@ function levelOfText(bytes: Buffer, start: number, end: number, lineEnd: number,
       else if (first === backslash && folded[bytes[at + 1] as number] === 0) at += 1;
       else if (first === 0x1b) at = Math.max(at, endOfControlSequence(bytes, at, end) - 1);
       else if (first === questionMark) {
-        // Whoever sent the request chose the words of its query.
+        // A URL's query is skipped, because the client chose its words.
         const queryEnd = endOfQuery(bytes, start, at + 1, end);
         if (isHeader && queryEnd > at + 1) isHeader = !bytes.subarray(at, queryEnd).includes(equals);
         at = queryEnd - 1;
@@ -193,7 +193,7 @@ function matchesAt(pattern: RegExp, bytes: Buffer, from: number, end: number): b
   return pattern.test(bytes.toString('latin1', from, Math.min(end, from + 24)));
 }
 
-/** `E0314 06:00` */
+/** Matches a klog header such as `E0314 06:00`. */
 function isKlog(bytes: Buffer, from: number, end: number): boolean {
   return (
     from + 8 < end && bytes[from + 5] === space && bytes[from + 8] === colon && numberAt(bytes, from + 1, from + 5) > 0
@@ -236,7 +236,7 @@ function isNameBeforeLevel(bytes: Buffer, to: number, end: number): boolean {
   return (bytes[last - 1] as number) < 0x61 && levelWords.get(bytes, to + 3, last) !== undefined;
 }
 
-/** Not a part of a name or a path, as in `error_count`, `/var/log/error.log` and `debug-mode`. */
+/** Whether the word is not part of a name or a path, as in `error_count`, `/var/log/error.log` and `debug-mode`. */
 function standsAlone(bytes: Buffer, from: number, to: number, start: number, end: number): boolean {
   const before = from > start ? bytes[from - 1] : 0;
   const after = to < end ? bytes[to] : 0;
@@ -258,7 +258,7 @@ function startOfKey(bytes: Buffer, start: number, lastWord: number): number {
   return at;
 }
 
-/** Behind `=`, `="` or `": "`; -1 when none of them follows. */
+/** Returns the offset after `=`, `="` or `": "`, or -1 if none of them follows. */
 function startOfValue(bytes: Buffer, keyEnd: number, end: number): number {
   let at = keyEnd + 1;
   if (bytes[keyEnd] === quote || bytes[keyEnd] === 0x27) {

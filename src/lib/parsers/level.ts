@@ -1,4 +1,7 @@
-/** Levels, and the fields that state them. The same rules hold for labels, attributes and the fields of a line. */
+/**
+ * Defines the levels and the fields that state them. The same rules hold for labels, attributes and the fields of a
+ * line.
+ */
 
 export type Level = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'critical' | 'fatal';
 
@@ -69,20 +72,23 @@ function anyScale(number: number, formats: number): Level | undefined {
 }
 
 export interface Key {
-  /** It holds the name of a level. The lowest rank wins, and any name wins over a number. */
+  /** If set, the field holds the name of a level. The lowest rank wins, and any name wins over a number. */
   readonly rank?: number;
   readonly scale?: (number: number, formats: number) => Level | undefined;
-  /** It counts only in this format. */
+  /** The field counts only in this format. */
   readonly needs?: number;
-  /** It is a sign of this format. */
+  /** The field is a sign of this format. */
   readonly shows?: number;
-  /** It counts only with this value. */
+  /** The field counts only with this value. */
   readonly value?: string;
-  /** It counts only if it begins with one of these characters. */
+  /** The field counts only if its name begins with one of these characters. */
   readonly initials?: string;
-  /** It counts only when no other field gives a level, because journald sets it for programs that state their own. */
+  /**
+   * The field counts only when no other field gives a level, because journald sets it for programs that state their
+   * own.
+   */
   readonly isFallback?: boolean;
-  /** It may hold the whole line of another logger. */
+  /** The field may hold the whole line of another logger. */
   readonly isMessage?: boolean;
 }
 
@@ -109,12 +115,12 @@ const keyList: readonly (readonly [names: string, key: Key])[] = [
   ['log message msg', { isMessage: true }],
 ];
 
-/** Letters in lower case, and digits; 0 for all other bytes. */
+/** Maps letters to lower case, digits to themselves, and all other bytes to 0. */
 export const folded = Uint8Array.from({ length: 256 }, (_, byte) =>
   /[a-z\d]/i.test(String.fromCharCode(byte)) ? byte | 0x20 : 0,
 );
 
-/** Knows words by their letters and digits. It follows a word byte by byte, and gives up on most at the first or second. */
+/** Looks up words by their letters and digits. Most lookups fail at the first or second byte. */
 class Trie<Value> {
   /** State 0 is the dead end, and 1 the start. */
   readonly #next: Uint16Array;
@@ -153,12 +159,15 @@ export const levelWords = new Trie(
   ),
 );
 
-/** Each has three letters at least. */
+/** Each spelling has at least three letters. */
 export const levelSpellings: readonly string[] = Object.values(spellings).flatMap((usages) =>
   Object.values(usages).flatMap((words) => words.split(' ')),
 );
 
-/** The key in `bytes[start, end)`. @param state where `keys` stands behind it */
+/**
+ * Looks up the key in `bytes[start, end)`.
+ * @param state the state of the `keys` trie after those bytes
+ */
 export function keyAt(
   bytes: Buffer,
   start: number,
@@ -177,7 +186,7 @@ export function endsLevelKey(bytes: Buffer, start: number, end: number): boolean
   return end - start > 2 && keys.get(bytes, start, end)?.rank !== undefined;
 }
 
-/** Reads a name or a capital letter, also with a step behind it, as in OTLP's `ERROR2` and slog's `INFO+2`. */
+/** Reads a name or a capital letter, also with a step after it, as in OTLP's `ERROR2` and slog's `INFO+2`. */
 export function levelOfName(bytes: Buffer, start: number, end: number): Level | undefined {
   let to = start;
   while (to < end && (folded[bytes[to] as number] as number) > 0x39) to += 1;
@@ -185,7 +194,7 @@ export function levelOfName(bytes: Buffer, start: number, end: number): Level | 
   return levelWords.get(bytes, start, to)?.level;
 }
 
-/** -1 unless it is a whole number. */
+/** Returns -1 unless the bytes are a whole number. */
 export function numberAt(bytes: Buffer, start: number, end: number): number {
   let number = start < end ? 0 : -1;
   for (let at = start; at < end; at += 1) {
@@ -214,7 +223,7 @@ export class StatedLevel {
     this.#formats = 0;
   }
 
-  /** Takes a field whose value is `bytes[start, end)`. True when no later field can change the level. */
+  /** Adds a field whose value is `bytes[start, end)`. Returns true if no later field can change the level. */
   add(key: Key, bytes: Buffer, start: number, end: number): boolean {
     if (
       key.value !== undefined &&
@@ -253,7 +262,7 @@ export class StatedLevel {
   }
 }
 
-/** What labels or attributes say. A hint comes from a key that only ends like a level's. */
+/** The level according to labels or attributes. A hint comes from a key that only ends like a level's. */
 export interface FieldsLevel {
   readonly stated: Level | undefined;
   readonly hint: Level | undefined;
@@ -263,7 +272,7 @@ const knownNames = new Map<string, Key | 'hint' | 'other'>();
 const knownNamesMax = 4096;
 const nameLengthMax = 256;
 const ofFields = new StatedLevel();
-/** No level is longer. */
+/** No level name is longer than this buffer. */
 const valueBytes = Buffer.alloc(16);
 
 export function levelOfFields(fields: ReadonlyMap<string, string>): FieldsLevel {

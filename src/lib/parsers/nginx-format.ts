@@ -1,10 +1,10 @@
-/** nginx's `log_format`, as it stands in nginx.conf. */
+/** Parses nginx's `log_format`, as it stands in nginx.conf. */
 import type { AccessLogFormat, Variable } from './access-log.js';
 import { FormatError } from './common/fields.js';
 
 const common = '$remote_addr - $remote_user [$time_local] "$request" $status $body_bytes_sent';
 const combined = `${common} "$http_referer" "$http_user_agent"`;
-/** They cannot be asked for by name, because each site may define its own `main`. */
+/** These formats cannot be selected by name, because each site may define its own `main`. */
 const stockFormats = [
   common,
   // The packages and the container image of nginx.org call this one main.
@@ -13,13 +13,13 @@ const stockFormats = [
   `${combined} $request_length $request_time [$proxy_upstream_name] [$proxy_alternative_upstream_name] ` +
     '$upstream_addr $upstream_response_length $upstream_response_time $upstream_status $req_id',
 ];
-/** The most exact first. */
+/** The time variables, most precise first. */
 const times = [
   { field: 'msec', layout: 'unix', bytesMin: 14 },
   { field: 'time_iso8601', layout: 'rfc3339', bytesMin: 25 },
   { field: 'time_local', layout: 'clf', bytesMin: 26 },
 ];
-/** A comment, a string in either quotes, the end of the directive, a bare word, or a quote that is never closed. */
+/** Matches a comment, a string in either quotes, the end of the directive, a bare word, or a quote that is never closed. */
 const token = /#[^\n]*|'((?:\\.|[^\\'])*)'|"((?:\\.|[^\\"])*)"|;|[^\s;'"][^\s;]*|['"]/gs;
 const escapes: Readonly<Record<string, string>> = { t: '\t', r: '\r', n: '\n' };
 
@@ -44,7 +44,7 @@ export function readNginxFormat(text: string): AccessLogFormat {
 function readDirective(text: string): { format: string; escape: string } {
   if (text === 'combined') return { format: combined, escape: 'default' };
   const start = text.replace(/^(#[^\n]*\n\s*)*/, '');
-  // A format alone may begin with a double quote too, but does not end with a semicolon behind one.
+  // A format alone may begin with a double quote too, but does not end with a semicolon after one.
   if (!/^(log_format\s|([\w-]+\s+)?(escape=|'))/.test(start) && !start.endsWith('";'))
     return { format: text, escape: 'default' };
   const words: string[] = [];

@@ -1,6 +1,6 @@
 /**
- * A user's regular expression, in the RE2 syntax of queries. re2js matches in linear time, but is twenty times slower than V8.
- * V8 backtracks, so it gets only what cannot hold it up:
+ * A user's regular expression, in the RE2 syntax of queries. re2js matches in linear time, but is twenty times slower
+ * than V8. V8 backtracks, so it gets only work that cannot stall it:
  * - patterns for which it can fall back to its own linear engine after too many backtracks;
  * - short texts, because it does not count the steps back within a simple loop: `a*b` is still quadratic;
  * - and nothing for a while after a match that was slow all the same.
@@ -16,10 +16,10 @@ const groupsMax = 200;
 const unicodeClassesMax = 100;
 const nativeLengthMax = 2048;
 const slowMatchMs = 2;
-/** After a slow match, so many texts go to re2js for each millisecond that it took. */
+/** After a slow match, this many texts go to re2js for each millisecond that it took. */
 const textsPerSlowMs = 50;
 
-/** From where to where in a text. */
+/** A range of indexes in a text. */
 export type Span = readonly [start: number, end: number];
 
 /** `.` also matches a line feed, so that `(?<message>.*)` takes the rest of a record of several lines. */
@@ -28,7 +28,10 @@ export class Pattern {
   readonly groups: ReadonlyMap<string, number>;
   readonly #source: string;
   readonly #linear: RE2JS;
-  /** Made on first use, so that checking a pattern changes no flag of the process. Null: V8 cannot take it. */
+  /**
+   * This is compiled on first use, so that validating a pattern sets no V8 flags. Null means that V8 cannot run the
+   * pattern.
+   */
   #native: RegExp | null | undefined;
   #nativeOfAll: RegExp | undefined;
   #linearTexts = 0;
@@ -56,7 +59,7 @@ export class Pattern {
     return match === undefined ? this.#linear.test(text) : match !== null;
   }
 
-  /** The groups of the first match by number, undefined for one that took no part; null without a match. */
+  /** Returns the groups of the first match by number, or null without a match. A group that took no part is undefined. */
   exec(text: string): readonly (string | undefined)[] | null {
     const match = this.#natively(text, (native) => native.exec(text));
     if (match !== undefined) return match;
@@ -65,7 +68,7 @@ export class Pattern {
     return Array.from({ length: matcher.groupCount() + 1 }, (_, group) => matcher.group(group) ?? undefined);
   }
 
-  /** For each match, where its groups are, by number; undefined for one that took no part. */
+  /** Returns the ranges of each match's groups by number. A group that took no part is undefined. */
   spans(text: string): (readonly (Span | undefined)[])[] {
     const found = this.#natively(text, (native) => {
       if (!native.test(text)) return [];
@@ -81,7 +84,10 @@ export class Pattern {
     return matches;
   }
 
-  /** Undefined when the text is not for V8. It would take each half of a surrogate pair for a character. */
+  /**
+   * Returns undefined if re2js must be used instead. That includes surrogate pairs, which V8 would treat as two
+   * characters.
+   */
   #natively<Found>(text: string, find: (native: RegExp) => Found): Found | undefined {
     if (this.#native === undefined) this.#native = nativeOf(this.#source);
     if (this.#native === null || text.length > nativeLengthMax || /[\ud800-\udbff]/.test(text)) return undefined;
@@ -97,7 +103,7 @@ export class Pattern {
   }
 }
 
-/** Null unless the source means the same in both syntaxes, and V8's linear engine takes it. */
+/** Returns null unless the source means the same in both syntaxes, and V8's linear engine supports it. */
 function nativeOf(source: string): RegExp | null {
   if (/\[:|\[\^?\]|[\ud800-\udbff]/.test(source)) return null;
   let isInClass = false;
@@ -110,7 +116,7 @@ function nativeOf(source: string): RegExp | null {
     else if (token === '\\S') translated += isInClass ? '\\0-\\x08\\v\\x0e-\\x1f!-\\uffff' : '[^\\t\\n\\f\\r ]';
     else translated += token.endsWith('>') && token.startsWith('(') ? '(' : token;
   }
-  // In a class, a dash beside them would make a range of what they were replaced with.
+  // In a class, a dash beside `\s` or `\S` would make a range with the replacement.
   if (/\[[^\]]*(-\\[sS]|\\s-[^\]])/.test(source)) return null;
   setFlagsFromString('--enable-experimental-regexp-engine');
   setFlagsFromString('--enable-experimental-regexp-engine-on-excessive-backtracks');
@@ -123,7 +129,7 @@ function nativeOf(source: string): RegExp | null {
   }
 }
 
-/** The named groups of the first match. */
+/** Returns a parser whose fields are the named groups of the first match. */
 export function patternFields(pattern: Pattern): FieldParser {
   const groups = [...pattern.groups].map(([name, number]) => ({ key: fieldKey(name), number }));
   return (bytes, start, end, fields) => {

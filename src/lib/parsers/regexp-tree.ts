@@ -4,10 +4,10 @@ import { assert } from '../base/assert.js';
 
 /** The time for one character can grow with the program's size. */
 const instructionsMax = 10_000;
-/** re2js folds a range of a class one character at a time, some ten million a second. */
+/** re2js folds a range of a class one character at a time, some ten million per second. */
 const foldedCharactersMax = 1_000_000;
 
-/** In the order of their numbers in re2js, whose version is pinned. */
+/** The operators are in the order of their numbers in re2js, whose version is pinned. */
 const operators = [
   'nothing',
   'empty',
@@ -42,11 +42,11 @@ export interface RegexpChecks {
   /** Makes the error that is thrown; `problem` is the rest of a sentence that begins with the expression. */
   readonly invalid: (problem: string) => Error;
   readonly insteadOfLookAround: string;
-  /** Is told of classes such as `\pL` before their tables are made, and may throw. */
+  /** Receives the number of classes such as `\pL` before their tables are made, and may throw. */
   readonly onUnicodeClasses: (count: number) => void;
 }
 
-/** Refuses what is not RE2 syntax, and what would take long to compile. `size` is about the instructions of its program. */
+/** Refuses patterns that are not RE2 syntax or would compile slowly. `size` estimates the number of instructions. */
 export function parseRegexp(source: string, checks: RegexpChecks): { tree: RegexpNode; size: number } {
   const { invalid, insteadOfLookAround, onUnicodeClasses } = checks;
   const tooLarge = `is too large: it has more than ${instructionsMax} steps with its repetitions written out. Shorten it, or repeat less.`;
@@ -69,7 +69,10 @@ export function parseRegexp(source: string, checks: RegexpChecks): { tree: Regex
   return { tree, size };
 }
 
-/** What the parser writes out before a size is known: a few kilobytes of either would take hundreds of megabytes. */
+/**
+ * Counts the constructs that the parser expands before a size is known. A few kilobytes of either would take hundreds
+ * of megabytes.
+ */
 function costOfParsing(source: string): { repetitions: number; unicodeClasses: number } {
   const cost = { repetitions: 0, unicodeClasses: 0 };
   for (const [token, least, most] of source.matchAll(/\\x\{|\\[^]|\{(\d{1,4})(?:,(\d{0,4}))?\}/g)) {
@@ -79,7 +82,7 @@ function costOfParsing(source: string): { repetitions: number; unicodeClasses: n
   return cost;
 }
 
-/** An upper bound: it takes every `-` for a range that begins at 0. No character above U+1FFFF has a case. */
+/** Returns an upper bound, by treating every `-` as a range that begins at 0. No character above U+1FFFF has a case. */
 function foldedCharacters(source: string): number {
   if (!/\(\?[msU]*i/.test(source)) return 0;
   let count = 0;
@@ -103,7 +106,7 @@ export function operatorOf(node: RegexpNode): NonNullable<(typeof operators)[num
   return operator;
 }
 
-/** Of a literal. */
+/** `node` must be a literal. */
 export function ignoresCase(node: RegexpNode): boolean {
   return (node.flags & 1) !== 0;
 }

@@ -1,28 +1,31 @@
-/** Which lines belong to a stack trace, judged one line at a time. */
+/** Decides which lines belong to a stack trace, one line at a time. */
 import { hasAt, indexOfByte, skipBlanks, skipDigits } from './common/fields.js';
 
 /** The line begins a record. */
 export const begins = 0;
-/** It belongs to the record, and so do the doubtful lines before it. */
+/** The line belongs to the record, and so do the doubtful lines before it. */
 export const continues = 1;
-/** It is doubtful: a blank line, or the second line of a message, belongs to the record only if the trace goes on behind it. */
+/**
+ * The line is doubtful: a blank line, or the second line of a message, belongs to the record only if the trace
+ * continues after it.
+ */
 export const mayContinue = 2;
-/** It belongs to the line before it, but does not show that doubtful lines belong to their record. */
+/** The line belongs to the previous line, but does not show that doubtful lines belong to their record. */
 export const follows = 3;
 export const verdictMask = 3;
 
-/** Answers a verdict plus the phase for the next line. Phases are multiples of four; outside a trace the phase is 0. */
+/** Returns a verdict plus the phase for the next line. Phases are multiples of four; outside a trace the phase is 0. */
 export type LineRule = (phase: number, bytes: Buffer, start: number, end: number) => number;
 
 const ordinary = 0;
-/** Behind the line that names the exception or the panic, whose message may have more lines. */
+/** The phase after the line that names the exception or the panic, whose message may have more lines. */
 const message = 4;
 const frames = 8;
-/** Behind a line that may name an exception or a function, or may be an ordinary one. */
+/** The phase after a line that may name an exception or a function, or may be an ordinary one. */
 const candidate = 12;
-/** Behind the sentence between two chained exceptions. */
+/** The phase after the sentence between two chained exceptions. */
 const chain = 16;
-/** In Python's frames that no exception's name follows, and behind Java's. */
+/** The phase after Java's frames, and within Python frames that are not followed by an exception's name. */
 const indented = 20;
 
 const texts = (...list: string[]): Buffer[] => list.map((text) => Buffer.from(text));
@@ -71,7 +74,7 @@ function python(phase: number, bytes: Buffer, start: number, end: number): numbe
   if (hasAny(bytes, start, end, pythonChain)) return continues + chain;
   const opens = phase === ordinary || phase === chain ? continues : phase === candidate ? follows : begins;
   if (hasAny(bytes, start, end, pythonTraceback)) return opens + frames;
-  // With `stack_info`, the stack of the call that logs comes behind the traceback.
+  // With `stack_info`, the stack of the call that logs comes after the traceback.
   if (hasAny(bytes, text, end, pythonStack)) return (text === start && phase === message ? follows : opens) + indented;
   if (text > start) {
     if (phase === frames || phase === indented) return continues + phase;
@@ -113,13 +116,13 @@ function go(phase: number, bytes: Buffer, start: number, end: number): number {
     const value = wordEnd < 0 || wordEnd > start + 6 ? end : skipBlanks(bytes, wordEnd, end);
     if (hasAny(bytes, value, end, goRegisterValue)) return continues + frames;
   }
-  // `main.(*T).run(0x1, 0x2)`, or only the name, as loggers write it. The line behind it tells.
+  // A function is written as `main.(*T).run(0x1, 0x2)`, or by loggers as a bare name. The next line confirms it.
   const isFunction = wordEnd < 0 || (bytes[end - 1] === 0x29 && indexOfByte(bytes, 0x28, start, wordEnd) > start);
   if (!isFunction && !hasAny(bytes, start, end, goCreator)) return begins;
   return (phase === candidate ? begins : mayContinue) + candidate;
 }
 
-/** `\t/src/main.go:12 +0x1d` */
+/** Matches a line such as `\t/src/main.go:12 +0x1d`. */
 function isGoLocation(bytes: Buffer, start: number, end: number): boolean {
   for (let at = end - 2; at > start; at -= 1) {
     if (bytes[at] !== 0x3a) continue;
@@ -141,7 +144,7 @@ function endsWithAny(bytes: Buffer, start: number, end: number, list: readonly B
   return false;
 }
 
-/** `2026-`, `2026/` or `12:`, perhaps behind a bracket. */
+/** Matches `2026-`, `2026/` or `12:`, optionally after a bracket. */
 function hasTimestamp(bytes: Buffer, start: number, end: number): boolean {
   const first = bytes[start] === 0x5b ? start + 1 : start;
   const at = skipDigits(bytes, first, end);
@@ -149,12 +152,12 @@ function hasTimestamp(bytes: Buffer, start: number, end: number): boolean {
   return at === first + 4 ? bytes[at] === 0x2d || bytes[at] === 0x2f : at === first + 2 && bytes[at] === 0x3a;
 }
 
-/** Letters, digits and what else the name of a class has; `<locals>` is in that of a local class of Python. */
+/** Marks the bytes that a class name may contain. The name of a local Python class contains `<locals>`. */
 const isInName = Uint8Array.from({ length: 256 }, (_, byte) =>
   Number(byte > 0x7f || /[\w.$<>]/.test(String.fromCharCode(byte))),
 );
 
-/** Of `name` or `name: message`; `start` for any other line. */
+/** Returns the end of the name in `name` or `name: message`, or `start` for any other line. */
 function endOfExceptionName(bytes: Buffer, start: number, end: number): number {
   let at = start;
   while (at < end && isInName[bytes[at] as number] === 1) at += 1;

@@ -11,14 +11,14 @@ const beginsQuery = tableOf(/[\w$%&]/);
 const isOfPath = tableOf(/[\w!$%&*+,\-./:;=@~\x80-\xff]/);
 /** Go writes `&` like this in JSON. */
 const escapedAmpersand = Buffer.from('\\u0026');
-/** What follows `&` in HTML and XML. */
+/** HTML and XML write `&` as `&amp;`. */
 const restOfEntity = Buffer.from('amp;');
 
 /**
- * Where the parameters end, as in `/logs?level=error` and `/login?error`; `start` if there are none.
+ * Returns where the parameters end, as in `/logs?level=error` and `/login?error`; `start` if there are none.
  *
  * @param lineStart where the search for the URL's path stops
- * @param start behind the question mark
+ * @param start the offset after the question mark
  */
 export function endOfQuery(bytes: Buffer, lineStart: number, start: number, end: number): number {
   let queryEnd = start;
@@ -26,7 +26,7 @@ export function endOfQuery(bytes: Buffer, lineStart: number, start: number, end:
   let brackets = 0;
   for (let at = start; at < end; at += 1) {
     const byte = bytes[at] as number;
-    // The caller begins anew at the next question mark, so no byte is walked here twice.
+    // The caller restarts at the next question mark, so no byte is walked here twice.
     if (byte <= 0x20 || byte === 0x22 || byte === 0x3f) break;
     if (byte === 0x5b) brackets += 1;
     // This bracket closes a field of the line.

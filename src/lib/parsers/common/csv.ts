@@ -1,4 +1,4 @@
-/** The cells of a row of CSV (RFC 4180). Spaces may stand around a quoted cell, and a quote inside a bare one is text. */
+/** Splits a row of CSV (RFC 4180). Spaces may stand around a quoted cell, and a quote inside a bare one is text. */
 import { fieldKey } from './fields.js';
 import type { FieldKey, Fields } from './fields.js';
 
@@ -6,10 +6,10 @@ const quote = 0x22;
 const space = 0x20;
 const unnamed = fieldKey('');
 
-/** Those that are recognised, the likeliest first. */
+/** The recognised delimiters, most likely first. */
 export const csvDelimiters: readonly number[] = [...Buffer.from(',;\t|')];
 
-/** Adds the cells as fields; those beyond `keys` have an empty name. Answers what is wrong with the row. */
+/** Adds the cells as fields; those beyond `keys` have an empty name. Returns the row's problem, if any. */
 export function splitCsv(
   bytes: Buffer,
   start: number,
@@ -37,7 +37,7 @@ export function splitCsv(
   return undefined;
 }
 
-/** As `splitCsv`, for formats in which a quote is text. */
+/** Works like `splitCsv`, for formats in which a quote is text. */
 export function splitUnquoted(
   bytes: Buffer,
   start: number,
@@ -53,7 +53,10 @@ export function splitUnquoted(
   }
 }
 
-/** Whether a line ends within a quoted cell, so that the row goes on in the next. @param isInQuotes at its start */
+/**
+ * Whether a line ends within a quoted cell, so that the row continues.
+ * @param isInQuotes whether the line starts within one
+ */
 export function endsInQuotes(
   bytes: Buffer,
   start: number,
@@ -80,7 +83,7 @@ function skipSpaces(bytes: Buffer, start: number, end: number, delimiter: number
   return at;
 }
 
-/** -1 when there is none. */
+/** Returns -1 if the quote is not closed. */
 function closingQuote(bytes: Buffer, start: number, end: number): number {
   for (let at = start; at < end; at += 1) {
     if (bytes[at] !== quote) continue;

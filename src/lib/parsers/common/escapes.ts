@@ -1,6 +1,6 @@
-/** Reads text without its escapes. The search index has keys of the result, so a change needs a new version of it. */
+/** Decodes escapes in text. The search index is built from the result, so any change needs a new index version. */
 
-/** `bytes[start, end)`. */
+/** The text in `bytes[start, end)`. */
 interface Text {
   readonly bytes: Buffer;
   readonly start: number;
@@ -8,17 +8,17 @@ interface Text {
 }
 
 export interface Decoded extends Text {
-  /** The bytes before the first place and from the second on are as they were. */
+  /** The bytes outside `[changedStart, changedEnd)` are unchanged. */
   readonly changedStart: number;
   readonly changedEnd: number;
-  /** Decoding it again would change nothing. */
+  /** Whether decoding the result again would change nothing. */
   readonly isFinal: boolean;
 }
 
 const backslash = 0x5c;
 const escape = 0x1b;
 
-/** The character behind a backslash, and what the two stand for. */
+/** Maps the character after a backslash to its meaning. */
 const shortEscapes = Object.entries({
   '"': '"',
   "'": "'",
@@ -36,13 +36,16 @@ const hexValues = Int8Array.from({ length: 256 }, (_, byte) =>
   '0123456789abcdef'.indexOf(String.fromCharCode(byte).toLowerCase()),
 );
 
-/** A text that has `literal` only once it is decoded has one of these as it is. */
+/** Returns escapes of which a text must contain one if `literal` appears in it only after decoding. */
 export function escapesHiding(literal: Uint8Array): string[] {
   const short = shortEscapes.filter(([, value]) => literal.includes(value.charCodeAt(0)));
   return ['\\u', '\\x', ...short.map(([letter]) => `\\${letter}`)];
 }
 
-/** Tells whether ranges of the bytes may have escapes. They must ascend, so that native searches pass over the bytes once. */
+/**
+ * Returns a test for whether a range may have escapes. Ranges must ascend, so that the native search scans the bytes
+ * once.
+ */
 export function escapeFinder(bytes: Buffer): (start: number, end: number) => boolean {
   let next = bytes.indexOf(backslash);
   return (start, end) => {
@@ -53,9 +56,9 @@ export function escapeFinder(bytes: Buffer): (start: number, end: number) => boo
 
 /**
  * Decodes JSON's escapes and the `\xNN` of web servers. Escapes of one letter count
- * only behind a quote, so `C:\temp` stays. Undefined when there is nothing to decode.
+ * only after a quote, so `C:\temp` stays. Returns undefined if there is nothing to decode.
  *
- * @param roomFor gives the bytes of the result, which is never longer than the text
+ * @param allocate returns the buffer for the result, which is never longer than the text
  * @param origins gets, for each byte of the result, where its source begins and ends in `bytes`
  */
 export function decodeEscapes(
@@ -98,7 +101,10 @@ export function decodeEscapes(
   return length === end - start ? undefined : { bytes: out, start: 0, end: length, changedStart, changedEnd, isFinal };
 }
 
-/** A sequence is ESC, `[`, bytes from 0x20 to 0x3f, and one from 0x40 to 0x7e (ECMA-48, 5.4). Answers `at` if none begins there. */
+/**
+ * A sequence is ESC, `[`, bytes from 0x20 to 0x3f, and one from 0x40 to 0x7e (ECMA-48, 5.4). Returns `at` if none
+ * begins there.
+ */
 export function endOfControlSequence(bytes: Buffer, at: number, end: number): number {
   if (bytes[at] !== escape || bytes[at + 1] !== 0x5b) return at;
   let last = at + 2;
@@ -118,7 +124,7 @@ function unitAt(bytes: Buffer, at: number, end: number): number {
   return bytes[at] === backslash && bytes[at + 1] === 0x75 ? hexAt(bytes, at + 2, 4, end) : -1;
 }
 
-/** Negative unless all are digits. */
+/** Returns a negative number unless all bytes are hexadecimal digits. */
 function hexAt(bytes: Buffer, start: number, digits: number, end: number): number {
   if (start + digits > end) return -1;
   let value = 0;

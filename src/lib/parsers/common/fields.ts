@@ -1,11 +1,11 @@
-/** What the parsers of lines give: named ranges of bytes, in storage that the next line uses again. */
+/** The output of line parsers: named byte ranges, in storage that is reused for the next line. */
 
-/** Made once for each name, so that a line costs no strings. */
+/** A key is created once per name, so that parsing a line allocates no strings. */
 export interface FieldKey {
   readonly text: string;
-  /** Of `text` in UTF-8. */
+  /** The size of `text` in UTF-8. */
   readonly bytes: number;
-  /** As a query spells it: `container.id` is `container_id`. */
+  /** The name as a query spells it, such as `container_id` for `container.id`. */
   readonly queryName: string;
 }
 
@@ -15,14 +15,17 @@ export function fieldKey(name: string): FieldKey {
   return { text, bytes: encoded.length, queryName: text.replaceAll(/\W/gu, '_') };
 }
 
-/** What a parser needs for a time that lacks its year or its zone. */
+/** The defaults for a time that has no year or no zone. */
 export interface TimeDefaults {
   /** The modification time of the line's file. */
   readonly writtenMs: number | undefined;
   readonly zone: ((wallMs: number) => number) | undefined;
 }
 
-/** Adds the fields of `[start, end)` of `bytes`. Answers what is wrong with the line; the fields that it added count all the same. */
+/**
+ * Adds the fields of `bytes[start, end)`. Returns the line's problem, if any, in which case the added fields still
+ * count.
+ */
 export type FieldParser = (
   bytes: Buffer,
   start: number,
@@ -47,7 +50,7 @@ export class Fields {
   readonly buffers: Buffer[] = [];
   readonly starts: number[] = [];
   readonly ends: number[] = [];
-  /** Where the free part of the buffer from `room` begins. */
+  /** The start of the free space in the buffer that `reserve` returns. */
   used = 0;
   #scratch: Buffer = Buffer.allocUnsafeSlow(scratchBytesMin);
 
@@ -75,7 +78,7 @@ export class Fields {
     this.addWritten(key, this.used + (length === text.length ? length : scratch.write(text, this.used)));
   }
 
-  /** A buffer with so many free bytes from `used` on, for a value that differs from its text in the line. */
+  /** Returns a buffer with this many free bytes from `used` on, for a value that differs from its text in the line. */
   room(bytes: number): Buffer {
     if (this.used + bytes > this.#scratch.length) {
       // Earlier fields keep the old buffer.
@@ -84,13 +87,13 @@ export class Fields {
     return this.#scratch;
   }
 
-  /** Adds what was written to `room`, up to `end`. */
+  /** Adds a field whose value was written to the buffer from `reserve`, up to `end`. */
   addWritten(key: FieldKey, end: number): void {
     this.add(key, this.#scratch, this.used, end);
     this.used = end;
   }
 
-  /** Of a repeated key, the last; -1 when there is none. */
+  /** Returns the last index of the key, or -1 if it is absent. */
   indexOf(name: string): number {
     let index = this.count - 1;
     while (index >= 0 && (this.keys[index] as FieldKey).text !== name) index -= 1;
@@ -105,7 +108,7 @@ export class Fields {
 const knownKeysMax = 2048;
 const knownKeyBytesMax = 200;
 
-/** Finds the key of a name that the line itself gives. */
+/** Caches the keys of the field names that occur in lines. */
 export class KnownKeys {
   readonly #byHash = new Map<number, { readonly name: Buffer; readonly key: FieldKey }>();
 
@@ -113,7 +116,7 @@ export class KnownKeys {
     if (end - start > knownKeyBytesMax) return fieldKey(bytes.toString('utf8', start, end));
     let hash = 0;
     for (let at = start; at < end; at += 1) hash = Math.imul(hash ^ (bytes[at] as number), 0x01000193);
-    // A small integer, which a Map takes without allocating.
+    // The shift makes a small integer, which a Map accepts without allocating.
     hash >>= 2;
     const known = this.#byHash.get(hash);
     if (known?.name.length === end - start && hasAt(bytes, start, end, known.name)) return known.key;
@@ -132,13 +135,13 @@ export function hasAt(bytes: Buffer, at: number, end: number, text: Buffer): boo
   return true;
 }
 
-/** Unlike `indexOf`, it does not look beyond `end`. -1 when there is none. */
+/** Works like `indexOf`, but does not search beyond `end`. */
 export function indexOfByte(bytes: Buffer, byte: number, start: number, end: number): number {
   for (let at = start; at < end; at += 1) if (bytes[at] === byte) return at;
   return -1;
 }
 
-/** Behind the spaces and tabs at `start`. */
+/** Returns the offset after the spaces and tabs at `start`. */
 export function skipBlanks(bytes: Buffer, start: number, end: number): number {
   let at = start;
   while (at < end && (bytes[at] === 0x20 || bytes[at] === 0x09)) at += 1;

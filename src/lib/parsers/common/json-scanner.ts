@@ -4,9 +4,9 @@ export type JsonKind = 'object' | 'array' | 'string' | 'number' | 'boolean' | 'n
 
 export class JsonError extends Error {
   override readonly name = 'JsonError';
-  /** `limit`: the text may be valid JSON, but is nested too deeply or has too many fields. */
+  /** `limit` means that the text may be valid JSON, but is nested too deeply or has too many fields. */
   readonly kind: 'syntax' | 'limit';
-  /** Where in the buffer reading stopped. */
+  /** The offset at which reading stopped. */
   readonly position: number;
 
   constructor(kind: JsonError['kind'], message: string, position: number) {
@@ -27,7 +27,7 @@ const quote = 0x22;
 const backslash = 0x5c;
 const comma = 0x2c;
 const noBytes: Buffer = Buffer.alloc(0);
-/** What the letter after a backslash stands for; 0 where it is no escape of one letter. */
+/** Maps the letter after a backslash to its byte, or to 0 if it is not a one-letter escape. */
 const escapes = new Uint8Array(256);
 for (const [letter, byte] of Object.entries({ '"': 34, '\\': 92, '/': 47, b: 8, f: 12, n: 10, r: 13, t: 9 }))
   escapes[letter.charCodeAt(0)] = byte;
@@ -55,7 +55,7 @@ export class JsonScanner {
   bytes: Buffer = noBytes;
   start = 0;
   end = 0;
-  /** Of the next byte to read. */
+  /** The offset of the next byte to read. */
   position = 0;
   readonly #nestingMax: number;
   #input: Buffer = noBytes;
@@ -127,7 +127,7 @@ export class JsonScanner {
     this.#enter(0x7b, 'an object');
   }
 
-  /** Reads the next key, after which its value must be read; false when the object has ended. */
+  /** Reads the next key, after which its value must be read. Returns false when the object has ended. */
   nextKey(): boolean {
     if (!this.#hasMore(0x7d, "',' or '}'")) return false;
     if (this.#next() !== quote) throw this.#expected('a key in double quotes');
@@ -155,7 +155,7 @@ export class JsonScanner {
     if (!this.isAtEnd()) throw this.#expected('nothing more');
   }
 
-  /** Passes white space, and answers the byte after it; -1 at the end. */
+  /** Skips white space and returns the next byte, or -1 at the end. */
   #next(): number {
     const input = this.#input;
     for (let at = this.position; at < this.#limit; at += 1) {
@@ -212,8 +212,8 @@ export class JsonScanner {
     const view = this.#view;
     const limit = this.#limit;
     let at = from;
-    // Four bytes at a time. Subtracting sets the top bit of a byte that was below what is subtracted; a borrow may set it in later
-    // bytes too, so only the first one counts.
+    // Test four bytes at a time. Subtracting sets the top bit of a byte that was below what is subtracted; a borrow may
+    // set it in later bytes too, so only the first one counts.
     for (; at + 4 <= limit; at += 4) {
       const word = view.getInt32(at, true);
       const below = ((word ^ 0x22222222) - 0x01010101) | ((word ^ 0x5c5c5c5c) - 0x01010101) | (word - 0x20202020);
@@ -264,7 +264,7 @@ export class JsonScanner {
     return this.#unescaped;
   }
 
-  /** From the `u` of an escape on. */
+  /** `position` must be at the `u` of an escape. */
   #readCodePoint(): number {
     const unit = this.#hexAt(this.position + 1);
     if (unit < 0) throw this.#expected('\\u and four hexadecimal digits');
@@ -276,7 +276,7 @@ export class JsonScanner {
     return 0x10000 + ((unit - 0xd800) << 10) + (second - 0xdc00);
   }
 
-  /** Four digits; -1 where there are none. */
+  /** Reads four hexadecimal digits, or returns -1. */
   #hexAt(from: number): number {
     let unit = 0;
     for (let at = from; at < from + 4; at += 1) {
@@ -329,7 +329,7 @@ function isDigit(byte: number): boolean {
   return byte >= 0x30 && byte <= 0x39;
 }
 
-/** Answers the end in `target`. A loop beats the native copy on short ranges, which most keys and values are. */
+/** Returns the end in `target`. A loop beats the native copy on short ranges, which most keys and values are. */
 export function copyBytes(source: Buffer, start: number, end: number, target: Buffer, at: number): number {
   if (end - start > 96) return at + source.copy(target, at, start, end);
   let to = at;

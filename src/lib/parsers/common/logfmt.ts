@@ -1,4 +1,4 @@
-/** logfmt: `key=value key="quoted value" key`. */
+/** Parses logfmt: `key=value key="quoted value" key`. */
 import { indexOfByte, KnownKeys } from './fields.js';
 import type { FieldParser } from './fields.js';
 
@@ -10,7 +10,10 @@ const escapes: ReadonlyMap<string, string> = new Map(
   Object.entries({ '"': '"', '\\': '\\', '/': '/', "'": "'", b: '\b', f: '\f', n: '\n', r: '\r', t: '\t' }),
 );
 
-/** `strict` stops at a malformed pair and `skipping` goes on behind it. So does `lenient`, which also takes `url=/a?b=c`. */
+/**
+ * `strict` stops at a malformed pair and `skipping` continues after it. So does `lenient`, which also accepts
+ * `url=/a?b=c`.
+ */
 type Mode = 'strict' | 'skipping' | 'lenient';
 
 /** The pairs of a line that have a value. */
@@ -18,14 +21,14 @@ export class LogfmtPairs {
   count = 0;
   bytes: Buffer = Buffer.alloc(0);
   readonly #mode: Mode;
-  /** For each pair: the start of the key, the place of `=`, and the end of the value with its quote. */
+  /** Each pair has three offsets: the start of the key, the place of `=`, and the end of the value with its quote. */
   readonly #places: number[] = [];
 
   constructor(mode: Mode) {
     this.#mode = mode;
   }
 
-  /** Answers what is wrong with the first malformed pair; `skipping` may overlook one. */
+  /** Returns the problem of the first malformed pair. The mode `skipping` may overlook one. */
   read(bytes: Buffer, start: number, end: number): string | undefined {
     this.bytes = bytes;
     this.count = 0;
@@ -114,7 +117,7 @@ function endOfWord(bytes: Buffer, start: number, end: number): number {
   return end;
 }
 
-/** Where the next word with `=` in it begins, or `end`. */
+/** Returns where the next word with `=` in it begins, or `end`. */
 function startOfNextPair(bytes: Buffer, start: number, end: number): number {
   let at = indexOfByte(bytes, equals, start, end);
   if (at < 0) return end;
@@ -122,7 +125,7 @@ function startOfNextPair(bytes: Buffer, start: number, end: number): number {
   return at;
 }
 
-/** Behind the closing quote; -1 when there is none. */
+/** Returns the offset after the closing quote, or -1 if there is none. */
 function endOfQuoted(bytes: Buffer, start: number, end: number): number {
   for (let at = start; at < end; at += bytes[at] === backslash ? 2 : 1) if (bytes[at] === quote) return at + 1;
   return -1;

@@ -6,7 +6,7 @@ export const dateOrders = ['dmy', 'mdy', 'ymd'] as const;
 export type DateOrder = (typeof dateOrders)[number];
 
 export interface DateReading {
-  /** Days since the Unix epoch. */
+  /** The number of days since the Unix epoch. */
   readonly days: number;
   /** The order that gives this reading. It is undefined for a form that has only one order. */
   readonly order: DateOrder | undefined;
@@ -39,7 +39,7 @@ export function readDate(text: string, latestDays: number): DateReading[] {
   // Dates without separators follow ISO 8601, whose earlier editions allow a short year or none.
   if (second === undefined) return read(first.slice(0, -4) || undefined, first.slice(-4, -2), first.slice(-2));
   if (first.length === 4) return read(first, second, third ?? '');
-  // So does the month and day of Android's logcat.
+  // Android's logcat also writes the month before the day.
   if (/^(?:0\d|1[0-2])-\d\d$/.test(text)) return read(undefined, first, second);
   return [
     ...read(third, second, first, 'dmy'),

@@ -1,4 +1,4 @@
-/** Finds when a line's event happened. Every way in uses this class; docs/send/time.md has its rules. */
+/** Finds when a line's event happened. Every ingest path uses this class; docs/send/time.md has its rules. */
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
 import { skipBlanks } from '../common/fields.js';
 import { offsetSeconds, TimeParser } from '../time/time.js';
@@ -17,13 +17,13 @@ export type TimeMode = (typeof timeModes)[number];
 export const timeChoices = [...timeModes, 'none'] as const;
 
 export interface EventTimeOptions {
-  /** It applies to times that name no zone, and is UTC by default. */
+  /** The zone of times that name none. Default: UTC. */
   readonly zone?: TimeZone | undefined;
   readonly mode?: TimeMode | undefined;
   readonly nowMs: number;
 }
 
-/** What a finder has learned from the lines so far. It can be copied between threads. */
+/** The state that a finder has learned from earlier lines, which can be copied between threads. */
 export interface EventTimeMemory {
   readonly low: number;
   readonly high: number;
@@ -68,7 +68,10 @@ export function mayBeMeant(nanos: bigint): boolean {
   return nanos >= BigInt(Date.UTC(1971, 0)) * 1_000_000n && nanos < 2n ** 63n;
 }
 
-/** A date without a year is the last such day up to this time. @param writtenMs the modification time of its file */
+/**
+ * A date without a year is the last such day up to the returned time.
+ * @param writtenMs the modification time of the date's file
+ */
 export function latestDateMs(nowMs: number, writtenMs = nowMs): number {
   return (writtenMs < earliestMs ? nowMs : Math.min(nowMs, writtenMs)) + aheadMsMax;
 }
@@ -81,14 +84,14 @@ function absurdity(atMs: number, nowMs: number): string | undefined {
 
 /** One finder serves one file, request or connection, because it remembers the lines before. */
 export class EventTimeFinder {
-  /** It decides what is absurd, and the year of a date that has none. */
+  /** The current time, which decides which times are implausible and supplies a missing year. */
   nowMs: number;
   /** A file's modification time is a better guide to a missing year. */
   writtenMs: number | undefined;
   /** The time that was found last, in nanoseconds since the Unix epoch, as the two words of a 64-bit integer. */
   low = 0;
   high = 0;
-  /** After a failure it says what is wrong with the time. It is undefined for a line that has none. */
+  /** The reason for the last failure, or undefined if the line simply has no time. */
   problem: string | undefined;
   readonly #zone: TimeZone | undefined;
   readonly #mode: TimeMode;
@@ -97,7 +100,7 @@ export class EventTimeFinder {
   /** For each form of date, the orders that fit all its dates so far. */
   #orders = new Map<string, readonly DateOrder[]>();
   #date = { text: '', latestDays: 0, readings: [] as readonly DateReading[] };
-  /** When the last time was found. It is undefined while there is none to continue. */
+  /** The value of `nowMs` when a time was last found, or undefined if continuation lines have none to inherit. */
   #foundMs: number | undefined;
   #wasJson = false;
   #column: TimeColumn | undefined;
@@ -212,7 +215,7 @@ export class EventTimeFinder {
     return absurdity(atMs, this.nowMs) === undefined && this.#accept(atMs);
   }
 
-  /** A field that holds a duration, say, gives way to the next one. */
+  /** If a field holds something else, such as a duration, the next one is tried. */
   #readFields(fields: readonly TimeField[], reportsProblem: boolean): boolean {
     let problem: string | undefined;
     for (const { key, text, isSure } of fields) {

@@ -1,13 +1,13 @@
-/** Finds what is written like a date with a time of day. What it means is left to dates.ts and finder.ts. */
+/** Finds text that looks like a date with a time of day. dates.ts and finder.ts interpret it. */
 import { monthNames, zoneAbbreviations } from '../../base/calendar-time.js';
 
 /** The parts of a timestamp, as they were written. */
 export interface Stamp {
   readonly index: number;
   readonly text: string;
-  /** It includes a year that was written behind the time of day, as `date` does. */
+  /** The date includes a year that was written after the time of day, as `date` does. */
   readonly date: string;
-  /** Seconds since midnight, or undefined when there is no such time of day. */
+  /** The seconds since midnight, or undefined when there is no such time of day. */
   readonly seconds: number | undefined;
   readonly nanos: number;
   /** An offset, an abbreviation or an IANA name. */
@@ -28,7 +28,7 @@ const dates = [
 ];
 const separator = raw`(?:[T_:.|;\t-]|::|,? {1,2}|\xc2\xa0|,| [-@|] | at |\] ?\[|"[,;]")`;
 const clock = raw`(\d\d?)(?::(\d\d?):(\d\d?)|[.-](\d\d)[.-](\d\d)|:(\d\d))`;
-// Behind a comma or a colon, a number of another length is the next field, unless a zone follows it.
+// After a comma or a colon, a number of another length is the next field, unless a zone follows it.
 const fraction = raw`(?:\.(\d+)|[,:](\d{3}|\d{6,7}|\d{9}|(?<=,)\d+(?=Z\b|[+-]\d\d:\d\d))(?![\d.])|:(\d\d?)(?![\d.:]))?(?!\d)`;
 // Java writes a narrow no-break space before AM and PM. The text is UTF-8 that was read as Latin-1.
 const half = raw`(?:(?: |\xe2\x80\xaf|\xc2\xa0)?([ap])(?:\. ?)?m\b(?![-.]\w)\.?)?`;
@@ -59,7 +59,7 @@ const lacksYear = /^(?:[a-z]{3}\D+\d\d?|\d\d?\W[a-z]+)$/i;
 export function findStamp(text: string): Stamp | undefined {
   const match = separated.exec(text);
   const digits = match !== null && match.index < 2 ? null : compact.exec(text);
-  // A run of digits behind a word is more often an id than a time.
+  // A run of digits after a word is more often an id than a time.
   if (digits !== null && (digits[0].includes('T') || /^\W*(?:\d+:)?$/.test(text.slice(0, digits.index)))) {
     if (match === null || digits.index < match.index)
       return stampOf(digits, secondsOf(Number(digits[2]), digits[3], digits[4]), digits[5] ?? digits[6]);
@@ -72,8 +72,8 @@ export function findStamp(text: string): Stamp | undefined {
 }
 
 /**
- * Returns the date and the time of day, with its seconds, that begin at `index`. It reads nothing behind them, because in a header
- * the next word may be a host as well as a zone or a year.
+ * Returns the date and the time of day, with its seconds, that begin at `index`. It reads nothing after them, because
+ * in a header the next word may be a host as well as a zone or a year.
  */
 export function stampAt(text: string, index: number): Omit<Stamp, 'zone'> | undefined {
   leading.lastIndex = index;
@@ -89,7 +89,7 @@ export function inHalfOfDay(seconds: number, half: string | undefined): number {
   return (seconds % (12 * 3600)) + (half.toLowerCase() === 'p' ? 12 * 3600 : 0);
 }
 
-/** Behind a colon stands a count of milliseconds, which some loggers do not pad. */
+/** The number after a colon counts milliseconds, which some loggers do not pad. */
 function fractionOf(match: RegExpExecArray): string | undefined {
   return match[8] ?? match[9] ?? match[10]?.padStart(3, '0');
 }

@@ -1,4 +1,4 @@
-/** A row of CSV may have other dates before its own time, so the header tells which cell counts. */
+/** A row of CSV may have other dates before its own time, so the header decides which cell counts. */
 import { Fields } from '../common/fields.js';
 import { splitCsv } from '../common/csv.js';
 

@@ -22,7 +22,7 @@ const sureKeys = [
   ...['_SOURCE_REALTIME_TIMESTAMP', '__REALTIME_TIMESTAMP', 'TimeGenerated', 'TimeCreated', 'EdgeStartTimestamp'],
   'requestReceivedTimestamp',
 ];
-/** These names also have other meanings, so a value that is no time is no fault. */
+/** These names also have other meanings, so a value that is not a time is not an error. */
 const unsureKeys = ['t', 'T', 'instant', 'date', 'Date', 'dt', 'start_time', 'StartUTC', 'msec', 'record'];
 
 /** The usual names of time fields, the best first. */

@@ -8,7 +8,7 @@ export class Cursor {
     this.at = at;
   }
 
-  /** Moves behind the match, if there is one. */
+  /** Moves past the match, if there is one. */
   take(pattern: RegExp): RegExpExecArray | undefined {
     pattern.lastIndex = this.at;
     const match = pattern.exec(this.text);

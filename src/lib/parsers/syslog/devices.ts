@@ -1,11 +1,11 @@
-/** The host and the time of messages that have the header of neither RFC. */
+/** Finds the host and the time of messages that have the header of neither RFC. */
 import { Cursor, fieldOf } from './cursor.js';
 import { readSyslogTime } from './time.js';
 import { TimeParser } from '../time/time.js';
 import type { SyslogContext } from './time.js';
 
 interface Origin {
-  /** `none`: a part is missing, or the message may name it in a way that is not known here. */
+  /** `none` means that a part is missing, or the message may name it in a way that is not known here. */
   readonly header: 'device' | 'none';
   readonly host: string | undefined;
   readonly timeNanos?: bigint | undefined;
@@ -17,7 +17,7 @@ const searchedBytesMax = 4096;
 const prefixFieldsMax = 6;
 const prefixFieldPattern = /(?:\w+\/[\w/]+:|([^ ]{0,255}?)(?: ?: +| (?=%|\w+\/\d))|:)/y;
 const messageIdPattern = /:? ?(?:[^ ]+: )?%[\w-]{1,64}-\d-\w+ ?:/y;
-/** Counters, uptimes such as `3w2d` and `00:01:02`, the names of tasks, and addresses that are not set. */
+/** Matches counters, uptimes such as `3w2d` and `00:01:02`, the names of tasks, and addresses that are not set. */
 const notHostPattern = /^(?:\d*|(?:\d+[ywdh]){2}|\d+:\d\d:[\d.]+|\*.*|0\.0\.0\.0|::)$/;
 const epochHeaderPattern = /(?:1 )?(\d{1,10}\.\d{6,9}) ([\w.-]{1,255}) /y;
 const pairPattern = /([\w.-]+)=(?:"((?:\\.|[^\\"])*)"|([^ ,]*))[ ,]*/y;
@@ -56,7 +56,10 @@ function fromEpoch(text: string, context: SyslogContext): Origin | undefined {
   return match && /^1 |^\d{10}\.\d{9}/.test(text) ? originOf(match[2], match[1], context) : undefined;
 }
 
-/** FortiGate, Sophos and SonicWall. Keys such as `host` and `hostname` are left alone: they name the other side of the traffic. */
+/**
+ * Reads the formats of FortiGate, Sophos and SonicWall. Keys such as `host` and `hostname` are left alone: they name
+ * the other side of the traffic.
+ */
 function fromPairs(text: string, context: SyslogContext): Origin | undefined {
   const cursor = new Cursor(text);
   const pairs = new Map<string | undefined, string | undefined>();
@@ -71,7 +74,7 @@ function fromPairs(text: string, context: SyslogContext): Origin | undefined {
   return originOf(host, pairs.get('eventtime') ?? written, context);
 }
 
-/** CEF and LEEF, whose values have no quotes and go on to the next key. */
+/** Reads CEF and LEEF, whose values have no quotes and extend to the next key. */
 function fromEventFormat(text: string, context: SyslogContext): Origin | undefined {
   const start = /^(?:([\w.-]{1,255}) )?(?:CEF|LEEF): ?[\d.]+\|/.exec(text);
   if (start === null) return undefined;

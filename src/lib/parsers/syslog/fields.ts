@@ -1,4 +1,4 @@
-/** The lines of the files that syslog daemons write. */
+/** Parses the lines of the files that syslog daemons write. */
 import { fieldKey } from '../common/fields.js';
 import { attributesOf, parseSyslog } from './parser.js';
 import { absurdity } from './time.js';

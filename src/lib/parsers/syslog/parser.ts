@@ -1,4 +1,4 @@
-/** Syslog messages of RFC 5424 and RFC 3164, with the deviations of common senders. */
+/** Parses syslog messages of RFC 5424 and RFC 3164, with the deviations of common senders. */
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
 import { Cursor, decoded, fieldOf } from './cursor.js';
 import { findOrigin } from './devices.js';
@@ -7,11 +7,11 @@ import type { SyslogContext } from './time.js';
 
 /** A field that the message lacks, or gives as `-`, is undefined. */
 export interface SyslogMessage {
-  /** `device`: of a maker's own form, which stays in the text. `none`: the text may still give a host or a time. */
+  /** `device` is a vendor's own header, which stays in the text. With `none`, the text may still give a host or a time. */
   readonly header: 'rfc5424' | 'rfc3164' | 'device' | 'none';
-  /** Facility times 8, plus severity. The files that syslog daemons write have none. */
+  /** The facility times 8, plus severity. The files that syslog daemons write have none. */
   readonly priority: number | undefined;
-  /** Nanoseconds since the Unix epoch. */
+  /** The time since the Unix epoch. */
   readonly timeNanos?: bigint | undefined;
   /** The header of an RFC gives the year, so even an absurd time may be meant. */
   readonly statesYear?: boolean;
@@ -21,11 +21,11 @@ export interface SyslogMessage {
   readonly msgId?: string | undefined;
   /** `element.parameter` and its value; an element without parameters has its own name and an empty value. */
   readonly structuredData?: readonly (readonly [string, string])[];
-  /** What stands in the place of the structured data is none. The text then begins with it. */
+  /** The structured data is malformed, and is treated as the start of the text. */
   readonly isStructuredDataInvalid?: boolean;
-  /** Why the host or the time may be wrong. */
+  /** The reason why the host or the time may be wrong. */
   readonly doubt?: string | undefined;
-  /** Where the free text begins; it goes on to the end. */
+  /** The offset of the free text, which extends to the end. */
   readonly textStart: number;
 }
 
@@ -48,7 +48,7 @@ const hostPattern =
   / +([\w.%-]{0,254}[\w.](?::\d{1,5})?|[\da-f]{0,4}(?::[\da-f.]{0,15}){2,7}(?:%\w+)?|[\w\x80-\xff][\w.@/\x80-\xff-]{0,254}(?= [^ ]+: )|-(?= [^ ]+: ))(?: |$)/iy;
 /** The syslogd of AIX writes this, with the host that the message is from. */
 const forwardedPattern = / +(?:[\w.-]+ )?(?:Message forwarded from|From(?= [\w.-]+: [^ ]+: )) ([\w.-]{1,255}): ?/y;
-/** Cisco's firewalls can put a colon behind the host, which then looks like a tag. */
+/** Cisco's firewalls can put a colon after the host, which then looks like a tag. */
 const hostBeforeIdPattern = / +([\w.-]*[a-z.][\w.-]*): (?=%(?:ASA|FTD|PIX|FWSM)-)/iy;
 const levelWords = 'trace|debug|info|notice|warn|warning|err|error|crit|critical|alert|emerg|fatal|panic|severe';
 /** BusyBox, OpenWrt and AIX write facility and severity before the tag. */
@@ -56,7 +56,10 @@ const selectorPattern = new RegExp(` *(${facilityNames.join('|')})(?:\\|\\w+)?[.
 /** These selectors are names of hosts too. */
 const domainPattern = /^(?:mail|news|ftp|auth|audit)\.info$/;
 const notHostPattern = new RegExp(` *(?:(?:${levelWords.toUpperCase()})[ :]|last message repeated)`, 'y');
-/** What shows that the word before it is a host, where no header is certain: a process id, or the id of a device's message. */
+/**
+ * Matches a process id or a device's message id. Without a certain header, either shows that the preceding word is a
+ * host.
+ */
 const afterHostPattern = /[^ [\]]+\[\d+\]:|(?:: )?%%?\w+[-/]|(?:CEF|LEEF):/y;
 const prosePattern = /(?!last message repeated)[\w./-]+[,!]?(?: |$)|$/y;
 /** These two words would pass for a host and a tag, as in `Connection failed: timeout`. */
@@ -64,7 +67,7 @@ const outcomePattern =
   /^[A-Za-z][a-z]* (?:failed|failure|error|warning|refused|denied|closed|lost|started|stopped|received|detected): ?$/;
 const tagPattern = / *([^ :[{"]{1,128})(?:\[([^ \]]{1,128})\](?:: ?| |$)|:(?: |$))/y;
 
-/** Undefined when the bytes have neither a priority nor a header, or a damaged header of RFC 5424. */
+/** Returns undefined if the bytes have neither a priority nor a header, or a damaged header of RFC 5424. */
 export function parseSyslog(bytes: Buffer, context: SyslogContext): SyslogMessage | undefined {
   const cursor = new Cursor(bytes.toString('latin1'));
   cursor.skip(byteOrderMark);
@@ -149,7 +152,7 @@ function takeStructuredData(cursor: Cursor): [string, string][] | undefined {
   return pairs.length === 0 ? undefined : pairs;
 }
 
-/** @param start of all that follows the priority */
+/** @param start the offset after the priority */
 function parseRfc3164(
   cursor: Cursor,
   priority: number | undefined,
@@ -162,7 +165,7 @@ function parseRfc3164(
   if (cursor.text[time.end + 11] === 'T') time = readSyslogTime(cursor.text, time.end + 1, context, 'none') ?? time;
   const timeNanos = time.nanos;
   cursor.at = time.end;
-  // Behind a colon comes the text, unless a tag or a message id shows that a host stands before it.
+  // The text starts after a colon, unless a tag or a message id shows that a host stands before it.
   const host =
     cursor.skip(':') && !cursor.sees(/ +[^ ]+ (?:: )?(?:%|[^ ]+: )/y) ? undefined : takeHost(cursor, priority, context);
   const hostEnd = cursor.at;

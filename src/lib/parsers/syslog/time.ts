@@ -1,4 +1,7 @@
-/** The time in a syslog header. Its forms are those of event-time/; this file tells the words behind it from a host. */
+/**
+ * Parses the time in a syslog header. event-time/ knows the formats, and this file decides whether the next words are a
+ * host.
+ */
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
 import { readDate } from '../event-time/dates.js';
 import { absurdTime, latestDateMs } from '../event-time/finder.js';
@@ -7,7 +10,7 @@ import { Cursor } from './cursor.js';
 import { secondsMax } from '../time/time.js';
 import type { TimeZone } from '../time/time-zone.js';
 
-/** What RFC 3164 leaves out of a timestamp. */
+/** The context that completes an RFC 3164 timestamp, which has no year or zone. */
 export interface SyslogContext {
   readonly nowMs: number;
   readonly zone: TimeZone;
@@ -18,17 +21,17 @@ export interface SyslogContext {
 }
 
 export interface SyslogTime {
-  /** Since the Unix epoch. */
+  /** The time since the Unix epoch. */
   readonly nanos: bigint;
-  /** `other`: applications begin their own text with this form too, so it is no sign of a header. */
+  /** Applications also begin their own text with the form `other`, so it does not indicate a header. */
   readonly form: 'bsd' | 'rfc3339' | 'other';
   readonly hasYear: boolean;
   readonly end: number;
-  /** Why the time may be wrong. */
+  /** The reason why the time may be wrong. */
   readonly doubt: string | undefined;
 }
 
-/** Which word behind the time is its zone: none, a known abbreviation, or also any word before a colon. */
+/** Selects which word after the time is its zone: none, a known abbreviation, or also any word before a colon. */
 type ZoneNames = 'none' | 'known' | 'any';
 
 const hourMs = 3_600_000;
@@ -41,7 +44,7 @@ const offsetPattern = /(?:[Zz]|(?: ?(?:GMT|UTC)| (?=.\d\d))?([+-])([01]?\d|2[0-3
 const yearPattern = / ((?:19[7-9]|20\d)\d)(?=:? |$)(?! [a-z][^ ]*: | [^ ]+\]: )/y;
 const zoneNamePattern = / ([A-Za-z][\w+/-]{0,31})(?=(: %)|(:)| |$)/y;
 
-/** Undefined when no time begins at `start`, an impossible one, or one that 64 bits of nanoseconds do not hold. */
+/** Returns undefined if no time begins at `start`, or if it is impossible or overflows 64 bits of nanoseconds. */
 export function readSyslogTime(
   text: string,
   start: number,
@@ -71,9 +74,9 @@ export function readSyslogTime(
   if (day === undefined) return undefined;
   const wallMs = day.midnightMs + half.seconds * 1000;
   let atMs = offset === undefined ? localMs(wallMs, context) : wallMs - offsetMs(offset);
-  // Huawei writes DST behind the offset, which may or may not include the hour.
+  // Huawei writes DST after the offset, which may or may not include the hour.
   if (name !== undefined && (offset === undefined || name === 'DST')) {
-    // Of a name with several meanings, such as CST, the configured zone or the present picks one.
+    // For a name with several meanings, such as CST, the configured zone or the present picks one.
     const meanings = zoneOffsetsMs(name).map((aheadMs) => wallMs - aheadMs);
     const isPresent = (tried: number): boolean => Math.abs(tried - context.nowMs) <= presentMs;
     atMs = (meanings.length === 1 ? meanings[0] : meanings.find(isPresent)) ?? atMs;
@@ -96,7 +99,7 @@ interface Day {
 /** Most messages are of the same day as the one before. */
 let last = { date: '', latestDays: 0, day: undefined as Day | undefined };
 
-/** Undefined for an impossible date, and for numbers that may be counters or have several orders. */
+/** Returns undefined for an impossible date, and for numbers that may be counters or have several orders. */
 function dayOf(date: string, { nowMs, isFromFile, writtenMs }: SyslogContext): Day | undefined {
   // A message that arrives with a date some weeks ahead has a wrong clock, and is not from last year.
   const latestDays = Math.floor((isFromFile ? latestDateMs(nowMs, writtenMs) : nowMs + 31 * dayMs) / dayMs);
@@ -109,7 +112,7 @@ function dayOf(date: string, { nowMs, isFromFile, writtenMs }: SyslogContext): D
   return last.day;
 }
 
-/** A host may be called AM or PM. The hour, the present or a host and a tag behind the word tell which it is. */
+/** A host may be called AM or PM. The hour, the present or a host and a tag after the word decide which it is. */
 function takeHalf(
   cursor: Cursor,
   midnightMs: number,

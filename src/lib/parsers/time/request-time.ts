@@ -1,4 +1,4 @@
-/** Points in time as people give them to commands and in URLs (docs/reference/values.md). */
+/** Parses points in time as people give them to commands and in URLs (docs/reference/values.md). */
 import { parseCalendarTime, parseTimeOfDay } from '../../base/calendar-time.js';
 import type { LocalZone } from '../../base/calendar-time.js';
 import { parseDurationMs } from '../../base/units.js';
@@ -12,7 +12,7 @@ export interface RequestTime {
   readonly unixMs: number;
   /** A date may give nanoseconds beyond `unixMs`. */
   readonly extraNanos: number;
-  /** It depends on the current time. */
+  /** Whether the result depends on the current time. */
   readonly isRelative: boolean;
 }
 
@@ -58,7 +58,7 @@ export function parseRequestTime(
   return absolute ?? relative ?? notATime;
 }
 
-/** Undefined when the text does not look like a date. */
+/** Returns undefined if the text does not look like a date. */
 export function parseRequestDate(text: string, zone: DefaultZone): RequestTime | Problem | undefined {
   // Go appends its monotonic clock.
   const plain = text.replace(/ m=[+-][\d.]+$/, '');
@@ -70,7 +70,7 @@ export function parseRequestDate(text: string, zone: DefaultZone): RequestTime |
   return { unixMs: atMs + (withoutLeap === plain ? 0 : 1000), extraNanos, isRelative: false };
 }
 
-/** The number of digits tells the unit. Undefined also for what is a date without separators. */
+/** The number of digits gives the unit. Returns undefined for other text, including a date without separators. */
 function unixTime(text: string): Quantity | undefined {
   const [, at, whole = '', fraction] = /^(@?)(-?\d{1,19})(?:\.(\d+))?$/.exec(text) ?? [];
   if (whole === '') return undefined;
@@ -90,7 +90,7 @@ function unixTime(text: string): Quantity | undefined {
   };
 }
 
-/** `yesterday`, `18:00`, `yesterday 18:00` */
+/** Parses `yesterday`, `18:00` or `yesterday 18:00`. */
 function nearDay(text: string, nowMs: number, zone: DefaultZone): Quantity | undefined {
   if (text === '' || zone === 'required') return undefined;
   const [, word = 'today', clock] = /^(yesterday|today|tomorrow)? ?(.+)?$/.exec(text.toLowerCase()) ?? [];
@@ -101,7 +101,7 @@ function nearDay(text: string, nowMs: number, zone: DefaultZone): Quantity | und
   return new Date(now.getFullYear(), now.getMonth(), now.getDate() + days).getTime();
 }
 
-/** `10m`, `10 minutes ago`, `now-10m` */
+/** Parses `10m`, `10 minutes ago` or `now-10m`. */
 function relativeTime(text: string, nowMs: number, direction: 'past' | 'future'): Quantity | undefined {
   const [, sign, duration = '', ago] = /^(?:now ?([+-]) ?)?(\d.*?) ?(ago)?$/i.exec(text) ?? [];
   const durationMs = parseDurationMs(duration);

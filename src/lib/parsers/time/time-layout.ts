@@ -1,16 +1,16 @@
-/** Times in a layout that the user names: the directives of strptime, or the name of a common layout. */
+/** Parses times in a layout that the user names: the directives of strptime, or the name of a common layout. */
 import { parseCalendarTime } from '../../base/calendar-time.js';
 import { FormatError, skipBlanks, skipDigits } from '../common/fields.js';
 import { daysIn, daysSinceEpoch, offsetSeconds, secondsMax, TimeParser } from './time.js';
 import type { TimeZone } from './time-zone.js';
 
-/** Nanoseconds since the Unix epoch; undefined when `[start, end)` of `bytes` is no such time. */
+/** Returns Unix nanoseconds, or undefined if `bytes[start, end)` does not match the layout. */
 export type TimeReader = (bytes: Buffer, start: number, end: number) => bigint | undefined;
 
 export interface TimeContext {
-  /** Of times that name none. */
+  /** The zone of times that name none. */
   readonly zone: TimeZone;
-  /** For times that name no year. */
+  /** The clock that supplies a missing year. */
   readonly nowMs: () => number;
 }
 
@@ -20,24 +20,27 @@ const mail = '%a, %d %b %Y %H:%M:%S %z';
 const namedLayouts: ReadonlyMap<string, string> = new Map(
   Object.entries({ clf: accessLog, syslog, rfc3164: syslog, rfc1123: mail, rfc2822: mail, ansic: `%a ${syslog} %Y` }),
 );
-/** How many digits of a count of nanoseconds lie below the unit. */
+/** The size of each unit in nanoseconds, as a power of ten. */
 const epochUnits: ReadonlyMap<string, number> = new Map(
   Object.entries({ unix: 9, unix_ms: 6, unix_us: 3, unix_ns: 0 }),
 );
 const recognised = ['rfc3339', 'iso8601'];
 
-/** What a directive stands for in those that `compile` knows. */
+/** Rewrites directives in terms of those that `compile` knows. */
 const synonyms: Readonly<Record<string, string>> = {
   ...{ F: '%Y-%m-%d', T: '%H:%M:%S', X: '%H:%M:%S', D: '%m/%d/%y', R: '%H:%M', r: '%I:%M:%S %p', c: `%a ${syslog} %Y` },
   ...{ e: '%d', k: '%H', l: '%I', B: '%b', h: '%b', A: '%a', P: '%p', N: '%f', L: '%f', Z: '%z', n: ' ', t: ' ' },
 };
-/** With the flags and widths of GNU date, which change nothing in reading. */
+/** The flags and widths of GNU date are accepted, and have no effect on parsing. */
 const directive = /%[-_0^:]*\d?(.?)/gs;
 const months = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ').map((name) => wordOf(Buffer.from(name), 0));
 /** A writer's clock, or its zone, may be ahead of ours. */
 const aheadSecondsMax = 2 * 86_400;
 
-/** Without a layout, the common ones are recognised. @throws FormatError */
+/**
+ * Without a layout, the common ones are recognised.
+ * @throws FormatError
+ */
 export function timeReader(layout: string | undefined, context: TimeContext): TimeReader {
   const name = layout?.toLowerCase();
   if (name === undefined || recognised.includes(name)) return anyLayout(context);
@@ -91,7 +94,7 @@ class LayoutReader {
   #bytes: Buffer = Buffer.alloc(0);
   #at = 0;
   #end = 0;
-  /** Something was not what its step expects. */
+  /** Whether the input failed to match a step. */
   #hasFailed = false;
 
   constructor(steps: readonly (string | number)[], context: TimeContext) {
@@ -142,7 +145,10 @@ class LayoutReader {
     return BigInt(epoch) * 1_000_000_000n + BigInt(nanos);
   }
 
-  /** In seconds, as if the zone were UTC. Without a year it is the latest such day that is not in the future. */
+  /**
+   * Returns the start of the day in seconds, as if the zone were UTC. Without a year it is the latest such day that is
+   * not in the future.
+   */
   #midnight(year: number | undefined, month: number, day: number, dayOfYear: number): number | undefined {
     if (year !== undefined) {
       if (day > daysIn(year, month) || dayOfYear > 337 + daysIn(year, 2)) return undefined;
@@ -183,7 +189,7 @@ class LayoutReader {
     return nanos;
   }
 
-  /** Passes them, and answers how many there were. */
+  /** Skips letters and returns their number. */
   #letters(): number {
     const start = this.#at;
     while (this.#at < this.#end && isLetter(this.#bytes[this.#at] as number)) this.#at += 1;
@@ -204,7 +210,10 @@ class LayoutReader {
     return half === 'pm';
   }
 
-  /** An offset or the abbreviation of a zone. Undefined for one that is unknown or, like CST, has several meanings. */
+  /**
+   * Reads an offset or the abbreviation of a zone. Returns undefined for one that is unknown or, like CST, has several
+   * meanings.
+   */
   #offset(): number | undefined {
     const bytes = this.#bytes;
     const start = this.#at;
@@ -228,7 +237,7 @@ function isLetter(byte: number): boolean {
   return (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a;
 }
 
-/** Three letters, in either case, as a number. */
+/** Packs three letters into a number, ignoring case. */
 function wordOf(bytes: Buffer, at: number): number {
   return ((bytes[at] as number) << 16) | ((bytes[at + 1] as number) << 8) | (bytes[at + 2] as number) | 0x202020;
 }

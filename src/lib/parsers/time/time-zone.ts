@@ -26,7 +26,7 @@ export function findTimeZone(name: string): TimeZone | undefined {
     return undefined;
   }
   const offsetAt = (atMs: number): number => offsetMsOf(format.format(atMs));
-  // Intl takes longer for one answer than a parser for a whole line.
+  // Offsets are cached, because one Intl call takes longer than parsing a whole line.
   const offsets = new Map<number, number>();
   return (wallMs) => {
     const quarter = Math.floor(wallMs / quarterMs);
@@ -41,7 +41,7 @@ export function findTimeZone(name: string): TimeZone | undefined {
   };
 }
 
-/** Of text that ends in `+hh:mm`; 0 for other text. */
+/** Parses a trailing `+hh:mm`, or returns 0 if there is none. */
 function offsetMsOf(text: string): number {
   const [, sign, hours = 0, minutes = 0] = /([+-])(\d\d):(\d\d)(?::\d\d)?$/.exec(text) ?? [];
   return (sign === '-' ? -1 : 1) * (Number(hours) * 60 + Number(minutes)) * 60_000;

@@ -1,4 +1,4 @@
-/** The times that logs carry, read from bytes to the nanosecond. */
+/** Parses log timestamps from bytes, with nanosecond precision. */
 import { parseCalendarTime, type LocalZone } from '../../base/calendar-time.js';
 import { skipDigits } from '../common/fields.js';
 import type { TimeZone } from './time-zone.js';
@@ -25,7 +25,7 @@ export class TimeParser {
   high = 0;
   readonly #zone: TimeZone | undefined;
 
-  /** @param zone of times that name none; by default UTC */
+  /** @param zone the zone of times that name none, by default UTC */
   constructor(zone?: TimeZone) {
     this.#zone = zone;
   }
@@ -128,14 +128,14 @@ export class TimeParser {
   }
 }
 
-/** 10,000 where they are no digits, which is beyond every field of a time. */
+/** Returns 10,000 if the bytes are not digits, which is out of range for every field of a time. */
 function twoDigits(bytes: Buffer, at: number): number {
   const tens = (bytes[at] as number) - 0x30;
   const ones = (bytes[at + 1] as number) - 0x30;
   return tens >= 0 && tens <= 9 && ones >= 0 && ones <= 9 ? tens * 10 + ones : 10_000;
 }
 
-/** Of nothing, `Z`, `+02`, `+0200` or `+02:00`. */
+/** Parses an empty range, `Z`, `+02`, `+0200` or `+02:00`. */
 export function offsetSeconds(bytes: Buffer, start: number, end: number): number | undefined {
   const length = end - start;
   const sign = bytes[start];
