@@ -4,7 +4,7 @@ import { eachSpan, valuesAmong } from './slots.js';
 import { rareValuesOf } from './rare-words.js';
 import type { Wording } from './words.js';
 
-/** All have the same words. The first speaks for them, and its `varies` for all. */
+/** Wordings with the same words. The first represents the group, and its `varies` covers all of them. */
 export type Group = [Wording, ...Wording[]];
 
 /** Most rounds take one value out of a group. */
@@ -46,7 +46,7 @@ function joined(groups: readonly Group[]): Group[] {
   return [...byWords.values()];
 }
 
-/** For each wording that has values, the one with the most evidence. */
+/** For each wording that has values, returns the span with the most evidence. */
 function valuesOf(wordings: readonly Wording[]): Map<Wording, Span[]> {
   const slots = slotsOf(wordings).sort((a, b) => b.length - a.length);
   const kindsWithHead = slots.filter((spans) => spans.every(({ from, to }) => from === 0 && to <= 1)).length;

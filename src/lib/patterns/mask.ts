@@ -1,10 +1,10 @@
-/** The first step of mining, and the only one that every line takes: what is plainly a value becomes a mark. */
+/** Replaces obvious values with marks. This is the first step of mining, and the only one that runs for every line. */
 import { isUtf8 } from 'node:buffer';
 
 /** Stands for one byte or more. Control characters are masked, so no line has one of its own. */
 export const mark = '\0';
 
-/** Of a line, what lies beyond either is one variable. */
+/** The part of a line beyond either limit becomes one variable. */
 const scannedBytesMax = 16_384;
 const shapeBytesMax = 1024;
 
@@ -15,9 +15,9 @@ const high = 8;
 const notHex = 16;
 /** Punctuation that is part of a word. */
 const joiner = 32;
-/** Part of a word only once that is a path or a URL. */
+/** Punctuation that is part of a word only in a path or a URL. */
 const inPath = 64;
-/** Variables with only this between them are one. */
+/** Variables that are separated only by fillers are merged. */
 const filler = 128;
 const control = 256;
 /** Begins a character of Chinese, Japanese or Korean, where no space sets a number apart. */
@@ -51,7 +51,10 @@ const [lineFeed, escape, backslash, quote, dot] = [0x0a, 0x1b, 0x5c, 0x22, 0x2e]
 const [carriageReturn, space, colon] = [0x0d, 0x20, 0x3a];
 const out = Buffer.alloc(shapeBytesMax + scannedBytesMax + 2);
 
-/** The shape of `bytes[start, end)`: its first line with a word, and what that announces, with marks. It is valid text, whatever the bytes are. */
+/**
+ * Returns the shape of `bytes[start, end)`: its first line with a word, plus any line that it introduces, with values
+ * masked. The result is always valid text.
+ */
 export function shapeOf(bytes: Uint8Array, start: number, end: number): string {
   const stop = Math.min(end, start + scannedBytesMax);
   let length = 0;
@@ -106,8 +109,8 @@ export function shapeOf(bytes: Uint8Array, start: number, end: number): string {
 }
 
 /**
- * A line that ends in a colon, as the head of a traceback does, leaves the news to the next one that is not indented.
- * Answers where that begins, or else `lineEnd`.
+ * A line that ends in a colon, such as the head of a traceback, introduces the next unindented line. Returns the start
+ * of that line, or else `lineEnd`.
  */
 function announcedLine(bytes: Uint8Array, lineEnd: number, stop: number): number {
   if (bytes[lineEnd - (bytes[lineEnd - 1] === carriageReturn ? 2 : 1)] !== colon) return lineEnd;
@@ -116,7 +119,7 @@ function announcedLine(bytes: Uint8Array, lineEnd: number, stop: number): number
   return lineEnd;
 }
 
-/** For a word without a digit. */
+/** Classifies a word that has no digit. */
 function isValue(bytes: Uint8Array, from: number, to: number, kinds: number): boolean {
   const length = to - from;
   if ((kinds & high) !== 0) return !isUtf8(bytes.subarray(from, to));

@@ -8,32 +8,32 @@ import { patternOf, templateOf } from './template.js';
 import { wordingOf } from './words.js';
 
 export interface MinedPatterns {
-  /** In the syntax of LogQL's `|>`. No two are equal. */
+  /** The distinct patterns, in the syntax of LogQL's `|>`. */
   readonly patterns: readonly string[];
   /** For each shape's number, the index of its pattern. */
   readonly patternOfShape: Uint32Array;
 }
 
-/** Up to these, shapes are kept as they are. Half as much again is for those that are cut down to known words. */
+/** Shapes are kept exactly up to these limits. Another 50% is reserved for shapes that are reduced to known words. */
 const exact = { shapes: 20_000, characters: 2 * 2 ** 20 };
 const reserve = 1.5;
 
 const longWords = /[a-zA-Z\u0080-\uffff]{2,}/g;
-/** A word of random text is in fewer shapes. */
+/** A word is known if it occurs in this many shapes, which excludes random text. */
 const knownShapes = 3;
 
 export class Miner {
   readonly #numbers = new Map<string, number>();
   #characters = 0;
-  /** Set once there is no room for further exact shapes. */
+  /** This is set once the limit on exact shapes is reached. */
   #knownWords: ReadonlySet<string> | undefined;
 
-  /** Answers the number of the line's shape: 0, 1, 2 ... */
+  /** Returns the number of the line's shape, counted from 0. */
   add(bytes: Uint8Array, start = 0, end = bytes.length): number {
     return this.addShape(shapeOf(bytes, start, end));
   }
 
-  /** For a shape that was made elsewhere. */
+  /** Works like `add`, for a line that is already masked. */
   addShape(shape: string): number {
     const known = this.#numbers.get(shape);
     if (known !== undefined) return known;
@@ -45,7 +45,7 @@ export class Miner {
     return this.#numbers.get(reduced) ?? this.#keep(this.#hasRoom(reserve) ? reduced : mark);
   }
 
-  /** @param needsByte `<_>` is to stand for one byte at least, as in Loki */
+  /** @param needsByte whether `<_>` must match at least one byte, as in Loki */
   finish(needsByte = false): MinedPatterns {
     const indexes = new Map<string, number>();
     const patternOfShape = new Uint32Array(this.#numbers.size);

@@ -1,10 +1,10 @@
 /**
- * Gives the miner its shapes in an order of their own, the most frequent first. So it is the rare ones that lose words when there
- * are too many, whatever the order of the lines was.
+ * Feeds shapes to the miner in order of frequency. If there are too many, the rare ones lose words, whatever the order
+ * of the lines.
  */
 import { Miner, type MinedPatterns } from './miner.js';
 
-/** Beyond these, shapes go to the miner as they come. */
+/** Beyond these limits, shapes go to the miner as they come. */
 const held = { shapes: 250_000, characters: 32 * 2 ** 20 };
 
 export class OrderedMiner {
@@ -15,7 +15,7 @@ export class OrderedMiner {
   /** For each shape that was held, the miner's number. */
   #given: Uint32Array | undefined;
 
-  /** Answers the number of the shape. */
+  /** Returns the number of the shape. */
   add(shape: string, lines = 1): number {
     const known = this.#numbers.get(shape);
     if (known !== undefined) {
@@ -29,7 +29,7 @@ export class OrderedMiner {
     return this.#counts.push(lines) - 1;
   }
 
-  /** As `Miner.finish`. */
+  /** See `Miner.finish`. */
   finish(needsByte = false): MinedPatterns {
     const given = this.#give();
     const { patterns, patternOfShape: mined } = this.#miner.finish(needsByte);

@@ -3,12 +3,12 @@ import type { Span } from './slots.js';
 import { mayBeValue } from './slots.js';
 import type { Wording } from './words.js';
 
-/** So many wordings must be equal but for their rare words. */
+/** At least this many wordings must differ only in their rare words. */
 const wordingsMin = 6;
-/** A rare word is in less than this part of the wordings that the line's usual word is in. */
+/** A word is rare if its frequency is below this fraction of the median word's in its line. */
 const rareShare = 1 / 4;
 
-/** For each wording that has such values, all of them, from the left. */
+/** Returns all rare values of each wording that has any, from left to right. */
 export function rareValuesOf(wordings: readonly Wording[]): Map<Wording, Span[]> {
   const frequencies = new Map<string, number>();
   for (const { words } of wordings)
@@ -19,7 +19,7 @@ export function rareValuesOf(wordings: readonly Wording[]): Map<Wording, Span[]>
     const usual = counts.toSorted((a, b) => a - b)[Math.floor(counts.length / 2)] ?? 0;
     const isRare = counts.map((count) => count < rareShare * usual);
     const spans = isRare.flatMap((rare, from) => (rare ? [{ wording, from, to: from + 1 }] : []));
-    // Rare words in a row are rather a rare message.
+    // Consecutive rare words are more likely a rare message.
     if (spans.length < 2 || spans.some((span) => isRare[span.to] === true || !mayBeValue(span))) continue;
     const frame = wording.words.map(({ text }, at) => (isRare[at] === true ? '' : text)).join(' ');
     const fitting = byFrame.get(frame) ?? [];

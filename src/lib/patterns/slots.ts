@@ -9,7 +9,7 @@ export interface Span {
   readonly to: number;
 }
 
-/** Levels, methods of HTTP and outcomes are never values: who reads a log wants them apart. */
+/** Levels, HTTP methods and outcomes are never values, because users want to see them as separate patterns. */
 const anchor =
   /^(?:trace|debug|info|notice|warn|warning|error|err|fatal|critical|crit|panic|severe|not|no|ok|success|failure|up|down|on|off|start|stop|begin|end)$/i;
 const method = /^(?:GET|HEAD|POST|PUT|PATCH|DELETE|OPTIONS)$/;
@@ -18,9 +18,9 @@ const verb = /^[a-z]{3,}(?:ed|ing)$/i;
 const naming = /^(?:user|username|account|host|node|server|table|topic|queue|group|file|name|named|for|from|by|as)$/i;
 const capitalised = /^[A-Z][a-z]+$/;
 
-/** So many different words in one place are values, whatever they look like. */
+/** This many different words in one place are values, whatever they look like. */
 const many = 12;
-/** If the first word varies in so many kinds of lines, it is a field of their header, such as the host. */
+/** If the first word varies in this many kinds of lines, it is a field of their header, such as the host. */
 const headerKinds = 5;
 
 /** Calls `visit` for each span that might be a value: words, quotes, brackets, runs of capitalised words, and variables. */
@@ -40,7 +40,7 @@ export function eachSpan({ words, varies }: Wording, visit: (from: number, to: n
 }
 
 /**
- * Of spans that have the same words before and after them, those that are values.
+ * Returns the values among spans that have the same words before and after them.
  *
  * @param kindsWithHead in how many kinds of lines the first word varies
  */
@@ -76,7 +76,7 @@ export function mayBeValue(span: Span): boolean {
   return !wordsOf(span).some(({ text }) => anchor.test(text) || method.test(text));
 }
 
-/** The quote or bracket whose words the span is, or ''. */
+/** Returns the quote or bracket that encloses exactly this span, or ''. */
 function enclosureOf({ wording: { words }, from, to }: Span): string {
   const { opener, openedAt } = words[from] as Word;
   return words[from - 1]?.openedAt === openedAt || words[to]?.openedAt === openedAt ? '' : opener;
@@ -90,7 +90,7 @@ function standsForVariable(span: Span): boolean {
   return (span.from === 0 && wordsAfter(span) >= 2) || valuesNeeded(span) === 2;
 }
 
-/** How many different spans in its place make it a value. */
+/** Returns how many different spans must occur in this position for it to count as a value. */
 function valuesNeeded(span: Span): number {
   const [gap, context, enclosure] = [gapBefore(span), contextOf(span), enclosureOf(span)];
   if (enclosure === '[' && wordsAfter(span) >= 3) return 2;

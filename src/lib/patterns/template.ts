@@ -6,7 +6,7 @@ import { mark } from './mask.js';
 const optionalMark = '\u0001';
 const wordCharacter = /[\w\u0080-\uffff]/;
 
-/** With marks. */
+/** Returns the template, with marks in place of its variables. */
 export function templateOf(group: Group): string {
   const { words } = group[0];
   let template = '';
@@ -23,7 +23,7 @@ export function templateOf(group: Group): string {
   return template;
 }
 
-/** What the texts begin and end with, and a mark between. Quotes that all of them have are kept. */
+/** Returns the common prefix and suffix of the texts, with a mark between. Quotes that all of them have are kept. */
 function covering(texts: readonly string[]): string {
   const first = texts[0] ?? '';
   if (texts.every((text) => text === first)) return first;
@@ -46,9 +46,9 @@ function covering(texts: readonly string[]): string {
 }
 
 /**
- * A template as LogQL's pattern filter takes it.
+ * Converts a template to the syntax of LogQL's pattern filter.
  *
- * @param needsByte `<_>` is to stand for one byte at least, as in Loki
+ * @param needsByte whether `<_>` must match at least one byte, as in Loki
  */
 export function patternOf(template: string, needsByte: boolean): string {
   // The syntax has no way to write `<name>` as text.

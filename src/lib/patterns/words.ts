@@ -3,9 +3,9 @@ import { mark } from './mask.js';
 
 export interface Word {
   readonly text: string;
-  /** In the shape. */
+  /** The word's offset in the shape. */
   readonly start: number;
-  /** The outermost quote or bracket around it: its character, and where it opens. '' and -1 without one. */
+  /** The outermost quote or bracket around the word and its offset, or '' and -1 if there is none. */
   readonly opener: string;
   readonly openedAt: number;
 }
@@ -13,7 +13,7 @@ export interface Word {
 export interface Wording {
   readonly shape: string;
   readonly words: Word[];
-  /** For the gap before each word, and that after the last: whether it has a variable. */
+  /** Whether there is a variable in the gap before each word, and in the gap after the last. */
   readonly varies: boolean[];
 }
 
@@ -22,7 +22,7 @@ const wordsMax = 96;
 const setOf = (words: string): ReadonlySet<string> => new Set(words.split(' '));
 
 const messageKeys = setOf('msg message _msg log text event body');
-/** Their values tell kinds of lines apart. */
+/** The values of these keys distinguish kinds of lines. */
 const tellingKeys = setOf('level lvl severity error err exception action op operation');
 const constants = setOf(
   'true false null nil none undefined nan utc gmt am pm monday tuesday wednesday thursday friday saturday sunday ' +
@@ -34,11 +34,11 @@ const units = setOf(
 
 const tokens = /\0|[\w/.\-@+%$#~*\\\u0080-\uffff]+|["'()[\]]/g;
 const pathRest = /[\w/.\-@+%$#~*\\\u0080-\uffff:=?&]*/y;
-/** A path, an address of mail, or the name of a host or a file. */
+/** Matches a path, an email address, or the name of a host or a file. */
 const name = /[/@]|\\.*\\|\w\.[a-z]+$/;
 const closers: Readonly<Record<string, string>> = { '"': '"', "'": "'", '(': ')', '[': ']' };
 const messageField = /(?:^|[ {,])"?(?:msg|message|_msg|event)(?:=|":)/;
-/** A key of logfmt or JSON with its value, which is quoted or bare. */
+/** Matches a key of logfmt or JSON with its value, which is quoted or bare. */
 const fields = /(?:(?<![\w.@-])([\w.@-]+)=|"([\w.@ -]+)": ?)("(?:[^"\\]|\\.)*"|[^\s"{[,}]*)/g;
 
 export function wordingOf(shape: string): Wording {
@@ -87,7 +87,7 @@ function isVariable(token: string, text: string, start: number): boolean {
   return /(\0|\b[a-f]{2}):$/i.test(before) || /^::?(\0|[a-f]{2}\b)/i.test(after);
 }
 
-/** Overwrites with marks what is a value by its place, so that all else stays where it is. */
+/** Masks the text that its position identifies as a value. The length is preserved, so that offsets stay valid. */
 function withoutValues(shape: string): string {
   if (messageField.test(shape)) {
     return shape.replaceAll(fields, (field, bare: string | undefined, quoted: string | undefined, value: string) => {
