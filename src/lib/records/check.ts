@@ -1,6 +1,6 @@
 /**
- * Validates a RecordSet from a producer, without creating record objects. Every version must accept and refuse the same bytes:
- * what one node has accepted, all others store and read.
+ * Validates a RecordSet from a producer, without creating record objects. Every version must accept and refuse the same
+ * bytes: all nodes must store and read a batch that one has accepted.
  */
 import { LogboomError } from '../base/errors.js';
 import { isUtf8, ProtobufError, skipVarint } from '../base/protobuf.js';
@@ -39,7 +39,7 @@ export function checkRecordSet(bytes: Uint8Array, limits: Limits): number {
   const cursor = new FieldCursor(bytes);
   const end = bytes.length;
   let count = 0;
-  // Includes adjacent unknown fields, because reads return them with the record.
+  // The size includes adjacent unknown fields, because reads return them with the record.
   let recordBytes = 0;
   try {
     for (let at = 0; at < end;) {
@@ -64,7 +64,7 @@ export function checkRecordSet(bytes: Uint8Array, limits: Limits): number {
   return count;
 }
 
-/** As `checkRecordSet`, for the codec `zstdLabels`. */
+/** Works like `checkRecordSet`, for the codec `zstdLabels`. */
 export function checkLabelledRecordSet(bytes: Uint8Array, limits: LabelLimits): number {
   const cursor = new FieldCursor(bytes);
   const end = bytes.length;
@@ -129,7 +129,10 @@ function checkRecord(cursor: FieldCursor, start: number, end: number, index: num
   }
 }
 
-/** More than a label's tags and lengths need. Any further bytes, such as unknown fields, count as its text. */
+/**
+ * An upper bound on the size of a label's tags and lengths. Any further bytes, such as unknown fields, count as its
+ * text.
+ */
 const labelFramingBytes = 16;
 
 function checkLabelSet(cursor: FieldCursor, start: number, end: number, number: number, limits: LabelLimits): void {

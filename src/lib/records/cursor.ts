@@ -13,14 +13,14 @@ export class FieldCursor {
     this.bytes = bytes;
   }
 
-  /** @param at below `end` */
+  /** @param at must be below `end` */
   tag(at: number, end: number): number {
     const first = this.bytes[at] as number;
     this.position = at + 1;
     return first < 0x80 ? first : this.#varint32('tag', at, end);
   }
 
-  /** Answers where a length-delimited value ends. It starts at `position`. */
+  /** Returns the end of a length-delimited value, and moves `position` to its start. */
   range(end: number): number {
     const { bytes, position: at } = this;
     let start = at + 1;
@@ -42,9 +42,9 @@ export class FieldCursor {
   }
 
   /**
-   * Answers where an unknown field ends.
+   * Returns where an unknown field ends.
    *
-   * @param knownTags of the message; one of their field numbers with another wire type is an error
+   * @param knownTags the message's tags. Using one of their field numbers with another wire type is an error
    */
   skip(tag: number, end: number, knownTags: readonly number[]): number {
     const field = tag >>> 3;

@@ -12,11 +12,14 @@ import { erasedFields, labelSetNumberTag, labelSetTag, recordTag, timestampTag, 
 
 const hole = { value: 1, timestamp: 2, number: 3 } as const;
 const holesMax = 3;
-/** A label set that no record has may be two bytes, and is an object in a frame. So a frame takes one for so many bytes only. */
+/**
+ * An unused label set may take only two bytes but costs an object in a frame, so a frame allows one per this many
+ * bytes.
+ */
 const bytesPerUnusedSet = 64;
 const unusedSetsFree = 4;
 
-/** What a RecordSet has around its records. */
+/** The parts of a RecordSet that surround its records. */
 export interface Frame {
   readonly labelSets: readonly FramedLabelSet[];
   /** Pairs of a label set's number, and how many records in a row have it. */
@@ -25,12 +28,12 @@ export interface Frame {
 
 export interface FramedLabelSet {
   readonly recordsBefore: number;
-  /** Only of a set that no record has. */
+  /** The encoded labels, which are kept here only if no record uses the set. */
   readonly labels?: Uint8Array | undefined;
 }
 
 export class RecordSetSplitter {
-  /** It stands at the record that `next` has found. */
+  /** The reader is positioned at the record that `next` found. */
   readonly reader = new RecordReader();
   readonly shape = new ByteBuffer(256);
   #bytes: Uint8Array = new Uint8Array(0);
@@ -38,7 +41,7 @@ export class RecordSetSplitter {
   #end = 0;
   #recordsBefore: number[] = [];
   #numbers: number[] = [];
-  /** Of each hole: its kind, its start and its end. */
+  /** Each hole has three numbers: its kind, its start and its end. */
   readonly #holes = new Int32Array(3 * holesMax);
   #holeCount = 0;
 
@@ -71,8 +74,8 @@ export class RecordSetSplitter {
   }
 
   /**
-   * After the last record. Undefined if the parts would not give the same bytes (padded varints, or fields between records), and for
-   * little but label sets that no record has.
+   * Must be called after the last record. Returns undefined if the parts would not reproduce the bytes (padded varints,
+   * or fields between records), or if there are too many unused label sets.
    */
   frame(): Frame | undefined {
     if (!this.#isExact) return undefined;
@@ -161,14 +164,17 @@ function isShortestTimestamp(bytes: Uint8Array, start: number, end: number): boo
   return end - start === 11 ? last === 1 : end - start === 2 || last !== 0;
 }
 
-/** Where the other bytes of the shape at `start` begin. `visitAttributes` reads the record's attributes from there to its end. */
+/**
+ * Returns where the other bytes of the shape at `start` begin. `visitAttributes` reads the record's attributes from
+ * there to its end.
+ */
 export function shapeFieldsStart(bytes: Uint8Array, start: number): number {
   let at = start + 1;
   for (let kinds = bytes[start] ?? 0; kinds !== 0; kinds >>= 2) while ((bytes[at++] ?? 0) >= 0x80);
   return at;
 }
 
-/** An erased record has no holes, so this is all of it. */
+/** An erased record has no holes, so its shape is the whole record. */
 export const erasedShape: Uint8Array = Buffer.from([0, ...erasedFields]);
 
 /** The parts of one record at a time. */
@@ -183,9 +189,9 @@ export interface RecordParts {
   /** The timestamp is these milliseconds and the nanoseconds after them. */
   readonly ms: number;
   readonly nanos: number;
-  /** As they are encoded in a label set. */
+  /** Returns the record's labels, encoded as in a label set. */
   labelBytes(): Uint8Array;
-  /** Is told where the record's value belongs in the output. */
+  /** Receives the offset in the output at which the record's value belongs. */
   placeValue(at: number): void;
 }
 
@@ -261,6 +267,6 @@ function writeRecord(out: ByteBuffer, parts: RecordParts, labelSet: number, erro
   if (shapeEnd > from) out.copy(shapes, from, shapeEnd);
 }
 
-/** Of the varint of 64 bits. */
+/** Returns the varint size of a 64-bit integer that is given as two words. */
 const wordsBytes = (low: number, high: number): number =>
   high === 0 ? varintBytes(low) : ((70 - Math.clz32(high)) / 7) | 0;

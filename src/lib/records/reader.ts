@@ -1,4 +1,4 @@
-/** Reads a RecordSet in place. The readers allocate nothing per record, and answer with ranges of its bytes. */
+/** Reads a RecordSet in place. The readers allocate nothing per record, and return ranges of its bytes. */
 import { LogboomError, type ErrorFacts } from '../base/errors.js';
 import { isUtf8, ProtobufError, skipVarint } from '../base/protobuf.js';
 import { FieldCursor } from './cursor.js';
@@ -45,7 +45,7 @@ export class RecordReader {
   labelSet = 0;
   numberStart = 0;
   numberEnd = 0;
-  /** How many label sets `next` has passed. */
+  /** The number of label sets that `next` has passed. */
   labelSetCount = 0;
 
   readonly #cursor = new FieldCursor(noBytes);
@@ -72,7 +72,7 @@ export class RecordReader {
     return this;
   }
 
-  /** Moves to the next record that is at `indexMin` or later and ends after `offset`. False if there is none. */
+  /** Moves to the next record that is at `indexMin` or later and ends after `offset`. Returns false if there is none. */
   next(indexMin = 0, offset = 0): boolean {
     const cursor = this.#cursor;
     const { length } = cursor.bytes;
@@ -151,7 +151,7 @@ export class RecordReader {
     return this.#loadTimestamp() ? int64.getBigInt64(0, true) : undefined;
   }
 
-  /** Rounds down. It divides word by word, because the nanoseconds are too many for a number. */
+  /** Rounds down. The division is done word by word, because the nanoseconds exceed the precision of a number. */
   timestampMs(otherwise: number): number {
     if (!this.#loadTimestamp()) return otherwise;
     const high = int64.getInt32(4, true);
@@ -181,7 +181,7 @@ export class RecordReader {
     return true;
   }
 
-  /** Passes a label set or an unknown field, and answers where it ends. */
+  /** Skips a label set or an unknown field, and returns where it ends. */
   #betweenRecords(tag: number, length: number): number {
     const cursor = this.#cursor;
     if (!this.#hasLabelSets) return cursor.skip(tag, length, tagsOf.set);
@@ -194,7 +194,10 @@ export class RecordReader {
   }
 }
 
-/** Where the value starts if the record in `[start, end)` has nothing but a short value, as most have; otherwise -1. */
+/**
+ * Returns where the value starts if the record in `[start, end)` has nothing but a short value, as most have; otherwise
+ * -1.
+ */
 export function soleValueStart(bytes: Uint8Array, start: number, end: number): number {
   if (bytes[start] !== valueTag) return -1;
   let at = start + 2;

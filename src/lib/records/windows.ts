@@ -5,8 +5,9 @@ import { erasedFields } from './tags.js';
 import { RecordSetWriter } from './writer.js';
 
 /**
- * Where each record of a checked RecordSet begins: `recordCount` offsets ascending, and the length of the bytes as the
- * last, so that record i lies in `[offsets[i], offsets[i + 1])`. Unknown fields ahead of the first record count to it.
+ * Returns where each record of a checked RecordSet begins: `recordCount` offsets ascending, and the length of the bytes
+ * as the last, so that record i lies in `[offsets[i], offsets[i + 1])`. Unknown fields ahead of the first record count
+ * to it.
  *
  * @throws LogboomError DATA_CORRUPT when the bytes do not hold `recordCount` records
  */

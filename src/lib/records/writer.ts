@@ -1,7 +1,9 @@
 /**
- * Writes a RecordSet. The functions write single fields, which callers collect in a buffer before they know a record's size.
+ * Writes a RecordSet. The functions write single fields, which callers collect in a buffer before they know a record's
+ * size.
  *
- * The same input must give the same bytes in every version, because their CRC tells a repeated append from a conflict.
+ * The same input must give the same bytes in every version, because their CRC distinguishes a repeated append from a
+ * conflict.
  */
 import { ByteBuffer, fieldBytes, fieldHeadBytesMax, utf8Bytes } from '../base/byte-buffer.js';
 import { isUtf8 } from '../base/protobuf.js';
@@ -17,7 +19,7 @@ const timestampFieldBytesMax = 11;
 /** A bigint becomes two words without arithmetic on bigints. */
 const int64 = new DataView(new ArrayBuffer(8));
 
-/** Makes room for a value and writes its head. Its bytes are to follow. */
+/** Reserves space for a value and writes its tag and length. The caller then writes the bytes. */
 export function beginValue(out: ByteBuffer, valueBytes: number): void {
   out.reserve(fieldHeadBytesMax + valueBytes);
   out.head(valueTag, valueBytes);
@@ -35,9 +37,10 @@ export function writeTimestampWords(out: ByteBuffer, low: number, high: number):
 }
 
 /**
- * Makes room for an attribute and writes it up to its key. The key, `beginAttributeValue` and the value are to follow.
+ * Reserves space for an attribute and writes it up to its key. The caller then writes the key, calls
+ * `beginAttributeValue`, and writes the value.
  *
- * @param tag of the field, in a message other than a record or a label set
+ * @param tag the field's tag, in a message other than a record or a label set
  */
 export function beginAttribute(out: ByteBuffer, keyBytes: number, valueBytes: number, tag = attributeTag): void {
   out.reserve(3 * fieldHeadBytesMax + keyBytes + valueBytes);
@@ -63,7 +66,10 @@ export function writeAttribute(
   out.text(value, valueBytes);
 }
 
-/** Bytes that are not UTF-8 become U+FFFD. It copies as if all were ASCII, and starts over in the rare case that this was wrong. */
+/**
+ * Bytes that are not UTF-8 become U+FFFD. The function copies as if all were ASCII, and starts over in the rare case
+ * that this was wrong.
+ */
 export function writeBytesAttribute(out: ByteBuffer, key: string, value: Buffer, start: number, end: number): void {
   const before = out.length;
   beginAttribute(out, key.length, end - start);
@@ -84,7 +90,7 @@ export function writeBytesAttribute(out: ByteBuffer, key: string, value: Buffer,
 
 type Pair = readonly [key: string, value: string];
 
-/** Answers the size of their keys and values, which is what limits count. */
+/** Returns the total size of the keys and values, which is the size that limits apply to. */
 export function writeAttributes(out: ByteBuffer, pairs: Iterable<Pair>, tag?: number): number {
   let textBytes = 0;
   for (const [key, value] of pairs) {
@@ -127,7 +133,7 @@ export class RecordSetWriter {
     this.#writesDefaults = writesDefaults;
   }
 
-  /** A view, good until the next write. */
+  /** A view that is valid until the next write. */
   get payload(): Buffer {
     return this.out.bytes.subarray(this.headroomBytes, this.out.length);
   }
@@ -155,7 +161,7 @@ export class RecordSetWriter {
     return this.#labelSets.get(identity)?.number;
   }
 
-  /** Answers the number that records name the set by, and writes the set if its identity is new here. */
+  /** Returns the number by which records refer to the set, and writes the set if its identity is new to this batch. */
   labelSet(labels: Uint8Array, identity: unknown = labels): number {
     const known = this.knownLabelSet(identity);
     if (known !== undefined) return known;
@@ -184,7 +190,7 @@ export class RecordSetWriter {
     this.end(labelSet);
   }
 
-  /** As `write`, for a value of `textBytes` in UTF-8. */
+  /** Works like `write`, for a value of `textBytes` in UTF-8. */
   writeText(labelSet: number, text: string, textBytes: number, fields: ByteBuffer): void {
     this.#beginWithValue(labelSet, textBytes, fields.length);
     this.out.text(text, textBytes);
@@ -206,7 +212,10 @@ export class RecordSetWriter {
     }
   }
 
-  /** Makes room for a record and writes its head. So many bytes of encoded fields are to follow in `out`, and then `end`. */
+  /**
+   * Reserves space for a record and writes its tag and length. The caller then writes `fieldsBytes` to `out`, and calls
+   * `end`.
+   */
   begin(labelSet: number, fieldsBytes: number): void {
     const length = fieldsBytes + (labelSet > 0 || this.#writesDefaults ? 1 + varintBytes(labelSet) : 0);
     this.out.reserve(fieldHeadBytesMax + length);
