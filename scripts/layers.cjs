@@ -298,6 +298,7 @@ const rooms = {
   erasure: ['common', 'search', 'removal'],
   sql: ['common', 'postgres', 'catalog', 'syntax', 'dialect', 'encoding', 'child', 'feed'],
   protocols: ['common', 'grpc', 'http', 'otlp', 'loki', 'syslog', 'lumberjack', 'kafka', 'postgres'],
+  tailer: ['common', 'tracking'],
   agent: [
     'common',
     'config',

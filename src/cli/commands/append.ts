@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import type { Labels, LogboomClient, StreamInfo } from '../../client/index.js';
-import { historyOf, isAbsence } from '../../collect/tailer/paths.js';
+import { historyOf, isAbsence } from '../../collect/tailer/common/paths.js';
 import { withRetries } from '../../collect/tailer/stream-sink.js';
 import { appendFiles } from '../input/append-files.js';
 import { appendLines } from '../input/append-lines.js';

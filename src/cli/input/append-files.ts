@@ -2,10 +2,10 @@
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
-import { MismatchError, TakenOverError } from '../../collect/tailer/events.js';
-import type { Loss, TailerEvent } from '../../collect/tailer/events.js';
+import { MismatchError, TakenOverError } from '../../collect/tailer/common/events.js';
+import type { Loss, TailerEvent } from '../../collect/tailer/common/events.js';
 import { lineBytesMaxWith } from '../../collect/tailer/line-times.js';
-import type { History } from '../../collect/tailer/paths.js';
+import type { History } from '../../collect/tailer/common/paths.js';
 import { withRetries, StreamSink } from '../../collect/tailer/stream-sink.js';
 import { tailFiles } from '../../collect/tailer/tailer.js';
 import { CommandError, describeFileProblem } from '../common/failure.js';

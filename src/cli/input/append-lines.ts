@@ -6,7 +6,7 @@ import type { AppenderOptions, Labels, LogboomClient, TopicAppender } from '../.
 import { ContentError } from '../../lib/content/content-error.js';
 import { LineReader } from '../../lib/content/line-reader.js';
 import { describeNotText, notTextHeadBytes } from '../../lib/content/not-text.js';
-import { MismatchError } from '../../collect/tailer/events.js';
+import { MismatchError } from '../../collect/tailer/common/events.js';
 import { markOf, markRoomBytes } from '../../collect/tailer/line-times.js';
 import type { LineTimes } from '../../collect/tailer/line-times.js';
 import { StoredLines } from '../../collect/tailer/stored-lines.js';

@@ -4,7 +4,7 @@ import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
 import { CheckpointFile, noCheckpoints, removeObsolete } from '../../collect/tailer/checkpoints.js';
 import type { Checkpoints } from '../../collect/tailer/checkpoints.js';
-import { TakenOverError } from '../../collect/tailer/events.js';
+import { TakenOverError } from '../../collect/tailer/common/events.js';
 import { isStreamGone } from '../../collect/tailer/stream-sink.js';
 import type { SinkKey } from '../../collect/tailer/stream-sink.js';
 import { CommandError } from '../common/failure.js';

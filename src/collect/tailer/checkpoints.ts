@@ -2,8 +2,8 @@ import { createHash, randomInt, randomUUID } from 'node:crypto';
 import { mkdir, open, readdir, readFile, rename, rm, stat } from 'node:fs/promises';
 import path from 'node:path';
 import { ByteBuffer } from '../../lib/base/byte-buffer.js';
-import { TakenOverError } from './events.js';
-import { isAbsence } from './paths.js';
+import { TakenOverError } from './common/events.js';
+import { isAbsence } from './common/paths.js';
 import type { FilesPosition } from './position.js';
 
 /** The local checkpoint. Its lines let the next run send unacknowledged records, even if the files are gone by then. */

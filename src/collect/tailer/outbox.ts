@@ -16,7 +16,7 @@ import { BufferPool } from '../sending/buffer-pool.js';
 import { Lane } from '../sending/lane.js';
 import { SavedLines } from './checkpoints.js';
 import type { Checkpoints, TailerCheckpoint } from './checkpoints.js';
-import { TakenOverError } from './events.js';
+import { TakenOverError } from './common/events.js';
 import { PositionEncoder, savedPosition, sourceId, storedPosition } from './position.js';
 import type { FilesPosition, PositionEntries } from './position.js';
 import type { Sink, SinkWriter } from './sink.js';

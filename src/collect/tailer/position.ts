@@ -8,9 +8,9 @@
 import type { EventTimeMemory } from '../../lib/parsers/event-time/finder.js';
 import { decodeEntries } from '../sending/checkpoint-entries.js';
 import type { StoredSource } from '../sending/checkpoint-entries.js';
-import type { GenerationRecord } from './generation.js';
+import type { GenerationRecord } from './tracking/generation.js';
 import type { Sink, SinkWriter } from './sink.js';
-import type { TrackedFiles } from './tracker.js';
+import type { TrackedFiles } from './tracking/tracker.js';
 
 export interface FilesPosition extends TrackedFiles {
   /** The state of timestamp detection for each source. */

@@ -1,11 +1,11 @@
 import { assert } from '../../lib/base/assert.js';
 import { LineReader } from '../../lib/content/line-reader.js';
 import type { LineReaderOptions } from '../../lib/content/line-reader.js';
-import { trailAt } from './edits.js';
-import { extended, fingerprintOf, fits, noEdges } from './fingerprint.js';
-import type { Edges } from './fingerprint.js';
-import type { GenerationRecord } from './generation.js';
-import type { LogFile } from './log-file.js';
+import { trailAt } from './tracking/edits.js';
+import { extended, fingerprintOf, fits, noEdges } from './common/fingerprint.js';
+import type { Edges } from './common/fingerprint.js';
+import type { GenerationRecord } from './tracking/generation.js';
+import type { LogFile } from './common/log-file.js';
 
 export interface LineConsumer {
   readonly isFull: boolean;

@@ -1,11 +1,11 @@
 import { ContentError } from '../../lib/content/content-error.js';
 import { describeNotText, notTextHeadBytes } from '../../lib/content/not-text.js';
-import type { Loss } from './events.js';
-import type { Generation } from './generation.js';
-import type { LogFile } from './log-file.js';
+import type { Loss } from './common/events.js';
+import type { Generation } from './tracking/generation.js';
+import type { LogFile } from './common/log-file.js';
 import { GenerationReader } from './reader.js';
 import type { LineConsumer, ReaderOptions, ReadOutcome } from './reader.js';
-import type { Tracker } from './tracker.js';
+import type { Tracker } from './tracking/tracker.js';
 
 export interface ReadingOptions extends ReaderOptions {
   /** A file that is not text goes to `onDamage`. */

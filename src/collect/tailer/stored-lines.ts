@@ -1,4 +1,4 @@
-import { MismatchError } from './events.js';
+import { MismatchError } from './common/events.js';
 
 /**
  * Finds where a producer stopped without a checkpoint: line N of the input is record N, and the newest stored records must

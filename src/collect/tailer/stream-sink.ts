@@ -5,7 +5,7 @@ import { encodeLabels } from '../../client/append/labels.js';
 import type { LabelSet } from '../../client/append/labels.js';
 import { isRetryable } from '../../client/common/errors.js';
 import type { ProducerWriter, Labels, Limits, LogboomClient, ProducerState } from '../../client/index.js';
-import { TakenOverError } from './events.js';
+import { TakenOverError } from './common/events.js';
 import type { Sink, SinkWriter } from './sink.js';
 
 export interface RetryPolicy {

@@ -8,21 +8,21 @@ import type { Checkpoints } from './checkpoints.js';
 import type { ContentError } from '../../lib/content/content-error.js';
 import type { LineReader, LineReaderOptions } from '../../lib/content/line-reader.js';
 import { Outbox } from './outbox.js';
-import type { TailerEvent } from './events.js';
-import { mayBeRepeat, repeatMark } from './generation.js';
-import type { Generation, GenerationRecord } from './generation.js';
+import type { TailerEvent } from './common/events.js';
+import { mayBeRepeat, repeatMark } from './tracking/generation.js';
+import type { Generation, GenerationRecord } from './tracking/generation.js';
 import { lineBytesMaxWith, markRoomBytes } from './line-times.js';
 import type { LineTimes } from './line-times.js';
-import { sourcesOf } from './paths.js';
-import type { History } from './paths.js';
+import { sourcesOf } from './common/paths.js';
+import type { History } from './common/paths.js';
 import { savedPosition } from './position.js';
 import type { FilesPosition } from './position.js';
 import type { LineConsumer, ReadOutcome } from './reader.js';
 import { Reading } from './reading.js';
 import type { Sink } from './sink.js';
 import { StoredLines } from './stored-lines.js';
-import { Tracker } from './tracker.js';
-import type { TrackedFiles } from './tracker.js';
+import { Tracker } from './tracking/tracker.js';
+import type { TrackedFiles } from './tracking/tracker.js';
 
 export interface TailerOptions extends Omit<LineReaderOptions, 'lineBytesMax' | 'skipsHoles'> {
   readonly paths: readonly string[];

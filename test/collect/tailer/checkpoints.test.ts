@@ -2,8 +2,8 @@ import { cpSync, readdirSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { CheckpointFile, SavedLines } from '../../../src/collect/tailer/checkpoints.js';
-import { TakenOverError } from '../../../src/collect/tailer/events.js';
-import type { TrackedFiles } from '../../../src/collect/tailer/tracker.js';
+import { TakenOverError } from '../../../src/collect/tailer/common/events.js';
+import type { TrackedFiles } from '../../../src/collect/tailer/tracking/tracker.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const at = (firstNumber: number) => ({ firstNumber, lines: new SavedLines(), files: {} as TrackedFiles });

@@ -4,7 +4,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { setImmediate as turn } from 'node:timers/promises';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { MismatchError } from '../../../src/collect/tailer/events.js';
+import { MismatchError } from '../../../src/collect/tailer/common/events.js';
 import { scene } from './scene.js';
 
 function rotate(log: string, last: string, next: string): void {

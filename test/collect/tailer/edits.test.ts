@@ -1,7 +1,7 @@
 /** Files that are edited after they were read, and new files that only look so. */
 import fs from 'node:fs';
 import { describe, expect, test } from 'vitest';
-import { MismatchError } from '../../../src/collect/tailer/events.js';
+import { MismatchError } from '../../../src/collect/tailer/common/events.js';
 import { replace } from './job-model.js';
 import { scene } from './scene.js';
 

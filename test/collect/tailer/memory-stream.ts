@@ -1,8 +1,8 @@
 /** A stream with one producer in memory, with the server's rules for numbers, and the faults of a network and of time. */
 import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises';
 import { CheckpointFile } from '../../../src/collect/tailer/checkpoints.js';
-import type { TailerEvent } from '../../../src/collect/tailer/events.js';
-import { TakenOverError } from '../../../src/collect/tailer/events.js';
+import type { TailerEvent } from '../../../src/collect/tailer/common/events.js';
+import { TakenOverError } from '../../../src/collect/tailer/common/events.js';
 import type { Sink, SinkWriter } from '../../../src/collect/tailer/sink.js';
 import { tailFiles } from '../../../src/collect/tailer/tailer.js';
 import type { TailerOptions, TailerTotals } from '../../../src/collect/tailer/tailer.js';

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { CompareBudget } from '../../../src/collect/tailer/proof.js';
+import { CompareBudget } from '../../../src/collect/tailer/tracking/proof.js';
 
 test.each([
   { count: 1, megabytesPerSecond: 0.064 },

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { BatchBuffer } from '../../../src/client/append/batch-buffer.js';
-import { TakenOverError } from '../../../src/collect/tailer/events.js';
+import { TakenOverError } from '../../../src/collect/tailer/common/events.js';
 import { StreamSink } from '../../../src/collect/tailer/stream-sink.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { ServedCommands } from '../../cli/served-commands.js';

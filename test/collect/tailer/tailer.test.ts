@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { MismatchError, TakenOverError } from '../../../src/collect/tailer/events.js';
+import { MismatchError, TakenOverError } from '../../../src/collect/tailer/common/events.js';
 import { replace } from './job-model.js';
 import { scene } from './scene.js';
 

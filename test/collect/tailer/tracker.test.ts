@@ -2,12 +2,12 @@ import fs from 'node:fs';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
-import type { TailerEvent } from '../../../src/collect/tailer/events.js';
-import { hostFiles } from '../../../src/collect/tailer/file-system.js';
-import { LogFile } from '../../../src/collect/tailer/log-file.js';
-import { findByInode, listFiles } from '../../../src/collect/tailer/paths.js';
+import type { TailerEvent } from '../../../src/collect/tailer/common/events.js';
+import { hostFiles } from '../../../src/collect/tailer/common/file-system.js';
+import { LogFile } from '../../../src/collect/tailer/common/log-file.js';
+import { findByInode, listFiles } from '../../../src/collect/tailer/common/paths.js';
 import { Reading } from '../../../src/collect/tailer/reading.js';
-import { Tracker } from '../../../src/collect/tailer/tracker.js';
+import { Tracker } from '../../../src/collect/tailer/tracking/tracker.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 test('an archive that rotations hid from both listings of a scan was taken for a new generation', async () => {

@@ -10,8 +10,8 @@ import type { BigIntStats } from 'node:fs';
 import { lstat, open, readdir, readFile, readlink, realpath, stat } from 'node:fs/promises';
 import type { FileHandle } from 'node:fs/promises';
 import path from 'node:path';
-import type { FileSystem } from '../../tailer/file-system.js';
-import { isAbsence } from '../../tailer/paths.js';
+import type { FileSystem } from '../../tailer/common/file-system.js';
+import { isAbsence } from '../../tailer/common/paths.js';
 import { isWithin } from '../files/globs.js';
 import type { ContainerLayout, Mount } from './container.js';
 

@@ -4,7 +4,7 @@
  */
 import { readlink, stat } from 'node:fs/promises';
 import path from 'node:path';
-import { isAbsence } from '../../tailer/paths.js';
+import { isAbsence } from '../../tailer/common/paths.js';
 
 const linksMax = 40;
 

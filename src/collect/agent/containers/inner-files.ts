@@ -4,7 +4,7 @@ import path from 'node:path';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ContainersSource } from '../../../server/pipelines/pipeline.js';
 import { encodingNamed } from '../../../lib/content/encoding.js';
-import { isAbsence } from '../../tailer/paths.js';
+import { isAbsence } from '../../tailer/common/paths.js';
 import type { PreparedPipeline } from '../common/parts.js';
 import type { SourceCheckpoint, Labels, AgentSource, SourceHandle } from '../common/source.js';
 import { FileSet } from '../files/file-set.js';

@@ -3,7 +3,7 @@ import type { Dirent } from 'node:fs';
 import { readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { Semaphore } from '../../../lib/async/semaphore.js';
-import { isAbsence } from '../../tailer/paths.js';
+import { isAbsence } from '../../tailer/common/paths.js';
 import type { DirectoryWatcher, Watch } from '../files/watcher.js';
 import type { Container, ContainerEvents, Runtime } from './container.js';
 import { danglingLinkProblem, followHostLinks, isMissing, withAdviceOnDenial } from './host-links.js';

@@ -2,7 +2,7 @@
  * The metadata that a container's source adds to its file's checkpoint, which `Leftovers` needs once the container is
  * gone.
  */
-import type { FileSystem } from '../../tailer/file-system.js';
+import type { FileSystem } from '../../tailer/common/file-system.js';
 import type { LineProcessorOptions } from '../common/line-processor.js';
 import type { SourceCheckpoint, Labels } from '../common/source.js';
 

@@ -1,9 +1,9 @@
 import { readlinkSync } from 'node:fs';
-import { decodePath } from '../../tailer/file-names.js';
-import { hostFiles, isLocalDevice } from '../../tailer/file-system.js';
-import type { FileSystem } from '../../tailer/file-system.js';
-import { LogFile } from '../../tailer/log-file.js';
-import type { LogFileOptions } from '../../tailer/log-file.js';
+import { decodePath } from '../../tailer/common/file-names.js';
+import { hostFiles, isLocalDevice } from '../../tailer/common/file-system.js';
+import type { FileSystem } from '../../tailer/common/file-system.js';
+import { LogFile } from '../../tailer/common/log-file.js';
+import type { LogFileOptions } from '../../tailer/common/log-file.js';
 
 export const notAllowed = 'the configuration of this agent does not allow the pipeline to read it';
 

@@ -9,10 +9,10 @@
  */
 import { Packr } from 'msgpackr';
 import { lastingCopy } from '../../sending/lasting-copy.js';
-import type { Trail } from '../../tailer/edits.js';
-import type { Fingerprint } from '../../tailer/fingerprint.js';
-import type { GenerationRecord } from '../../tailer/generation.js';
-import type { TrackedFiles } from '../../tailer/tracker.js';
+import type { Trail } from '../../tailer/tracking/edits.js';
+import type { Fingerprint } from '../../tailer/common/fingerprint.js';
+import type { GenerationRecord } from '../../tailer/tracking/generation.js';
+import type { TrackedFiles } from '../../tailer/tracking/tracker.js';
 import type { SourceCheckpoint } from '../common/source.js';
 
 type Mark = [offset: number, head: string, tail: string, sum?: number | null];

@@ -1,6 +1,6 @@
 import path from 'node:path';
-import type { FileSystem } from '../../tailer/file-system.js';
-import { byLiveName, factsOf, liveNamesOf } from '../../tailer/paths.js';
+import type { FileSystem } from '../../tailer/common/file-system.js';
+import { byLiveName, factsOf, liveNamesOf } from '../../tailer/common/paths.js';
 
 /** The file or directory that a name resolves to. */
 export interface Target {

@@ -1,14 +1,14 @@
 import { assert } from '../../../lib/base/assert.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
-import { trailAt } from '../../tailer/edits.js';
-import { hostFiles } from '../../tailer/file-system.js';
-import type { FileSystem } from '../../tailer/file-system.js';
-import type { Fingerprint } from '../../tailer/fingerprint.js';
-import type { Generation, GenerationRecord } from '../../tailer/generation.js';
-import type { LogFile } from '../../tailer/log-file.js';
-import type { Entry } from '../../tailer/paths.js';
+import { trailAt } from '../../tailer/tracking/edits.js';
+import { hostFiles } from '../../tailer/common/file-system.js';
+import type { FileSystem } from '../../tailer/common/file-system.js';
+import type { Fingerprint } from '../../tailer/common/fingerprint.js';
+import type { Generation, GenerationRecord } from '../../tailer/tracking/generation.js';
+import type { LogFile } from '../../tailer/common/log-file.js';
+import type { Entry } from '../../tailer/common/paths.js';
 import { Reading } from '../../tailer/reading.js';
-import type { TrackedFiles } from '../../tailer/tracker.js';
+import type { TrackedFiles } from '../../tailer/tracking/tracker.js';
 import type { LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
 import type { PreparedPipeline } from '../common/parts.js';
 import type {

@@ -1,5 +1,5 @@
 import type { FilesSource } from '../../../server/pipelines/pipeline.js';
-import type { GenerationRecord } from '../../tailer/generation.js';
+import type { GenerationRecord } from '../../tailer/tracking/generation.js';
 import type {
   SourceCheckpoint,
   AgentSource,

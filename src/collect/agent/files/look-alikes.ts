@@ -3,11 +3,11 @@
  * sources list it. The source of `shop.log`, the parent, scans first and keeps the file if it finds one of its
  * generations there. Otherwise it leaves the file to the other source, and only keeps track of it.
  */
-import { fingerprintOf, noEdges } from '../../tailer/fingerprint.js';
-import { isOwn } from '../../tailer/generation.js';
-import type { Generation, GenerationRecord, NewRecord } from '../../tailer/generation.js';
-import type { LogFile } from '../../tailer/log-file.js';
-import type { Entry } from '../../tailer/paths.js';
+import { fingerprintOf, noEdges } from '../../tailer/common/fingerprint.js';
+import { isOwn } from '../../tailer/tracking/generation.js';
+import type { Generation, GenerationRecord, NewRecord } from '../../tailer/tracking/generation.js';
+import type { LogFile } from '../../tailer/common/log-file.js';
+import type { Entry } from '../../tailer/common/paths.js';
 import { beside } from './naming.js';
 import { startOf, unclaimedId } from './owners.js';
 import type { Owners } from './owners.js';

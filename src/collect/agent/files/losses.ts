@@ -1,6 +1,6 @@
-import type { Edit, Loss as TailerLoss } from '../../tailer/events.js';
-import type { GenerationRecord } from '../../tailer/generation.js';
-import type { Entry, Listing, Obstacle } from '../../tailer/paths.js';
+import type { Edit, Loss as TailerLoss } from '../../tailer/common/events.js';
+import type { GenerationRecord } from '../../tailer/tracking/generation.js';
+import type { Entry, Listing, Obstacle } from '../../tailer/common/paths.js';
 import type { Loss } from '../common/source.js';
 
 export type FileLoss = Omit<Loss, 'labels'>;

@@ -1,6 +1,6 @@
 /** Decides which log a file belongs to, from its name and the globs of the pipelines. */
 import path from 'node:path';
-import { liveNamesOf, withoutArchiveSuffix } from '../../tailer/paths.js';
+import { liveNamesOf, withoutArchiveSuffix } from '../../tailer/common/paths.js';
 import type { Globs } from './globs.js';
 
 interface Rule {

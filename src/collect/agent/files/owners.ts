@@ -4,10 +4,10 @@
  * the owner where it is, and resume at the owner's position if the owner releases it.
  */
 import { Semaphore } from '../../../lib/async/semaphore.js';
-import { isOwn } from '../../tailer/generation.js';
-import type { Generation, GenerationRecord, NewRecord } from '../../tailer/generation.js';
-import type { LogFile } from '../../tailer/log-file.js';
-import type { Entry } from '../../tailer/paths.js';
+import { isOwn } from '../../tailer/tracking/generation.js';
+import type { Generation, GenerationRecord, NewRecord } from '../../tailer/tracking/generation.js';
+import type { LogFile } from '../../tailer/common/log-file.js';
+import type { Entry } from '../../tailer/common/paths.js';
 import type { Naming } from './naming.js';
 
 /** The id in the `owner` of a file that is left to another log, until that log has a record of it. */

@@ -1,7 +1,7 @@
 import type { LineReader } from '../../../lib/content/line-reader.js';
-import { mayBeRepeat, repeatMark } from '../../tailer/generation.js';
-import type { GenerationRecord } from '../../tailer/generation.js';
-import type { LogFile } from '../../tailer/log-file.js';
+import { mayBeRepeat, repeatMark } from '../../tailer/tracking/generation.js';
+import type { GenerationRecord } from '../../tailer/tracking/generation.js';
+import type { LogFile } from '../../tailer/common/log-file.js';
 import type { LineConsumer } from '../../tailer/reader.js';
 import type { LineProcessor } from '../common/line-processor.js';
 import type { Labels, Loss, RecordLimits, RecordOutput } from '../common/source.js';

@@ -2,9 +2,9 @@
 import { encodingOf, lineFeedOf } from '../../../lib/content/encoding.js';
 import { carriageReturnFor, lineEndsBehind } from '../../../lib/content/line-ends.js';
 import { LineReader } from '../../../lib/content/line-reader.js';
-import { fingerprintOf } from '../../tailer/fingerprint.js';
-import type { Generation, GenerationRecord } from '../../tailer/generation.js';
-import type { LogFile } from '../../tailer/log-file.js';
+import { fingerprintOf } from '../../tailer/common/fingerprint.js';
+import type { Generation, GenerationRecord } from '../../tailer/tracking/generation.js';
+import type { LogFile } from '../../tailer/common/log-file.js';
 
 const lastLineBytesMax = 1024 * 1024;
 const headerBytesMax = 64 * 1024;

@@ -1,8 +1,8 @@
 import fs from 'node:fs';
 import path from 'node:path';
 import type { Logger } from '../../../lib/base/ports/logger.js';
-import { decodePath, encodePath } from '../../tailer/file-names.js';
-import { isAbsence, liveNamesOf } from '../../tailer/paths.js';
+import { decodePath, encodePath } from '../../tailer/common/file-names.js';
+import { isAbsence, liveNamesOf } from '../../tailer/common/paths.js';
 
 /**
  * @param name undefined if anything in the directory may have changed

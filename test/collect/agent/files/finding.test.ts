@@ -3,7 +3,7 @@ import fs from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { Globs } from '../../../../src/collect/agent/files/globs.js';
-import { liveNamesOf } from '../../../../src/collect/tailer/paths.js';
+import { liveNamesOf } from '../../../../src/collect/tailer/common/paths.js';
 import { numbered, scene, textOf } from './scene.js';
 
 test.each([

@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { expect, test, vi } from 'vitest';
-import { Tracker } from '../../../../src/collect/tailer/tracker.js';
+import { Tracker } from '../../../../src/collect/tailer/tracking/tracker.js';
 import { rounds } from '../../../support/rounds.js';
 import { numbered, scene, textOf } from './scene.js';
 import { needsLinux } from '../../../support/linux.js';

@@ -4,7 +4,7 @@ import { execFileSync } from 'node:child_process';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { CheckpointWriter, filesOf } from '../../../../src/collect/agent/files/checkpoint.js';
-import { LogFile } from '../../../../src/collect/tailer/log-file.js';
+import { LogFile } from '../../../../src/collect/tailer/common/log-file.js';
 import { needsLinux } from '../../../support/linux.js';
 import { nextTick, replace } from '../../tailer/job-model.js';
 import type { MemoryRegistry } from '../support/memory-registry.js';

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { FileCollector } from '../../../../src/collect/agent/files/file-collector.js';
 import { FileResources } from '../../../../src/collect/agent/files/resources.js';
-import { hostFiles } from '../../../../src/collect/tailer/file-system.js';
+import { hostFiles } from '../../../../src/collect/tailer/common/file-system.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { numbered, scene } from './scene.js';
 

@@ -1,7 +1,7 @@
 /** `copytruncate` comes between a look at a file and the read that follows it. */
 import fs from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { LogFile } from '../../../../src/collect/tailer/log-file.js';
+import { LogFile } from '../../../../src/collect/tailer/common/log-file.js';
 import { numbered, scene, textOf } from './scene.js';
 
 /** Rotates the file when the agent first calls that method. */

@@ -3,8 +3,8 @@ import { fromStart, isOwn, lastWriteOf } from './generation.js';
 import type { Generation, GenerationRecord, NewRecord } from './generation.js';
 import { copiedPart, isLongerCopy } from './identity.js';
 import type { Place } from './identity.js';
-import type { LogFile } from './log-file.js';
-import type { Entry, History } from './paths.js';
+import type { LogFile } from '../common/log-file.js';
+import type { Entry, History } from '../common/paths.js';
 import type { Successions } from './succession.js';
 
 /** The state and the options of the tracker on which a new generation depends. */

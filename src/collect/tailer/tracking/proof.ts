@@ -6,12 +6,12 @@
 import { statSync } from 'node:fs';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isRepetitive } from './edits.js';
-import { edgeBytes } from './fingerprint.js';
-import type { Fingerprint } from './fingerprint.js';
+import { edgeBytes } from '../common/fingerprint.js';
+import type { Fingerprint } from '../common/fingerprint.js';
 import type { Generation, GenerationRecord } from './generation.js';
-import { diskBlockBytes } from './log-file.js';
-import type { LogFile } from './log-file.js';
-import type { FileFacts } from './paths.js';
+import { diskBlockBytes } from '../common/log-file.js';
+import type { LogFile } from '../common/log-file.js';
+import type { FileFacts } from '../common/paths.js';
 
 /** Two generations may share this much content by coincidence, such as a header or a line without a timestamp. */
 export const distinctiveBytes = 4096;

@@ -1,6 +1,6 @@
-import { assert } from '../../lib/base/assert.js';
+import { assert } from '../../../lib/base/assert.js';
 import type { Generation } from './generation.js';
-import type { LogFile } from './log-file.js';
+import type { LogFile } from '../common/log-file.js';
 
 /** Checks the invariants after every scan. A violation would skip or repeat lines, so it must not reach a checkpoint. */
 export function assertGenerations(generations: readonly Generation[], openFiles: ReadonlyMap<string, LogFile>): void {

@@ -6,19 +6,19 @@
  * 3. Create generations for the remaining files (unknown-files.ts).
  * 4. If the files did not change meanwhile, update the generations (transitions.ts) and close unneeded files (open-files.ts).
  */
-import { MismatchError } from './events.js';
-import type { Loss, TailerEvent } from './events.js';
-import type { Fingerprint } from './fingerprint.js';
+import { MismatchError } from '../common/events.js';
+import type { Loss, TailerEvent } from '../common/events.js';
+import type { Fingerprint } from '../common/fingerprint.js';
 import { fromStart, isOwn, lastWriteOf } from './generation.js';
 import type { Generation, GenerationRecord, NewRecord } from './generation.js';
 import { placeGenerations } from './identity.js';
 import { assertGenerations } from './invariants.js';
-import type { LogFile } from './log-file.js';
+import type { LogFile } from '../common/log-file.js';
 import { observeFiles } from './observation.js';
 import { OpenFiles } from './open-files.js';
 import type { FileAccess } from './open-files.js';
-import { sourcesOf } from './paths.js';
-import type { Entry, History, Listing, Obstacle } from './paths.js';
+import { sourcesOf } from '../common/paths.js';
+import type { Entry, History, Listing, Obstacle } from '../common/paths.js';
 import { hasReadBytes, mayBeNoCopy, withSum } from './proof.js';
 import { findSuccessions } from './succession.js';
 import { markMissing, moveGeneration } from './transitions.js';

@@ -1,8 +1,8 @@
 import type { Trail } from './edits.js';
-import { fingerprintOf, noEdges } from './fingerprint.js';
-import type { Fingerprint } from './fingerprint.js';
-import type { LogFile } from './log-file.js';
-import type { Entry } from './paths.js';
+import { fingerprintOf, noEdges } from '../common/fingerprint.js';
+import type { Fingerprint } from '../common/fingerprint.js';
+import type { LogFile } from '../common/log-file.js';
+import type { Entry } from '../common/paths.js';
 
 /** The part of a generation that is saved in a checkpoint. */
 export interface GenerationRecord {

@@ -1,8 +1,8 @@
 /** Locates the already-read lines in an edited version of a file, where offsets and fingerprints no longer match. */
-import { ContentError } from '../../lib/content/content-error.js';
-import { edgeBytes, hashOf } from './fingerprint.js';
-import type { Fingerprint } from './fingerprint.js';
-import type { LogFile } from './log-file.js';
+import { ContentError } from '../../../lib/content/content-error.js';
+import { edgeBytes, hashOf } from '../common/fingerprint.js';
+import type { Fingerprint } from '../common/fingerprint.js';
+import type { LogFile } from '../common/log-file.js';
 
 /** The last lines before a position. */
 export interface Trail {

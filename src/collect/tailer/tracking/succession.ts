@@ -1,13 +1,13 @@
 /** Detects whether a file that matches no generation is an edited version, or an unreadable archive, of a known one. */
 import { findTrail, hasOnlyLinesOf, trailAt } from './edits.js';
 import type { TrailMatch } from './edits.js';
-import type { Edit } from './events.js';
-import { edgeBytes, fingerprintOf, hashOf } from './fingerprint.js';
+import type { Edit } from '../common/events.js';
+import { edgeBytes, fingerprintOf, hashOf } from '../common/fingerprint.js';
 import type { Generation, GenerationRecord, NewRecord } from './generation.js';
 import { copiedPart, hasReplaced } from './identity.js';
 import type { Place } from './identity.js';
-import type { LogFile } from './log-file.js';
-import type { Entry } from './paths.js';
+import type { LogFile } from '../common/log-file.js';
+import type { Entry } from '../common/paths.js';
 import { distinctiveBytes, isSameFile, wasMadeBeside, withSum } from './proof.js';
 
 /** A generation that has no file with a name of its source. */

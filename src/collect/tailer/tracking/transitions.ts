@@ -1,9 +1,9 @@
 /** Updates one generation with the result of a scan, and reports its rotation, edit or loss. */
-import type { Loss, TailerEvent } from './events.js';
+import type { Loss, TailerEvent } from '../common/events.js';
 import { fromStart, isOwn, lastWriteOf } from './generation.js';
 import type { Generation, GenerationRecord } from './generation.js';
 import type { Placement } from './identity.js';
-import type { LogFile } from './log-file.js';
+import type { LogFile } from '../common/log-file.js';
 
 /** Binds a generation to the file that now holds it. */
 export function moveGeneration(

@@ -2,10 +2,10 @@
 import type { Generation } from './generation.js';
 import { copiedPart } from './identity.js';
 import type { Place } from './identity.js';
-import type { LogFile } from './log-file.js';
+import type { LogFile } from '../common/log-file.js';
 import type { OpenFiles } from './open-files.js';
-import { isAbsence } from './paths.js';
-import type { Entry, Listing, Obstacle } from './paths.js';
+import { isAbsence } from '../common/paths.js';
+import type { Entry, Listing, Obstacle } from '../common/paths.js';
 
 /** A consistent view of the files. */
 export interface Observation {

@@ -1,9 +1,9 @@
 /** Matches generations to files by content. Inodes and names only break ties between files whose content matches. */
-import { edgeBytes } from './fingerprint.js';
-import type { Fingerprint } from './fingerprint.js';
+import { edgeBytes } from '../common/fingerprint.js';
+import type { Fingerprint } from '../common/fingerprint.js';
 import type { Generation, GenerationRecord } from './generation.js';
-import type { LogFile } from './log-file.js';
-import type { Entry, FileFacts } from './paths.js';
+import type { LogFile } from '../common/log-file.js';
+import type { Entry, FileFacts } from '../common/paths.js';
 import {
   distinctiveBytes,
   hasBirthTimes,

@@ -1,9 +1,9 @@
 import { fstatSync, readSync, watch } from 'node:fs';
 import type { FileHandle } from 'node:fs/promises';
 import { crc32 } from '@node-rs/crc32';
-import { compressionOf, decompressed, headBytes, isSupported } from '../../lib/content/compression.js';
-import { ContentError } from '../../lib/content/content-error.js';
-import { isUtf16le } from '../../lib/content/encoding.js';
+import { compressionOf, decompressed, headBytes, isSupported } from '../../../lib/content/compression.js';
+import { ContentError } from '../../../lib/content/content-error.js';
+import { isUtf16le } from '../../../lib/content/encoding.js';
 import { edgeBytes, extended, fingerprintOf, fits, hashOf, noEdges } from './fingerprint.js';
 import type { Edges, Fingerprint } from './fingerprint.js';
 import { contentEnd, lengthWithoutNuls } from './padding.js';

@@ -1,11 +1,11 @@
 import path from 'node:path';
-import type { Loss } from './events.js';
-import { hostFiles } from './file-system.js';
+import type { Loss } from '../common/events.js';
+import { hostFiles } from '../common/file-system.js';
 import type { Generation } from './generation.js';
-import { LogFile } from './log-file.js';
-import { findByInode, listFiles } from './paths.js';
-import type { Entry, Listing } from './paths.js';
-import { DeletedFile } from './writers.js';
+import { LogFile } from '../common/log-file.js';
+import { findByInode, listFiles } from '../common/paths.js';
+import type { Entry, Listing } from '../common/paths.js';
+import { DeletedFile } from '../common/writers.js';
 
 /** The file system operations that a tracker needs. */
 export interface FileAccess {
