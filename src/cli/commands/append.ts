@@ -4,7 +4,7 @@ import type { Command } from 'commander';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import type { Labels, LogboomClient, StreamInfo } from '../../client/index.js';
-import { historyOf, isAbsence } from '../../collect/tailer/common/paths.js';
+import { historyFilterOf, isAbsence } from '../../collect/tailer/common/paths.js';
 import { withRetries } from '../../collect/tailer/stream-sink.js';
 import { appendFiles } from '../input/append-files.js';
 import { appendLines } from '../input/append-lines.js';
@@ -139,7 +139,8 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
   const areFiles = paths.length > 0 && sources.every(({ name, isRegularFile }) => isRegularFile || name === devNull);
   if (follow && !areFiles)
     throw new UsageError('--follow is for regular files; a pipe or standard input is read to its end without it');
-  const history = follow || (areFiles && producerId !== undefined && !events) ? await historyOf(paths) : undefined;
+  const history =
+    follow || (areFiles && producerId !== undefined && !events) ? await historyFilterOf(paths) : undefined;
   const { messagePalette: palette } = context;
   const { interrupted: signal, env } = io;
   const waiting = follow ? 'retrying until the server is back' : 'retrying for up to a minute';

@@ -3,9 +3,9 @@ import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
 import { MismatchError, TakenOverError } from '../../collect/tailer/common/events.js';
-import type { Loss, TailerEvent } from '../../collect/tailer/common/events.js';
+import type { TailerLoss, TailerEvent } from '../../collect/tailer/common/events.js';
 import { lineBytesMaxWith } from '../../collect/tailer/line-times.js';
-import type { History } from '../../collect/tailer/common/paths.js';
+import type { HistoryFilter } from '../../collect/tailer/common/paths.js';
 import { withRetries, StreamSink } from '../../collect/tailer/stream-sink.js';
 import { tailFiles } from '../../collect/tailer/tailer.js';
 import { CommandError, describeFileProblem } from '../common/failure.js';
@@ -20,7 +20,7 @@ import type { AppendTotals } from './totals.js';
 
 export interface AppendFilesOptions extends AppendLinesOptions, StateOptions {
   readonly follow: boolean;
-  readonly history: History;
+  readonly history: HistoryFilter;
 }
 
 /** @throws CommandError PRODUCER_MISMATCH, PRODUCER_FENCED, LINE_TOO_LONG */
@@ -113,7 +113,7 @@ function eventText(event: TailerEvent): string {
   }
 }
 
-function lossText({ file, cause, bytes, offset, detail }: Loss): string {
+function lossText({ file, cause, bytes, offset, detail }: TailerLoss): string {
   if (cause === 'damaged')
     return `lost: ${file} (${formatBytes(bytes)}) ${detail}; its content after byte ${offset} was not appended`;
   const what = `${file} was ${cause === 'truncated' ? 'truncated' : 'deleted or moved away'}, and no complete copy was found`;

@@ -7,7 +7,7 @@ import { ContentError } from '../../lib/content/content-error.js';
 import { LineReader } from '../../lib/content/line-reader.js';
 import { describeNotText, notTextHeadBytes } from '../../lib/content/not-text.js';
 import { MismatchError } from '../../collect/tailer/common/events.js';
-import { markOf, markRoomBytes } from '../../collect/tailer/line-times.js';
+import { markOf, markReserveBytes } from '../../collect/tailer/line-times.js';
 import type { LineTimes } from '../../collect/tailer/line-times.js';
 import { StoredLines } from '../../collect/tailer/stored-lines.js';
 import { lastValuesOf, lineBytesMaxOf } from '../../collect/tailer/stream-sink.js';
@@ -61,7 +61,7 @@ export async function appendLines(
   // A new epoch fences what an earlier run, killed a moment ago, may still have in flight.
   const producer: AppenderOptions['producer'] =
     producerId === undefined ? undefined : { id: producerId, takeOver: true };
-  const roomBytes = options.times || options.events ? markRoomBytes : 0;
+  const roomBytes = options.times || options.events ? markReserveBytes : 0;
   const lineBytesMax = Math.max(1, lineBytesMaxOf(await client.cluster.limits(), labels) - roomBytes);
   const appender = await client.topicAppender(topic, {
     producer,

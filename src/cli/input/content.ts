@@ -2,7 +2,7 @@
 import { parseErrorKey } from '../../lib/base/marks.js';
 import { ContentError } from '../../lib/content/content-error.js';
 import type { LineReader, LineWarning } from '../../lib/content/line-reader.js';
-import type { Line } from '../../collect/tailer/line-times.js';
+import type { LineBytes } from '../../collect/tailer/line-times.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { encodingNamed } from '../../lib/content/encoding.js';
 import { listedMax } from './totals.js';
@@ -26,7 +26,7 @@ export function parseEncoding(label: string): string {
  * @throws CommandError LINE_TOO_LONG
  */
 export function admitLine(
-  { warning, oversizeBytes, buffer, start, end }: Line & Pick<LineReader, 'warning' | 'oversizeBytes'>,
+  { warning, oversizeBytes, buffer, start, end }: LineBytes & Pick<LineReader, 'warning' | 'oversizeBytes'>,
   { file, line }: { file: string; line: number },
   lineBytesMax: number,
   { longLines, onNotice }: { longLines: LongLinePolicy; onNotice: (message: string) => void },
@@ -70,7 +70,7 @@ export function countMark(
 }
 
 /** What to do if this first line begins a JSON document whose events are not its lines, as a predicate. */
-export function documentAdvice({ buffer, start, end }: Line, isCut = false): string | undefined {
+export function documentAdvice({ buffer, start, end }: LineBytes, isCut = false): string | undefined {
   const head = buffer.toString('utf8', start, Math.min(end, start + 1024)).trim();
   const list = /^\{\s*"([\w@-]+)"\s*:\s*\[\s*(?:\{|$)/.exec(head)?.[1];
   // An event of its own has more fields behind such a list.

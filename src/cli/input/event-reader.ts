@@ -11,7 +11,7 @@ interface FoundEvent {
 }
 
 /** A whole document may be one line, so lines are read in pieces. */
-const pieceBytes = 64 * 1024;
+const fragmentBytes = 64 * 1024;
 const scanner = new JsonScanner(skippedNestingMax);
 
 /** Gives the events of JSON documents as a `LineReader` gives lines. Text that is no event comes too, with a `problem`. */
@@ -32,7 +32,7 @@ export class EventReader {
   #isClosed = false;
 
   constructor(options: LineReaderOptions, recordsField: string | undefined) {
-    this.#lines = new LineReader({ ...options, pieceBytes });
+    this.#lines = new LineReader({ ...options, fragmentBytes });
     this.#events = new JsonEvents(
       { eventBytesMax: options.lineBytesMax, recordsField },
       (source, start, end, problem, cutBytes) => {

@@ -3,7 +3,7 @@ import { homedir } from 'node:os';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
 import { CheckpointFile, noCheckpoints, removeObsolete } from '../../collect/tailer/checkpoints.js';
-import type { Checkpoints } from '../../collect/tailer/checkpoints.js';
+import type { LocalCheckpoints } from '../../collect/tailer/checkpoints.js';
 import { TakenOverError } from '../../collect/tailer/common/events.js';
 import { isStreamGone } from '../../collect/tailer/stream-sink.js';
 import type { SinkKey } from '../../collect/tailer/stream-sink.js';
@@ -22,7 +22,7 @@ export async function openCheckpoints(
   client: LogboomClient,
   key: SinkKey,
   options: StateOptions,
-): Promise<Checkpoints> {
+): Promise<LocalCheckpoints> {
   const { stateDir, env, onNotice, signal } = options;
   let isTold = false;
   const onFailure = (error: unknown): undefined => {

@@ -4,7 +4,7 @@ import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 import type { TimeZone } from '../../lib/parsers/time/time-zone.js';
 import type { StreamInfo } from '../../client/index.js';
 import { LineTimes } from '../../collect/tailer/line-times.js';
-import type { Line } from '../../collect/tailer/line-times.js';
+import type { LineBytes } from '../../collect/tailer/line-times.js';
 import { UsageError } from '../common/failure.js';
 import { countMark } from './content.js';
 import type { AppendTotals } from './totals.js';
@@ -15,7 +15,7 @@ export interface TimeOptions {
 }
 
 /** Told of each line that is sent, after its time was looked for. */
-export type LineObserver = (line: Line, file: string, lineNumber: number, hasTime: boolean) => void;
+export type LineObserver = (line: LineBytes, file: string, lineNumber: number, hasTime: boolean) => void;
 
 /** Only a file's first lines can cause the hint, so a job that continues a file does not repeat it. */
 const sampledLinesMax = 100;

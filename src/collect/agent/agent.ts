@@ -11,7 +11,7 @@ import { Collectors } from './collectors.js';
 import { needingRestart } from './config/settings.js';
 import type { AgentSettings } from './config/settings.js';
 import type { Configuration } from './config/configuration.js';
-import { Delivery } from './delivery/delivery.js';
+import { AgentDelivery } from './delivery/delivery.js';
 import { serverOf } from './delivery/server.js';
 import type { DeliveryStatus } from './delivery/status.js';
 import { keepIdentity, loadIdentity } from './identity.js';
@@ -114,7 +114,7 @@ class Agent {
     this.#closers.push(() => log?.topic?.stop());
 
     const labels = { host: name, ...settings.labels };
-    const delivery = await Delivery.open({
+    const delivery = await AgentDelivery.open({
       server: serverOf(client),
       stateDirectory,
       identity,

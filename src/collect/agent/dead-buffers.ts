@@ -26,7 +26,7 @@ export function collectDeadBuffers(): () => void {
   let youngFloor = Infinity;
   let oldFloor = Infinity;
   let lastBytes = 0;
-  const look = (): void => {
+  const check = (): void => {
     const bytes = externalBytes();
     youngFloor = Math.min(youngFloor, bytes);
     oldFloor = Math.min(oldFloor, bytes);
@@ -37,9 +37,9 @@ export function collectDeadBuffers(): () => void {
       youngFloor = externalBytes();
       if (isFull) oldFloor = youngFloor;
     }
-    timer = setTimeout(look, Math.abs(bytes - lastBytes) > 64 << 10 ? busyMs : idleMs).unref();
+    timer = setTimeout(check, Math.abs(bytes - lastBytes) > 64 << 10 ? busyMs : idleMs).unref();
     lastBytes = bytes;
   };
-  let timer = setTimeout(look, idleMs).unref();
+  let timer = setTimeout(check, idleMs).unref();
   return () => clearTimeout(timer);
 }

@@ -37,7 +37,7 @@ export class RunningPipelines {
   #entries: readonly Entry[] = [];
   /** The error of each pipeline that the collectors cannot run, by name. */
   #failures: ReadonlyMap<string, Error> = new Map();
-  #told: ReadonlySet<string> = new Set();
+  #logged: ReadonlySet<string> = new Set();
   readonly #mutex = new Semaphore(1);
 
   /** @param stateFiles missing in a dry run, which stores no checkpoints */
@@ -130,7 +130,7 @@ export class RunningPipelines {
     this.#entries = entries;
     this.#settings = settings;
     this.#central = central;
-    this.#tell();
+    this.#logChanges();
   }
 
   async #centralPolicy(settings: AgentSettings): Promise<ReadPolicy> {
@@ -170,14 +170,14 @@ export class RunningPipelines {
   }
 
   /** Logs the changes to local pipelines. `CentralPipelines` logs the central ones, with their versions. */
-  #tell(): void {
-    const told = new Set<string>();
+  #logChanges(): void {
+    const logged = new Set<string>();
     for (const entry of this.#entries.filter(({ origin }) => origin === 'local')) {
       const { name: pipeline, topic, source } = entry.pipeline;
       const problem = this.#failureOf(entry)?.message;
       const news = `${entry.key} ${problem}`;
-      told.add(news);
-      if (this.#told.has(news)) continue;
+      logged.add(news);
+      if (this.#logged.has(news)) continue;
       const fields = { pipeline, source: source.type, topic };
       if (problem !== undefined) {
         this.#logger.error('pipeline cannot run', { ...fields, problem });
@@ -188,6 +188,6 @@ export class RunningPipelines {
         if (files > 0) this.#logger.info('following files', { pipeline, glob, files });
         else this.#logger.warn('the glob matches no file yet; it is watched', { pipeline, glob });
     }
-    this.#told = told;
+    this.#logged = logged;
   }
 }

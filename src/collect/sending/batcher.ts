@@ -3,9 +3,9 @@ import type { Timer } from '../../lib/base/ports/clock.js';
 import type { RecordSetWriter } from '../../lib/records/writer.js';
 import type { ClientClock } from '../../client/common/ports.js';
 import type { CheckpointEdit, EncodedRecords } from '../../client/index.js';
-import { Pace } from './pace.js';
+import { BatchThrottle } from './batch-throttle.js';
 import { bytesOfEdits } from './checkpoint-entries.js';
-import type { Edits } from './checkpoint-entries.js';
+import type { CheckpointEdits } from './checkpoint-entries.js';
 import type { BufferPool } from './buffer-pool.js';
 
 export interface BatchWriter {
@@ -19,9 +19,9 @@ export interface BatchWriter {
 }
 
 /** Records and checkpoint edits that are stored together or not at all. */
-export interface Piece {
+export interface BatchItem {
   readonly records?: RecordSetWriter | undefined;
-  readonly edits: Edits;
+  readonly edits: CheckpointEdits;
   /** The item is not sent until this promise resolves. */
   readonly after?: Promise<void> | undefined;
   /** Whether a caller is waiting for the acknowledgement. */
@@ -42,7 +42,7 @@ export interface BatcherOptions {
 
 class Batch {
   records: RecordSetWriter | undefined;
-  readonly edits: Edits = new Map();
+  readonly edits: CheckpointEdits = new Map();
   readonly after: Promise<void>[] = [];
   readonly callbacks: (() => void)[] = [];
   /** The total size of the items. The encoded batch is smaller if they share labels or keys. */
@@ -54,20 +54,20 @@ const fullBytes = 256 * 1024;
 /** A larger item keeps its own buffer. Smaller items are copied into one. */
 const copiedBytesMax = 64 * 1024;
 /** The overhead per item, which covers its objects and label set numbers that get longer in a batch. */
-const pieceBytes = 256;
+const itemOverheadBytes = 256;
 const inFlightBatchesMax = 4;
 const lingerMs = 5;
 const editsLingerMs = 1000;
 
-const bytesOf = ({ records, edits }: Piece): number =>
-  (records?.payloadBytes ?? 0) + (records?.recordCount ?? 0) + bytesOfEdits(edits) + pieceBytes;
+const bytesOf = ({ records, edits }: BatchItem): number =>
+  (records?.payloadBytes ?? 0) + (records?.recordCount ?? 0) + bytesOfEdits(edits) + itemOverheadBytes;
 
 /** Combines items into batches, and sends them in order through one writer. */
 export class Batcher {
   /** The total size of the unacknowledged items. */
   pendingBytes = 0;
   readonly #options: BatcherOptions;
-  readonly #pace = new Pace();
+  readonly #throttle = new BatchThrottle();
   #open: Batch | undefined;
   #dueMs = Infinity;
   #timer: Timer | undefined;
@@ -81,34 +81,34 @@ export class Batcher {
   }
 
   /** Whether the item fits into an empty batch. */
-  canHold(piece: Piece): boolean {
-    return this.#fitsInto(undefined, piece, bytesOf(piece));
+  canHold(item: BatchItem): boolean {
+    return this.#fitsInto(undefined, item, bytesOf(item));
   }
 
   /** Sends an item immediately as a batch of its own. The caller must have kept it within the server's limits. */
-  addAlone(piece: Piece): void {
+  addAlone(item: BatchItem): void {
     this.#seal();
-    this.#gather(piece, bytesOf(piece));
+    this.#addToBatch(item, bytesOf(item));
     this.#seal();
   }
 
   /** @throws if the item does not fit into a batch, in which case nothing has changed */
-  add(piece: Piece): void {
-    const { records, isUrgent = false } = piece;
+  add(item: BatchItem): void {
+    const { records, isUrgent = false } = item;
     const { clock } = this.#options;
-    const bytes = bytesOf(piece);
-    if (!this.#fitsInto(undefined, piece, bytes))
+    const bytes = bytesOf(item);
+    if (!this.#fitsInto(undefined, item, bytes))
       throw new Error(
         `${records?.recordCount ?? 0} records and their checkpoint, ${bytes} bytes together, do not fit into one batch: ` +
           "raise the server's limits.batchBytes or limits.batchRecords",
       );
-    if (!this.#fitsInto(this.#open, piece, bytes) || (this.#open?.records !== undefined && bytes > copiedBytesMax))
+    if (!this.#fitsInto(this.#open, item, bytes) || (this.#open?.records !== undefined && bytes > copiedBytesMax))
       this.#seal();
-    if (this.#gather(piece, bytes).bytes >= fullBytes) return this.#seal();
+    if (this.#addToBatch(item, bytes).bytes >= fullBytes) return this.#seal();
     const nowMs = clock.monotonicMs();
     if (isUrgent) this.#sealBy(nowMs + lingerMs);
     else if (records === undefined) this.#sealBy(nowMs + editsLingerMs);
-    else this.#sealBy(Math.max(nowMs + lingerMs, this.#sealedAtMs + this.#pace.everyMs));
+    else this.#sealBy(Math.max(nowMs + lingerMs, this.#sealedAtMs + this.#throttle.everyMs));
   }
 
   /** Sends the open batch without lingering. */
@@ -123,7 +123,7 @@ export class Batcher {
     this.#options.writer.close();
   }
 
-  #fitsInto(batch: Batch | undefined, { records, edits }: Piece, bytes: number): boolean {
+  #fitsInto(batch: Batch | undefined, { records, edits }: BatchItem, bytes: number): boolean {
     const { batchBytes, batchRecords, changeEntries } = this.#options.writer.limits;
     return (
       (batch?.bytes ?? 0) + bytes <= batchBytes &&
@@ -132,7 +132,7 @@ export class Batcher {
     );
   }
 
-  #gather({ records, edits, after, onStored }: Piece, bytes: number): Batch {
+  #addToBatch({ records, edits, after, onStored }: BatchItem, bytes: number): Batch {
     assert(!this.#isClosed, () => 'a piece is added to a closed batcher');
     const batch = (this.#open ??= new Batch());
     if (batch.records === undefined) batch.records = records;
@@ -187,7 +187,7 @@ export class Batcher {
     try {
       await writer.send(batch.records, { set, remove });
       // A large batch is slow on an idle server too, so its latency says nothing about load.
-      if (batch.bytes < fullBytes) this.#pace.answered(clock.monotonicMs() - sentMs);
+      if (batch.bytes < fullBytes) this.#throttle.observeLatency(clock.monotonicMs() - sentMs);
       this.#stored(batch);
     } catch (error) {
       this.#failed(error);

@@ -3,7 +3,7 @@ import { RecordSetWriter } from '../../lib/records/writer.js';
 type WriterOptions = ConstructorParameters<typeof RecordSetWriter>[1];
 
 /** A buffer holds the records of a whole time slice. Pages that are never written use no memory. */
-const turnBytes = 576 * 1024;
+const sliceBytes = 576 * 1024;
 const keptBuffersMax = 12;
 
 export class BufferPool {
@@ -11,7 +11,7 @@ export class BufferPool {
   readonly #capacityBytes: number;
   readonly #options: WriterOptions;
 
-  constructor(capacityBytes = turnBytes, options: WriterOptions = { writesDefaults: true }) {
+  constructor(capacityBytes = sliceBytes, options: WriterOptions = { writesDefaults: true }) {
     this.#capacityBytes = capacityBytes;
     this.#options = options;
   }

@@ -21,7 +21,7 @@ export interface StoredSource {
 }
 
 /** The new value of each changed key. An undefined value removes the entry. */
-export type Edits = Map<string, Buffer | undefined>;
+export type CheckpointEdits = Map<string, Buffer | undefined>;
 
 /** Every server accepts values of this size. */
 const partBytes = 64 * 1024;
@@ -43,9 +43,9 @@ export class SourceEntries {
   }
 
   /** Returns the edits that store `source`, or remove all entries if it is undefined. Call `apply` once they are queued. */
-  change(source: StoredSource | undefined): { readonly edits: Edits; readonly apply: () => void } {
+  change(source: StoredSource | undefined): { readonly edits: CheckpointEdits; readonly apply: () => void } {
     const entries = source === undefined ? new Map<string, Buffer>() : this.#encode(source);
-    const edits: Edits = new Map();
+    const edits: CheckpointEdits = new Map();
     for (const [key, value] of entries) {
       const before = this.#entries.get(key);
       if (before !== value && before?.equals(value) !== true) edits.set(key, value);
@@ -70,7 +70,7 @@ export class SourceEntries {
   }
 }
 
-export function bytesOfEdits(edits: Edits): number {
+export function bytesOfEdits(edits: CheckpointEdits): number {
   let bytes = 0;
   for (const [key, value] of edits) bytes += Buffer.byteLength(key) + (value?.length ?? 0) + entryFramingBytes;
   return bytes;

@@ -3,7 +3,7 @@ import type { RecordSetWriter } from '../../lib/records/writer.js';
 import { Batcher } from './batcher.js';
 import type { BatcherOptions, BatchWriter } from './batcher.js';
 import { bytesOfEdits, decodeEntries, SourceEntries } from './checkpoint-entries.js';
-import type { Edits, StoredSource } from './checkpoint-entries.js';
+import type { CheckpointEdits, StoredSource } from './checkpoint-entries.js';
 
 /** One producer on one stream, from the moment that it has fenced its earlier runs until its first failure. */
 export interface LaneWriter extends BatchWriter {
@@ -24,7 +24,7 @@ export interface LaneOptions<Writer> extends Pick<BatcherOptions, 'pool' | 'cloc
 }
 
 /** The records that a source produced in one time slice, and its position after them. Both are stored atomically. */
-export interface Turn {
+export interface SourceSlice {
   readonly id: string;
   readonly records: RecordSetWriter | undefined;
   readonly valueBytes: number;
@@ -36,7 +36,7 @@ export interface Turn {
    * A `batched` slice may linger. An `urgent` one has a caller waiting for its acknowledgement. With `alone`, the
    * caller has sized the slice as a batch, which is sent immediately.
    */
-  readonly pace: 'gathered' | 'urgent' | 'alone';
+  readonly batching: 'batched' | 'urgent' | 'alone';
   readonly onStored: (recordCount: number) => void;
 }
 
@@ -47,14 +47,14 @@ interface Session<Writer> {
   /** The checkpoint entries, by source id. */
   readonly entries: Map<string, SourceEntries>;
   /** The totals of the unacknowledged slices, by source id. */
-  readonly pending: Map<string, { turns: number; valueBytes: number }>;
+  readonly pending: Map<string, { slices: number; valueBytes: number }>;
 }
 
 /**
  * A send queue, used by `append` and the agent, with one producer for all sources that write to its stream. Starting
  * and recovering from any failure take the same steps: fence, read the checkpoint, restore the sources.
  */
-export class Lane<Writer extends LaneWriter> {
+export class ProducerLane<Writer extends LaneWriter> {
   readonly #options: LaneOptions<Writer>;
   readonly #closing = new AbortController();
   #session: Session<Writer> | undefined;
@@ -83,8 +83,8 @@ export class Lane<Writer extends LaneWriter> {
   }
 
   /** Whether the records and the position fit into one batch. The lane must be open. */
-  canHold(turn: Pick<Turn, 'id' | 'records' | 'position'>): boolean {
-    return this.#sessionFor(turn.id).batcher.canHold({ records: turn.records, edits: this.#change(turn).edits });
+  canHold(slice: Pick<SourceSlice, 'id' | 'records' | 'position'>): boolean {
+    return this.#sessionFor(slice.id).batcher.canHold({ records: slice.records, edits: this.#change(slice).edits });
   }
 
   /**
@@ -93,28 +93,28 @@ export class Lane<Writer extends LaneWriter> {
    * @returns the bytes to send, or undefined if the slice changes nothing and so gets no acknowledgement
    * @throws if the slice is too large, in which case nothing has changed
    */
-  commit(turn: Turn): number | undefined {
-    const { id, records, valueBytes, after, pace } = turn;
+  commit(slice: SourceSlice): number | undefined {
+    const { id, records, valueBytes, after, batching } = slice;
     const { batcher, pending } = this.#sessionFor(id);
-    const { edits, apply } = this.#change(turn);
+    const { edits, apply } = this.#change(slice);
     if (records === undefined && edits.size === 0) return undefined;
     const recordCount = records?.recordCount ?? 0;
     const bytes = (records?.payloadBytes ?? 0) + bytesOfEdits(edits);
-    const underWay = pending.get(id) ?? { turns: 0, valueBytes: 0 };
+    const inFlight = pending.get(id) ?? { slices: 0, valueBytes: 0 };
     const onStored = (): void => {
-      assert(pending.get(id) === underWay, () => `${id} is acknowledged with no turn pending`);
-      underWay.turns -= 1;
-      underWay.valueBytes -= valueBytes;
-      if (underWay.turns === 0) pending.delete(id);
-      turn.onStored(recordCount);
+      assert(pending.get(id) === inFlight, () => `${id} is acknowledged with no turn pending`);
+      inFlight.slices -= 1;
+      inFlight.valueBytes -= valueBytes;
+      if (inFlight.slices === 0) pending.delete(id);
+      slice.onStored(recordCount);
     };
-    const piece = { records, edits, after, isUrgent: pace === 'urgent', onStored };
-    if (pace === 'alone') batcher.addAlone(piece);
-    else batcher.add(piece);
+    const item = { records, edits, after, isUrgent: batching === 'urgent', onStored };
+    if (batching === 'alone') batcher.addAlone(item);
+    else batcher.add(item);
     apply();
-    underWay.turns += 1;
-    underWay.valueBytes += valueBytes;
-    pending.set(id, underWay);
+    inFlight.slices += 1;
+    inFlight.valueBytes += valueBytes;
+    pending.set(id, inFlight);
     return bytes;
   }
 
@@ -181,7 +181,7 @@ export class Lane<Writer extends LaneWriter> {
     return this.#session;
   }
 
-  #change({ id, position }: Pick<Turn, 'id' | 'position'>): { edits: Edits; apply: () => void } {
+  #change({ id, position }: Pick<SourceSlice, 'id' | 'position'>): { edits: CheckpointEdits; apply: () => void } {
     if (position === undefined) return { edits: new Map(), apply: () => {} };
     const { entries } = this.#sessionFor(id);
     const held = entries.get(id) ?? new SourceEntries(id);

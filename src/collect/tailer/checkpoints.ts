@@ -60,7 +60,7 @@ function itemsOf(list: Buffer): Buffer[] {
   return items;
 }
 
-export interface Checkpoints {
+export interface LocalCheckpoints {
   /** Returns undefined if there is no valid checkpoint. */
   load(): Promise<TailerCheckpoint | undefined>;
   /**
@@ -72,7 +72,10 @@ export interface Checkpoints {
 }
 
 /** A store that saves nothing, for a run without a usable state directory. */
-export const noCheckpoints: Checkpoints = { load: () => Promise.resolve(undefined), save: () => Promise.resolve() };
+export const noCheckpoints: LocalCheckpoints = {
+  load: () => Promise.resolve(undefined),
+  save: () => Promise.resolve(),
+};
 
 const formatVersion = 1;
 const checksumLength = 64;
@@ -82,7 +85,7 @@ const unusedMs = 24 * 3_600_000;
 const askedMax = 20;
 
 /** One file, replaced atomically: the SHA-256 of the rest, a line of JSON, and the values of the lines. */
-export class CheckpointFile implements Checkpoints {
+export class CheckpointFile implements LocalCheckpoints {
   readonly #path: string;
   readonly #key: object;
   /** The checksum of the file as this process has last read or written it. */

@@ -1,19 +1,19 @@
 import { EventTimeFinder } from '../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory, EventTimeOptions } from '../../lib/parsers/event-time/finder.js';
 
-export interface Line {
+export interface LineBytes {
   readonly buffer: Buffer;
   readonly start: number;
   readonly end: number;
 }
 
 /** The space that is reserved in a record for its timestamp or its error mark. */
-export const markRoomBytes = 256;
+export const markReserveBytes = 256;
 
-export const markOf = (problem: string): string => Buffer.from(problem).toString('utf8', 0, markRoomBytes - 32);
+export const markOf = (problem: string): string => Buffer.from(problem).toString('utf8', 0, markReserveBytes - 32);
 
 export const lineBytesMaxWith = (times: LineTimes | undefined, lineBytesMax: number): number =>
-  times === undefined ? lineBytesMax : Math.max(1, lineBytesMax - markRoomBytes);
+  times === undefined ? lineBytesMax : Math.max(1, lineBytesMax - markReserveBytes);
 
 /** Finds the times of the lines of several logs, each of which has its own order of dates and its own continuation lines. */
 export class LineTimes {
@@ -38,7 +38,7 @@ export class LineTimes {
   }
 
   /** The result is valid until the next call. */
-  find({ buffer, start, end }: Line): Pick<EventTimeFinder, 'low' | 'high' | 'nanos'> | undefined {
+  find({ buffer, start, end }: LineBytes): Pick<EventTimeFinder, 'low' | 'high' | 'nanos'> | undefined {
     const isFound = this.#finder?.findInLine(buffer, start, end);
     const problem = isFound ? undefined : this.#finder?.problem;
     this.problem = problem && markOf(problem);

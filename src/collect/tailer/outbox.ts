@@ -13,13 +13,13 @@ import { RecordReader } from '../../lib/records/reader.js';
 import type { RecordSetWriter } from '../../lib/records/writer.js';
 import { nodePorts } from '../../client/common/ports.js';
 import { BufferPool } from '../sending/buffer-pool.js';
-import { Lane } from '../sending/lane.js';
+import { ProducerLane } from '../sending/lane.js';
 import { SavedLines } from './checkpoints.js';
-import type { Checkpoints, TailerCheckpoint } from './checkpoints.js';
+import type { LocalCheckpoints, TailerCheckpoint } from './checkpoints.js';
 import { TakenOverError } from './common/events.js';
-import { PositionEncoder, savedPosition, sourceId, storedPosition } from './position.js';
+import { PositionEncoder, savedPosition, sourceId, toStoredSource } from './position.js';
 import type { FilesPosition, PositionEntries } from './position.js';
-import type { Sink, SinkWriter } from './sink.js';
+import type { LineSink, SinkWriter } from './sink.js';
 
 interface PendingBatch {
   readonly records: RecordSetWriter | undefined;
@@ -37,7 +37,7 @@ const saveAfterMs = 1000;
 /** In a backlog, lines are saved only when no batch is confirmed for this long. Saving them all would slow an import down. */
 const hesitationMs = 100;
 
-export class Outbox {
+export class LineOutbox {
   /** The number of the first line that is not confirmed. */
   nextNumber = 0;
   /** The number of lines that an earlier run read and `resume` sent. */
@@ -48,14 +48,14 @@ export class Outbox {
   batchCount = 0;
   /** The caller writes the time or the attributes of the next line here. */
   readonly fields = new ByteBuffer(256);
-  readonly #sink: Sink;
-  readonly #checkpoints: Checkpoints | undefined;
+  readonly #sink: LineSink;
+  readonly #checkpoints: LocalCheckpoints | undefined;
   readonly #pool: BufferPool;
   readonly #encoder = new PositionEncoder();
   /** Labels that are written as attributes stay at the start of `fields`. */
   readonly #labelBytes: number;
   readonly #pending: PendingBatch[] = [];
-  readonly #lane: Lane<SinkWriter>;
+  readonly #lane: ProducerLane<SinkWriter>;
   /** The error that ended the last writer. */
   #interruption: { readonly error: unknown } | undefined;
   /** The position that the server had when the run began. */
@@ -78,14 +78,14 @@ export class Outbox {
    * @param checkpoints undefined for a run that will not be resumed
    * @param signal abandons the batches that are in flight
    */
-  constructor(sink: Sink, checkpoints: Checkpoints | undefined, signal: AbortSignal) {
+  constructor(sink: LineSink, checkpoints: LocalCheckpoints | undefined, signal: AbortSignal) {
     this.#sink = sink;
     this.#checkpoints = checkpoints;
     this.#pool = new BufferPool(sink.batchBytes + 64 * 1024, { isShared: true });
     const labels = (sink.hasLabelSets ? undefined : sink.labels?.bytes) ?? Buffer.alloc(0);
     this.#labelBytes = labels.length;
     this.#addFields(labels);
-    this.#lane = new Lane({
+    this.#lane = new ProducerLane({
       pool: this.#pool,
       clock: nodePorts.clock,
       openWriter: (closing) => this.#openWriter(closing),
@@ -253,11 +253,11 @@ export class Outbox {
       const { records, valueBytes, entries } = batch;
       const nextNumber = this.nextNumber + linesOf(this.#pending.slice(0, this.#sentCount + 1));
       let position =
-        entries && !batch.needsSaving ? storedPosition(entries, nextNumber, this.#sink.checkpointLimits) : undefined;
+        entries && !batch.needsSaving ? toStoredSource(entries, nextNumber, this.#sink.checkpointLimits) : undefined;
       if (position && !lane.canHold({ id: sourceId, records, position })) position = undefined;
       batch.needsSaving = position === undefined && this.#checkpoints !== undefined;
       if (batch.needsSaving && !batch.isSaved) break;
-      if (lane.commit({ id: sourceId, records, valueBytes, position, pace: 'alone', onStored }) !== undefined)
+      if (lane.commit({ id: sourceId, records, valueBytes, position, batching: 'alone', onStored }) !== undefined)
         this.#sentCount += 1;
       else if (this.#sentCount === 0) this.#confirmFirst();
       else break;

@@ -9,7 +9,7 @@ import type { EventTimeMemory } from '../../lib/parsers/event-time/finder.js';
 import { decodeEntries } from '../sending/checkpoint-entries.js';
 import type { StoredSource } from '../sending/checkpoint-entries.js';
 import type { GenerationRecord } from './tracking/generation.js';
-import type { Sink, SinkWriter } from './sink.js';
+import type { LineSink, SinkWriter } from './sink.js';
 import type { TrackedFiles } from './tracking/tracker.js';
 
 export interface FilesPosition extends TrackedFiles {
@@ -67,10 +67,10 @@ export function savedPosition({
 }
 
 /** Returns undefined if the server cannot store the position. */
-export function storedPosition(
+export function toStoredSource(
   entries: PositionEntries,
   nextNumber: number,
-  limits: Sink['checkpointLimits'],
+  limits: LineSink['checkpointLimits'],
 ): StoredSource | undefined {
   if (limits === undefined) return undefined;
   const checkpoint = new Map(entries).set('next', json(nextNumber));

@@ -2,17 +2,17 @@ import { assert } from '../../lib/base/assert.js';
 import { LineReader } from '../../lib/content/line-reader.js';
 import type { LineReaderOptions } from '../../lib/content/line-reader.js';
 import { trailAt } from './tracking/edits.js';
-import { extended, fingerprintOf, fits, noEdges } from './common/fingerprint.js';
+import { extended, fingerprintOfEdges, fits, noEdges } from './common/fingerprint.js';
 import type { Edges } from './common/fingerprint.js';
 import type { GenerationRecord } from './tracking/generation.js';
-import type { LogFile } from './common/log-file.js';
+import type { TailedFile } from './common/tailed-file.js';
 
 export interface LineConsumer {
   readonly isFull: boolean;
   /** When this throws, the position stays before the line. */
   take(line: LineReader, record: GenerationRecord): void;
   /** Receives the file that the next lines come from. */
-  onFile?(file: LogFile): void;
+  onFile?(file: TailedFile): void;
   /** Receives the size of each chunk, before its lines. */
   onChunk?(bytes: number): void;
 }
@@ -30,7 +30,7 @@ export type ReadOutcome = 'end' | 'full' | 'stale';
 
 /** Reads the lines of one generation from one file, and advances the generation's position past each consumed line. */
 export class GenerationReader {
-  readonly file: LogFile;
+  readonly file: TailedFile;
   readonly #record: GenerationRecord;
   #options: ReaderOptions;
   #lines: LineReader | undefined;
@@ -47,7 +47,7 @@ export class GenerationReader {
 
   /** Returns undefined if the file has changed since the last scan. */
   static async open(
-    file: LogFile,
+    file: TailedFile,
     record: GenerationRecord,
     options: ReaderOptions,
   ): Promise<GenerationReader | undefined> {
@@ -62,7 +62,7 @@ export class GenerationReader {
     });
   }
 
-  private constructor(file: LogFile, record: GenerationRecord, options: ReaderOptions, edges: Edges) {
+  private constructor(file: TailedFile, record: GenerationRecord, options: ReaderOptions, edges: Edges) {
     this.file = file;
     this.#record = record;
     this.#options = options;
@@ -88,7 +88,7 @@ export class GenerationReader {
     try {
       for (;;) {
         while (!consumer.isFull && this.#lines?.next()) {
-          if (this.#lines.hasTurnedToCr) await this.#readAgain();
+          if (this.#lines.hasSwitchedToCr) await this.#readAgain();
           else this.#take(consumer, this.#lines);
         }
         if (consumer.isFull) return 'full';
@@ -172,7 +172,7 @@ export class GenerationReader {
       edges.offset === this.#takenOffset,
       () => `lines were taken up to ${this.#takenOffset}, not ${edges.offset}`,
     );
-    this.#record.position = fingerprintOf(edges);
+    this.#record.position = fingerprintOfEdges(edges);
     this.#saved = edges;
     this.file.remember(edges);
   }

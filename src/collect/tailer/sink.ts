@@ -9,7 +9,7 @@ export interface SinkWriter extends LaneWriter {
 }
 
 /** The destination of lines: one producer of one stream. Records are numbered from 0, and each number is stored once. */
-export interface Sink {
+export interface LineSink {
   readonly lineBytesMax: number;
   /** A batch ends with the line that takes it to this size. */
   readonly batchBytes: number;

@@ -6,7 +6,7 @@ import type { LabelSet } from '../../client/append/labels.js';
 import { isRetryable } from '../../client/common/errors.js';
 import type { ProducerWriter, Labels, Limits, LogboomClient, ProducerState } from '../../client/index.js';
 import { TakenOverError } from './common/events.js';
-import type { Sink, SinkWriter } from './sink.js';
+import type { LineSink, SinkWriter } from './sink.js';
 
 export interface RetryPolicy {
   /** The retry timeout of one call. Infinity retries forever. */
@@ -41,7 +41,7 @@ const comparedRecordsMax = 5000;
 const quietMs = 1000;
 const batchBytesMax = 1024 * 1024;
 /** After this timeout, a run with `--follow` opens a new writer. */
-const writerPatienceMs = 60_000;
+const writerTimeoutMs = 60_000;
 
 const mayPass = (error: unknown): boolean => isRetryable(error, true) || isLogboomError(error, 'DEADLINE_EXCEEDED');
 
@@ -59,18 +59,18 @@ export async function withRetries<Result>(
   signal: AbortSignal,
 ): Promise<Result> {
   const startedMs = performance.now();
-  let isTold = false;
+  let isReported = false;
   for (let failures = 1; ; failures++)
     try {
       const result = await call();
-      if (isTold) policy.onResumption();
+      if (isReported) policy.onResumption();
       return result;
     } catch (error) {
       const waitedMs = performance.now() - startedMs;
       if (!mayPass(error) || waitedMs >= policy.giveUpAfterMs) throw error;
       signal.throwIfAborted();
-      if (!isTold && waitedMs >= quietMs) {
-        isTold = true;
+      if (!isReported && waitedMs >= quietMs) {
+        isReported = true;
         policy.onInterruption(error as Error);
       }
       await sleep(backoffMs({ minMs: 50, maxMs: 2000 }, failures), undefined, { signal });
@@ -78,7 +78,7 @@ export async function withRetries<Result>(
 }
 
 /** A producer of a Logboom stream. */
-export class StreamSink implements Sink {
+export class StreamSink implements LineSink {
   readonly lineBytesMax: number;
   readonly batchBytes: number;
   readonly labels: LabelSet | undefined;
@@ -137,7 +137,7 @@ export class StreamSink implements Sink {
     this.key = { clusterId, stream: options.stream, streamEpoch, producer: options.producerId };
   }
 
-  async peek(signal: AbortSignal): ReturnType<Sink['peek']> {
+  async peek(signal: AbortSignal): ReturnType<LineSink['peek']> {
     const { stream, producerId } = this.#options;
     const { checkpoints } = this.#client;
     const found = await withRetries(() => checkpoints.read(stream, producerId, { signal }), this.#options, signal);
@@ -147,8 +147,8 @@ export class StreamSink implements Sink {
   async open(signal: AbortSignal): Promise<SinkWriter> {
     const { stream, producerId, fencingToken, codec, onInterruption, onResumption } = this.#options;
     const { checkpoints } = this.#client;
-    const patience = { giveUpAfterMs: writerPatienceMs, onInterruption, onResumption };
-    const options = { fencingToken, codec, signal, inFlightBatchesMax: 8, ...patience };
+    const retries = { giveUpAfterMs: writerTimeoutMs, onInterruption, onResumption };
+    const options = { fencingToken, codec, signal, inFlightBatchesMax: 8, ...retries };
     const open = (): Promise<ProducerWriter<Limits>> =>
       this.checkpointLimits
         ? checkpoints.writer(stream, producerId, options)

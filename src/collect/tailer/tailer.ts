@@ -4,33 +4,33 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { parseErrorKey } from '../../lib/base/marks.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { writeAttributes, writeTimestampWords } from '../../lib/records/writer.js';
-import type { Checkpoints } from './checkpoints.js';
+import type { LocalCheckpoints } from './checkpoints.js';
 import type { ContentError } from '../../lib/content/content-error.js';
 import type { LineReader, LineReaderOptions } from '../../lib/content/line-reader.js';
-import { Outbox } from './outbox.js';
+import { LineOutbox } from './outbox.js';
 import type { TailerEvent } from './common/events.js';
 import { mayBeRepeat, repeatMark } from './tracking/generation.js';
-import type { Generation, GenerationRecord } from './tracking/generation.js';
-import { lineBytesMaxWith, markRoomBytes } from './line-times.js';
+import type { FileGeneration, GenerationRecord } from './tracking/generation.js';
+import { lineBytesMaxWith, markReserveBytes } from './line-times.js';
 import type { LineTimes } from './line-times.js';
 import { sourcesOf } from './common/paths.js';
-import type { History } from './common/paths.js';
+import type { HistoryFilter } from './common/paths.js';
 import { savedPosition } from './position.js';
 import type { FilesPosition } from './position.js';
 import type { LineConsumer, ReadOutcome } from './reader.js';
-import { Reading } from './reading.js';
-import type { Sink } from './sink.js';
+import { LogReader } from './log-reader.js';
+import type { LineSink } from './sink.js';
 import { StoredLines } from './stored-lines.js';
-import { Tracker } from './tracking/tracker.js';
+import { FileTracker } from './tracking/tracker.js';
 import type { TrackedFiles } from './tracking/tracker.js';
 
 export interface TailerOptions extends Omit<LineReaderOptions, 'lineBytesMax' | 'skipsHoles'> {
   readonly paths: readonly string[];
   /** Selects the rotated files to skip when a path is new. By default, all that exist at the start are skipped. */
-  readonly history?: History;
-  readonly sink: Sink;
+  readonly history?: HistoryFilter;
+  readonly sink: LineSink;
   /** Undefined for a run that will not be resumed. */
-  readonly checkpoints: Checkpoints | undefined;
+  readonly checkpoints: LocalCheckpoints | undefined;
   /** If set, each record gets the timestamp found in its line. */
   readonly times?: LineTimes | undefined;
   /** Receives each line that is sent, after `times` has parsed it. */
@@ -80,7 +80,7 @@ export async function tailFiles(options: TailerOptions, totals: TailerTotals): P
   const onStop = (): void => void (grace = setTimeout(() => givingUp.abort(signal.reason), stopGraceMs));
   if (signal.aborted) return;
   signal.addEventListener('abort', onStop, { once: true });
-  const outbox = new Outbox(options.sink, options.checkpoints, givingUp.signal);
+  const outbox = new LineOutbox(options.sink, options.checkpoints, givingUp.signal);
   const run = new Run(options, outbox, totals);
   try {
     await refuseOtherFiles(options, outbox, { ...totals }, givingUp.signal);
@@ -109,7 +109,7 @@ export async function tailFiles(options: TailerOptions, totals: TailerTotals): P
  */
 async function refuseOtherFiles(
   options: TailerOptions,
-  outbox: Outbox,
+  outbox: LineOutbox,
   totals: TailerTotals,
   signal: AbortSignal,
 ): Promise<void> {
@@ -131,16 +131,16 @@ class Run implements LineConsumer {
   readonly #options: TailerOptions;
   readonly #paths: readonly string[];
   readonly #lastLiveIndex: number;
-  readonly #outbox: Outbox;
+  readonly #outbox: LineOutbox;
   readonly #totals: TailerTotals;
-  readonly #reading: Reading;
-  #tracker: Tracker;
+  readonly #reading: LogReader;
+  #tracker: FileTracker;
   /** The file that was last selected in `times`. */
   #timedFile: GenerationRecord | undefined;
   /** Events wait here until it is known that the saved position is about these files. */
   #heldEvents: TailerEvent[] | undefined;
 
-  constructor(options: TailerOptions, outbox: Outbox, totals: TailerTotals) {
+  constructor(options: TailerOptions, outbox: LineOutbox, totals: TailerTotals) {
     this.#options = options;
     this.#paths = options.paths.map((given) => path.resolve(given));
     // `app.log*` names the live file before its rotated ones.
@@ -152,7 +152,7 @@ class Run implements LineConsumer {
     const { sink, encoding, binary, halfLineMs = 5000, follow, onEvent, contentFailure } = options;
     // A live file is retried at every scan, but its damage should be reported only once.
     const damagedAt = new WeakMap<GenerationRecord, number>();
-    this.#reading = new Reading({
+    this.#reading = new LogReader({
       lineBytesMax: lineBytesMaxWith(options.times, sink.lineBytesMax),
       encoding,
       binary,
@@ -182,7 +182,7 @@ class Run implements LineConsumer {
     else if (times?.problem !== undefined) writeAttributes(outbox.fields, [[parseErrorKey, times.problem]]);
     if (
       mayBeRepeat(record, line.offset) &&
-      line.end - line.start + 2 * markRoomBytes <= this.#options.sink.lineBytesMax
+      line.end - line.start + 2 * markReserveBytes <= this.#options.sink.lineBytesMax
     )
       writeAttributes(outbox.fields, [[repeatMark.key, repeatMark.value]]);
     outbox.add(line.buffer, line.start, line.end);
@@ -254,9 +254,9 @@ class Run implements LineConsumer {
     return true;
   }
 
-  #newTracker(saved: TrackedFiles | undefined): Tracker {
+  #newTracker(saved: TrackedFiles | undefined): FileTracker {
     const { binary, history, lingerMs = 30_000, onEvent } = this.#options;
-    return new Tracker(
+    return new FileTracker(
       {
         paths: this.#paths,
         history,
@@ -303,7 +303,7 @@ class Run implements LineConsumer {
     return this.#options.judgeLine(line, file, lines + 1);
   }
 
-  #isGivenAsComplete({ entry }: Generation): boolean {
+  #isGivenAsComplete({ entry }: FileGeneration): boolean {
     const { follow, isComplete = false } = this.#options;
     const givenIndex = entry?.givenIndex;
     const isLast = givenIndex === this.#paths.length - 1 || givenIndex === this.#lastLiveIndex;

@@ -3,7 +3,7 @@
 /** A job that has used less than this may be a small one, even if its code was not yet compiled. */
 const lightMs = 100;
 /** The expected cost of one task. */
-const pieceMs = 30;
+const taskMs = 30;
 /** The service time that newer shares may use in a row while the oldest share waits. */
 const overtakingMs = 50;
 
@@ -28,7 +28,7 @@ interface Waiter {
 
 /** A lower rank goes first. Running tasks are charged in advance, so that a new share does not take every permit. */
 function rankOf({ servedMs, running, allowanceMs }: Share): number {
-  return servedMs > allowanceMs ? Infinity : servedMs + running * pieceMs;
+  return servedMs > allowanceMs ? Infinity : servedMs + running * taskMs;
 }
 
 function goesBefore(a: Share, b: Share): boolean {
@@ -51,8 +51,8 @@ export class FairQueue {
   /** The service that others received while the oldest share waited, minus the service that it received in return. */
   #owedMs = 0;
 
-  constructor(turns: number) {
-    this.#free = turns;
+  constructor(permits: number) {
+    this.#free = permits;
   }
 
   get isAwaited(): boolean {

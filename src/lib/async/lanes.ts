@@ -63,15 +63,15 @@ export class Lanes {
     let release = await this.quick.acquire(amount, signal);
     const stop = new AbortController();
     const unlink = linkAbort(stop, signal);
-    const look = (): void => {
+    const check = (): void => {
       const slow = this.#slow.tryAcquire(amount);
       if (slow !== undefined) {
         release();
         release = slow;
       } else if (this.quick.isAwaited) stop.abort();
-      else timer = this.#clock.setTimer(quickMs, look);
+      else timer = this.#clock.setTimer(quickMs, check);
     };
-    let timer = this.#clock.setTimer(quickMs, look);
+    let timer = this.#clock.setTimer(quickMs, check);
     try {
       const result = await read(stop.signal);
       return { result, release };

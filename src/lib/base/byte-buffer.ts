@@ -147,10 +147,10 @@ export class ByteBuffer {
  * one.
  */
 export function reusedRoom(): (bytes: number) => Buffer {
-  let room = Buffer.alloc(0);
+  let scratch = Buffer.alloc(0);
   return (bytes) => {
-    if (room.length < bytes) room = Buffer.allocUnsafeSlow(Math.ceil(1.25 * bytes));
-    return room.subarray(0, bytes);
+    if (scratch.length < bytes) scratch = Buffer.allocUnsafeSlow(Math.ceil(1.25 * bytes));
+    return scratch.subarray(0, bytes);
   };
 }
 

@@ -43,7 +43,7 @@ export interface StateTransaction {
    * Stores the records value of the current entry under its LSN. The value is passed in parts, so that callers need not
    * concatenate a large one. The bytes must not change afterwards.
    */
-  putRecords(...pieces: readonly Uint8Array[]): void;
+  putRecords(...parts: readonly Uint8Array[]): void;
 }
 
 /** Work that follows from applied entries but is not part of the state: deleting unreferenced data. */

@@ -27,11 +27,11 @@ export function seemsToEndLinesWithCr(bytes: Buffer, carriageReturn: Buffer, isW
 }
 
 /** Infers the line ending at a position from the first bytes of the content and the last before the position. */
-export function lineEndsBehind(head: Buffer, tail: Buffer | undefined, lineFeed: Buffer): LineEnds {
+export function lineEndsAt(head: Buffer, tail: Buffer | undefined, lineFeed: Buffer): LineEnds {
   const seen = tail === undefined ? head : Buffer.concat([head, tail]);
   if (indexOfUnit(seen, lineFeed) >= 0) return 'lf';
   if (tail === undefined) return 'unknown';
   const carriageReturn = carriageReturnFor(lineFeed);
-  const isBehindCr = tail.subarray(-carriageReturn.length).equals(carriageReturn);
-  return isBehindCr || seemsToEndLinesWithCr(seen, carriageReturn, true) ? 'cr' : 'unknown';
+  const isAfterCr = tail.subarray(-carriageReturn.length).equals(carriageReturn);
+  return isAfterCr || seemsToEndLinesWithCr(seen, carriageReturn, true) ? 'cr' : 'unknown';
 }

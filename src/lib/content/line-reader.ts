@@ -1,5 +1,5 @@
 import { encodingOf, LineDecoder, lineFeedOf, mayBecomeMark } from './encoding.js';
-import { lineEndsBehind, type LineEnds } from './line-ends.js';
+import { lineEndsAt, type LineEnds } from './line-ends.js';
 import { LineSplitter } from './line-splitter.js';
 
 export interface LineReaderOptions {
@@ -12,7 +12,7 @@ export interface LineReaderOptions {
   /** A long run of NULs, as a power loss leaves it, ends a line and is skipped. */
   readonly skipsHoles?: boolean | undefined;
   /** A longer line is not cut, but comes in fragments of about this size, each with its own `offset`. */
-  readonly pieceBytes?: number | undefined;
+  readonly fragmentBytes?: number | undefined;
   /** The line ending that an earlier reader detected at this position. */
   readonly lineEnds?: LineEnds | undefined;
 }
@@ -90,8 +90,8 @@ export class LineReader {
   }
 
   /** Whether the reader has switched to CR line ends. Lines may then come from earlier chunks than the last. */
-  get hasTurnedToCr(): boolean {
-    return this.#splitter?.hasTurnedToCr ?? false;
+  get hasSwitchedToCr(): boolean {
+    return this.#splitter?.hasSwitchedToCr ?? false;
   }
 
   /** The number of NULs that were skipped before the current line. */
@@ -145,16 +145,16 @@ export class LineReader {
   }
 
   #open(head: Buffer, start?: LineReaderStart): { splitter: LineSplitter; markBytes: number } {
-    const { lineBytesMax, encoding, binary, skipsHoles, pieceBytes, lineEnds } = this.#options;
+    const { lineBytesMax, encoding, binary, skipsHoles, fragmentBytes, lineEnds } = this.#options;
     const { name, markBytes } = binary ? { name: 'utf-8', markBytes: 0 } : encodingOf(head, encoding);
     if (name !== 'utf-8') this.#decoder = new LineDecoder(name);
     const encodedBytesMax = lineBytesMax * (this.#decoder ? encodedBytesPerByte : 1);
     // A fragment has whole code units. It must fit the limit even at twice this size and with each byte expanding to
     // three in UTF-8.
-    const evenPieceBytes = pieceBytes && Math.max(2, Math.min(pieceBytes, lineBytesMax / 6) & ~1);
+    const evenFragmentBytes = fragmentBytes && Math.max(2, Math.min(fragmentBytes, lineBytesMax / 6) & ~1);
     const lineFeed = lineFeedOf(name);
-    this.#splitter = new LineSplitter(encodedBytesMax, lineFeed, skipsHoles, evenPieceBytes);
-    if (!binary) this.#splitter.lineEnds = lineEnds ?? (start ? lineEndsBehind(head, start.tail, lineFeed) : 'unknown');
+    this.#splitter = new LineSplitter(encodedBytesMax, lineFeed, skipsHoles, evenFragmentBytes);
+    if (!binary) this.#splitter.lineEnds = lineEnds ?? (start ? lineEndsAt(head, start.tail, lineFeed) : 'unknown');
     return { splitter: this.#splitter, markBytes };
   }
 

@@ -31,8 +31,8 @@ export class LineSplitter {
   isPartial = false;
   lineEnds: LineEnds = 'lf';
   /** Whether the splitter went back to split its buffered bytes at CR. */
-  hasTurnedToCr = false;
-  readonly #pieceBytes: number;
+  hasSwitchedToCr = false;
+  readonly #fragmentBytes: number;
   readonly #skipsHoles: boolean;
   /** Where the next hole of the chunk begins, or the chunk's length. */
   #holeAt = 0;
@@ -53,8 +53,13 @@ export class LineSplitter {
    * @param skipsHoles a long run of NULs ends a line too, and belongs to none
    * @param fragmentBytes a longer line comes in fragments of up to twice this size
    */
-  constructor(lineBytesMax: number, lineFeed: Buffer = Buffer.from('\n'), skipsHoles = false, pieceBytes = Infinity) {
-    this.#pieceBytes = pieceBytes;
+  constructor(
+    lineBytesMax: number,
+    lineFeed: Buffer = Buffer.from('\n'),
+    skipsHoles = false,
+    fragmentBytes = Infinity,
+  ) {
+    this.#fragmentBytes = fragmentBytes;
     this.#skipsHoles = skipsHoles;
     this.#lineBytesMax = lineBytesMax;
     this.#lineFeed = lineFeed;
@@ -95,11 +100,11 @@ export class LineSplitter {
     const hasLineFeed = found >= 0 && found < this.#holeAt;
     const lineEnd = hasLineFeed ? found : this.#holeAt;
     if (this.lineEnds === 'unknown') {
-      const isTooLong = this.#partBytes + lineEnd - from > Math.min(this.#lineBytesMax, this.#pieceBytes);
-      if (isTooLong && this.#turnToCr(false)) return this.next();
+      const isTooLong = this.#partBytes + lineEnd - from > Math.min(this.#lineBytesMax, this.#fragmentBytes);
+      if (isTooLong && this.#switchToCr(false)) return this.next();
       if (isTooLong || hasLineFeed) this.lineEnds = 'lf';
     }
-    const end = this.#partBytes + lineEnd - from > this.#pieceBytes ? this.#pieceEnd(from, lineEnd) : lineEnd;
+    const end = this.#partBytes + lineEnd - from > this.#fragmentBytes ? this.#fragmentEnd(from, lineEnd) : lineEnd;
     this.isPartial = end < lineEnd;
     if (end === chunk.length) {
       this.#keep(chunk.subarray(from));
@@ -121,7 +126,7 @@ export class LineSplitter {
 
   /** At the end of the input, returns true if the buffered bytes are lines that end in CR, which `next` then finds. */
   settle(): boolean {
-    return this.lineEnds === 'unknown' && this.#partBytes > 0 && this.#turnToCr(true);
+    return this.lineEnds === 'unknown' && this.#partBytes > 0 && this.#switchToCr(true);
   }
 
   /** At the end of the input, moves to the bytes after the last LF. Returns false if there are none. */
@@ -138,23 +143,23 @@ export class LineSplitter {
    * Each fragment is decoded separately, so it ends before a byte such as a space or comma that cannot be part of
    * another character.
    */
-  #pieceEnd(from: number, lineEnd: number): number {
+  #fragmentEnd(from: number, lineEnd: number): number {
     const unitBytes = this.#lineFeed.length;
     const low = this.#lineFeed.indexOf(10);
-    const least = from + this.#pieceBytes - this.#partBytes;
-    const last = Math.min(lineEnd, least + this.#pieceBytes);
+    const least = from + this.#fragmentBytes - this.#partBytes;
+    const last = Math.min(lineEnd, least + this.#fragmentBytes);
     for (let at = Math.max(from, least); at < last; at += unitBytes)
       if ((this.#chunk[at + low] as number) < 0x30 && (unitBytes === 1 || this.#chunk[at + 1 - low] === 0)) return at;
     return last;
   }
 
   /** Switches to CR line ends and rewinds, if the buffered line seems to use them. */
-  #turnToCr(isWhole: boolean): boolean {
+  #switchToCr(isWhole: boolean): boolean {
     const bytes = Buffer.concat([...this.#parts, this.#chunk.subarray(this.#position)]);
-    const line = bytes.subarray(0, Math.min(this.#lineBytesMax, this.#pieceBytes));
+    const line = bytes.subarray(0, Math.min(this.#lineBytesMax, this.#fragmentBytes));
     if (!seemsToEndLinesWithCr(line, this.#carriageReturn, isWhole)) return false;
     this.lineEnds = 'cr';
-    this.hasTurnedToCr = true;
+    this.hasSwitchedToCr = true;
     this.#chunk = bytes;
     this.#parts = [];
     this.#position = this.#partBytes = 0;
@@ -198,8 +203,8 @@ export class LineSplitter {
   }
 
   #keep(bytes: Buffer): void {
-    const room = this.#lineBytesMax - this.#partBytes;
-    if (room > 0) this.#parts.push(Buffer.from(bytes.subarray(0, room)));
+    const freeBytes = this.#lineBytesMax - this.#partBytes;
+    if (freeBytes > 0) this.#parts.push(Buffer.from(bytes.subarray(0, freeBytes)));
     this.#partBytes += bytes.length;
   }
 

@@ -7,7 +7,7 @@ import { nodeClock } from '../platform/node-clock.js';
 import { LineSplitter } from '../content/line-splitter.js';
 
 const documentBytesMax = 32 * 1024 * 1024;
-const answerTimeoutMs = 15_000;
+const responseTimeoutMs = 15_000;
 
 export class HttpStatusError extends Error {
   readonly status: number;
@@ -56,11 +56,11 @@ export class JsonApi {
 
   async #open(path: string, signal: AbortSignal, method = 'GET', patch?: object): Promise<IncomingMessage> {
     signal.throwIfAborted();
-    const request = await this.#request({ method, path, signal, timeout: answerTimeoutMs, agent: false });
+    const request = await this.#request({ method, path, signal, timeout: responseTimeoutMs, agent: false });
     if (patch) request.setHeader('content-type', 'application/merge-patch+json');
     return new Promise((resolve, reject) => {
       request.on('error', reject);
-      request.on('timeout', () => request.destroy(new Error(`it did not answer within ${answerTimeoutMs / 1000} s`)));
+      request.on('timeout', () => request.destroy(new Error(`it did not answer within ${responseTimeoutMs / 1000} s`)));
       request.on('response', (response) => {
         // The reader of the response still gets the error, even if it starts later.
         response.on('error', () => {});

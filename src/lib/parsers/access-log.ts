@@ -1,7 +1,7 @@
 /** Parses a web server's access log, whose values lie between the literal texts of its format. */
 import { isUtf8 } from '../base/protobuf.js';
 import { fieldKey, FormatError, hasAt, indexOfByte, skipBlanks, skipDigits } from './common/fields.js';
-import type { FieldKey, FieldParser, Fields } from './common/fields.js';
+import type { FieldKey, FieldParser, ParsedFields } from './common/fields.js';
 
 export interface Variable {
   readonly name: string;
@@ -169,8 +169,8 @@ function findEnd(step: Step, bytes: Buffer, start: number, end: number, hasEscap
 }
 
 /** A value that would not be UTF-8, such as a TLS handshake sent to a plain port, keeps its escapes. */
-function addUnescaped(key: FieldKey, bytes: Buffer, start: number, end: number, fields: Fields): void {
-  const target = fields.room(end - start);
+function addUnescaped(key: FieldKey, bytes: Buffer, start: number, end: number, fields: ParsedFields): void {
+  const target = fields.reserve(end - start);
   let to = fields.used;
   for (let at = start; at < end; at += 1) {
     let byte = bytes[at] as number;

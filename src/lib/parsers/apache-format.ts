@@ -61,14 +61,14 @@ const directive = /(%[!\d,<>]*(?:\{[^}]*\})?[<>]?(?:\^..|.?))/s;
 export function readApacheFormat(text: string): AccessLogFormat {
   const parts: (string | Variable)[] = [];
   let time: AccessLogFormat['time'];
-  for (const [index, piece] of joinTimes(readDirective(text.trim())).split(directive).entries()) {
-    if (index % 2 === 0 || piece === '%%') {
-      parts.push(index % 2 === 0 ? piece : '%');
+  for (const [index, token] of joinTimes(readDirective(text.trim())).split(directive).entries()) {
+    if (index % 2 === 0 || token === '%%') {
+      parts.push(index % 2 === 0 ? token : '%');
       continue;
     }
-    const [, argument = '', letter = ''] = /^%[!\d,<>]*(?:\{([^}]*)\})?[<>]?(.*)$/s.exec(piece) ?? [];
+    const [, argument = '', letter = ''] = /^%[!\d,<>]*(?:\{([^}]*)\})?[<>]?(.*)$/s.exec(token) ?? [];
     if (letter !== 't') {
-      parts.push({ name: nameOf(letter, argument, piece) });
+      parts.push({ name: nameOf(letter, argument, token) });
       continue;
     }
     const format = argument.replace(/^(begin|end)(:|$)/, '');
@@ -114,10 +114,10 @@ function leastBytes(format: string): number {
   ).length;
 }
 
-function nameOf(letter: string, argument: string, piece: string): string {
+function nameOf(letter: string, argument: string, token: string): string {
   const suffix = argument.toLowerCase().replaceAll(/\W/g, '_');
   const [name, prefix] = [names[letter], prefixes[letter]];
   if (name !== undefined) return suffix === '' ? name : `${name}_${suffix}`;
   if (prefix !== undefined && suffix !== '') return prefix + suffix;
-  throw new FormatError(`"${piece}" is not a directive of LogFormat; write %% for a percent sign`);
+  throw new FormatError(`"${token}" is not a directive of LogFormat; write %% for a percent sign`);
 }

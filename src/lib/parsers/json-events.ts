@@ -200,7 +200,7 @@ export class JsonEvents {
       if (state.isBehind) return;
       if (state.mode === 'between') goesOn = this.#readBetween();
       else if (state.mode === 'object') goesOn = this.#readObject();
-      else if (state.mode === 'closed') goesOn = this.#readBehindObject();
+      else if (state.mode === 'closed') goesOn = this.#readAfterObject();
       else goesOn = this.#readText();
     }
     const keptEnd = this.#start + this.#options.eventBytesMax;
@@ -258,7 +258,7 @@ export class JsonEvents {
       ? isEmpty
         ? third === lineFeed
         : third === quote || third === closingBrace
-      : !isItem && this.#hasObjectBehindScalars(at + 1);
+      : !isItem && this.#hasObjectAfterScalars(at + 1);
     if (isList === undefined) return false;
     if (isItem || !isList) return this.#beginText(notAnObject, isItem);
     state.listDepth = 0;
@@ -266,7 +266,7 @@ export class JsonEvents {
   }
 
   /** Returns undefined if more bytes are needed to decide. */
-  #hasObjectBehindScalars(from: number): boolean | undefined {
+  #hasObjectAfterScalars(from: number): boolean | undefined {
     const first = this.#byteAt(this.#skipBlanks(from, true));
     if (first !== quote && !scalarStarts.includes(first)) return false;
     const text = this.#bytes.toString('latin1', from, Math.min(this.#end, from + lookaheadBytesMax));
@@ -395,7 +395,7 @@ export class JsonEvents {
     return this.#state.cutBytes > 0 || this.#at - this.#start > this.#options.eventBytesMax;
   }
 
-  #readBehindObject(): boolean {
+  #readAfterObject(): boolean {
     const state = this.#state;
     let next = this.#at;
     if (state.listDepth < 0) {

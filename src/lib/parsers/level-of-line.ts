@@ -36,7 +36,7 @@ const ofJson = new StatedLevel();
 const ofText = new StatedLevel();
 /** The state of the `keys` trie after the path to each open object. No known key is nested more deeply. */
 const paths = new Uint16Array(6);
-const messageRoom = Buffer.alloc(textBytesMax);
+const messageBuffer = Buffer.alloc(textBytesMax);
 
 /**
  * Returns the level that the line states, or else the hint, or else its first level word.
@@ -97,9 +97,9 @@ function levelOfJson(bytes: Buffer, start: number, lineEnd: number): Level | und
 /** Docker and shippers put the line of a logger into a string, whose quote is at `start`. */
 function levelOfWrapped(bytes: Buffer, start: number, lineEnd: number, isDocker: boolean): Level | undefined {
   if (isKlog(bytes, start + 1, lineEnd)) return levelOfName(bytes, start + 1, start + 2);
-  if ((bytes[start + 1] !== brace && !isDocker) || bytes === messageRoom) return undefined;
-  const end = endOfString(bytes, start + 1, Math.min(lineEnd, start + messageRoom.length));
-  const inner = decodeEscapes({ bytes, start, end }, () => messageRoom);
+  if ((bytes[start + 1] !== brace && !isDocker) || bytes === messageBuffer) return undefined;
+  const end = endOfString(bytes, start + 1, Math.min(lineEnd, start + messageBuffer.length));
+  const inner = decodeEscapes({ bytes, start, end }, () => messageBuffer);
   return inner && (isDocker ? levelOfLine : levelOfJson)(inner.bytes, 1, inner.end);
 }
 

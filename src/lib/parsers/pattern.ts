@@ -20,7 +20,7 @@ const slowMatchMs = 2;
 const textsPerSlowMs = 50;
 
 /** A range of indexes in a text. */
-export type Span = readonly [start: number, end: number];
+export type MatchSpan = readonly [start: number, end: number];
 
 /** `.` also matches a line feed, so that `(?<message>.*)` takes the rest of a record of several lines. */
 export class Pattern {
@@ -69,7 +69,7 @@ export class Pattern {
   }
 
   /** Returns the ranges of each match's groups by number. A group that took no part is undefined. */
-  spans(text: string): (readonly (Span | undefined)[])[] {
+  spans(text: string): (readonly (MatchSpan | undefined)[])[] {
     const found = this.#natively(text, (native) => {
       if (!native.test(text)) return [];
       this.#nativeOfAll ??= new RegExp(native, 'dgs');
@@ -77,7 +77,7 @@ export class Pattern {
     });
     if (found !== undefined) return found;
     const matcher = this.#linear.matcher(text);
-    const spanOf = (_: unknown, group: number): Span | undefined =>
+    const spanOf = (_: unknown, group: number): MatchSpan | undefined =>
       matcher.start(group) < 0 ? undefined : [matcher.start(group), matcher.end(group)];
     const matches = [];
     while (matcher.find()) matches.push(Array.from({ length: matcher.groupCount() + 1 }, spanOf));

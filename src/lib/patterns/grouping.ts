@@ -1,17 +1,17 @@
 /** Puts shapes into groups: those with the same words, once the words that turn out to be values are left out. */
-import type { Span } from './slots.js';
+import type { WordSpan } from './slots.js';
 import { eachSpan, valuesAmong } from './slots.js';
 import { rareValuesOf } from './rare-words.js';
 import type { Wording } from './words.js';
 
 /** Wordings with the same words. The first represents the group, and its `varies` covers all of them. */
-export type Group = [Wording, ...Wording[]];
+export type WordingGroup = [Wording, ...Wording[]];
 
 /** Most rounds take one value out of a group. */
 const roundsMax = 8;
 
 /** Changes the wordings, which must be in an order that does not depend on that of the lines. */
-export function groupsOf(wordings: readonly Wording[]): Group[] {
+export function groupWordings(wordings: readonly Wording[]): WordingGroup[] {
   let groups = joined(wordings.map((wording) => [wording]));
   for (let round = 0; round < roundsMax; round += 1) {
     const firsts = groups.map(([first]) => first);
@@ -31,8 +31,8 @@ export function groupsOf(wordings: readonly Wording[]): Group[] {
   return groups;
 }
 
-function joined(groups: readonly Group[]): Group[] {
-  const byWords = new Map<string, Group>();
+function joined(groups: readonly WordingGroup[]): WordingGroup[] {
+  const byWords = new Map<string, WordingGroup>();
   for (const group of groups) {
     // In Loki no pattern matches both an empty line and another.
     const key = group[0].shape === '' ? '\n' : group[0].words.map(({ text }) => text).join(' ');
@@ -47,10 +47,10 @@ function joined(groups: readonly Group[]): Group[] {
 }
 
 /** For each wording that has values, returns the span with the most evidence. */
-function valuesOf(wordings: readonly Wording[]): Map<Wording, Span[]> {
+function valuesOf(wordings: readonly Wording[]): Map<Wording, WordSpan[]> {
   const slots = slotsOf(wordings).sort((a, b) => b.length - a.length);
   const kindsWithHead = slots.filter((spans) => spans.every(({ from, to }) => from === 0 && to <= 1)).length;
-  const chosen = new Map<Wording, Span[]>();
+  const chosen = new Map<Wording, WordSpan[]>();
   for (const spans of slots) {
     for (const span of valuesAmong(spans, kindsWithHead))
       if (!chosen.has(span.wording)) chosen.set(span.wording, [span]);
@@ -59,7 +59,7 @@ function valuesOf(wordings: readonly Wording[]): Map<Wording, Span[]> {
 }
 
 /** The spans, of two wordings or more, that have the same words around them. */
-function slotsOf(wordings: readonly Wording[]): Span[][] {
+function slotsOf(wordings: readonly Wording[]): WordSpan[][] {
   // Most spans are alone in their slot. Counting first spares them an object.
   const words = wordings.reduce((sum, wording) => sum + wording.words.length + 1, 0);
   const counts = new Uint8Array(2 ** Math.ceil(Math.log2(16 * words + 1)));
@@ -67,7 +67,7 @@ function slotsOf(wordings: readonly Wording[]): Span[][] {
   for (const wording of wordings) {
     eachSurrounding(wording, (key) => (counts[key & bits] = Math.min(2, (counts[key & bits] as number) + 1)));
   }
-  const slots = new Map<number, Span[]>();
+  const slots = new Map<number, WordSpan[]>();
   for (const wording of wordings) {
     eachSurrounding(wording, (key, from, to) => {
       if (counts[key & bits] !== 2) return;

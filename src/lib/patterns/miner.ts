@@ -2,7 +2,7 @@
  * Folds lines into patterns. Each line is masked, and lines of one shape are kept once; the shapes are grouped at the end, so the
  * order of the lines does not matter while their shapes fit into memory.
  */
-import { groupsOf } from './grouping.js';
+import { groupWordings } from './grouping.js';
 import { mark, shapeOf } from './mask.js';
 import { patternOf, templateOf } from './template.js';
 import { wordingOf } from './words.js';
@@ -37,19 +37,19 @@ export class Miner {
   addShape(shape: string): number {
     const known = this.#numbers.get(shape);
     if (known !== undefined) return known;
-    if (this.#hasRoom(1)) return this.#keep(shape);
+    if (this.#hasCapacity(1)) return this.#keep(shape);
     const words = (this.#knownWords ??= this.#commonWords());
     const reduced = shape
       .replaceAll(longWords, (word) => (words.has(word) ? word : mark))
       .replaceAll(/\0[\0 ]*\0/g, mark);
-    return this.#numbers.get(reduced) ?? this.#keep(this.#hasRoom(reserve) ? reduced : mark);
+    return this.#numbers.get(reduced) ?? this.#keep(this.#hasCapacity(reserve) ? reduced : mark);
   }
 
   /** @param needsByte whether `<_>` must match at least one byte, as in Loki */
   finish(needsByte = false): MinedPatterns {
     const indexes = new Map<string, number>();
     const patternOfShape = new Uint32Array(this.#numbers.size);
-    for (const group of groupsOf([...this.#numbers.keys()].sort().map(wordingOf))) {
+    for (const group of groupWordings([...this.#numbers.keys()].sort().map(wordingOf))) {
       const pattern = patternOf(templateOf(group), needsByte);
       const index = indexes.get(pattern) ?? indexes.size;
       indexes.set(pattern, index);
@@ -58,7 +58,7 @@ export class Miner {
     return { patterns: [...indexes.keys()], patternOfShape };
   }
 
-  #hasRoom(factor: number): boolean {
+  #hasCapacity(factor: number): boolean {
     return this.#numbers.size < factor * exact.shapes && this.#characters < factor * exact.characters;
   }
 

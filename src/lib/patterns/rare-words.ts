@@ -1,5 +1,5 @@
 /** Finds values where several words of a line vary together, so that no two lines differ in one place only. */
-import type { Span } from './slots.js';
+import type { WordSpan } from './slots.js';
 import { mayBeValue } from './slots.js';
 import type { Wording } from './words.js';
 
@@ -9,11 +9,11 @@ const wordingsMin = 6;
 const rareShare = 1 / 4;
 
 /** Returns all rare values of each wording that has any, from left to right. */
-export function rareValuesOf(wordings: readonly Wording[]): Map<Wording, Span[]> {
+export function rareValuesOf(wordings: readonly Wording[]): Map<Wording, WordSpan[]> {
   const frequencies = new Map<string, number>();
   for (const { words } of wordings)
     for (const { text } of words) frequencies.set(text, (frequencies.get(text) ?? 0) + 1);
-  const byFrame = new Map<string, [Wording, Span[]][]>();
+  const byFrame = new Map<string, [Wording, WordSpan[]][]>();
   for (const wording of wordings) {
     const counts = wording.words.map(({ text }) => frequencies.get(text) ?? 0);
     const usual = counts.toSorted((a, b) => a - b)[Math.floor(counts.length / 2)] ?? 0;

@@ -3,7 +3,7 @@ import type { Word, Wording } from './words.js';
 import { isMessageKey } from './words.js';
 
 /** The words of a wording from `from` up to, but without, `to`. Without a word it is a variable between two words. */
-export interface Span {
+export interface WordSpan {
   readonly wording: Wording;
   readonly from: number;
   readonly to: number;
@@ -44,7 +44,7 @@ export function eachSpan({ words, varies }: Wording, visit: (from: number, to: n
  *
  * @param kindsWithHead in how many kinds of lines the first word varies
  */
-export function valuesAmong(spans: readonly Span[], kindsWithHead: number): Span[] {
+export function valuesAmong(spans: readonly WordSpan[], kindsWithHead: number): WordSpan[] {
   const worded = spans.filter((span) => span.to > span.from && mayBeValue(span));
   const plain = worded.filter((span) => !wordsOf(span).every(({ text }) => verb.test(text)));
   const hasVariable = spans.some(({ from, to }) => from === to);
@@ -57,17 +57,17 @@ export function valuesAmong(spans: readonly Span[], kindsWithHead: number): Span
   return values.length > 1 || hasVariable ? values : [];
 }
 
-const wordsOf = ({ wording, from, to }: Span): Word[] => wording.words.slice(from, to);
-const wordsAfter = ({ wording, to }: Span): number => wording.words.length - to;
-const contextOf = (span: Span): number => span.from + wordsAfter(span);
+const wordsOf = ({ wording, from, to }: WordSpan): Word[] => wording.words.slice(from, to);
+const wordsAfter = ({ wording, to }: WordSpan): number => wording.words.length - to;
+const contextOf = (span: WordSpan): number => span.from + wordsAfter(span);
 
 /** The text between the span and the word before it. */
-function gapBefore({ wording: { shape, words }, from }: Span): string {
+function gapBefore({ wording: { shape, words }, from }: WordSpan): string {
   const before = words[from - 1];
   return shape.slice(before === undefined ? 0 : before.start + before.text.length, words[from]?.start);
 }
 
-export function mayBeValue(span: Span): boolean {
+export function mayBeValue(span: WordSpan): boolean {
   const { shape, words } = span.wording;
   const last = words[span.to - 1] as Word;
   const isKey = /^(?:=|":)/.test(shape.slice(last.start + last.text.length, last.start + last.text.length + 2));
@@ -77,13 +77,13 @@ export function mayBeValue(span: Span): boolean {
 }
 
 /** Returns the quote or bracket that encloses exactly this span, or ''. */
-function enclosureOf({ wording: { words }, from, to }: Span): string {
+function enclosureOf({ wording: { words }, from, to }: WordSpan): string {
   const { opener, openedAt } = words[from] as Word;
   return words[from - 1]?.openedAt === openedAt || words[to]?.openedAt === openedAt ? '' : opener;
 }
 
 /** Whether the span may be what another line has a variable for. Beside a variable of its own, it may as well be one more word. */
-function standsForVariable(span: Span): boolean {
+function standsForVariable(span: WordSpan): boolean {
   const { varies } = span.wording;
   if (enclosureOf(span) !== '') return contextOf(span) >= Math.max(2, span.to - span.from);
   if (varies[span.from] !== true && varies[span.to] !== true) return contextOf(span) >= 2 && valuesNeeded(span) < many;
@@ -91,7 +91,7 @@ function standsForVariable(span: Span): boolean {
 }
 
 /** Returns how many different spans must occur in this position for it to count as a value. */
-function valuesNeeded(span: Span): number {
+function valuesNeeded(span: WordSpan): number {
   const [gap, context, enclosure] = [gapBefore(span), contextOf(span), enclosureOf(span)];
   if (enclosure === '[' && wordsAfter(span) >= 3) return 2;
   if (enclosure !== '' && context > span.to - span.from) return enclosure === '(' || enclosure === '[' ? 3 : 2;

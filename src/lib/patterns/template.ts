@@ -1,5 +1,5 @@
 /** The template of a group, which every one of its lines matches. */
-import type { Group } from './grouping.js';
+import type { WordingGroup } from './grouping.js';
 import { mark } from './mask.js';
 
 /** Stands for any text, also none. */
@@ -7,7 +7,7 @@ const optionalMark = '\u0001';
 const wordCharacter = /[\w\u0080-\uffff]/;
 
 /** Returns the template, with marks in place of its variables. */
-export function templateOf(group: Group): string {
+export function templateOf(group: WordingGroup): string {
   const { words } = group[0];
   let template = '';
   for (let index = 0; index <= words.length; index += 1) {
@@ -27,11 +27,11 @@ export function templateOf(group: Group): string {
 function covering(texts: readonly string[]): string {
   const first = texts[0] ?? '';
   if (texts.every((text) => text === first)) return first;
-  const pieces = texts.map((text) => text.split('"'));
-  const quoted = pieces[0] ?? [];
-  if (quoted.length > 1 && pieces.every(({ length }) => length === quoted.length)) {
-    const byPieces = quoted.map((_, index) => covering(pieces.map((each) => each[index] as string))).join('"');
-    if (!byPieces.includes(optionalMark)) return byPieces;
+  const parts = texts.map((text) => text.split('"'));
+  const quoted = parts[0] ?? [];
+  if (quoted.length > 1 && parts.every(({ length }) => length === quoted.length)) {
+    const byParts = quoted.map((_, index) => covering(parts.map((each) => each[index] as string))).join('"');
+    if (!byParts.includes(optionalMark)) return byParts;
   }
   const shortest = texts.reduce((least, { length }) => Math.min(least, length), Infinity);
   let head = 0;

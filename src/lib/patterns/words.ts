@@ -23,7 +23,7 @@ const setOf = (words: string): ReadonlySet<string> => new Set(words.split(' '));
 
 const messageKeys = setOf('msg message _msg log text event body');
 /** The values of these keys distinguish kinds of lines. */
-const tellingKeys = setOf('level lvl severity error err exception action op operation');
+const distinguishingKeys = setOf('level lvl severity error err exception action op operation');
 const constants = setOf(
   'true false null nil none undefined nan utc gmt am pm monday tuesday wednesday thursday friday saturday sunday ' +
     'january february march april june july august september october november december',
@@ -92,7 +92,7 @@ function withoutValues(shape: string): string {
   if (messageField.test(shape)) {
     return shape.replaceAll(fields, (field, bare: string | undefined, quoted: string | undefined, value: string) => {
       const key = (bare ?? quoted ?? '').toLowerCase().replace(/^.*[.@]/, '');
-      if (messageKeys.has(key) || tellingKeys.has(key)) return field;
+      if (messageKeys.has(key) || distinguishingKeys.has(key)) return field;
       return field.slice(0, field.length - value.length) + mark.repeat(value.length);
     });
   }

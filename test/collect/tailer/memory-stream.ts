@@ -3,7 +3,7 @@ import { setImmediate as turn, setTimeout as sleep } from 'node:timers/promises'
 import { CheckpointFile } from '../../../src/collect/tailer/checkpoints.js';
 import type { TailerEvent } from '../../../src/collect/tailer/common/events.js';
 import { TakenOverError } from '../../../src/collect/tailer/common/events.js';
-import type { Sink, SinkWriter } from '../../../src/collect/tailer/sink.js';
+import type { LineSink, SinkWriter } from '../../../src/collect/tailer/sink.js';
 import { tailFiles } from '../../../src/collect/tailer/tailer.js';
 import type { TailerOptions, TailerTotals } from '../../../src/collect/tailer/tailer.js';
 import type { CheckpointEdit, EncodedRecords } from '../../../src/client/index.js';
@@ -17,7 +17,7 @@ export class MemoryStream {
   losesAnswers = false;
   batchLinesMax = 1000;
   /** Undefined plays feature level 1. */
-  checkpointLimits: Sink['checkpointLimits'] = { entries: 10_000, bytes: 10_000_000 };
+  checkpointLimits: LineSink['checkpointLimits'] = { entries: 10_000, bytes: 10_000_000 };
   /** How many of so many messages the network lets pass. When it says none, the connection breaks. */
   passing = (count: number): number => count;
   /** While answers are lost, no append arrives once the stream has so many lines. */
@@ -25,7 +25,7 @@ export class MemoryStream {
   /** By record number; undefined once deleted. */
   #numbered: (string | undefined)[] = [];
   #checkpoint = new Map<string, Buffer>();
-  #newest: Sink | undefined;
+  #newest: LineSink | undefined;
 
   trim(): void {
     this.#numbered.fill(undefined);
@@ -42,8 +42,8 @@ export class MemoryStream {
     this.lines.push(...lines);
   }
 
-  sink(isKilled: () => boolean): Sink {
-    const sink: Sink = {
+  sink(isKilled: () => boolean): LineSink {
+    const sink: LineSink = {
       lineBytesMax: 100_000,
       batchBytes: 1_000_000,
       labels: undefined,
@@ -62,7 +62,7 @@ export class MemoryStream {
     return sink;
   }
 
-  #writer(sink: Sink, isKilled: () => boolean): SinkWriter {
+  #writer(sink: LineSink, isKilled: () => boolean): SinkWriter {
     const checkpoint = this.#checkpoint;
     let isClosed = false;
     let arrived = Promise.resolve();

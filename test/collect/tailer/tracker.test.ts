@@ -4,16 +4,16 @@ import { gzipSync } from 'node:zlib';
 import { expect, onTestFinished, test } from 'vitest';
 import type { TailerEvent } from '../../../src/collect/tailer/common/events.js';
 import { hostFiles } from '../../../src/collect/tailer/common/file-system.js';
-import { LogFile } from '../../../src/collect/tailer/common/log-file.js';
+import { TailedFile } from '../../../src/collect/tailer/common/tailed-file.js';
 import { findByInode, listFiles } from '../../../src/collect/tailer/common/paths.js';
-import { Reading } from '../../../src/collect/tailer/reading.js';
-import { Tracker } from '../../../src/collect/tailer/tracking/tracker.js';
+import { LogReader } from '../../../src/collect/tailer/log-reader.js';
+import { FileTracker } from '../../../src/collect/tailer/tracking/tracker.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 test('an archive that rotations hid from both listings of a scan was taken for a new generation', async () => {
   const live = path.join(fs.realpathSync(await temporaryDirectory()), 'x.log');
   const outdatedNames: string[][] = [];
-  const tracker = new Tracker({
+  const tracker = new FileTracker({
     paths: [live],
     history: undefined,
     decompress: true,
@@ -24,7 +24,7 @@ test('an archive that rotations hid from both listings of a scan was taken for a
         const names = outdatedNames.shift();
         return listFiles(sources, hostFiles, names && (() => Promise.resolve(names)));
       },
-      open: async (at, mayDecompress) => LogFile.of(await hostFiles.open(at), { mayDecompress }),
+      open: async (at, mayDecompress) => TailedFile.of(await hostFiles.open(at), { mayDecompress }),
       findByInode,
     },
   });
@@ -47,7 +47,7 @@ async function numberedLog() {
   const losses: TailerEvent[] = [];
   const taken: number[] = [];
   const afterListing: (() => void)[] = [];
-  const tracker = new Tracker({
+  const tracker = new FileTracker({
     paths: [live],
     history: undefined,
     decompress: true,
@@ -55,12 +55,12 @@ async function numberedLog() {
     onEvent: (event) => event.type === 'loss' && losses.push(event),
     access: {
       list: (sources) => listFiles(sources).finally(afterListing.shift()),
-      open: async (at, mayDecompress) => LogFile.of(await hostFiles.open(at), { mayDecompress }),
+      open: async (at, mayDecompress) => TailedFile.of(await hostFiles.open(at), { mayDecompress }),
       findByInode,
     },
   });
   onTestFinished(() => tracker.close());
-  const reading = new Reading({
+  const reading = new LogReader({
     lineBytesMax: 1024,
     halfLineMs: 1000,
     isComplete: () => false,

@@ -134,10 +134,10 @@ export class CentralPipelines {
       try {
         // After a failure the heartbeat does not long-poll, so that the problem is cleared as soon as it ends.
         const heartbeat = { ...sender, tag, pipelines: this.status().pipelines, waitMs: failures > 0 ? 0 : waitMs };
-        const told = this.#parts.progress?.();
-        const progress = told && { ...told, problem: told.problem.slice(0, errorLengthMax) };
-        const answer = await client.agents.heartbeat({ ...heartbeat, progress }, { signal });
-        await this.#change(() => (answer.tag === tag ? undefined : this.#accept(answer)));
+        const current = this.#parts.progress?.();
+        const progress = current && { ...current, problem: current.problem.slice(0, errorLengthMax) };
+        const response = await client.agents.heartbeat({ ...heartbeat, progress }, { signal });
+        await this.#change(() => (response.tag === tag ? undefined : this.#accept(response)));
         failures = 0;
         this.#problems.server.clear();
       } catch (error) {

@@ -1,7 +1,7 @@
-import type { Labels, RecordLimits, RecordOutput } from './source.js';
+import type { Labels, SourceRecordLimits, RecordOutput } from './source.js';
 
 /** The current line of a reader, in UTF-8 and without its line feed. A `LineReader` of the tailer is one. */
-export interface Line {
+export interface SourceLine {
   readonly buffer: Buffer;
   readonly start: number;
   readonly end: number;
@@ -24,12 +24,12 @@ export interface LineProcessor {
   /** Whether the CSV header is unknown. If so, call `readHeader` before pushing a line from the middle of a file. */
   readonly needsHeader: boolean;
   /** Takes the first lines of the current file, up to the offset at which reading begins, and makes no records of them. */
-  readHeader(chunks: AsyncIterable<Iterable<Line>> | Iterable<Iterable<Line>>): Promise<void>;
+  readHeader(chunks: AsyncIterable<Iterable<SourceLine>> | Iterable<Iterable<SourceLine>>): Promise<void>;
   /**
    * A longer line should be pushed in fragments, because it may hold many records. Undefined if fragments are not
    * supported.
    */
-  readonly pieceBytes: number | undefined;
+  readonly fragmentBytes: number | undefined;
   /**
    * A line or a flush had more records than the output accepted. `catchUp` must write them before the source continues
    * or ends.
@@ -39,7 +39,7 @@ export interface LineProcessor {
   /** Sets the modification time of the current file, for dates without a year. */
   setWrittenMs(writtenMs: number): void;
   /** A CR at the end of the line is dropped. */
-  push(line: Line, out: RecordOutput): void;
+  push(line: SourceLine, out: RecordOutput): void;
   /** The idle time after which `flush` is due. Undefined while only a final flush would write anything. */
   readonly flushAfterMs: number | undefined;
   /**
@@ -58,7 +58,7 @@ export interface LineProcessorOptions {
   readonly labels: Labels;
   /** With `docker` and `cri`, records also get the label `stream`. */
   readonly format: 'plain' | 'docker' | 'cri';
-  readonly limits: RecordLimits;
+  readonly limits: SourceRecordLimits;
   /** An earlier result of `state()`. No buffered data is lost, even if the configuration has changed since. */
   readonly state: Buffer | undefined;
 }

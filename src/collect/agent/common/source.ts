@@ -9,7 +9,7 @@ export type Labels = Readonly<Record<string, string>>;
 export type SourceCheckpoint = ReadonlyMap<string, Buffer>;
 
 /** The limits that every writer of a record must respect. */
-export interface RecordLimits {
+export interface SourceRecordLimits {
   /** This limits the value and the attributes together. */
   readonly recordBytes: number;
   readonly attributes: number;
@@ -52,7 +52,7 @@ export interface Loss {
  * - `idle`: the source needs no slice until it calls `wake`.
  * - `ended`: the source is permanently gone, so delivery closes it and can delete its checkpoint.
  */
-export type TurnOutcome = 'more' | 'idle' | 'ended';
+export type SliceOutcome = 'more' | 'idle' | 'ended';
 
 /** One ordered origin of lines. Delivery never calls one source concurrently. */
 export interface AgentSource {
@@ -62,9 +62,9 @@ export interface AgentSource {
    * Runs before the first `read`, with an empty `saved` for a new source. Delivery calls it again if records that were
    * read were not stored. The source then rewinds, and keeps its files open.
    */
-  restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void>;
+  restore(saved: SourceCheckpoint, limits: SourceRecordLimits): Promise<void>;
   /** A source that fails is tried again later, after another `restore`. */
-  read(out: RecordOutput): Promise<TurnOutcome>;
+  read(out: RecordOutput): Promise<SliceOutcome>;
   /**
    * Returns the position after everything that `read` has written. An unchanged entry should be the same Buffer as
    * before.
@@ -116,7 +116,7 @@ export interface SourceRegistry {
 }
 
 /** Finds and runs the sources of one type of pipeline. */
-export interface Collector<Given> {
+export interface SourceCollector<Given> {
   /**
    * Replaces the running pipelines, leaving unchanged ones undisturbed. A source belongs to the first pipeline that
    * matches it.

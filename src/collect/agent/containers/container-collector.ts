@@ -1,7 +1,7 @@
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { encodingNamed } from '../../../lib/content/encoding.js';
 import type { CollectorParts } from '../common/parts.js';
-import type { Collector, Labels, Loss, SourceHandle } from '../common/source.js';
+import type { SourceCollector, Labels, Loss, SourceHandle } from '../common/source.js';
 import type { FileResources } from '../files/resources.js';
 import { ContainerOutput, missedDetail, outputIdOf, reportUnreadable } from './container-output.js';
 import type { ContainerParts } from './container-output.js';
@@ -37,7 +37,7 @@ interface Tracked {
 }
 
 /** Runs the pipelines whose source is containers: their output, or files inside them. */
-export class ContainerCollector implements Collector<ContainersPipeline> {
+export class ContainerCollector implements SourceCollector<ContainersPipeline> {
   readonly #parts: ContainerParts;
   readonly #options: ContainerOptions;
   readonly #timings: typeof defaultTimings;

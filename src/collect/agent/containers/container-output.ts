@@ -6,21 +6,21 @@ import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
 import type {
   SourceCheckpoint,
   Labels,
-  RecordLimits,
+  SourceRecordLimits,
   RecordOutput,
   AgentSource,
   SourceHandle,
   SourceStatus,
-  TurnOutcome,
+  SliceOutcome,
 } from '../common/source.js';
 import { filesOf } from '../files/checkpoint.js';
 import { FileSource } from '../files/file-source.js';
 import type { FileSourceOptions } from '../files/file-source.js';
 import type { FileResources } from '../files/resources.js';
-import type { Watch } from '../files/watcher.js';
+import type { WatchHandle } from '../files/watcher.js';
 import type { Container } from './container.js';
 import { danglingLinkProblem, followHostLinks, isMissing } from './host-links.js';
-import { encodeOrigin, noFiles, originOf, withOrigin } from './origin.js';
+import { encodeOrigin, noFiles, checkpointOriginOf, withOrigin } from './origin.js';
 import type { Origin } from './origin.js';
 
 export interface ContainerParts extends CollectorParts {
@@ -71,9 +71,9 @@ export class ContainerOutput implements AgentSource {
   /** The labels are frozen when the first record is sent, because `context` finds neighbouring records by equal labels. */
   #ownLabels: Labels;
   #handle: SourceHandle | undefined;
-  #watch: Watch | undefined;
+  #watch: WatchHandle | undefined;
   readonly #searches = new Semaphore(1);
-  #limits: RecordLimits | undefined;
+  #limits: SourceRecordLimits | undefined;
   #current: { readonly restart: number; readonly log: Log; readonly origin: Buffer } | undefined;
   /** The first restart whose log is not fully stored. */
   #firstNeeded = 0;
@@ -144,8 +144,8 @@ export class ContainerOutput implements AgentSource {
     this.#handle?.wake();
   }
 
-  async restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void> {
-    const origin = originOf(saved);
+  async restore(saved: SourceCheckpoint, limits: SourceRecordLimits): Promise<void> {
+    const origin = checkpointOriginOf(saved);
     this.#limits = limits;
     this.#current = undefined;
     this.#ownLabels = origin?.labels ?? this.#ownLabels;
@@ -162,7 +162,7 @@ export class ContainerOutput implements AgentSource {
     this.stored(saved);
   }
 
-  async read(out: RecordOutput): Promise<TurnOutcome> {
+  async read(out: RecordOutput): Promise<SliceOutcome> {
     const current = this.#current;
     const isFinished = this.#isFinished;
     const outcome = current ? await current.log.source.read(out) : 'ended';
@@ -192,7 +192,7 @@ export class ContainerOutput implements AgentSource {
   }
 
   stored(checkpoint: SourceCheckpoint): void {
-    const restart = originOf(checkpoint)?.restart;
+    const restart = checkpointOriginOf(checkpoint)?.restart;
     if (restart === undefined) return;
     this.#firstNeeded = restart;
     this.#logs.get(restart)?.source.stored(checkpoint);

@@ -1,4 +1,11 @@
-import type { SourceCheckpoint, Loss, RecordOutput, AgentSource, SourceStatus, TurnOutcome } from '../common/source.js';
+import type {
+  SourceCheckpoint,
+  Loss,
+  RecordOutput,
+  AgentSource,
+  SourceStatus,
+  SliceOutcome,
+} from '../common/source.js';
 
 const downtimeId = 'containers:docker';
 
@@ -34,7 +41,7 @@ export class Downtime implements AgentSource {
     this.#unsettledSinceMs = time && Number(time.toString());
   }
 
-  async read(out: RecordOutput): Promise<TurnOutcome> {
+  async read(out: RecordOutput): Promise<SliceOutcome> {
     if (this.#unsettledSinceMs !== undefined) {
       const losses = await this.#options.missedSince(this.#unsettledSinceMs);
       if (!losses) return 'idle';

@@ -4,7 +4,7 @@ import { readdir } from 'node:fs/promises';
 import path from 'node:path';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { isAbsence } from '../../tailer/common/paths.js';
-import type { DirectoryWatcher, Watch } from '../files/watcher.js';
+import type { DirectoryWatcher, WatchHandle } from '../files/watcher.js';
 import type { Container, ContainerEvents, Runtime } from './container.js';
 import { danglingLinkProblem, followHostLinks, isMissing, withAdviceOnDenial } from './host-links.js';
 import { podIdOf, Pods } from './pods.js';
@@ -40,7 +40,7 @@ export class Kubelet implements Runtime {
   readonly #options: KubeletOptions;
   readonly #pods: Pods | undefined;
   readonly #found = new Map<string, Found>();
-  readonly #watches = new Map<string, Watch>();
+  readonly #watches = new Map<string, WatchHandle>();
   #scanProblem: string | undefined;
   /** The problems of linked directories that cannot be listed, by the name of their pod's directory. */
   #linkProblems = new Map<string, string>();
@@ -130,7 +130,7 @@ export class Kubelet implements Runtime {
           this.#found.set(key, { namespace, podName, uid, name, directory, foundAtMs: performance.now() });
       }
     }
-    this.#tellOfLinks(linkProblems);
+    this.#reportLinks(linkProblems);
     // A directory that cannot be listed is not gone.
     if (failure) throw failure;
 
@@ -151,7 +151,7 @@ export class Kubelet implements Runtime {
     if ([...this.#found.values()].some((found) => this.#isOverdue(found))) this.#pods?.listAgain();
   }
 
-  #tellOfLinks(problems: Map<string, string>): void {
+  #reportLinks(problems: Map<string, string>): void {
     for (const [podDirectory, problem] of problems) {
       if (this.#linkProblems.has(podDirectory)) continue;
       const [namespace = '', pod = ''] = podDirectory.split('_');

@@ -4,7 +4,7 @@ import { outputIdOf } from './container-output.js';
 import type { ContainerParts } from './container-output.js';
 import { isGoneFromHost, mountedFilePrefix, ownFilePrefix } from './inner-files.js';
 import type { ContainersPipeline } from './inner-files.js';
-import { noFiles, originOf } from './origin.js';
+import { noFiles, checkpointOriginOf } from './origin.js';
 
 /**
  * Cleans up after containers that vanished while the agent was down: flushes their buffered records, reports possible
@@ -41,7 +41,7 @@ export class Leftovers {
 
   #finish(id: string, checkpoint: SourceCheckpoint, pipeline: ContainersPipeline): void {
     const { registry, resources, logger, claims } = this.#parts;
-    const origin = originOf(checkpoint);
+    const origin = checkpointOriginOf(checkpoint);
     if (!origin) return registry.forget(id);
     const source = new FileSource({
       ...origin,

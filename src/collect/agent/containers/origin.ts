@@ -23,7 +23,7 @@ export const encodeOrigin = (origin: Origin): Buffer => Buffer.from(JSON.stringi
 export const withOrigin = (checkpoint: SourceCheckpoint, origin: Buffer): SourceCheckpoint =>
   new Map(checkpoint).set(key, origin);
 
-export function originOf(checkpoint: SourceCheckpoint): Origin | undefined {
+export function checkpointOriginOf(checkpoint: SourceCheckpoint): Origin | undefined {
   const bytes = checkpoint.get(key);
   return bytes && (JSON.parse(bytes.toString()) as Origin);
 }

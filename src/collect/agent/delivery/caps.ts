@@ -33,7 +33,7 @@ function processCpuMs(): number {
 /** Keeps bandwidth and processor time below their caps, by pauses between time slices. */
 export class Caps {
   /** A slice size that is small enough for the bandwidth cap to throttle smoothly. */
-  readonly turnBytesMax: number;
+  readonly sliceBytesMax: number;
   readonly #options: CapOptions;
   readonly #clock: Clock;
   readonly #cpuMs: () => number;
@@ -46,7 +46,7 @@ export class Caps {
     this.#clock = clock;
     this.#cpuMs = cpuMs;
     this.#counted = { cpuMs: cpuMs(), atMs: clock.monotonicMs() };
-    this.turnBytesMax = (options.bandwidthBytesPerSecond ?? Infinity) / 16;
+    this.sliceBytesMax = (options.bandwidthBytesPerSecond ?? Infinity) / 16;
   }
 
   /** Charges the bytes of a finished slice, and the processor time since the previous call. */

@@ -14,7 +14,7 @@ import type { FeedParts } from './feed.js';
 import { TopicLane } from './topic-lane.js';
 import type { LaneParts } from './topic-lane.js';
 import { Positions } from './positions.js';
-import type { Position } from './positions.js';
+import type { SourcePosition } from './positions.js';
 import { BufferPool } from '../../sending/buffer-pool.js';
 import { Scheduler } from './scheduler.js';
 import type { Server } from './server.js';
@@ -43,10 +43,10 @@ const savedMsMax = 2000;
 /** More new sources than this get their positions together. */
 const singleClaimsMax = 32;
 /** Thousands of sources that close at once would wait in queues, which takes much memory and time to collect it. */
-const closing = { sources: 64, patienceMs: 500 };
+const closing = { sources: 64, timeoutMs: 500 };
 
 /** Takes the records of all sources to their topics, each once and in order. docs/send/agent-guarantees.md says how. */
-export class Delivery implements SourceRegistry {
+export class AgentDelivery implements SourceRegistry {
   readonly #clock: ClientClock;
   readonly #positions: Positions;
   readonly #ledger: Ledger;
@@ -67,12 +67,12 @@ export class Delivery implements SourceRegistry {
   #isStopped = false;
 
   /** Reads the state directory, and does not wait for the server. */
-  static async open(options: DeliveryOptions, ports?: DeliveryPorts): Promise<Delivery> {
+  static async open(options: DeliveryOptions, ports?: DeliveryPorts): Promise<AgentDelivery> {
     const { clock, random, files } = ports ?? { ...nodePorts, files: stateFilesIn(options.stateDirectory) };
     const positions = new Positions(files, clock, options.logger);
     await positions.load();
     const ledger = await Ledger.open({ ...options, files, clock, wake: () => delivery.#ledgerFeed.wake() });
-    const delivery: Delivery = new Delivery(options, { clock, random, files }, positions, ledger);
+    const delivery: AgentDelivery = new AgentDelivery(options, { clock, random, files }, positions, ledger);
     return delivery;
   }
 
@@ -85,7 +85,7 @@ export class Delivery implements SourceRegistry {
     const { server, identity, logger } = options;
     const pool = new BufferPool();
     const laneCount = (): number => Math.max(1, [...this.#lanes.values()].filter(isInUse).length);
-    const scheduler = new Scheduler(clock, new Caps(options, clock), laneCount, () => this.#tellWatchers());
+    const scheduler = new Scheduler(clock, new Caps(options, clock), laneCount, () => this.#notifyWatchers());
     this.#clock = clock;
     this.#positions = positions;
     this.#ledger = ledger;
@@ -168,9 +168,9 @@ export class Delivery implements SourceRegistry {
       for (const lane of working()) lane.hurry();
       return !scheduler.isRunning && working().every(({ pendingBytes }) => pendingBytes === 0);
     };
-    const wantsTurn = (lane: TopicLane): boolean =>
+    const needsSlice = (lane: TopicLane): boolean =>
       scheduler.isWanted(lane) || [...this.#waitingFeeds].some((feed) => feed.lane === lane);
-    await this.#until(() => !working().some(wantsTurn) && isAllStored(), graceMs / 2);
+    await this.#until(() => !working().some(needsSlice) && isAllStored(), graceMs / 2);
     scheduler.stop();
     await this.#until(isAllStored, graceMs / 2);
     this.#stop();
@@ -190,10 +190,10 @@ export class Delivery implements SourceRegistry {
       closings.push(
         group.then(() => {
           isClosed = true;
-          this.#tellWatchers();
+          this.#notifyWatchers();
         }),
       );
-      await this.#until(() => isClosed, closing.patienceMs);
+      await this.#until(() => isClosed, closing.timeoutMs);
       isPrompt = isClosed;
     }
     await Promise.all([...closings, ...feeds.map((feed) => feed.close())]);
@@ -203,7 +203,7 @@ export class Delivery implements SourceRegistry {
     this.#isStopped = true;
     this.#scheduler.stop();
     for (const lane of this.#lanes.values()) lane.close();
-    this.#tellWatchers();
+    this.#notifyWatchers();
   }
 
   #laneOf(topic: string): TopicLane {
@@ -229,7 +229,7 @@ export class Delivery implements SourceRegistry {
    * A source is restored only from a final checkpoint. That requires that its previous feed is done, and that neither
    * its lane nor its previous lane has any of its slices in flight.
    */
-  #claim(feed: Feed): Position | undefined {
+  #claim(feed: Feed): SourcePosition | undefined {
     const { source, lane } = feed;
     const first = this.#feeds.get(source.id)?.[0];
     assert(first !== undefined, () => `${source.id} claims its position after it is done`);
@@ -290,10 +290,10 @@ export class Delivery implements SourceRegistry {
     this.#waitingFeeds.clear();
     for (const feed of waiting) feed.wake();
     this.#scheduler.poke();
-    this.#tellWatchers();
+    this.#notifyWatchers();
   }
 
-  #tellWatchers(): void {
+  #notifyWatchers(): void {
     for (const watcher of this.#watchers) watcher();
   }
 

@@ -25,7 +25,7 @@ export interface PrintingRegistry extends SourceRegistry {
   drain(): Promise<ReadonlyMap<string, string>>;
 }
 
-const turnRecords = 1000;
+const sliceRecords = 1000;
 
 /** A registry for a dry run: it has no server and no state. */
 export function printingRegistry(printer: Printer): PrintingRegistry {
@@ -57,7 +57,7 @@ async function print(source: AgentSource, topic: string, printer: Printer): Prom
   let records = 0;
   const out: RecordOutput = {
     get isFull() {
-      return records >= turnRecords;
+      return records >= sliceRecords;
     },
     write(labels, value, start, end, timeNanos) {
       printer.record({ topic, labels, value: Buffer.from(value.subarray(start, end)), attributes, timeNanos });

@@ -4,18 +4,18 @@ import type { Timer } from '../../../lib/base/ports/clock.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { ClientClock } from '../../../client/common/ports.js';
 import { messageOf, Problem } from '../../../lib/base/problem.js';
-import type { SourceCheckpoint, AgentSource, SourceHandle, TurnOutcome } from '../common/source.js';
-import { isMarked, withLosses } from '../ledger/ledger.js';
+import type { SourceCheckpoint, AgentSource, SourceHandle, SliceOutcome } from '../common/source.js';
+import { isMarkedOnRecord, withLosses } from '../ledger/ledger.js';
 import type { CountedLoss, Ledger, LossTotals } from '../ledger/ledger.js';
 import type { TopicLane } from './topic-lane.js';
 import { defaultLimits, recordLimitsOf } from './limits.js';
 import { noCheckpoint } from './positions.js';
-import type { Position, Positions } from './positions.js';
+import type { SourcePosition, Positions } from './positions.js';
 import type { BufferPool } from '../../sending/buffer-pool.js';
 import type { Scheduler, Schedulable } from './scheduler.js';
 import { StoredCount } from './status.js';
 import type { DeliveredSourceStatus } from './status.js';
-import { TurnOutput } from './turn-output.js';
+import { SliceOutput } from './slice-output.js';
 
 export interface FeedParts {
   readonly scheduler: Scheduler;
@@ -28,7 +28,7 @@ export interface FeedParts {
    * Returns the position from which the source resumes. Returns undefined while that is uncertain, and wakes the feed
    * later.
    */
-  readonly claim: (feed: Feed) => Position | undefined;
+  readonly claim: (feed: Feed) => SourcePosition | undefined;
   /** Runs at the first acknowledgement after a claim. */
   readonly onArrived: (feed: Feed) => void;
   /** Runs when the source's final slice is stored. */
@@ -64,14 +64,14 @@ export class Feed implements SourceHandle, Schedulable {
   #localCopyTimer: Timer | undefined;
   #losses: LossTotals = {};
   /** The session and position of the last restore. The source may be read only while that is the lane's current session. */
-  #restored: { readonly session: object; readonly position: Position } | undefined;
+  #restored: { readonly session: object; readonly position: SourcePosition } | undefined;
   /** The last checkpoint passed to the source's `restore` or `stored`. */
   #given: SourceCheckpoint | undefined;
   #hasArrived = false;
   #isAwake = false;
-  #turn: Promise<number> | undefined;
-  #turnBeganMs = 0;
-  #output: TurnOutput | undefined;
+  #slice: Promise<number> | undefined;
+  #sliceBeganMs = 0;
+  #output: SliceOutput | undefined;
   #failures = 0;
   #retryTimer: Timer | undefined;
   #removal: Promise<void> | undefined;
@@ -86,7 +86,7 @@ export class Feed implements SourceHandle, Schedulable {
 
   readonly wake = (): void => {
     this.#isAwake = true;
-    if (this.state === 'running' && this.#turn === undefined && this.#retryTimer === undefined)
+    if (this.state === 'running' && this.#slice === undefined && this.#retryTimer === undefined)
       this.#parts.scheduler.request(this, this.lane);
   };
 
@@ -101,7 +101,7 @@ export class Feed implements SourceHandle, Schedulable {
       });
       if (this.state !== 'done') this.state = 'removed';
       // A slice that is in progress is committed first.
-      void Promise.resolve(this.#turn)
+      void Promise.resolve(this.#slice)
         .then(() => (this.state === 'removed' ? this.#finish() : this.#closing))
         .then(() => resolve(timer.cancel()));
     }));
@@ -111,26 +111,26 @@ export class Feed implements SourceHandle, Schedulable {
   reopened(): void {
     // A missing position means that the server has stored the final slice.
     if (this.state === 'ended' && this.#parts.positions.get(this.source.id) === undefined)
-      return this.#lastTurnStored();
+      return this.#finalSliceStored();
     if (this.state === 'ended') this.state = 'running';
     this.wake();
   }
 
-  takeTurn(quotaBytes: number): Promise<number> | undefined {
-    if (this.state !== 'running' || this.#turn !== undefined || this.#retryTimer !== undefined) return undefined;
-    this.#turnBeganMs = this.#parts.clock.monotonicMs();
+  runSlice(quotaBytes: number): Promise<number> | undefined {
+    if (this.state !== 'running' || this.#slice !== undefined || this.#retryTimer !== undefined) return undefined;
+    this.#sliceBeganMs = this.#parts.clock.monotonicMs();
     // The read is deferred, because the source may call `wake` or `remove` before its first await.
-    this.#turn = Promise.resolve(quotaBytes)
+    this.#slice = Promise.resolve(quotaBytes)
       .then((bytes) => this.#restoreAndRead(bytes))
       .catch((error: unknown) => this.#failed(error))
       .finally(() => {
         // These losses belong to a dropped slice. Its records are reread, but a source reports a gap only once.
-        void this.#record(this.#output?.losses.filter(({ cause }) => !isMarked(cause)) ?? []);
-        this.#turn = undefined;
+        void this.#record(this.#output?.losses.filter(({ cause }) => !isMarkedOnRecord(cause)) ?? []);
+        this.#slice = undefined;
         this.#output = undefined;
         if (this.#isAwake) this.wake();
       });
-    return this.#turn;
+    return this.#slice;
   }
 
   cutShort(): void {
@@ -140,8 +140,8 @@ export class Feed implements SourceHandle, Schedulable {
   status(): DeliveredSourceStatus {
     const { id } = this.source;
     const { pipeline, labels, unreadBytes, problem } = this.source.status();
-    const turnMs = this.#turn === undefined ? 0 : this.#parts.clock.monotonicMs() - this.#turnBeganMs;
-    const hanging = turnMs < hangingMs ? undefined : `a read has not returned for ${Math.round(turnMs / 1000)} s`;
+    const sliceMs = this.#slice === undefined ? 0 : this.#parts.clock.monotonicMs() - this.#sliceBeganMs;
+    const hanging = sliceMs < hangingMs ? undefined : `a read has not returned for ${Math.round(sliceMs / 1000)} s`;
     return {
       id,
       pipeline,
@@ -157,9 +157,9 @@ export class Feed implements SourceHandle, Schedulable {
   async #restoreAndRead(quotaBytes: number): Promise<number> {
     const { scheduler, pool } = this.#parts;
     if (!this.#mayRead()) await this.#restore();
-    if (this.state !== 'running' || !this.#mayRead() || !scheduler.hasRoom(this.lane)) return 0;
+    if (this.state !== 'running' || !this.#mayRead() || !scheduler.hasCapacity(this.lane)) return 0;
     this.#isAwake = false;
-    const output = new TurnOutput(pool, this.lane.limits ?? defaultLimits, quotaBytes);
+    const output = new SliceOutput(pool, this.lane.limits ?? defaultLimits, quotaBytes);
     output.topicTime = this.lane.topicTime;
     this.#output = output;
     const outcome = await this.source.read(output);
@@ -187,7 +187,7 @@ export class Feed implements SourceHandle, Schedulable {
       this.#restored = { session, position };
   }
 
-  #commit({ records, valueBytes, losses }: TurnOutput, outcome: TurnOutcome): number {
+  #commit({ records, valueBytes, losses }: SliceOutput, outcome: SliceOutcome): number {
     const { source, lane } = this;
     const { ledger, positions } = this.#parts;
     assert(this.#restored !== undefined, () => `${source.id} commits a turn before it is restored`);
@@ -200,7 +200,7 @@ export class Feed implements SourceHandle, Schedulable {
       valueBytes,
       position: { generation: position.generation, hasEnded, checkpoint },
       after: this.#record(losses.splice(0)),
-      pace: records !== undefined && source.stored !== undefined && source !== ledger ? 'urgent' : 'gathered',
+      batching: records !== undefined && source.stored !== undefined && source !== ledger ? 'urgent' : 'batched',
       onStored: (recordCount) => {
         positions.acknowledge(position, checkpoint);
         this.#acknowledged(recordCount, valueBytes, hasEnded ? undefined : checkpoint);
@@ -231,12 +231,12 @@ export class Feed implements SourceHandle, Schedulable {
     this.#hasArrived = true;
     if (checkpoint === undefined) this.#parts.onEnded(this.source.id);
     if (this.state === 'done') return;
-    if (checkpoint === undefined) return this.#lastTurnStored();
+    if (checkpoint === undefined) return this.#finalSliceStored();
     this.#given = checkpoint;
     this.source.stored?.(checkpoint);
   }
 
-  #lastTurnStored(): void {
+  #finalSliceStored(): void {
     this.source.stored?.(this.source.checkpoint());
     void this.#finish();
   }
@@ -269,7 +269,7 @@ export class Feed implements SourceHandle, Schedulable {
     this.#localCopyTimer?.cancel();
     this.#retryTimer?.cancel();
     scheduler.withdraw(this, this.lane);
-    this.#closing = Promise.resolve(this.#turn)
+    this.#closing = Promise.resolve(this.#slice)
       .then(() => this.#closeSource(acknowledged))
       .catch((error: unknown) => {
         if (error instanceof InvariantViolation) this.#parts.onFatal(error);

@@ -1,4 +1,4 @@
-import type { RecordLimits } from '../common/source.js';
+import type { SourceRecordLimits } from '../common/source.js';
 
 export interface ServerLimits {
   /** This limits the encoded size of a record. */
@@ -28,7 +28,7 @@ export const recordFramingBytes = 24;
 const attributeFramingBytes = 8;
 
 /** A slice is stored in one batch, so a batch must fit several of the largest records plus the source's buffered data. */
-export function recordLimitsOf(limits: ServerLimits): RecordLimits {
+export function recordLimitsOf(limits: ServerLimits): SourceRecordLimits {
   const encodedBytes = Math.min(limits.recordBytes, Math.floor(limits.batchBytes / 4));
   const attributes = Math.min(limits.attributes, Math.max(2, Math.floor(encodedBytes / 16 / attributeFramingBytes)));
   const recordBytes = Math.max(1, encodedBytes - recordFramingBytes - attributes * attributeFramingBytes);

@@ -11,9 +11,9 @@ import type { SourceCheckpoint } from '../common/source.js';
 import { groupCommit } from '../common/state-files.js';
 import type { StateFiles } from '../common/state-files.js';
 import type { StoredSource } from '../../sending/checkpoint-entries.js';
-import type { TopicLife } from './server.js';
+import type { TopicIncarnation } from './server.js';
 
-export interface Position {
+export interface SourcePosition {
   readonly topic: string;
   /**
    * A number that rises whenever a source joins a topic. A checkpoint with a lower one is left from an earlier
@@ -27,7 +27,7 @@ export interface Position {
   isClaimed?: boolean;
 }
 
-interface KnownTopic extends TopicLife {
+interface KnownTopic extends TopicIncarnation {
   /** Every source that joined the topic up to this generation has a local position, unless it has left or was forgotten. */
   generation: number;
 }
@@ -58,7 +58,7 @@ export class Positions {
   readonly #files: StateFiles;
   readonly #clock: Clock;
   readonly #problem: Problem;
-  readonly #positions = new Map<string, Position>();
+  readonly #positions = new Map<string, SourcePosition>();
   readonly #topics = new Map<string, KnownTopic>();
   #generation = 0;
   #mustSave = false;
@@ -96,7 +96,7 @@ export class Positions {
     }
   }
 
-  get(id: string): Position | undefined {
+  get(id: string): SourcePosition | undefined {
     return this.#positions.get(id);
   }
 
@@ -116,7 +116,7 @@ export class Positions {
    * Assigns the source to `topic`, which must be reconciled. The source must have nothing in flight to its previous
    * topic.
    */
-  claim(id: string, topic: string): Position {
+  claim(id: string, topic: string): SourcePosition {
     let position = this.#positions.get(id);
     if (position?.topic !== topic) {
       const origin = position?.acknowledged ?? noCheckpoint;
@@ -130,7 +130,7 @@ export class Positions {
     return position;
   }
 
-  acknowledge(position: Position, checkpoint: SourceCheckpoint): void {
+  acknowledge(position: SourcePosition, checkpoint: SourceCheckpoint): void {
     position.acknowledged = checkpoint;
     this.#saveLater();
   }
@@ -145,7 +145,7 @@ export class Positions {
    *
    * @param stored undefined when the server has no checkpoint of this agent
    */
-  reconcile(topic: string, life: TopicLife, stored: ReadonlyMap<string, StoredSource> | undefined): void {
+  reconcile(topic: string, life: TopicIncarnation, stored: ReadonlyMap<string, StoredSource> | undefined): void {
     const before = this.#topics.get(topic);
     // A topic that is newer than the snapshot is created again, and only the cluster's id distinguishes that from a
     // deletion.
@@ -194,7 +194,7 @@ export class Positions {
     }
   }
 
-  #set(id: string, position: Position): Position {
+  #set(id: string, position: SourcePosition): SourcePosition {
     this.#generation = Math.max(this.#generation, position.generation);
     this.#positions.set(id, position);
     return position;

@@ -7,7 +7,7 @@ export interface Schedulable {
    * Runs one time slice, and resolves to the number of bytes to send. Never rejects. Returns undefined if the task
    * cannot run now.
    */
-  takeTurn(quotaBytes: number): Promise<number> | undefined;
+  runSlice(quotaBytes: number): Promise<number> | undefined;
   /** Asks the task to end its overdue slice soon. */
   cutShort(): void;
 }
@@ -27,7 +27,7 @@ const pendingBytesMax = 12 * 1024 * 1024;
 const shareBytesMax = 3 * 1024 * 1024;
 const quotaBytesMax = 512 * 1024;
 /** Several slices run concurrently, so that one can compute while others wait for the disk. */
-const turnsMax = 3;
+const slicesMax = 3;
 /** A slice that takes longer stops counting towards `slicesMax`, because its read may hang forever. */
 const overdueMs = 250;
 
@@ -36,7 +36,7 @@ export class Scheduler {
   readonly #clock: ClientClock;
   readonly #caps: Caps;
   readonly #destinationCount: () => number;
-  readonly #onTurnOver: () => void;
+  readonly #onSliceEnd: () => void;
   /** The map and each queue are in round-robin order. No queue is empty. */
   readonly #queues = new Map<TaskDestination | undefined, Set<Schedulable>>();
   #runningCount = 0;
@@ -44,11 +44,11 @@ export class Scheduler {
   #pauseTimer: Timer | undefined;
   #isStopped = false;
 
-  constructor(clock: ClientClock, caps: Caps, destinationCount: () => number, onTurnOver: () => void) {
+  constructor(clock: ClientClock, caps: Caps, destinationCount: () => number, onSliceEnd: () => void) {
     this.#clock = clock;
     this.#caps = caps;
     this.#destinationCount = destinationCount;
-    this.#onTurnOver = onTurnOver;
+    this.#onSliceEnd = onSliceEnd;
   }
 
   /** Whether slices are in progress that are not overdue. */
@@ -60,7 +60,7 @@ export class Scheduler {
     return this.#queues.has(destination);
   }
 
-  hasRoom({ session, pendingBytes }: TaskDestination): boolean {
+  hasCapacity({ session, pendingBytes }: TaskDestination): boolean {
     return session !== undefined && pendingBytes < this.#shareBytes();
   }
 
@@ -80,7 +80,7 @@ export class Scheduler {
     if (this.#isScheduled || this.#pauseTimer !== undefined || this.#queues.size === 0) return;
     this.#isScheduled = true;
     // A source that never waits must not starve responses and timers.
-    setImmediate(this.#giveTurns);
+    setImmediate(this.#dispatch);
   }
 
   stop(): void {
@@ -92,7 +92,7 @@ export class Scheduler {
     return Math.min(shareBytesMax, pendingBytesMax / this.#destinationCount());
   }
 
-  readonly #giveTurns = (): void => {
+  readonly #dispatch = (): void => {
     this.#isScheduled = false;
     if (this.#isStopped) return;
     const pauseMs = this.#caps.pauseMs();
@@ -103,17 +103,17 @@ export class Scheduler {
       });
       return;
     }
-    const quotaBytes = Math.min(quotaBytesMax, this.#shareBytes() / 4, this.#caps.turnBytesMax);
-    for (let task; this.#runningCount < turnsMax && (task = this.#next()) !== undefined;) {
-      const turn = task.takeTurn(quotaBytes);
-      if (turn !== undefined) void this.#watch(task, turn);
+    const quotaBytes = Math.min(quotaBytesMax, this.#shareBytes() / 4, this.#caps.sliceBytesMax);
+    for (let task; this.#runningCount < slicesMax && (task = this.#next()) !== undefined;) {
+      const slice = task.runSlice(quotaBytes);
+      if (slice !== undefined) void this.#watch(task, slice);
     }
-    this.#onTurnOver();
+    this.#onSliceEnd();
   };
 
   #next(): Schedulable | undefined {
     for (const [destination, queue] of this.#queues) {
-      if (destination !== undefined && !this.hasRoom(destination)) continue;
+      if (destination !== undefined && !this.hasCapacity(destination)) continue;
       const [task] = queue;
       queue.delete(task as Schedulable);
       this.#queues.delete(destination);
@@ -123,20 +123,20 @@ export class Scheduler {
     return undefined;
   }
 
-  async #watch(task: Schedulable, turn: Promise<number>): Promise<void> {
+  async #watch(task: Schedulable, slice: Promise<number>): Promise<void> {
     let counts = true;
     const release = (): void => {
       if (counts) this.#runningCount -= 1;
       counts = false;
       this.poke();
-      this.#onTurnOver();
+      this.#onSliceEnd();
     };
     this.#runningCount += 1;
     const timer = this.#clock.setTimer(overdueMs, () => {
       task.cutShort();
       release();
     });
-    this.#caps.spend(await turn);
+    this.#caps.spend(await slice);
     timer.cancel();
     release();
   }

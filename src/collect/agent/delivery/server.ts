@@ -9,7 +9,7 @@ import type { ServerLimits } from './limits.js';
  * Identifies one incarnation of a topic. A restore changes `clusterId` and `epoch`. Deleting and re-creating the topic
  * changes `createdMs` and `epoch`.
  */
-export interface TopicLife {
+export interface TopicIncarnation {
   /** This is missing in the state that release 0.2.0 stored. */
   readonly clusterId?: string | undefined;
   readonly createdMs: number;
@@ -17,9 +17,9 @@ export interface TopicLife {
 }
 
 /** The writer of one shard. */
-export interface Writer extends LaneWriter {
+export interface ShardWriter extends LaneWriter {
   readonly stream: string;
-  readonly life: TopicLife;
+  readonly life: TopicIncarnation;
   readonly limits: ServerLimits;
   readonly topicTime?: TopicTime | undefined;
   /** Refreshes `topicTime` in the background. On failure, the previous value stays. */
@@ -38,10 +38,10 @@ export interface OpenOptions {
 
 export interface Server {
   /** @throws ProducerTakenError if another process has taken the producer since this object last opened it */
-  open(topic: string, producerId: string, options: OpenOptions): Promise<Writer>;
+  open(topic: string, producerId: string, options: OpenOptions): Promise<ShardWriter>;
 }
 
-export class RivalError extends Error {
+export class ProducerTakenError extends Error {
   override readonly name = 'RivalError';
 
   constructor(topic: string, producerId: string) {
@@ -67,7 +67,8 @@ export function serverOf(client: LogboomClient): Server {
       const mine = held.get(stream);
       if (mine !== undefined) {
         const now = await client.producer(stream, producerId, { signal });
-        if (now.streamEpoch === mine.streamEpoch && now.epoch > mine.epoch) throw new RivalError(topic, producerId);
+        if (now.streamEpoch === mine.streamEpoch && now.epoch > mine.epoch)
+          throw new ProducerTakenError(topic, producerId);
         // An attempt that fails may have raised the epoch all the same.
         held.delete(stream);
       }
@@ -123,7 +124,7 @@ async function lifeOf(
   topic: string,
   mayCreate: boolean,
   signal: AbortSignal,
-): Promise<TopicLife & TopicTime> {
+): Promise<TopicIncarnation & TopicTime> {
   const { createdMs, epoch, time, timeZone } = await client.streams
     .get(topic, { signal })
     .catch(async (error: unknown) => {

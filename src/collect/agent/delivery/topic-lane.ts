@@ -7,13 +7,13 @@ import type { ClientClock } from '../../../client/common/ports.js';
 import { Problem } from '../../../lib/base/problem.js';
 import { adviceOn } from './advice.js';
 import type { StoredSource } from '../../sending/checkpoint-entries.js';
-import { Lane } from '../../sending/lane.js';
-import type { Turn } from '../../sending/lane.js';
+import { ProducerLane } from '../../sending/lane.js';
+import type { SourceSlice } from '../../sending/lane.js';
 import type { ServerLimits } from './limits.js';
 import type { Positions } from './positions.js';
 import type { BufferPool } from '../../sending/buffer-pool.js';
-import { RivalError } from './server.js';
-import type { Server, Writer } from './server.js';
+import { ProducerTakenError } from './server.js';
+import type { Server, ShardWriter } from './server.js';
 import { StoredCount } from './status.js';
 import type { LaneStatus } from './status.js';
 
@@ -55,7 +55,7 @@ export class TopicLane {
   readonly #parts: LaneParts;
   readonly #problem: Problem;
   readonly #stored = new StoredCount();
-  readonly #lane: Lane<Writer>;
+  readonly #lane: ProducerLane<ShardWriter>;
   #stream: string | undefined;
   #failures = 0;
   #retryTimer: Timer | undefined;
@@ -68,8 +68,8 @@ export class TopicLane {
     const messages = { begins: 'records cannot be stored for now', ends: 'records are stored again' };
     this.#problem = new Problem(parts.logger, messages, { topic });
     const { server, identity, positions, pool, clock } = parts;
-    const onInterruption = (error: Error): void => this.#tell(error);
-    this.#lane = new Lane({
+    const onInterruption = (error: Error): void => this.#report(error);
+    this.#lane = new ProducerLane({
       pool,
       clock,
       openWriter: (signal) => server.open(topic, identity, { mayCreate: this.users > 0, signal, onInterruption }),
@@ -85,7 +85,7 @@ export class TopicLane {
     return this.#lane.writer;
   }
 
-  get topicTime(): Writer['topicTime'] {
+  get topicTime(): ShardWriter['topicTime'] {
     return this.#lane.writer?.topicTime;
   }
 
@@ -121,14 +121,14 @@ export class TopicLane {
     this.#lane.hurry();
   }
 
-  /** See `Lane.commit`. */
-  commit(turn: Turn): number {
-    const { valueBytes, onStored } = turn;
+  /** See `ProducerLane.commit`. */
+  commit(slice: SourceSlice): number {
+    const { valueBytes, onStored } = slice;
     const count = (recordCount: number): void => {
       this.#stored.add(recordCount, valueBytes, this.#parts.clock.wallMs());
       onStored(recordCount);
     };
-    return this.#lane.commit({ ...turn, onStored: count }) ?? 0;
+    return this.#lane.commit({ ...slice, onStored: count }) ?? 0;
   }
 
   /**
@@ -150,7 +150,7 @@ export class TopicLane {
     this.#retryTimer?.cancel();
   }
 
-  #opened(writer: Writer, stored: ReadonlyMap<string, StoredSource> | undefined): void {
+  #opened(writer: ShardWriter, stored: ReadonlyMap<string, StoredSource> | undefined): void {
     const { positions, onOpened, onChange } = this.#parts;
     positions.reconcile(this.topic, writer.life, stored);
     this.#stream = writer.stream;
@@ -170,19 +170,19 @@ export class TopicLane {
     this.#parts.onChange();
   }
 
-  #checkLater(writer: Writer): void {
+  #checkLater(writer: ShardWriter): void {
     this.#checkTimer = this.#parts.clock.setTimer(checkEveryMs, () => void this.#check(writer));
   }
 
-  async #check(writer: Writer): Promise<void> {
+  async #check(writer: ShardWriter): Promise<void> {
     const lane = this.#lane;
     this.#idleChecks += 1;
     if (this.users > 0) writer.refreshTopicTime?.();
     if (this.users > 0 && lane.pendingBytes === 0 && this.#idleChecks > 1) {
-      const answer = await writer.isCurrent().catch((error: Error) => error);
+      const result = await writer.isCurrent().catch((error: Error) => error);
       if (lane.writer !== writer) return;
-      if (answer === false) return lane.fail(new Error('the topic or the producer has changed on the server'));
-      if (answer !== true) this.#tell(answer);
+      if (result === false) return lane.fail(new Error('the topic or the producer has changed on the server'));
+      if (result !== true) this.#report(result);
       else if (this.problem !== undefined || this.#idleChecks > idleChecksMax) lane.probe(false);
     }
     this.#checkLater(writer);
@@ -191,14 +191,14 @@ export class TopicLane {
   #failed(error: unknown, wasOpen: boolean): void {
     const { clock, random, onChange, onFatal } = this.#parts;
     this.#checkTimer?.cancel();
-    if (error instanceof RivalError || error instanceof InvariantViolation) {
+    if (error instanceof ProducerTakenError || error instanceof InvariantViolation) {
       this.#problem.text = error.message;
       return onFatal(error);
     }
     // Only a failure to open counts. After a failed batch, the checkpoint may still be readable.
     this.isRefused =
       !wasOpen && (isLogboomError(error, 'STREAM_NOT_FOUND') || isLogboomError(error, 'PERMISSION_DENIED'));
-    if (this.users > 0 || !isLogboomError(error, 'STREAM_NOT_FOUND')) this.#tell(error);
+    if (this.users > 0 || !isLogboomError(error, 'STREAM_NOT_FOUND')) this.#report(error);
     this.#failures += 1;
     this.#retryTimer = clock.setAwaitedTimer(withJitter(backoffMs(retryLimits, this.#failures), random()), () => {
       this.#retryTimer = undefined;
@@ -207,7 +207,7 @@ export class TopicLane {
     onChange();
   }
 
-  #tell(error: unknown): void {
+  #report(error: unknown): void {
     const { text, kind } = adviceOn(error);
     this.#problem.set(text, kind);
   }

@@ -2,10 +2,10 @@ import { readlinkSync } from 'node:fs';
 import { decodePath } from '../../tailer/common/file-names.js';
 import { hostFiles, isLocalDevice } from '../../tailer/common/file-system.js';
 import type { FileSystem } from '../../tailer/common/file-system.js';
-import { LogFile } from '../../tailer/common/log-file.js';
-import type { LogFileOptions } from '../../tailer/common/log-file.js';
+import { TailedFile } from '../../tailer/common/tailed-file.js';
+import type { TailedFileOptions } from '../../tailer/common/tailed-file.js';
 
-export const notAllowed = 'the configuration of this agent does not allow the pipeline to read it';
+export const notAllowedMessage = 'the configuration of this agent does not allow the pipeline to read it';
 
 /** Returns the path of an open file, on systems that report it. */
 function pathOf(link: string): string | undefined {
@@ -21,10 +21,10 @@ export async function openAllowed(
   files: FileSystem,
   at: string,
   mayRead: (realPath: string) => boolean,
-  options: LogFileOptions,
-): Promise<LogFile> {
+  options: TailedFileOptions,
+): Promise<TailedFile> {
   const real = await files.realpath(at);
-  if (!mayRead(real)) throw new Error(notAllowed);
+  if (!mayRead(real)) throw new Error(notAllowedMessage);
   const handle = await files.open(real);
   const link = `/proc/self/fd/${handle.fd}`;
   let isLocal: boolean;
@@ -32,7 +32,7 @@ export async function openAllowed(
     // A link may have taken the place of the file, or of a directory above it, since the check. Linux reports which
     // file is open.
     const opened = files === hostFiles ? (pathOf(link) ?? real) : real;
-    if (opened !== real && !mayRead(opened)) throw new Error(notAllowed);
+    if (opened !== real && !mayRead(opened)) throw new Error(notAllowedMessage);
     const stats = await handle.stat({ bigint: true });
     if (!stats.isFile()) throw new Error('it is not a regular file');
     isLocal = await isLocalDevice(stats.dev, link);
@@ -40,7 +40,7 @@ export async function openAllowed(
     await handle.close();
     throw error;
   }
-  return LogFile.of(handle, { ...options, isLocal });
+  return TailedFile.of(handle, { ...options, isLocal });
 }
 
 /** Returns false if an archive's content begins differently from the file that it is named after. */

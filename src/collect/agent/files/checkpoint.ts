@@ -84,7 +84,7 @@ function keyOf({ id, state, position, finishedStamp }: GenerationRecord): string
 }
 
 /** Encodes successive checkpoints, which share their unchanged entries. */
-export class CheckpointWriter {
+export class FileCheckpointEncoder {
   checkpoint: SourceCheckpoint;
   /** The input from which each entry was encoded, to detect changes. */
   #origins = new Map<string, string | Trail>();

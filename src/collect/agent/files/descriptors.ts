@@ -31,7 +31,7 @@ export class Descriptors {
   readonly #background: Semaphore;
   readonly #keptMax: number;
   /** The idle holders and their numbers of open files, least recently used first. */
-  readonly #resting = new Map<Holder, number>();
+  readonly #idle = new Map<Holder, number>();
   /** The idle holders that were caught up when their work ended. */
   readonly #caughtUp = new Set<Holder>();
   readonly #work = new WeakMap<Holder, Semaphore>();
@@ -52,7 +52,7 @@ export class Descriptors {
       try {
         return await work();
       } finally {
-        await this.#makeRoom(holder);
+        await this.#evictFor(holder);
         release();
       }
     });
@@ -74,8 +74,8 @@ export class Descriptors {
   }
 
   #remove(holder: Holder): void {
-    this.#kept -= this.#resting.get(holder) ?? 0;
-    this.#resting.delete(holder);
+    this.#kept -= this.#idle.get(holder) ?? 0;
+    this.#idle.delete(holder);
     this.#caughtUp.delete(holder);
   }
 
@@ -83,7 +83,7 @@ export class Descriptors {
    * Evicts other holders to fit the files of one whose work just ended. If none can be evicted, that holder closes its
    * own.
    */
-  async #makeRoom(holder: Holder): Promise<void> {
+  async #evictFor(holder: Holder): Promise<void> {
     while (holder.openFiles > 0 && this.#kept + holder.openFiles > this.#keptMax) {
       const other = this.#leastNeeded();
       if (!other) return holder.release().catch(() => {});
@@ -91,7 +91,7 @@ export class Descriptors {
       await this.#inOrder(other, () => other.release()).catch(() => {});
     }
     if (holder.openFiles === 0) return;
-    this.#resting.set(holder, holder.openFiles);
+    this.#idle.set(holder, holder.openFiles);
     if (holder.isCaughtUp) this.#caughtUp.add(holder);
     this.#kept += holder.openFiles;
   }

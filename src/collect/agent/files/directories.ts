@@ -94,7 +94,7 @@ export class Directories {
     if (cached.next) return cached.next;
     const next = cached.running.then(() => {
       cached.next = undefined;
-      return this.#look(directory, cached);
+      return this.#scan(directory, cached);
     });
     cached.next = next;
     cached.running = next.catch(() => this.forget(directory));
@@ -116,7 +116,7 @@ export class Directories {
     this.#cached.delete(directory);
   }
 
-  async #look(directory: string, cached: Cached): Promise<DirectoryListing> {
+  async #scan(directory: string, cached: Cached): Promise<DirectoryListing> {
     const { inode, changedNs, modifiedNs } = factsOf(await this.#files.stat(directory));
     const stamp = `${inode} ${changedNs} ${modifiedNs}`;
     if (stamp !== cached.stamp) Object.assign(cached, { stamp, stampSeenAtMs: performance.now(), isSettled: false });

@@ -2,7 +2,7 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { FilesSource } from '../../../server/pipelines/pipeline.js';
 import { encodingNamed } from '../../../lib/content/encoding.js';
 import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
-import type { Collector } from '../common/source.js';
+import type { SourceCollector } from '../common/source.js';
 import { FileSet } from './file-set.js';
 import type { FileRule } from './file-set.js';
 import { FirstRun } from './first-run.js';
@@ -12,7 +12,7 @@ import type { FileResources } from './resources.js';
 type FilesPipeline = PreparedPipeline<FilesSource>;
 
 /** Runs the pipelines whose source is files of this machine. */
-export class FileCollector implements Collector<FilesPipeline> {
+export class FileCollector implements SourceCollector<FilesPipeline> {
   readonly #parts: CollectorParts;
   readonly #set: FileSet;
   readonly #rules = new WeakMap<FilesPipeline, FileRule>();

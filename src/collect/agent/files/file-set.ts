@@ -5,13 +5,13 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import { printablePath } from '../../tailer/common/file-names.js';
 import { hostFiles } from '../../tailer/common/file-system.js';
 import type { FileSystem } from '../../tailer/common/file-system.js';
-import { isOwn } from '../../tailer/tracking/generation.js';
+import { isReadHere } from '../../tailer/tracking/generation.js';
 import type { GenerationRecord } from '../../tailer/tracking/generation.js';
 import { isAbsence } from '../../tailer/common/paths.js';
 import type { PreparedPipeline } from '../common/parts.js';
 import type { SourceCheckpoint, Labels, SourceHandle, SourceRegistry } from '../common/source.js';
 import { heldBytesOf } from '../processing/state.js';
-import { notAllowed } from './access.js';
+import { notAllowedMessage } from './access.js';
 import { filesOf, processorStateOf } from './checkpoint.js';
 import { FileSource } from './file-source.js';
 import type { FileSourceOptions } from './file-source.js';
@@ -99,7 +99,7 @@ export class FileSet {
   /** The reason for each matching name that has no source. */
   #refused = new Map<string, string>();
   /** The paths whose present problems are in the ledger. */
-  #toldProblems = new Set<string>();
+  #reportedProblems = new Set<string>();
   #rules: readonly FileRule[] = [];
   #finder: FileFinder | undefined;
   #appliedAtMs = 0;
@@ -164,7 +164,7 @@ export class FileSet {
       if (this.#isInterrupted) resolve(undefined);
       Promise.all(this.sources.map(({ opened }) => opened)).then(resolve, reject);
     });
-    this.#tellOfProblems();
+    this.#reportProblems();
   }
 
   /** The set is about to be closed, so `apply` no longer waits for files to be open. */
@@ -214,10 +214,10 @@ export class FileSet {
     const probes = await this.#probe(names);
     for (const known of isAll ? [this.#realPaths, this.#rotated] : [])
       for (const at of known.keys()) if (!found.has(at)) known.delete(at);
-    const told = this.#refused;
+    const reported = this.#refused;
     if (isAll) this.#refused = new Map();
     const refuse = (at: string, cause: string): void => {
-      if (!told.has(at)) this.#options.logger.warn('A file is not read', { file: at, cause });
+      if (!reported.has(at)) this.#options.logger.warn('A file is not read', { file: at, cause });
       this.#refused.set(at, `cannot read ${at}: ${cause}`);
     };
     let livePaths: Set<string | undefined> | undefined;
@@ -251,9 +251,9 @@ export class FileSet {
       }
       const rule = this.#ruleFor(live, real);
       if (rule) this.#start(live, rule, this.#newRules.includes(rule));
-      else if (this.#ruleFor(live, undefined)) refuse(at, notAllowed);
+      else if (this.#ruleFor(live, undefined)) refuse(at, notAllowedMessage);
     }
-    if (isAll) this.#tellOfProblems();
+    if (isAll) this.#reportProblems();
     for (const [name, topic] of isAll ? this.#topics : [])
       if (!topic.isAsking && performance.now() - topic.askedAtMs > askAgainMs) void this.#ask(name, topic);
   }
@@ -281,7 +281,7 @@ export class FileSet {
    * Each matching path that is not read gets one ledger entry. Its size is 0, because nothing is lost while the file
    * exists.
    */
-  #tellOfProblems(): void {
+  #reportProblems(): void {
     const { registry, logger } = this.#options;
     const directories = this.#finder?.problems() ?? new Map<string, string>();
     const problems = new Map([...directories, ...this.#refused]);
@@ -290,12 +290,12 @@ export class FileSet {
       if (problem !== undefined) problems.set(live, problem);
     }
     for (const [at, problem] of problems) {
-      if (this.#toldProblems.has(at)) continue;
+      if (this.#reportedProblems.has(at)) continue;
       const [file, detail] = [printablePath(at), printablePath(problem)];
       if (directories.has(at)) logger.warn('A directory is not searched', { cause: detail });
       registry.loss({ labels: { file }, cause: 'unreadable', bytes: 0, file, detail });
     }
-    this.#toldProblems = new Set(problems.keys());
+    this.#reportedProblems = new Set(problems.keys());
   }
 
   #sourceOptions(live: string, rule: FileRule, isInitial: boolean): FileSourceOptions {
@@ -437,7 +437,7 @@ export class FileSet {
     }
     for (const record of records) {
       const { path: file, position, seen } = record;
-      const bytes = isOwn(record) && record.state !== 'missing' ? seen.offset - position.offset : 0;
+      const bytes = isReadHere(record) && record.state !== 'missing' ? seen.offset - position.offset : 0;
       if (bytes > 0 && record.finishedStamp === undefined)
         this.#options.registry.loss({ labels: { file: live }, cause: 'deleted', bytes, file, offset: position.offset });
     }

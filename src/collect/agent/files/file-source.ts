@@ -4,25 +4,25 @@ import { trailAt } from '../../tailer/tracking/edits.js';
 import { hostFiles } from '../../tailer/common/file-system.js';
 import type { FileSystem } from '../../tailer/common/file-system.js';
 import type { Fingerprint } from '../../tailer/common/fingerprint.js';
-import type { Generation, GenerationRecord } from '../../tailer/tracking/generation.js';
-import type { LogFile } from '../../tailer/common/log-file.js';
-import type { Entry } from '../../tailer/common/paths.js';
-import { Reading } from '../../tailer/reading.js';
+import type { FileGeneration, GenerationRecord } from '../../tailer/tracking/generation.js';
+import type { TailedFile } from '../../tailer/common/tailed-file.js';
+import type { FileEntry } from '../../tailer/common/paths.js';
+import { LogReader } from '../../tailer/log-reader.js';
 import type { TrackedFiles } from '../../tailer/tracking/tracker.js';
 import type { LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
 import type { PreparedPipeline } from '../common/parts.js';
 import type {
   SourceCheckpoint,
   Labels,
-  RecordLimits,
+  SourceRecordLimits,
   RecordOutput,
   AgentSource,
   SourceHandle,
   SourceRegistry,
   SourceStatus,
-  TurnOutcome,
+  SliceOutcome,
 } from '../common/source.js';
-import { CheckpointWriter, filesOf, processorStateOf, rotatedOffsetsOf } from './checkpoint.js';
+import { FileCheckpointEncoder, filesOf, processorStateOf, rotatedOffsetsOf } from './checkpoint.js';
 import { Follower } from './follower.js';
 import type { FollowerUser } from './follower.js';
 import type { Owners } from './owners.js';
@@ -45,7 +45,7 @@ export interface FileSourceOptions {
   /** Overrides the pipeline's `mayRead`. */
   readonly mayRead?: ((realPath: string) => boolean) | undefined;
   /** Selects the existing rotated files to skip if there is no checkpoint. By default, none are skipped. */
-  readonly isHistory?: (entry: Entry) => boolean;
+  readonly isHistory?: (entry: FileEntry) => boolean;
   /** Decides whether to skip the existing content if there is no checkpoint. */
   readonly startsAtEnd?: ((live: GenerationRecord) => boolean) | undefined;
   /**
@@ -62,8 +62,8 @@ export interface FileSourceOptions {
 
 /** The state that each `restore` re-creates. */
 interface Run extends Processing {
-  readonly reading: Reading;
-  readonly writer: CheckpointWriter;
+  readonly reading: LogReader;
+  readonly writer: FileCheckpointEncoder;
   /** The saved positions, until they are passed to the tracker. */
   saved: TrackedFiles | undefined;
   /** `doubted` means that the file was truncated while its header was read, so the processor may have the wrong header. */
@@ -79,7 +79,7 @@ const buffered = { bytes: 4096, waitFactor: 30 };
 const trailGapMs = 200;
 
 /** Bytes that become no record do not fill the output, and must not make a slice endless. */
-const turnBytes = 4 * 1024 * 1024;
+const sliceBytes = 4 * 1024 * 1024;
 
 /** The source of one log, which consists of a live file and its rotated files. */
 export class FileSource implements AgentSource {
@@ -99,7 +99,7 @@ export class FileSource implements AgentSource {
   #isAtRest = false;
   #hasEnded = false;
   #hasBacklog = false;
-  #turnBytes = turnBytes;
+  #sliceBytes = sliceBytes;
   #isClosed = false;
   #timer: NodeJS.Timeout | undefined;
   #lineAtMs = performance.now();
@@ -181,14 +181,14 @@ export class FileSource implements AgentSource {
     this.flush();
   }
 
-  restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void> {
+  restore(saved: SourceCheckpoint, limits: SourceRecordLimits): Promise<void> {
     return this.#follower.use(() => {
       const { path, pipeline, labels, format, encoding, resources } = this.#options;
       const processor = pipeline.processor({ labels, format, limits, state: processorStateOf(saved) });
-      const reading = new Reading({
+      const reading = new LogReader({
         lineBytesMax: limits.recordBytes,
         encoding,
-        pieceBytes: processor.pieceBytes,
+        fragmentBytes: processor.fragmentBytes,
         refusesNotText: format === 'plain',
         skipsHoles: true,
         leavesTrail: true,
@@ -196,7 +196,7 @@ export class FileSource implements AgentSource {
         isComplete: (generation, file) => this.#isAtRest || this.#lineFeedWaitMs(generation, file) <= 0,
         onDamage: (loss, { record }) => this.#follower.losses.add(loss, record),
       });
-      const writer = new CheckpointWriter(saved);
+      const writer = new FileCheckpointEncoder(saved);
       this.#run = {
         processor,
         limits,
@@ -215,7 +215,7 @@ export class FileSource implements AgentSource {
     });
   }
 
-  async read(out: RecordOutput): Promise<TurnOutcome> {
+  async read(out: RecordOutput): Promise<SliceOutcome> {
     const run = this.#run;
     assert(run !== undefined, () => `${this.id} is read before it is restored`);
     if (this.#isFinished) await this.#options.ready;
@@ -224,7 +224,7 @@ export class FileSource implements AgentSource {
       // A successor may have taken the files over meanwhile.
       if (this.#follower.user !== this.#user) return 'idle';
       try {
-        return await this.#turn(run, out);
+        return await this.#readSlice(run, out);
       } finally {
         for (const { file } of this.#follower.tracker.generations) file?.dropGrowth();
       }
@@ -262,7 +262,7 @@ export class FileSource implements AgentSource {
     return refusals.join('; ') || undefined;
   }
 
-  async #turn(run: Run, out: RecordOutput): Promise<TurnOutcome> {
+  async #readSlice(run: Run, out: RecordOutput): Promise<SliceOutcome> {
     const follower = this.#follower;
     const { tracker } = follower;
     const { processor } = run;
@@ -276,8 +276,8 @@ export class FileSource implements AgentSource {
     }
     const [isFlushDue, isFinished] = [this.#isFlushDue, this.#isFinished];
     const isOver = this.#goneAtMs !== undefined && this.#lingerMs() <= 0;
-    if (isOver || (isFlushDue && !this.#hasBacklog)) follower.doubt();
-    if (!(await follower.look(this.#hasBacklog))) return 'idle';
+    if (isOver || (isFlushDue && !this.#hasBacklog)) follower.invalidate();
+    if (!(await follower.refresh(this.#hasBacklog))) return 'idle';
     this.#isAtRest = isFlushDue || (isOver && this.#isGone() && this.#lingerMs() <= 0);
     if (run.header !== 'checked') run.header = await this.#readHeader(run);
     if (run.header === 'doubted') {
@@ -285,13 +285,13 @@ export class FileSource implements AgentSource {
       return 'idle';
     }
 
-    const consumer = new ProcessorFeed(run, out, labels, this.#turnBytes);
+    const consumer = new ProcessorFeed(run, out, labels, this.#sliceBytes);
     consumer.catchUp();
     const read = processor.isBehind ? 'full' : await run.reading.readAll(tracker, consumer);
     const outcome = processor.isBehind && read !== 'stale' ? 'full' : read;
     if (consumer.hasTaken) this.#lineAtMs = performance.now();
     // The reader may be evicted before the next slice, which must then get further into a very long line.
-    this.#turnBytes = outcome === 'full' && !consumer.hasTaken && !out.isFull ? 2 * this.#turnBytes : turnBytes;
+    this.#sliceBytes = outcome === 'full' && !consumer.hasTaken && !out.isFull ? 2 * this.#sliceBytes : sliceBytes;
     for (const loss of follower.losses.take()) out.loss({ ...loss, labels });
     if (outcome === 'stale') follower.notice();
     const hasMore =
@@ -326,7 +326,7 @@ export class FileSource implements AgentSource {
     clearTimeout(this.#timer);
     if (this.#hasEnded) return 'ended';
     if (waitMs < Infinity && !this.#isClosed)
-      this.#timer = setTimeout(() => this.#handle?.wake(), Math.max(waitMs, resources.timings.gatherMs));
+      this.#timer = setTimeout(() => this.#handle?.wake(), Math.max(waitMs, resources.timings.debounceMs));
     return hasMore || processor.isBehind ? 'more' : 'idle';
   }
 
@@ -369,8 +369,8 @@ export class FileSource implements AgentSource {
     const follower = this.#follower;
     // A file may have been deleted because it was compressed, which only a full scan shows.
     const { holdsDeletedFiles } = follower.tracker;
-    if (holdsDeletedFiles) follower.doubt();
-    const deleted = holdsDeletedFiles && (await follower.look()) ? follower.deleted : [];
+    if (holdsDeletedFiles) follower.invalidate();
+    const deleted = holdsDeletedFiles && (await follower.refresh()) ? follower.deleted : [];
     if (deleted.length === 0 && follower.losses.isEmpty) return;
     const { generations } = this.#startOf(filesOf(this.#stored, path));
     for (const loss of follower.losses.abandon(generations, deleted)) this.#user.lose(loss);
@@ -380,7 +380,7 @@ export class FileSource implements AgentSource {
   #keepReaders(): boolean {
     const { resources } = this.#options;
     if (!this.#hasBacklog) return resources.keepReader(this.#forgetReaders, undefined);
-    const isBegunArchive = ({ file, record }: Generation): boolean =>
+    const isBegunArchive = ({ file, record }: FileGeneration): boolean =>
       !!file?.isCompressed && record.position.offset > 0;
     const kind = this.#follower.tracker.readable().some(isBegunArchive) ? 'archive' : 'plain';
     return resources.keepReader(this.#forgetReaders, kind);
@@ -391,7 +391,7 @@ export class FileSource implements AgentSource {
   };
 
   #isGone(): boolean {
-    const isNeeded = ({ entry, record }: Generation): boolean =>
+    const isNeeded = ({ entry, record }: FileGeneration): boolean =>
       entry !== undefined &&
       (entry.isLive || entry.isLent === true || record.owner !== undefined || this.#options.mayComeBack === true);
     return !this.#follower.problem && !this.#follower.tracker.generations.some(isNeeded);
@@ -409,7 +409,7 @@ export class FileSource implements AgentSource {
   }
 
   /** Returns how much longer the end of a file waits for a line feed. A container's runtime always completes its line. */
-  #lineFeedWaitMs({ entry }: Generation, file: LogFile): number {
+  #lineFeedWaitMs({ entry }: FileGeneration, file: TailedFile): number {
     const { format, resources } = this.#options;
     if (entry?.isLive && format !== 'plain') return Infinity;
     const factor = entry?.isLive && file.facts.bytes % buffered.bytes === 0 ? buffered.waitFactor : 1;

@@ -7,7 +7,7 @@ import type { DirectoryListing } from './directories.js';
 import { isWithin } from './globs.js';
 import type { Globs } from './globs.js';
 import type { FileResources } from './resources.js';
-import type { Watch } from './watcher.js';
+import type { WatchHandle } from './watcher.js';
 
 export interface FileFinderOptions {
   readonly globs: readonly Globs[];
@@ -21,12 +21,12 @@ export interface FileFinderOptions {
 }
 
 interface Visited {
-  watch: Watch | undefined;
+  watch: WatchHandle | undefined;
   /** The inodes of the directory and its searched ancestors, to detect loops. */
   inodes: readonly string[];
   searchId: number;
   /** The listing, and those of its names that match or may lead to a match. */
-  judged?: { readonly listing: DirectoryListing; readonly matches: string[]; readonly ways: string[] };
+  matched?: { readonly listing: DirectoryListing; readonly matches: string[]; readonly ways: string[] };
 }
 
 /** Links can make a small tree endless without a loop. */
@@ -131,12 +131,12 @@ export class FileFinder {
     if (above.includes(listing.inode)) return this.#leave(directory);
     if (!visited.watch?.isActive || (known && visited.inodes.at(-1) !== listing.inode)) visited.watch?.renew();
     visited.inodes = [...above, listing.inode];
-    if (visited.judged?.listing !== listing) {
+    if (visited.matched?.listing !== listing) {
       const paths = listing.names.map((name) => path.join(directory, name));
       const matches = paths.filter((at) => this.#matches(at));
-      visited.judged = { listing, matches, ways: paths.filter((at) => this.#leadsTo(at)) };
+      visited.matched = { listing, matches, ways: paths.filter((at) => this.#leadsTo(at)) };
     }
-    const { matches, ways } = visited.judged;
+    const { matches, ways } = visited.matched;
     for (const at of matches) found.push(at);
     for (const at of ways)
       if ((isDeep || !this.#visited.has(at)) && (await this.#isDirectory(listing, at)))
@@ -154,17 +154,17 @@ export class FileFinder {
     }
   }
 
-  async #watch(directory: string): Promise<Watch | undefined> {
+  async #watch(directory: string): Promise<WatchHandle | undefined> {
     const at = await this.#files.watchPath?.(directory).catch(() => undefined);
     if (at === undefined) return undefined;
     return this.#options.resources.watcher.watch(at, undefined, (name, isWrite) => {
       if (isWrite) return;
-      if (this.#announced.size === 0) void this.#inOrder(() => this.#lookAtAnnounced());
+      if (this.#announced.size === 0) void this.#inOrder(() => this.#scanAnnounced());
       this.#announced.add(name === undefined ? `${directory}/` : path.join(directory, name));
     });
   }
 
-  async #lookAtAnnounced(): Promise<void> {
+  async #scanAnnounced(): Promise<void> {
     const announced = [...this.#announced];
     this.#announced.clear();
     const named = announced.filter((at) => !at.endsWith('/') && this.#matches(at));

@@ -6,7 +6,7 @@ import type {
   SourceHandle,
   SourceRegistry,
   SourceStatus,
-  TurnOutcome,
+  SliceOutcome,
 } from '../common/source.js';
 
 /**
@@ -58,7 +58,7 @@ export class FirstRun implements AgentSource {
     return Promise.resolve();
   }
 
-  read(): Promise<TurnOutcome> {
+  read(): Promise<SliceOutcome> {
     return Promise.resolve('idle');
   }
 

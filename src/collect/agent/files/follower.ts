@@ -3,11 +3,11 @@ import { setImmediate as nextTurn, setTimeout as sleep } from 'node:timers/promi
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { TailerEvent } from '../../tailer/common/events.js';
 import type { FileSystem } from '../../tailer/common/file-system.js';
-import { isOwn } from '../../tailer/tracking/generation.js';
+import { isReadHere } from '../../tailer/tracking/generation.js';
 import type { GenerationRecord } from '../../tailer/tracking/generation.js';
 import { listFiles, withoutArchiveSuffix } from '../../tailer/common/paths.js';
-import type { Entry, Listing } from '../../tailer/common/paths.js';
-import { Tracker } from '../../tailer/tracking/tracker.js';
+import type { FileEntry, FileListing } from '../../tailer/common/paths.js';
+import { FileTracker } from '../../tailer/tracking/tracker.js';
 import type { TrackedFiles } from '../../tailer/tracking/tracker.js';
 import { mayBeArchiveOf, openAllowed } from './access.js';
 import type { Holder } from './descriptors.js';
@@ -18,7 +18,7 @@ import { OwnerUndecided } from './owners.js';
 import type { Owners } from './owners.js';
 import type { FileResources, Polled } from './resources.js';
 import { recordsAtEnd } from './start.js';
-import type { Watch } from './watcher.js';
+import type { WatchHandle } from './watcher.js';
 
 export interface FollowerOptions {
   readonly path: string;
@@ -28,7 +28,7 @@ export interface FollowerOptions {
   readonly logger: Logger;
   readonly owners: Owners | undefined;
   /** Selects the existing rotated files to skip if the log has no checkpoint. */
-  readonly isHistory: ((entry: Entry) => boolean) | undefined;
+  readonly isHistory: ((entry: FileEntry) => boolean) | undefined;
   readonly notesEnd: boolean;
 }
 
@@ -46,11 +46,11 @@ const distrustMs = 60_000;
 const askParentEveryMs = 100;
 const scanAttemptsMax = 4;
 /** After this many failed scans in a row, the follower reports a problem and retries only when polled. */
-const failedLooksMax = 50;
+const failedScansMax = 50;
 
 /** Keeps the files of one log open and its tracker up to date, whether or not they are being read. */
 export class Follower implements Holder, Polled {
-  readonly tracker: Tracker;
+  readonly tracker: FileTracker;
   readonly losses = new Losses();
   /** Resolves when the first scan is over. */
   readonly opened: Promise<void>;
@@ -60,20 +60,20 @@ export class Follower implements Holder, Polled {
   readonly #options: FollowerOptions;
   readonly #lookAlikes: LookAlikes | undefined;
   /** The watches by live path: the log's own path, and the targets of its links. */
-  readonly #watches = new Map<string, Watch | undefined>();
-  #listing: Listing = { entries: [], obstacles: [], names: [] };
+  readonly #watches = new Map<string, WatchHandle | undefined>();
+  #listing: FileListing = { entries: [], obstacles: [], names: [] };
   /** The rotated files of the first scan. Which of them are history may be known only later. */
-  #firstRotated: readonly Entry[] | undefined;
+  #firstRotated: readonly FileEntry[] | undefined;
   /** Until the first restore, the tracker keeps all files open, because it does not know yet which were read. */
   #isRestored = false;
   #change: 'none' | 'growth' | 'any' = 'any';
   #isReleased = false;
   #failure: Error | undefined;
-  #failedLooks = 0;
+  #failedScans = 0;
   #timer: NodeJS.Timeout | undefined;
-  #lookedAtMs = -Infinity;
+  #refreshedAtMs = -Infinity;
   #namesChangedAtMs = -Infinity;
-  #queuedLook: Promise<unknown> | undefined;
+  #queuedRefresh: Promise<unknown> | undefined;
   /** Caches whether an archive may be made from the plain file beside it, by the stamps of both. */
   #archivePairs: Map<string, boolean> | undefined;
   #scannedAtMs = -Infinity;
@@ -86,7 +86,7 @@ export class Follower implements Holder, Polled {
     const { path: source, files, encoding, resources, owners } = options;
     const directories = resources.directoriesOf(files);
     this.#lookAlikes = owners && new LookAlikes(source, owners, resources.timings);
-    this.tracker = new Tracker({
+    this.tracker = new FileTracker({
       paths: [source],
       history: (entry) => this.#isRestored && this.#isHistory(entry),
       decompress: true,
@@ -97,7 +97,7 @@ export class Follower implements Holder, Polled {
       onLateWrite: (loss) => this.user.lose(lateWriteOf(loss)),
       isStored: (record) => this.user.isStored(record),
       knownElsewhere: async (file) =>
-        this.#isRestored ? this.#lookAlikes?.judge(file, this.#listing.entries) : undefined,
+        this.#isRestored ? this.#lookAlikes?.classify(file, this.#listing.entries) : undefined,
       access: {
         list: async () => (this.#listing = await this.#list()),
         open: (at, mayDecompress) =>
@@ -108,7 +108,7 @@ export class Follower implements Holder, Polled {
     });
     owners?.join(source, this);
     resources.startPolling(this);
-    this.opened = this.#lookInBackground();
+    this.opened = this.#refreshInBackground();
   }
 
   get openFiles(): number {
@@ -117,7 +117,7 @@ export class Follower implements Holder, Polled {
 
   get unreadBytes(): number {
     return this.tracker.generations.reduce((sum, { record, entry }) => {
-      if (!isOwn(record) || record.state === 'missing' || record.finishedStamp !== undefined) return sum;
+      if (!isReadHere(record) || record.state === 'missing' || record.finishedStamp !== undefined) return sum;
       // Only the size of an archive is known.
       const bytes = record.position.offset === 0 ? Math.max(record.seen.offset, entry?.bytes ?? 0) : record.seen.offset;
       return sum + Math.max(0, bytes - record.position.offset);
@@ -143,7 +143,7 @@ export class Follower implements Holder, Polled {
   get deleted(): GenerationRecord[] {
     const { generations } = this.tracker;
     return generations.flatMap(({ record, file }) => {
-      if (!file?.facts.isDeleted || !isOwn(record) || record.isHistory) return [];
+      if (!file?.facts.isDeleted || !isReadHere(record) || record.isHistory) return [];
       const hasCopy = generations.some((other) => other.record.copyOf === record.id);
       return hasCopy || (!this.#isRestored && this.#isHistory({ ...file.facts, path: record.path })) ? [] : [record];
     });
@@ -169,7 +169,7 @@ export class Follower implements Holder, Polled {
   }
 
   /** Makes the next `refresh` a full scan. Must be called within `use`. */
-  doubt(): void {
+  invalidate(): void {
     this.#change = 'any';
   }
 
@@ -179,11 +179,11 @@ export class Follower implements Holder, Polled {
    *
    * @param hasBacklog whether there is enough to read, so that growth can be ignored for now
    */
-  async look(hasBacklog = false): Promise<boolean> {
+  async refresh(hasBacklog = false): Promise<boolean> {
     const change = this.#isReleased ? 'any' : this.#change;
     if (change === 'none' || (change === 'growth' && hasBacklog)) return true;
     this.#change = 'none';
-    this.#lookedAtMs = performance.now();
+    this.#refreshedAtMs = performance.now();
     try {
       if (change === 'growth' && (await this.tracker.scanGrowth())) {
         // Lines that are missing from a copy must not be read before the copy is known. The copy's event is older than
@@ -196,7 +196,7 @@ export class Follower implements Holder, Polled {
         if (await this.#scan()) return true;
         await sleep(attempt);
       }
-      if (++this.#failedLooks > failedLooksMax) throw new Error('its files change during every scan, so none is read');
+      if (++this.#failedScans > failedScansMax) throw new Error('its files change during every scan, so none is read');
       this.notice();
     } catch (error) {
       if (error instanceof ParentUndecided) {
@@ -218,15 +218,15 @@ export class Follower implements Holder, Polled {
     const isDue = isLingering && performance.now() - this.#scannedAtMs > lingerMs / 2;
     for (const watch of this.#watches.values()) if (watch && !watch.isActive) watch.renew();
     if (!isDue && this.#change === 'none' && this.tracker.obstacles.length === 0) {
-      const lookedAtMs = this.#lookedAtMs;
+      const refreshedAtMs = this.#refreshedAtMs;
       if (!(await this.#hasChanged().catch(() => true))) return;
       // If an event announced the change meanwhile, the watch still works.
-      if (this.#change !== 'none' || this.#lookedAtMs !== lookedAtMs) return;
+      if (this.#change !== 'none' || this.#refreshedAtMs !== refreshedAtMs) return;
       this.#distrustUntilMs = performance.now() + distrustMs;
       for (const watch of this.#watches.values()) watch?.renew();
     }
     this.#change = 'any';
-    await this.#lookInBackground();
+    await this.#refreshInBackground();
   }
 
   async release(): Promise<void> {
@@ -248,23 +248,23 @@ export class Follower implements Holder, Polled {
     return this.#change === 'any';
   }
 
-  #noticed(change: 'growth' | 'any', gapMs = this.#options.resources.timings.gatherMs): void {
+  #noticed(change: 'growth' | 'any', gapMs = this.#options.resources.timings.debounceMs): void {
     if (this.#change !== 'any') this.#change = change;
     if (this.#timer || this.#isClosed) return;
-    const delayMs = this.#lookedAtMs + gapMs - performance.now();
+    const delayMs = this.#refreshedAtMs + gapMs - performance.now();
     const act = (): void => {
       this.#timer = undefined;
-      if (this.#needsScan()) void this.#lookInBackground();
+      if (this.#needsScan()) void this.#refreshInBackground();
       else this.user.wake();
     };
     this.#timer = setTimeout(act, Math.max(0, delayMs));
   }
 
-  async #lookInBackground(): Promise<void> {
+  async #refreshInBackground(): Promise<void> {
     // Growth is left to the next slice, which needs the new bytes anyway.
-    await (this.#queuedLook ??= this.#options.resources.descriptors.useInBackground(this, async () => {
-      this.#queuedLook = undefined;
-      if (!this.#isClosed && this.#needsScan()) await this.look();
+    await (this.#queuedRefresh ??= this.#options.resources.descriptors.useInBackground(this, async () => {
+      this.#queuedRefresh = undefined;
+      if (!this.#isClosed && this.#needsScan()) await this.refresh();
     }));
     if (!this.#isClosed) this.user.wake();
   }
@@ -289,16 +289,17 @@ export class Follower implements Holder, Polled {
     this.#scannedAtMs = performance.now();
     this.#isReleased = false;
     this.#failure = undefined;
-    this.#failedLooks = 0;
+    this.#failedScans = 0;
     this.#firstRotated ??= this.#listing.entries.filter(({ isLive }) => !isLive);
-    const isKnown = (entry: Entry): boolean => tracker.generations.some(({ record }) => record.inode === entry.inode);
+    const isKnown = (entry: FileEntry): boolean =>
+      tracker.generations.some(({ record }) => record.inode === entry.inode);
     this.losses.noteUnreadable(tracker.obstacles, this.#listing, (entry) => isKnown(entry) || this.#isHistory(entry));
     return true;
   }
 
   /** An archive has a different stamp from its original, but the same time, at least to the second. */
-  #isHistory({ stamp, modifiedNs, path: file }: Pick<Entry, 'stamp' | 'modifiedNs' | 'path'>): boolean {
-    const isArchiveOf = (old: Entry): boolean =>
+  #isHistory({ stamp, modifiedNs, path: file }: Pick<FileEntry, 'stamp' | 'modifiedNs' | 'path'>): boolean {
+    const isArchiveOf = (old: FileEntry): boolean =>
       path.extname(file) !== path.extname(old.path) &&
       /\.[a-z]\w*$/.test(file) &&
       old.modifiedNs / 1_000_000_000n === modifiedNs / 1_000_000_000n;
@@ -307,7 +308,7 @@ export class Follower implements Holder, Polled {
     return first.some((old) => (old.stamp === stamp || isArchiveOf(old)) && isHistory?.(old));
   }
 
-  async #list(mayUseRecent = true): Promise<Listing> {
+  async #list(mayUseRecent = true): Promise<FileListing> {
     const { path: source, files, resources, owners } = this.#options;
     const directories = resources.directoriesOf(files);
     const livePaths = new Set<string>();
@@ -327,11 +328,11 @@ export class Follower implements Holder, Polled {
     const pairs = new Map<string, boolean>();
     const listing = await listFiles(new Map([[source, source]]), files, rotatedNames, async (archive, original) => {
       const key = `${archive.stamp} ${original.stamp}`;
-      const answer =
+      const isPair =
         this.#archivePairs?.get(key) ??
         (await mayBeArchiveOf(files, archive.path, original.path, (real) => this.user.mayRead(real)));
-      pairs.set(key, answer);
-      return answer;
+      pairs.set(key, isPair);
+      return isPair;
     });
     this.#archivePairs = pairs.size > 0 ? pairs : undefined;
     // A rotation changes or removes one of the files, so a cached listing is valid while all its files exist unchanged.
@@ -363,7 +364,7 @@ export class Follower implements Holder, Polled {
 
   async #hasChanged(): Promise<boolean> {
     const { generations } = this.tracker;
-    const stampsOf = (entries: readonly Entry[]): string => entries.map(({ path: at, stamp }) => at + stamp).join();
+    const stampsOf = (entries: readonly FileEntry[]): string => entries.map(({ path: at, stamp }) => at + stamp).join();
     const live = generations.find(({ entry }) => entry?.isLive)?.entry;
     const known = this.#listing.entries.map((entry) => (entry.isLive && live ? live : entry));
     const { entries, obstacles } = await this.#list();

@@ -3,13 +3,13 @@
  * sources list it. The source of `shop.log`, the parent, scans first and keeps the file if it finds one of its
  * generations there. Otherwise it leaves the file to the other source, and only keeps track of it.
  */
-import { fingerprintOf, noEdges } from '../../tailer/common/fingerprint.js';
-import { isOwn } from '../../tailer/tracking/generation.js';
-import type { Generation, GenerationRecord, NewRecord } from '../../tailer/tracking/generation.js';
-import type { LogFile } from '../../tailer/common/log-file.js';
-import type { Entry } from '../../tailer/common/paths.js';
+import { fingerprintOfEdges, noEdges } from '../../tailer/common/fingerprint.js';
+import { isReadHere } from '../../tailer/tracking/generation.js';
+import type { FileGeneration, GenerationRecord, NewRecord } from '../../tailer/tracking/generation.js';
+import type { TailedFile } from '../../tailer/common/tailed-file.js';
+import type { FileEntry } from '../../tailer/common/paths.js';
 import { beside } from './naming.js';
-import { startOf, unclaimedId } from './owners.js';
+import { resumePointOf, unclaimedId } from './owners.js';
 import type { Owners } from './owners.js';
 import type { FileTimings } from './resources.js';
 
@@ -18,7 +18,7 @@ export class ParentUndecided extends Error {
   override readonly name = 'ParentUndecided';
 }
 
-const fromStart = { position: fingerprintOf(noEdges), lines: 0, lacksLineFeed: false };
+const fromStart = { position: fingerprintOfEdges(noEdges), lines: 0, lacksLineFeed: false };
 
 /** Resolves these conflicts for one log, in its roles as a parent and as a look-alike. */
 export class LookAlikes {
@@ -31,7 +31,7 @@ export class LookAlikes {
   #liveInodes: string[] = [];
   /** This is known before rotated files are classified, because the tracker asks about the live file first. */
   #hasNewLiveFile = false;
-  readonly #judgedInodes = new Set<string>();
+  readonly #classifiedInodes = new Set<string>();
   #waitingSinceMs: number | undefined;
 
   constructor(source: string, owners: Owners, timings: FileTimings) {
@@ -40,11 +40,11 @@ export class LookAlikes {
     this.#timings = timings;
   }
 
-  beforeScan(generations: readonly Generation[]): void {
+  beforeScan(generations: readonly FileGeneration[]): void {
     const records = generations.map(({ record }) => record);
     this.#before = new Map(records.map((record) => [record.id, { ...record }]));
     this.#hasNewLiveFile = false;
-    this.#judgedInodes.clear();
+    this.#classifiedInodes.clear();
     const wasLive = new Set(this.#liveInodes);
     this.#liveInodes = records.flatMap(({ state, inode }) => (state === 'live' || wasLive.has(inode) ? inode : []));
   }
@@ -54,14 +54,14 @@ export class LookAlikes {
    *
    * @throws ParentUndecided
    */
-  async judge(file: LogFile, entries: readonly Entry[]): Promise<NewRecord | undefined> {
+  async classify(file: TailedFile, entries: readonly FileEntry[]): Promise<NewRecord | undefined> {
     const { naming } = this.#owners;
     const entry = entries.find(({ inode }) => inode === file.facts.inode);
-    this.#judgedInodes.add(file.facts.inode);
+    this.#classifiedInodes.add(file.facts.inode);
     if (entry?.isLive) this.#hasNewLiveFile = true;
     if (entry && !entry.isLive && naming.isOthers(this.#source, entry.path) && !this.#isMissedRotation(entry, entries))
       return { ...fromStart, owner: { source: entry.path, id: unclaimedId } };
-    let start = await this.#owners.judge(this.#source, file);
+    let start = await this.#owners.claim(this.#source, file);
     // A file that was held open may have lost its name.
     const parents = naming.parentsOf(this.#source, entry?.path, file.facts.changedNs);
     for (const parent of parents) start ??= await this.#ask(parent, file);
@@ -69,7 +69,7 @@ export class LookAlikes {
   }
 
   /** Hands over the files that were taken for rotations, and have turned out to be logs. */
-  afterScan(generations: readonly Generation[], isStored: (record: GenerationRecord) => boolean): void {
+  afterScan(generations: readonly FileGeneration[], isStored: (record: GenerationRecord) => boolean): void {
     const { naming } = this.#owners;
     this.#waitingSinceMs = undefined;
     for (const { record, entry, file } of generations) {
@@ -78,7 +78,7 @@ export class LookAlikes {
       const isCopyApart = record.copyOf !== undefined && naming.isNamedApart(this.#source, entry.path);
       if (hasGrown || isCopyApart) naming.separate(this.#source, entry.path);
       // A file that the tracker no longer trusts to be a copy would be read here from its start.
-      const isDoubted = isOwn(record) && record.position.offset === 0 && this.#wasCopy(record);
+      const isDoubted = isReadHere(record) && record.position.offset === 0 && this.#wasCopy(record);
       const isTaken =
         isDoubted || (record.copyOf !== undefined && this.#owners.isReadAs(beside(this.#source, entry.path), record));
       if (!(hasGrown || isTaken || record.isHistory) || !naming.isOthers(this.#source, entry.path)) continue;
@@ -94,7 +94,7 @@ export class LookAlikes {
   }
 
   /** Whether a file, or the one that it is a copy of, is left to a log that does not read it yet. */
-  #isLeft(generations: readonly Generation[], { owner, copyOf }: GenerationRecord): boolean {
+  #isLeft(generations: readonly FileGeneration[], { owner, copyOf }: GenerationRecord): boolean {
     const original = copyOf === undefined ? undefined : generations.find(({ record }) => record.id === copyOf);
     const other = owner ?? original?.record.owner;
     return other !== undefined && !this.#owners.hasGeneration(other);
@@ -103,17 +103,17 @@ export class LookAlikes {
   /** The tracker calls `classify` for every new file except a copy. */
   #wasCopy({ id, inode }: GenerationRecord): boolean {
     const before = this.#before.get(id);
-    return before ? before.copyOf !== undefined : !this.#judgedInodes.has(inode);
+    return before ? before.copyOf !== undefined : !this.#classifiedInodes.has(inode);
   }
 
   #hasGrown(record: GenerationRecord): boolean {
     const before = this.#before.get(record.id);
     if (before?.inode !== record.inode || this.#liveInodes.includes(record.inode)) return false;
-    return isOwn(record) && record.seen.offset > before.seen.offset;
+    return isReadHere(record) && record.seen.offset > before.seen.offset;
   }
 
   /** A log that was rotated twice between two scans has a generation that it has never seen. */
-  #isMissedRotation(entry: Entry, entries: readonly Entry[]): boolean {
+  #isMissedRotation(entry: FileEntry, entries: readonly FileEntry[]): boolean {
     const before = [...this.#before.values()];
     const was = before.find(({ state }) => state === 'live');
     if (before.length === 0 || entry.modifiedNs + 1_000_000_000n < BigInt(was?.modified ?? 0)) return false;
@@ -122,14 +122,14 @@ export class LookAlikes {
     return isRotated && this.#owners.naming.isLikelyRotation(this.#source, entry.path);
   }
 
-  async #ask(parent: string, file: LogFile): Promise<NewRecord | undefined> {
+  async #ask(parent: string, file: TailedFile): Promise<NewRecord | undefined> {
     const record = await this.#owners.recordOf(parent, file);
-    if (record?.owner?.id === unclaimedId) return startOf(record);
+    if (record?.owner?.id === unclaimedId) return resumePointOf(record);
     // The parent's position in the file of another log may be ahead of what is stored, so only that log knows the
     // position.
     if (record?.owner) return record.owner.source === this.#source ? undefined : { ...fromStart, owner: record.owner };
-    if (record && isOwn(record) && !record.isHistory)
-      return { ...startOf(record), owner: { source: parent, id: record.id } };
+    if (record && isReadHere(record) && !record.isHistory)
+      return { ...resumePointOf(record), owner: { source: parent, id: record.id } };
 
     if (!this.#owners.isRunning(parent)) return undefined;
     // A copy is a rotation only if its original is truncated soon. An empty file may become one.

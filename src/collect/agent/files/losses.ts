@@ -1,6 +1,6 @@
-import type { Edit, Loss as TailerLoss } from '../../tailer/common/events.js';
+import type { EditEvent, TailerLoss } from '../../tailer/common/events.js';
 import type { GenerationRecord } from '../../tailer/tracking/generation.js';
-import type { Entry, Listing, Obstacle } from '../../tailer/common/paths.js';
+import type { FileEntry, FileListing, UnreadablePath } from '../../tailer/common/paths.js';
 import type { Loss } from '../common/source.js';
 
 export type FileLoss = Omit<Loss, 'labels'>;
@@ -43,7 +43,7 @@ export class Losses {
    */
   #passed: Pending[] = [];
   /** The files that could not be opened, by inode. */
-  #unreadable: Map<string, Obstacle> | undefined;
+  #unreadable: Map<string, UnreadablePath> | undefined;
 
   /** Whether no loss is pending or remembered for `abandon`. */
   get isEmpty(): boolean {
@@ -64,7 +64,7 @@ export class Losses {
   }
 
   /** A job that logs some of its last lines again leaves the same file as a tool that removes the others, so the ledger names it. */
-  noteEdit({ file, keptLines, isOldGone }: Edit): void {
+  noteEdit({ file, keptLines, isOldGone }: EditEvent): void {
     if (keptLines === undefined || !isOldGone || this.#pending.length >= pendingMax) return;
     const detail = `the file was rewritten; its first ${keptLines} lines equal stored ones and were not sent again; anything written after the last poll is lost`;
     this.#pending.push({ loss: { file, cause: 'truncated', bytes: 0, detail } });
@@ -80,14 +80,18 @@ export class Losses {
    * Must be called after a scan. A file that was never opened has no generation, so the tracker would not report its
    * loss.
    */
-  noteUnreadable(obstacles: readonly Obstacle[], { entries }: Listing, isHistory: (entry: Entry) => boolean): void {
+  noteUnreadable(
+    obstacles: readonly UnreadablePath[],
+    { entries }: FileListing,
+    isHistory: (entry: FileEntry) => boolean,
+  ): void {
     for (const [inode, { entry, path: file, error }] of this.#unreadable ?? [])
       if (entry && !entries.some((other) => other.inode === inode))
         this.#pending.push({ loss: { file, cause: 'unreadable', bytes: entry.bytes, detail: error.message } });
     this.#unreadable = undefined;
     for (const obstacle of obstacles)
       if (obstacle.entry && obstacle.entry.bytes > 0 && !isHistory(obstacle.entry))
-        (this.#unreadable ??= new Map<string, Obstacle>()).set(obstacle.entry.inode, obstacle);
+        (this.#unreadable ??= new Map<string, UnreadablePath>()).set(obstacle.entry.inode, obstacle);
   }
 
   /**

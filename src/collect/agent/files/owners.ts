@@ -4,10 +4,10 @@
  * the owner where it is, and resume at the owner's position if the owner releases it.
  */
 import { Semaphore } from '../../../lib/async/semaphore.js';
-import { isOwn } from '../../tailer/tracking/generation.js';
-import type { Generation, GenerationRecord, NewRecord } from '../../tailer/tracking/generation.js';
-import type { LogFile } from '../../tailer/common/log-file.js';
-import type { Entry } from '../../tailer/common/paths.js';
+import { isReadHere } from '../../tailer/tracking/generation.js';
+import type { FileGeneration, GenerationRecord, NewRecord } from '../../tailer/tracking/generation.js';
+import type { TailedFile } from '../../tailer/common/tailed-file.js';
+import type { FileEntry } from '../../tailer/common/paths.js';
 import type { Naming } from './naming.js';
 
 /** The id in the `owner` of a file that is left to another log, until that log has a record of it. */
@@ -42,10 +42,10 @@ export class Owners {
   readonly #logs = new Map<string, Log>();
   readonly #ownerOfInode = new Map<string, string>();
   /** For each owner, the entries that other logs have found for it. */
-  readonly #lent = new Map<string, Map<string, Entry[]>>();
+  readonly #lent = new Map<string, Map<string, FileEntry[]>>();
   /** Maps a record to its owner's record, whose position is needed even after the owner drops the generation. */
   readonly #originals = new WeakMap<GenerationRecord, GenerationRecord>();
-  readonly #judging = new Semaphore(1);
+  readonly #claiming = new Semaphore(1);
 
   constructor(naming: Naming) {
     this.naming = naming;
@@ -75,7 +75,7 @@ export class Owners {
   }
 
   /** Indexes the result of a successful scan. */
-  publish(source: string, generations: readonly Generation[]): void {
+  publish(source: string, generations: readonly FileGeneration[]): void {
     this.#index(
       source,
       generations.map(({ record }) => record),
@@ -101,11 +101,11 @@ export class Owners {
 
   /** Whether `source` reads the file that another log has this record of. */
   isReadAs(source: string, record: GenerationRecord): boolean {
-    return this.#logs.get(source)?.records.some((other) => isOwn(other) && isSameInode(other, record)) ?? false;
+    return this.#logs.get(source)?.records.some((other) => isReadHere(other) && isSameInode(other, record)) ?? false;
   }
 
   /** Returns the record that `source` had for this file at its last scan. An archive stands for its original. */
-  async recordOf(source: string, file: LogFile): Promise<GenerationRecord | undefined> {
+  async recordOf(source: string, file: TailedFile): Promise<GenerationRecord | undefined> {
     const { records, isRestored } = this.#log(source);
     for (const record of isRestored ? [] : records)
       if (record.inode === file.facts.inode && record.state !== 'missing' && (await file.has(record.seen)))
@@ -118,7 +118,7 @@ export class Owners {
 
   /** Whether that log runs and has that generation. */
   hasGeneration({ source, id }: { source: string; id: number }): boolean {
-    return this.isRunning(source) && this.#log(source).records.some((record) => record.id === id && isOwn(record));
+    return this.isRunning(source) && this.#log(source).records.some((record) => record.id === id && isReadHere(record));
   }
 
   /** Returns the reason why a log cannot read its files. */
@@ -135,27 +135,27 @@ export class Owners {
     this.#logs.get(source)?.member?.notice();
   }
 
-  lentTo(source: string): Entry[] {
+  lentTo(source: string): FileEntry[] {
     return [...(this.#lent.get(source)?.values() ?? [])].flat();
   }
 
   /** Returns where `source` starts in a new file if another log knows that file. Otherwise makes `source` its owner. */
-  judge(source: string, file: LogFile): Promise<NewRecord | undefined> {
-    return this.#judging.run(() => this.#judge(source, file));
+  claim(source: string, file: TailedFile): Promise<NewRecord | undefined> {
+    return this.#claiming.run(() => this.#claim(source, file));
   }
 
   /**
    * Must be called before a scan. Copies the owners' positions into the records, and takes over files that their owners
    * released.
    */
-  follow(generations: readonly Generation[]): void {
+  follow(generations: readonly FileGeneration[]): void {
     for (const { record } of generations) {
       if (!record.owner) continue;
       const isUnclaimed = record.owner.id === unclaimedId;
       const source = (isUnclaimed && this.#ownerOfInode.get(record.inode)) || record.owner.source;
       const log = this.#logs.get(source);
       if (log?.member && log.isRestored) continue;
-      const owned = log?.records.filter(isOwn) ?? [];
+      const owned = log?.records.filter(isReadHere) ?? [];
       const current =
         owned.find((other) => (isUnclaimed ? isSameInode : isSameFile)(other, record)) ??
         owned.find(({ id }) => id === record.owner?.id);
@@ -163,23 +163,23 @@ export class Owners {
       const original = current ?? handedOver ?? this.#originals.get(record);
       if (original) {
         this.#originals.set(record, original);
-        Object.assign(record, startOf(original));
+        Object.assign(record, resumePointOf(original));
       }
       if (current && log?.member) record.owner = { source, id: current.id };
       else if (!this.naming.isOthers(record.source, record.path)) record.owner = undefined;
     }
   }
 
-  async #judge(source: string, file: LogFile): Promise<NewRecord | undefined> {
+  async #claim(source: string, file: TailedFile): Promise<NewRecord | undefined> {
     const { inode, bornNs } = file.facts;
     const owner = this.#ownerOfInode.get(inode) ?? source;
     const log = owner === source ? undefined : this.#logs.get(owner);
-    const own = log?.records.filter((record) => isOwn(record) && record.inode === inode) ?? [];
+    const own = log?.records.filter((record) => isReadHere(record) && record.inode === inode) ?? [];
     for (const record of own) {
       // Where the birth time is really ctime, only the content shows that an inode was not reused.
       const isSame = record.born === String(bornNs) || (bornNs === file.facts.changedNs && record.seen.offset > 0);
       if (!isSame || record.isHistory || !(await file.has(record.seen))) continue;
-      return { ...startOf(record), owner: log?.member && { source: owner, id: record.id } };
+      return { ...resumePointOf(record), owner: log?.member && { source: owner, id: record.id } };
     }
     if (log?.claimed.has(inode)) throw new OwnerUndecided();
     this.#ownerOfInode.set(inode, source);
@@ -211,14 +211,14 @@ export class Owners {
       if (!owner && (state !== 'missing' || !this.#ownerOfInode.has(inode))) this.#ownerOfInode.set(inode, source);
   }
 
-  #lend(source: string, generations: readonly Generation[]): void {
-    const stampsOf = (entries: Entry[] = []): string => entries.map(({ path, stamp }) => path + stamp).join();
+  #lend(source: string, generations: readonly FileGeneration[]): void {
+    const stampsOf = (entries: FileEntry[] = []): string => entries.map(({ path, stamp }) => path + stamp).join();
     const owners = generations.flatMap(({ record }) => record.owner?.source ?? []);
     const log = this.#log(source);
     const concerned = new Set([...owners, ...log.lendsTo]);
     log.lendsTo = owners;
     for (const owner of concerned) {
-      const lent = this.#lent.get(owner) ?? new Map<string, Entry[]>();
+      const lent = this.#lent.get(owner) ?? new Map<string, FileEntry[]>();
       const entries = generations.flatMap(({ record, entry }) => (record.owner?.source === owner && entry) || []);
       if (stampsOf(entries) === stampsOf(lent.get(source))) continue;
       if (entries.length > 0) lent.set(source, entries);
@@ -243,6 +243,6 @@ function isSameFile(a: GenerationRecord, b: GenerationRecord): boolean {
   return isSameInode(a, b) && a.seen.head === b.seen.head;
 }
 
-export function startOf({ position, lines, lacksLineFeed }: GenerationRecord): NewRecord {
+export function resumePointOf({ position, lines, lacksLineFeed }: GenerationRecord): NewRecord {
   return { position, lines, lacksLineFeed };
 }

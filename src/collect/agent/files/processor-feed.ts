@@ -1,16 +1,16 @@
 import type { LineReader } from '../../../lib/content/line-reader.js';
 import { mayBeRepeat, repeatMark } from '../../tailer/tracking/generation.js';
 import type { GenerationRecord } from '../../tailer/tracking/generation.js';
-import type { LogFile } from '../../tailer/common/log-file.js';
+import type { TailedFile } from '../../tailer/common/tailed-file.js';
 import type { LineConsumer } from '../../tailer/reader.js';
 import type { LineProcessor } from '../common/line-processor.js';
-import type { Labels, Loss, RecordLimits, RecordOutput } from '../common/source.js';
+import type { Labels, Loss, SourceRecordLimits, RecordOutput } from '../common/source.js';
 import { dropByteOrderMark } from './start.js';
 
 /** The state that lasts from one slice to the next. */
 export interface Processing {
   readonly processor: LineProcessor;
-  readonly limits: RecordLimits;
+  readonly limits: SourceRecordLimits;
   /** The processor holds back a line that may be a repeat. */
   holdsRepeat: boolean;
 }
@@ -40,7 +40,7 @@ export class ProcessorFeed implements LineConsumer {
     return this.#out.isFull || this.#bytesLeft <= 0;
   }
 
-  onFile({ facts }: LogFile): void {
+  onFile({ facts }: TailedFile): void {
     this.#processing.processor.setWrittenMs(Number(facts.modifiedNs / 1_000_000n));
   }
 
@@ -104,11 +104,11 @@ const holdsLines = (processor: LineProcessor): boolean => processor.isBehind || 
 class MarkingOutput implements RecordOutput {
   hasWritten = false;
   readonly #out: RecordOutput;
-  readonly #limits: RecordLimits;
+  readonly #limits: SourceRecordLimits;
   #keys: string[] = [];
   #attributeBytes = 0;
 
-  constructor(out: RecordOutput, limits: RecordLimits) {
+  constructor(out: RecordOutput, limits: SourceRecordLimits) {
     this.#out = out;
     this.#limits = limits;
   }
@@ -131,11 +131,11 @@ class MarkingOutput implements RecordOutput {
     const { recordBytes, attributes, attributeBytes } = this.#limits;
     const count = this.#keys.length + 1;
     const bytes = this.#attributeBytes + repeatMark.key.length + markValue.length;
-    const hasRoom =
+    const fits =
       count <= attributes &&
       bytes <= attributeBytes &&
       end - start + bytes + count * attributeOverheadBytes <= recordBytes;
-    if (hasRoom && !this.#keys.includes(repeatMark.key))
+    if (fits && !this.#keys.includes(repeatMark.key))
       this.#out.attribute(repeatMark.key, markValue, 0, markValue.length);
     this.#out.write(labels, value, start, end, timeNanos);
     this.#keys = [];

@@ -12,7 +12,7 @@ const defaultTimings = {
   /** The interval between full searches of the globs, while there are few directories and all are watched. */
   searchMs: 10_000,
   /** A log's events are batched for this long after each scan. */
-  gatherMs: 50,
+  debounceMs: 50,
   /** A rotated or deleted file is followed until it has been idle for this long. */
   lingerMs: 30_000,
   /**
@@ -54,7 +54,7 @@ export class FileResources {
   readonly #directories = new WeakMap<FileSystem, Directories>();
   /** The logs in round-robin order, each with the time of its last poll, or Infinity during one. */
   readonly #polled = new Map<Polled, number>();
-  #turnsDue = 0;
+  #pollsDue = 0;
   /** The logs that get extra polls. */
   #unwatched: Polled[] = [];
   #askedAtMs = -Infinity;
@@ -128,10 +128,10 @@ export class FileResources {
         this.#poll(polled, nowMs);
 
     const { pollMs } = this.timings;
-    this.#turnsDue += (size * pollMs) / 2 / Math.max(pollMs, size * pollGapMs.watched);
+    this.#pollsDue += (size * pollMs) / 2 / Math.max(pollMs, size * pollGapMs.watched);
     for (const [polled, atMs] of this.#polled) {
-      if (this.#turnsDue < 1) break;
-      this.#turnsDue -= 1;
+      if (this.#pollsDue < 1) break;
+      this.#pollsDue -= 1;
       this.#polled.delete(polled);
       this.#polled.set(polled, atMs);
       if (atMs !== Infinity) this.#poll(polled, nowMs);

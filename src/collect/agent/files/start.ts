@@ -1,10 +1,10 @@
 /** Supports sources that start reading in the middle of a file. */
 import { encodingOf, lineFeedOf } from '../../../lib/content/encoding.js';
-import { carriageReturnFor, lineEndsBehind } from '../../../lib/content/line-ends.js';
+import { carriageReturnFor, lineEndsAt } from '../../../lib/content/line-ends.js';
 import { LineReader } from '../../../lib/content/line-reader.js';
-import { fingerprintOf } from '../../tailer/common/fingerprint.js';
-import type { Generation, GenerationRecord } from '../../tailer/tracking/generation.js';
-import type { LogFile } from '../../tailer/common/log-file.js';
+import { fingerprintOfEdges } from '../../tailer/common/fingerprint.js';
+import type { FileGeneration, GenerationRecord } from '../../tailer/tracking/generation.js';
+import type { TailedFile } from '../../tailer/common/tailed-file.js';
 
 const lastLineBytesMax = 1024 * 1024;
 const headerBytesMax = 64 * 1024;
@@ -14,7 +14,7 @@ const utf8Mark = Buffer.from('\ufeff');
 
 /** Returns records positioned after the last complete lines, or undefined if a file was truncated since its scan. */
 export async function recordsAtEnd(
-  generations: readonly Generation[],
+  generations: readonly FileGeneration[],
   encoding: string | undefined,
 ): Promise<GenerationRecord[] | undefined> {
   const records = await Promise.all(generations.map((generation) => atEnd(generation, encoding)));
@@ -22,23 +22,23 @@ export async function recordsAtEnd(
   return records;
 }
 
-async function atEnd({ record, file }: Generation, encoding: string | undefined): Promise<GenerationRecord> {
+async function atEnd({ record, file }: FileGeneration, encoding: string | undefined): Promise<GenerationRecord> {
   if (!file) return { ...record };
   if (record.state !== 'live' || file.isCompressed) {
     const position = file.isCompressed ? record.position : file.seen;
     return { ...record, position, seen: position, isHistory: true, finishedStamp: file.facts.stamp };
   }
   const edges = await file.edgesAt(await lastLineStart(file, encoding).catch(() => 0));
-  return edges?.offset ? { ...record, position: fingerprintOf(edges), lines: 1 } : { ...record };
+  return edges?.offset ? { ...record, position: fingerprintOfEdges(edges), lines: 1 } : { ...record };
 }
 
-async function lastLineStart(file: LogFile, encoding: string | undefined): Promise<number> {
+async function lastLineStart(file: TailedFile, encoding: string | undefined): Promise<number> {
   const head = await file.head();
   const lineFeed = lineFeedOf(encodingOf(head, encoding).name);
   const end = file.seen.offset - (file.seen.offset % lineFeed.length);
   for (const length of [4096, lastLineBytesMax]) {
     const bytes = await file.bytesBefore(end, length);
-    const endsWithCr = length === lastLineBytesMax && lineEndsBehind(head, bytes, lineFeed) === 'cr';
+    const endsWithCr = length === lastLineBytesMax && lineEndsAt(head, bytes, lineFeed) === 'cr';
     const lineEnd = endsWithCr ? carriageReturnFor(lineFeed) : lineFeed;
     let found = bytes.lastIndexOf(lineEnd);
     while (found > 0 && found % lineEnd.length !== 0) found = bytes.lastIndexOf(lineEnd, found - 1);
@@ -49,7 +49,7 @@ async function lastLineStart(file: LogFile, encoding: string | undefined): Promi
 
 /** Yields the lines that may hold the CSV header in effect at `offset`, chunk by chunk. */
 export async function* linesAbove(
-  file: LogFile,
+  file: TailedFile,
   encoding: string | undefined,
   offset: number,
 ): AsyncGenerator<Iterable<LineReader>, void> {

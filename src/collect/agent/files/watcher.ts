@@ -10,7 +10,7 @@ import { isAbsence, liveNamesOf } from '../../tailer/common/paths.js';
  */
 export type WatchListener = (name: string | undefined, isWrite: boolean) => void;
 
-export interface Watch {
+export interface WatchHandle {
   /** False while the directory is absent, or the system has no watch left. The caller must then poll. */
   readonly isActive: boolean;
   /** Restarts the watch on whichever directory is now at the path. */
@@ -38,7 +38,7 @@ const flood = { events: 50, periodMs: 100, namesMax: 16 };
  * This is a class because an object literal with a getter takes several times the memory, for each of thousands of
  * logs.
  */
-class DirectoryWatch implements Watch {
+class DirectoryWatch implements WatchHandle {
   readonly renew: () => void;
   readonly close: () => void;
   readonly #watched: Watched;
@@ -67,7 +67,7 @@ export class DirectoryWatcher {
   }
 
   /** @param liveName limits the events to this name and its rotated names */
-  watch(directory: string, liveName: string | undefined, listener: WatchListener): Watch {
+  watch(directory: string, liveName: string | undefined, listener: WatchListener): WatchHandle {
     const watched: Watched = this.#watched.get(directory) ?? {
       path: directory,
       listeners: new Map(),
@@ -112,7 +112,7 @@ export class DirectoryWatcher {
       );
       watched.watcher.on('error', () => {
         stop(watched);
-        tellAll(watched);
+        notifyAll(watched);
       });
     } catch (error) {
       // The code that lists the directory reports missing permissions.
@@ -131,7 +131,7 @@ export class DirectoryWatcher {
     // An event of the directory itself comes under its own name.
     if (name === null || (!isWrite && name === path.basename(watched.path))) {
       this.#start(watched);
-      return tellAll(watched);
+      return notifyAll(watched);
     }
     const { listeners } = watched;
     const isLiveWrite = isWrite && listeners.has(name);
@@ -148,10 +148,10 @@ export class DirectoryWatcher {
     watched.pause = setTimeout(() => {
       watched.pause = undefined;
       this.#start(watched);
-      tellAll(watched);
+      notifyAll(watched);
     }, flood.periodMs);
     // Reads during the pause must not rely on events.
-    tellAll(watched);
+    notifyAll(watched);
   }
 }
 
@@ -160,6 +160,6 @@ function stop(watched: Watched): void {
   watched.watcher = undefined;
 }
 
-function tellAll({ listeners }: Watched): void {
+function notifyAll({ listeners }: Watched): void {
   for (const group of listeners.values()) for (const listener of group) listener(undefined, false);
 }

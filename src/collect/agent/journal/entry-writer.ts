@@ -10,8 +10,8 @@ import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import { fieldOverheadBytes } from '../../../services/protocols/common/fitting.js';
 import type { PreparedPipeline } from '../common/parts.js';
 import type { Redactor } from '../common/redactor.js';
-import type { Labels, Loss, RecordLimits, RecordOutput, TopicTime } from '../common/source.js';
-import { textOf } from './export-format.js';
+import type { Labels, Loss, SourceRecordLimits, RecordOutput, TopicTime } from '../common/source.js';
+import { fieldTextOf } from './export-format.js';
 import type { JournalEntry, JournalField } from './export-format.js';
 import { priorityOf, subjectOf } from './selection.js';
 
@@ -25,7 +25,7 @@ const fieldShare = 1 / 8;
 const noMessage: JournalField = { name: 'MESSAGE', value: Buffer.alloc(0), cutBytes: 0 };
 
 export class EntryWriter {
-  readonly limits: RecordLimits;
+  readonly limits: SourceRecordLimits;
   readonly #pipeline: PreparedPipeline<JournaldSource>;
   readonly #ownLabels: Labels;
   readonly #labelSets = new Map<string, Labels>();
@@ -33,7 +33,7 @@ export class EntryWriter {
   #count = 1;
   #bytes = 700;
 
-  constructor(pipeline: PreparedPipeline<JournaldSource>, labels: Labels, limits: RecordLimits) {
+  constructor(pipeline: PreparedPipeline<JournaldSource>, labels: Labels, limits: SourceRecordLimits) {
     this.limits = limits;
     this.#pipeline = pipeline;
     this.#ownLabels = labels;
@@ -77,9 +77,9 @@ export class EntryWriter {
   #labelsOf(entry: JournalEntry): Labels {
     const found = {
       // The local journal keeps the agent's name as its host, as local files do.
-      host: this.#pipeline.source.directory === undefined ? undefined : textOf(entry, '_HOSTNAME'),
-      unit: subjectOf(entry) ?? textOf(entry, '_SYSTEMD_UNIT'),
-      app: textOf(entry, 'SYSLOG_IDENTIFIER') ?? textOf(entry, '_COMM'),
+      host: this.#pipeline.source.directory === undefined ? undefined : fieldTextOf(entry, '_HOSTNAME'),
+      unit: subjectOf(entry) ?? fieldTextOf(entry, '_SYSTEMD_UNIT'),
+      app: fieldTextOf(entry, 'SYSLOG_IDENTIFIER') ?? fieldTextOf(entry, '_COMM'),
     };
     const pairs = Object.entries(found).flatMap(([name, value]) =>
       value && value.length <= labelLengthMax ? [[name, value] as const] : [],
@@ -107,7 +107,7 @@ function maskedFields(entry: JournalEntry, message: JournalField, redactor: Reda
 
 /** The time that journalctl shows. */
 function timeOf(entry: JournalEntry, receivedMicros: number): bigint | undefined {
-  const sentMicros = Number(textOf(entry, '_SOURCE_REALTIME_TIMESTAMP'));
+  const sentMicros = Number(fieldTextOf(entry, '_SOURCE_REALTIME_TIMESTAMP'));
   const micros = [sentMicros, receivedMicros].find((each) => Number.isSafeInteger(each) && each > 0);
   return micros === undefined ? undefined : BigInt(micros) * 1000n;
 }
@@ -119,8 +119,8 @@ function timeOf(entry: JournalEntry, receivedMicros: number): bigint | undefined
 function levelOf(entry: JournalEntry, message: Buffer): string | undefined {
   const given = severityNames[priorityOf(entry) ?? severityNames.length];
   if (given !== 'info' && given !== 'error') return given;
-  const isOfService = given === 'info' && textOf(entry, '_TRANSPORT') === 'stdout';
-  if (!isOfService && textOf(entry, 'CONTAINER_ID') === undefined) return given;
+  const isOfService = given === 'info' && fieldTextOf(entry, '_TRANSPORT') === 'stdout';
+  if (!isOfService && fieldTextOf(entry, 'CONTAINER_ID') === undefined) return given;
   const stated = levelOfLine(message, 0, message.length, given);
   return stated === 'warn' ? 'warning' : stated;
 }
@@ -168,12 +168,17 @@ class JoinedOutput implements RecordOutput {
   readonly #out: RecordOutput;
   readonly #fields: readonly JournalField[];
   readonly #timeNanos: bigint | undefined;
-  readonly #limits: RecordLimits;
+  readonly #limits: SourceRecordLimits;
   #parsedKeys: string[] = [];
   #parsedBytes = 0;
   #messageCutBytes = 0;
 
-  constructor(out: RecordOutput, fields: readonly JournalField[], timeNanos: bigint | undefined, limits: RecordLimits) {
+  constructor(
+    out: RecordOutput,
+    fields: readonly JournalField[],
+    timeNanos: bigint | undefined,
+    limits: SourceRecordLimits,
+  ) {
     const timeZone = out.topicTime?.timeZone;
     this.topicTime = timeZone === undefined ? undefined : { time: undefined, timeZone };
     this.#out = out;
@@ -211,18 +216,18 @@ class JoinedOutput implements RecordOutput {
   /** Cuts the largest fields if space is short, and returns the number of bytes cut. */
   #writeFields(valueBytes: number): number {
     const { recordBytes, attributeBytes, attributes } = this.#limits;
-    let roomBytes = Math.min(recordBytes - valueBytes, attributeBytes) - this.#parsedBytes - cutMarkBytes;
+    let freeBytes = Math.min(recordBytes - valueBytes, attributeBytes) - this.#parsedBytes - cutMarkBytes;
     const countMax = attributes - this.#parsedKeys.length - 1;
     const fields = this.#fields.filter(({ name }) => name !== 'level' || !this.#parsedKeys.includes(name));
-    if (sizeOf(fields) > roomBytes) fields.sort((left, right) => left.value.length - right.value.length);
+    if (sizeOf(fields) > freeBytes) fields.sort((left, right) => left.value.length - right.value.length);
     let missingBytes = 0;
     for (const [index, whole] of fields.entries()) {
-      roomBytes -= whole.name.length + fieldOverheadBytes;
-      const hasRoom = roomBytes >= 0 && index < countMax;
-      const keptBytes = hasRoom ? roomBytes : 0;
+      freeBytes -= whole.name.length + fieldOverheadBytes;
+      const fits = freeBytes >= 0 && index < countMax;
+      const keptBytes = fits ? freeBytes : 0;
       const { name, value, cutBytes } = whole.value.length > keptBytes ? cutTo(whole, keptBytes) : whole;
-      if (hasRoom) this.#out.attribute(name, value, 0, value.length);
-      roomBytes -= value.length;
+      if (fits) this.#out.attribute(name, value, 0, value.length);
+      freeBytes -= value.length;
       missingBytes += cutBytes;
     }
     return missingBytes;

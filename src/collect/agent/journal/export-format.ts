@@ -17,7 +17,7 @@ export interface JournalField {
 /** A name can occur more than once. */
 export type JournalEntry = readonly JournalField[];
 
-export function textOf(entry: JournalEntry, name: string): string | undefined {
+export function fieldTextOf(entry: JournalEntry, name: string): string | undefined {
   return entry.find((field) => field.name === name)?.value.toString();
 }
 
@@ -33,8 +33,8 @@ const noBytes: Buffer = Buffer.alloc(0);
 
 interface OpenField {
   readonly name: string;
-  readonly pieces: Buffer[];
-  roomBytes: number;
+  readonly chunks: Buffer[];
+  freeBytes: number;
   cutBytes: number;
   /** Undefined for text, which ends at a line feed. */
   remainingBytes: number | undefined;
@@ -87,24 +87,24 @@ export class ExportReader {
     // journalctl abandons an entry that turns out to be damaged, and begins the next without an empty line.
     if (name === '__CURSOR') [this.#fields, this.#keptBytes] = [[], 0];
     const isMessage = name === 'MESSAGE' && !this.#fields.some((field) => field.name === name);
-    const roomBytes = Math.max(keptBytesMin, this.#keptBytesMax - (isMessage ? 0 : this.#keptBytes));
-    this.#open = { name, pieces: [], roomBytes, cutBytes: 0, remainingBytes };
+    const freeBytes = Math.max(keptBytesMin, this.#keptBytesMax - (isMessage ? 0 : this.#keptBytes));
+    this.#open = { name, chunks: [], freeBytes, cutBytes: 0, remainingBytes };
     return valueStart;
   }
 
   #readValue(open: OpenField, bytes: Buffer, start: number): number {
     const valueEnd = open.remainingBytes === undefined ? bytes.indexOf(lineFeed, start) : start + open.remainingBytes;
     const end = valueEnd < 0 ? bytes.length : Math.min(valueEnd, bytes.length);
-    const keptBytes = Math.min(end - start, open.roomBytes);
-    if (keptBytes > 0) open.pieces.push(bytes.subarray(start, start + keptBytes));
-    open.roomBytes -= keptBytes;
+    const keptBytes = Math.min(end - start, open.freeBytes);
+    if (keptBytes > 0) open.chunks.push(bytes.subarray(start, start + keptBytes));
+    open.freeBytes -= keptBytes;
     open.cutBytes += end - start - keptBytes;
     this.#keptBytes += keptBytes;
     if (open.remainingBytes !== undefined) open.remainingBytes -= end - start;
     if (end === bytes.length) return end;
     if (bytes[end] !== lineFeed) throw malformed();
-    const { name, pieces, cutBytes } = open;
-    const value = pieces.length > 1 || cutBytes > 0 ? Buffer.concat(pieces) : (pieces[0] ?? noBytes);
+    const { name, chunks, cutBytes } = open;
+    const value = chunks.length > 1 || cutBytes > 0 ? Buffer.concat(chunks) : (chunks[0] ?? noBytes);
     this.#fields.push({ name, value, cutBytes });
     this.#open = undefined;
     return end + 1;

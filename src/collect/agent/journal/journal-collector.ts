@@ -1,13 +1,13 @@
 /** Runs the pipelines whose source is journald. Each reads the journal by itself. */
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
-import type { Collector, SourceHandle } from '../common/source.js';
+import type { SourceCollector, SourceHandle } from '../common/source.js';
 import { JournalSource } from './journal-source.js';
 import type { JournalOptions } from './journal-source.js';
 
 type JournalPipeline = PreparedPipeline<JournaldSource>;
 
-export class JournalCollector implements Collector<JournalPipeline> {
+export class JournalCollector implements SourceCollector<JournalPipeline> {
   readonly #parts: CollectorParts;
   readonly #options: JournalOptions;
   readonly #running = new Map<JournalPipeline, SourceHandle>();

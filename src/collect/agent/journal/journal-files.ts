@@ -29,7 +29,7 @@ export interface JournalFile {
   readonly stamp: string;
 }
 
-export interface Listing {
+export interface JournalListing {
   readonly paths: readonly string[];
   readonly files: readonly JournalFile[];
   /** The files that have a journal's name but no valid header. */
@@ -60,7 +60,7 @@ export class JournalFiles {
   }
 
   /** @throws if any file may not be read: it can share its sequence with others, so reading those would skip its entries */
-  async list(): Promise<Listing> {
+  async list(): Promise<JournalListing> {
     for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
       const paths = await this.#paths().catch(explain);
       const headers = await this.#headers(paths);
@@ -76,7 +76,7 @@ export class JournalFiles {
   }
 
   /** Whether no file was added, rotated or deleted since. */
-  async isCurrent({ paths }: Listing): Promise<boolean> {
+  async isCurrent({ paths }: JournalListing): Promise<boolean> {
     return (await this.#paths().catch(explain)).join('\0') === paths.join('\0');
   }
 

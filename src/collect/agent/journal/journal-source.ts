@@ -9,19 +9,19 @@ import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
 import type {
   AgentSource,
   Labels,
-  RecordLimits,
+  SourceRecordLimits,
   RecordOutput,
   SourceCheckpoint,
   SourceStatus,
-  TurnOutcome,
+  SliceOutcome,
 } from '../common/source.js';
 import { EntryWriter } from './entry-writer.js';
 import type { JournalEntry } from './export-format.js';
 import { JournalFiles } from './journal-files.js';
-import type { JournalFile, Listing } from './journal-files.js';
+import type { JournalFile, JournalListing } from './journal-files.js';
 import { cursorOf, Journalctl } from './journalctl.js';
 import { planReading, positionsAtEnd, rollBack, unfinishedFile } from './positions.js';
-import type { Cursor, Position, Stretch } from './positions.js';
+import type { JournalCursor, JournalPosition, JournalRange } from './positions.js';
 import { entrySelector } from './selection.js';
 
 export interface JournalOptions {
@@ -30,7 +30,7 @@ export interface JournalOptions {
 }
 
 interface Run {
-  readonly stretch: Stretch;
+  readonly range: JournalRange;
   readonly journalctl: Journalctl;
   /** The buffered entries, in reverse order. */
   entries: JournalEntry[];
@@ -44,7 +44,7 @@ interface Run {
 }
 
 /** A run that did not reach the end of its range. */
-interface Setback {
+interface FailedRun {
   readonly problem: string | undefined;
   /** The stamps of the files. If they change, the run is retried early. */
   readonly stamp: string;
@@ -55,12 +55,12 @@ interface Setback {
 const versionKey = 'version';
 const version = Buffer.from('1');
 /** A time limit ends the slice even if the pipeline selects no entries. */
-const turnMsMax = 200;
+const sliceMsMax = 200;
 const watchingMsMax = 5000;
 const pollsAfterFailure = 3;
 const pollsAfterEarlyEnd = 60;
 
-const stampOf = ({ files }: Stretch): string => files.map(({ stamp }) => stamp).join();
+const stampOf = ({ files }: JournalRange): string => files.map(({ stamp }) => stamp).join();
 
 export class JournalSource implements AgentSource {
   readonly id: string;
@@ -71,15 +71,15 @@ export class JournalSource implements AgentSource {
   readonly #selects: (entry: JournalEntry) => boolean;
   readonly #problem: Problem;
   /** Both maps are keyed by sequence. */
-  #positions = new Map<string, Position>();
-  readonly #setbacks = new Map<string, Setback>();
+  #positions = new Map<string, JournalPosition>();
+  readonly #failedRuns = new Map<string, FailedRun>();
   #writer: EntryWriter | undefined;
   /** The first listing, which is kept so that `start: end` does not move while the server is unavailable. */
   #filesAtStart: readonly JournalFile[] | undefined;
-  #listing: Listing = { paths: [], files: [], invalidPaths: [] };
+  #listing: JournalListing = { paths: [], files: [], invalidPaths: [] };
   #listedAtMs = -Infinity;
   #needsListing = true;
-  #stretches: Stretch[] = [];
+  #ranges: JournalRange[] = [];
   #run: Run | undefined;
 
   constructor(pipeline: PreparedPipeline<JournaldSource>, parts: CollectorParts, options: JournalOptions) {
@@ -94,9 +94,9 @@ export class JournalSource implements AgentSource {
     this.#problem = new Problem(parts.logger, messages, { source: this.id });
   }
 
-  async restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void> {
+  async restore(saved: SourceCheckpoint, limits: SourceRecordLimits): Promise<void> {
     this.#startOver();
-    this.#setbacks.clear();
+    this.#failedRuns.clear();
     this.#listedAtMs = -Infinity;
     this.#writer = new EntryWriter(this.#pipeline, this.#labels, limits);
     if (saved.get(versionKey)?.equals(version) === false)
@@ -105,12 +105,12 @@ export class JournalSource implements AgentSource {
     this.#positions =
       saved.size === 0 && this.#pipeline.source.start === 'end'
         ? positionsAtEnd((this.#filesAtStart ??= (await this.#files.list()).files))
-        : new Map(entries.map(([sequence, json]) => [sequence, JSON.parse(json.toString()) as Position]));
+        : new Map(entries.map(([sequence, json]) => [sequence, JSON.parse(json.toString()) as JournalPosition]));
   }
 
-  async read(out: RecordOutput): Promise<TurnOutcome> {
+  async read(out: RecordOutput): Promise<SliceOutcome> {
     if (this.#needsListing) await this.#plan(out);
-    const untilMs = performance.now() + turnMsMax;
+    const untilMs = performance.now() + sliceMsMax;
     while (!out.isFull && performance.now() < untilMs) {
       const run = (this.#run ??= this.#nextRun());
       if (run === undefined) return this.#endRound();
@@ -119,7 +119,7 @@ export class JournalSource implements AgentSource {
       } catch (error) {
         if (error instanceof InvariantViolation) throw error;
         // A failure in one sequence must not stop the others.
-        this.#setBack(run, messageOf(error), pollsAfterFailure);
+        this.#retryLater(run, messageOf(error), pollsAfterFailure);
       }
     }
     return 'more';
@@ -148,40 +148,40 @@ export class JournalSource implements AgentSource {
     this.#listing = await this.#files.list();
     const nowMs = performance.now();
     const wasWatching = nowMs - this.#listedAtMs < watchingMsMax;
-    const { stretches, gaps } = planReading(this.#positions, this.#listing.files, wasWatching);
+    const { ranges, gaps } = planReading(this.#positions, this.#listing.files, wasWatching);
     const file = this.#pipeline.source.directory;
     for (const detail of gaps) out.loss({ labels: this.#labels, cause: 'deleted', bytes: 0, file, detail });
-    for (const sequence of this.#setbacks.keys())
-      if (!stretches.some((stretch) => stretch.sequence === sequence)) this.#setbacks.delete(sequence);
-    this.#stretches = stretches.filter((stretch) => {
-      const setback = this.#setbacks.get(stretch.sequence);
-      return setback?.stamp !== stampOf(stretch) || nowMs >= setback.retryAtMs;
+    for (const sequence of this.#failedRuns.keys())
+      if (!ranges.some((range) => range.sequence === sequence)) this.#failedRuns.delete(sequence);
+    this.#ranges = ranges.filter((range) => {
+      const failedRun = this.#failedRuns.get(range.sequence);
+      return failedRun?.stamp !== stampOf(range) || nowMs >= failedRun.retryAtMs;
     });
     this.#listedAtMs = nowMs;
     this.#needsListing = false;
   }
 
   #nextRun(): Run | undefined {
-    const stretch = this.#stretches.shift();
+    const range = this.#ranges.shift();
     // The last entry is read again, to see that it is still the same.
-    return stretch && this.#startRun(stretch, Math.max(1, stretch.position.done));
+    return range && this.#startRun(range, Math.max(1, range.position.done));
   }
 
-  #repeatRun({ stretch }: Run): void {
+  #repeatRun({ range }: Run): void {
     this.#endRun();
-    this.#run = this.#startRun(stretch, stretch.position.done + 1);
+    this.#run = this.#startRun(range, range.position.done + 1);
   }
 
-  #startRun(stretch: Stretch, number: number): Run {
+  #startRun(range: JournalRange, number: number): Run {
     assert(this.#writer !== undefined, () => `${this.id} was read before it was restored`);
-    const { sequence, directory } = stretch;
+    const { sequence, directory } = range;
     const from = { sequence, number };
     const journalctl = new Journalctl(this.#options.program, directory, from, this.#writer.limits.recordBytes);
-    return { stretch, journalctl, entries: [], hasBegun: false, isMixed: false };
+    return { range, journalctl, entries: [], hasBegun: false, isMixed: false };
   }
 
   async #advance(run: Run, out: RecordOutput): Promise<void> {
-    const { sequence, position } = run.stretch;
+    const { sequence, position } = run.range;
     if (run.entries.length === 0) {
       const entries = await run.journalctl.next();
       // journalctl silently leaves out a file that is rotated while it starts, or vacuumed while it reads.
@@ -198,15 +198,20 @@ export class JournalSource implements AgentSource {
       run.hasBegun = true;
       if (cursor.number > position.done + 1) {
         if (run.isMixed) return this.#repeatRun(run);
-        const file = unfinishedFile(run.stretch, cursor.number)?.path;
-        const detail = `journalctl could not read all entries of the file${run.journalctl.complaint}`;
+        const file = unfinishedFile(run.range, cursor.number)?.path;
+        const detail = `journalctl could not read all entries of the file${run.journalctl.stderrNote}`;
         if (file !== undefined) out.loss({ labels: this.#labels, cause: 'damaged', bytes: 0, file, detail });
       }
-      this.#take(run.stretch, entry, cursor, out);
+      this.#take(run.range, entry, cursor, out);
     }
   }
 
-  #take({ sequence, position, last }: Stretch, entry: JournalEntry, cursor: Cursor, out: RecordOutput): void {
+  #take(
+    { sequence, position, last }: JournalRange,
+    entry: JournalEntry,
+    cursor: JournalCursor,
+    out: RecordOutput,
+  ): void {
     const before = position.cursor;
     if (cursor.number <= position.done) {
       if (position.isRolledBack || cursor.number !== before?.number || cursor.micros <= before.micros) return;
@@ -222,7 +227,7 @@ export class JournalSource implements AgentSource {
       position.isRolledBack = false;
     }
     position.done = Math.min(cursor.number, last);
-    if (this.#setbacks.delete(sequence)) this.#updateProblem();
+    if (this.#failedRuns.delete(sequence)) this.#updateProblem();
     if (position.done < last) return;
     if (last < position.last) this.#startOver();
     else this.#endRun();
@@ -230,15 +235,16 @@ export class JournalSource implements AgentSource {
 
   /** The position stays, because the rest may still be written or copied. */
   #endedEarly(run: Run): void {
-    const file = unfinishedFile(run.stretch, Infinity)?.path;
+    const file = unfinishedFile(run.range, Infinity)?.path;
     const problem =
-      file && `journalctl cannot read ${file} to its end${run.journalctl.complaint}; check it with journalctl --verify`;
-    this.#setBack(run, problem, pollsAfterEarlyEnd);
+      file &&
+      `journalctl cannot read ${file} to its end${run.journalctl.stderrNote}; check it with journalctl --verify`;
+    this.#retryLater(run, problem, pollsAfterEarlyEnd);
   }
 
-  #setBack({ stretch }: Run, problem: string | undefined, polls: number): void {
+  #retryLater({ range }: Run, problem: string | undefined, polls: number): void {
     const retryAtMs = performance.now() + polls * this.#options.pollMs;
-    this.#setbacks.set(stretch.sequence, { problem, stamp: stampOf(stretch), retryAtMs });
+    this.#failedRuns.set(range.sequence, { problem, stamp: stampOf(range), retryAtMs });
     this.#updateProblem();
     this.#endRun();
   }
@@ -250,11 +256,11 @@ export class JournalSource implements AgentSource {
 
   #startOver(): void {
     this.#endRun();
-    this.#stretches = [];
+    this.#ranges = [];
     this.#needsListing = true;
   }
 
-  #endRound(): TurnOutcome {
+  #endRound(): SliceOutcome {
     if (this.#needsListing) return 'more';
     this.#needsListing = true;
     this.#updateProblem();
@@ -264,7 +270,7 @@ export class JournalSource implements AgentSource {
   #updateProblem(): void {
     const { paths, invalidPaths } = this.#listing;
     const problems = [
-      ...[...this.#setbacks.values()].flatMap(({ problem }) => problem ?? []),
+      ...[...this.#failedRuns.values()].flatMap(({ problem }) => problem ?? []),
       ...invalidPaths.map((file) => `${file} is damaged or no journal file, and is left out; move it away`),
     ];
     if (paths.length === 0)

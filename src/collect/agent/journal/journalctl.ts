@@ -5,16 +5,16 @@
 import { spawn } from 'node:child_process';
 import type { ChildProcessByStdio } from 'node:child_process';
 import type { Readable } from 'node:stream';
-import { ExportReader, textOf } from './export-format.js';
+import { ExportReader, fieldTextOf } from './export-format.js';
 import type { JournalEntry } from './export-format.js';
-import type { Cursor } from './positions.js';
+import type { JournalCursor } from './positions.js';
 
 const waitMs = 500;
 const silentMsMax = 120_000;
-const complaintLengthMax = 500;
+const stderrLengthMax = 500;
 
-export function cursorOf(entry: JournalEntry): Cursor {
-  const text = textOf(entry, '__CURSOR') ?? '';
+export function cursorOf(entry: JournalEntry): JournalCursor {
+  const text = fieldTextOf(entry, '__CURSOR') ?? '';
   const [, sequence, number = '', micros = ''] = /^s=([\da-f]{32});i=([\da-f]+);.*\bt=([\da-f]+)/.exec(text) ?? [];
   if (sequence === undefined) throw new Error(`journalctl gave a cursor of an unknown form: "${text.slice(0, 200)}"`);
   return { sequence, number: parseInt(number, 16), micros: parseInt(micros, 16) };
@@ -30,7 +30,7 @@ export class Journalctl {
   #notify = (): void => {};
 
   /** The output begins with the sequence of `from`. The entries of others get mixed in if their files grow meanwhile. */
-  constructor(program: string, directory: string, from: Omit<Cursor, 'micros'>, keptBytesMax: number) {
+  constructor(program: string, directory: string, from: Omit<JournalCursor, 'micros'>, keptBytesMax: number) {
     // journalctl seeks by time in the files of other sequences, so a time in the far future excludes them.
     const cursor = `s=${from.sequence};i=${from.number.toString(16)};t=${Number.MAX_SAFE_INTEGER.toString(16)}`;
     const args = [`--directory=${directory}`, `--cursor=${cursor}`, '--output=export', '--all', '--no-pager'];
@@ -46,18 +46,18 @@ export class Journalctl {
     });
     this.#child.on('close', (code, signal) => {
       const how = signal === null ? `failed with exit code ${code}` : `was killed by ${signal}`;
-      if (code !== 0) this.#failure ??= `journalctl ${how}${this.complaint}; it will be started again`;
+      if (code !== 0) this.#failure ??= `journalctl ${how}${this.stderrNote}; it will be started again`;
       this.#hasEnded = true;
       this.#notify();
     });
     this.#child.stdout.on('readable', () => this.#notify());
     this.#child.stderr.setEncoding('utf8').on('data', (text: string) => {
-      this.#stderr = (this.#stderr + text).slice(-complaintLengthMax);
+      this.#stderr = (this.#stderr + text).slice(-stderrLengthMax);
     });
   }
 
   /** The child's standard error in parentheses, to be appended to a message. */
-  get complaint(): string {
+  get stderrNote(): string {
     const text = this.#stderr.trim().replaceAll(/\s+/g, ' ');
     return text && ` (${text})`;
   }

@@ -7,18 +7,18 @@
 import path from 'node:path';
 import type { JournalFile } from './journal-files.js';
 
-export interface Cursor {
+export interface JournalCursor {
   readonly sequence: string;
   readonly number: number;
   readonly micros: number;
 }
 
 /** The position in one sequence. The checkpoint stores it as JSON, under the sequence's id. */
-export interface Position {
+export interface JournalPosition {
   /** The entries up to this number are processed. */
   done: number;
   /** The last entry that was read, even if the pipeline did not select it. */
-  cursor?: Cursor | undefined;
+  cursor?: JournalCursor | undefined;
   /** The highest number that a file was seen to have. */
   last: number;
   /** Records for each file id whether the file had unread entries, or could still get some. */
@@ -30,17 +30,17 @@ export interface Position {
 }
 
 /** The entries that one run of journalctl reads: those after `position.done`, up to `last`. */
-export interface Stretch {
+export interface JournalRange {
   readonly sequence: string;
-  readonly position: Position;
+  readonly position: JournalPosition;
   readonly directory: string;
   readonly files: readonly JournalFile[];
   readonly last: number;
 }
 
-export interface Plan {
+export interface JournalPlan {
   /** The ranges to read, oldest first. */
-  readonly stretches: Stretch[];
+  readonly ranges: JournalRange[];
   /** A description of each range that was deleted unread. */
   readonly gaps: string[];
 }
@@ -53,16 +53,16 @@ const gonePositionsMax = 64;
  * @param wasWatching the files were last listed a moment ago
  */
 export function planReading(
-  positions: Map<string, Position>,
+  positions: Map<string, JournalPosition>,
   allFiles: readonly JournalFile[],
   wasWatching: boolean,
-): Plan {
+): JournalPlan {
   const sequences = new Map<string, JournalFile[]>();
   for (const file of allFiles.toSorted((left, right) => left.first - right.first))
     sequences.set(file.sequence, [...(sequences.get(file.sequence) ?? []), file]);
   const gaps = retire(positions, new Set(sequences.keys()), wasWatching);
   const hasUserFiles = allFiles.some((file) => path.basename(file.path).startsWith('user-'));
-  const stretches: Stretch[] = [];
+  const ranges: JournalRange[] = [];
   for (const [sequence, files] of sequences) {
     const position = positions.get(sequence) ?? { done: (files[0] as JournalFile).first - 1, last: 0, files: {} };
     positions.set(sequence, position);
@@ -72,16 +72,17 @@ export function planReading(
     position.isGone = false;
     position.last = Math.max(...files.map(({ last }) => last));
     position.files = Object.fromEntries(files.map((file) => [file.id, !file.isArchived || file.last > position.done]));
-    const stretch = nextStretch(sequence, position, files);
-    if (stretch) stretches.push(stretch);
+    const range = nextRange(sequence, position, files);
+    if (range) ranges.push(range);
   }
-  const beginMicros = ({ position, files }: Stretch): number => position.cursor?.micros ?? files[0]?.firstMicros ?? 0;
-  return { stretches: stretches.sort((left, right) => beginMicros(left) - beginMicros(right)), gaps };
+  const beginMicros = ({ position, files }: JournalRange): number =>
+    position.cursor?.micros ?? files[0]?.firstMicros ?? 0;
+  return { ranges: ranges.sort((left, right) => beginMicros(left) - beginMicros(right)), gaps };
 }
 
 /** Returns the positions after the last entries of the files. */
-export function positionsAtEnd(files: readonly JournalFile[]): Map<string, Position> {
-  const positions = new Map<string, Position>();
+export function positionsAtEnd(files: readonly JournalFile[]): Map<string, JournalPosition> {
+  const positions = new Map<string, JournalPosition>();
   planReading(positions, files, true);
   for (const position of positions.values()) position.done = position.last;
   return positions;
@@ -91,14 +92,14 @@ export function positionsAtEnd(files: readonly JournalFile[]): Map<string, Posit
  * Rewinds after the files were rolled back, as by a disk snapshot, so that new entries reuse numbers that were already
  * read.
  */
-export function rollBack(position: Position, files: readonly JournalFile[]): void {
+export function rollBack(position: JournalPosition, files: readonly JournalFile[]): void {
   const newer = files.filter(({ lastMicros }) => lastMicros > microsOf(position));
   position.done = Math.min(position.done, ...newer.map(({ first }) => first - 1));
   position.isRolledBack = true;
 }
 
 /** Returns the file that was read incompletely, given that journalctl printed no entry between the position and `next`. */
-export function unfinishedFile({ position, files }: Stretch, next: number): JournalFile | undefined {
+export function unfinishedFile({ position, files }: JournalRange, next: number): JournalFile | undefined {
   const { done } = position;
   return files.find(({ first, last, isDense, lastMicros }) => {
     if (first >= next || last <= done) return false;
@@ -108,10 +109,10 @@ export function unfinishedFile({ position, files }: Stretch, next: number): Jour
   });
 }
 
-const microsOf = ({ cursor }: Position): number => cursor?.micros ?? 0;
+const microsOf = ({ cursor }: JournalPosition): number => cursor?.micros ?? 0;
 
 /** Marks the sequences that have no file left, and returns their gaps. */
-function retire(positions: Map<string, Position>, present: ReadonlySet<string>, wasWatching: boolean): string[] {
+function retire(positions: Map<string, JournalPosition>, present: ReadonlySet<string>, wasWatching: boolean): string[] {
   const gaps: string[] = [];
   const newestFirst = [...positions].sort(([, left], [, right]) => microsOf(right) - microsOf(left));
   const newest = newestFirst.find(([, { isGone }]) => !isGone)?.[1];
@@ -127,7 +128,7 @@ function retire(positions: Map<string, Position>, present: ReadonlySet<string>, 
   return gaps;
 }
 
-function rewindForReusedNumbers(position: Position, files: readonly JournalFile[]): void {
+function rewindForReusedNumbers(position: JournalPosition, files: readonly JournalFile[]): void {
   // After a power loss, a new file takes the numbers of the entries that never reached the disk.
   const added = files.find(({ id }) => !(id in position.files));
   if (added && added.first <= position.done) {
@@ -139,7 +140,7 @@ function rewindForReusedNumbers(position: Position, files: readonly JournalFile[
   if (cursor && !isRolledBack && top.last <= cursor.number && top.lastMicros > cursor.micros) rollBack(position, files);
 }
 
-function passGap(position: Position, files: readonly JournalFile[], hasUserFiles: boolean): string | undefined {
+function passGap(position: JournalPosition, files: readonly JournalFile[], hasUserFiles: boolean): string | undefined {
   const { done } = position;
   const next = files.find(({ last }) => last > done);
   const missing = Math.max(0, (next ? next.first - 1 : position.last) - done);
@@ -152,7 +153,7 @@ function passGap(position: Position, files: readonly JournalFile[], hasUserFiles
   return isFileLost && !files.some(({ first }) => first === done + 1) ? gapText(position, undefined) : undefined;
 }
 
-function gapText({ cursor }: Position, count: string | undefined): string {
+function gapText({ cursor }: JournalPosition, count: string | undefined): string {
   const after = cursor ? ` after ${new Date(cursor.micros / 1000).toISOString()}` : '';
   return count === undefined
     ? `journal files were vacuumed or deleted before their end was seen; any entries that they had${after} are lost`
@@ -160,7 +161,7 @@ function gapText({ cursor }: Position, count: string | undefined): string {
 }
 
 /** The range ends before the next gap, which a later plan then reports. */
-function nextStretch(sequence: string, position: Position, all: readonly JournalFile[]): Stretch | undefined {
+function nextRange(sequence: string, position: JournalPosition, all: readonly JournalFile[]): JournalRange | undefined {
   const unread = all.filter(({ first, last }) => last > position.done && first <= last);
   if (unread[0] === undefined) return undefined;
   const directory = path.dirname(unread[0].path);

@@ -8,7 +8,7 @@ import type {
   RecordOutput,
   AgentSource,
   SourceStatus,
-  TurnOutcome,
+  SliceOutcome,
 } from '../common/source.js';
 import type { StateFiles } from '../common/state-files.js';
 import { Spool } from './spool.js';
@@ -49,7 +49,7 @@ const detailLengthMax = 1000;
 const acknowledgementMsMax = 2000;
 
 /** Whether the record is stored, with an attribute that says what is wrong with it. */
-export const isMarked = (cause: Loss['cause']): boolean =>
+export const isMarkedOnRecord = (cause: Loss['cause']): boolean =>
   cause === 'cut' || cause === 'unparsed' || cause === 'repeated';
 
 export function withLosses(totals: LossTotals, losses: readonly CountedLoss[]): LossTotals {
@@ -96,7 +96,7 @@ export class Ledger implements AgentSource {
     const time = new Date(this.#options.clock.wallMs()).toISOString();
     this.#totals = withLosses(this.#totals, losses);
     for (const { cause, count, bytes, file, offset, detail, labels } of losses) {
-      if (this.#spool.bytes < (isMarked(cause) ? markedBytesMax : spoolBytesMax)) {
+      if (this.#spool.bytes < (isMarkedOnRecord(cause) ? markedBytesMax : spoolBytesMax)) {
         const shortDetail = detail?.slice(0, detailLengthMax);
         this.#append({ time, cause, source, topic, count, bytes, file, offset, detail: shortDetail, labels });
         continue;
@@ -124,7 +124,7 @@ export class Ledger implements AgentSource {
     return Promise.resolve();
   }
 
-  read(out: RecordOutput): Promise<TurnOutcome> {
+  read(out: RecordOutput): Promise<SliceOutcome> {
     const { entries } = this.#spool;
     let last: SpooledEntry | undefined;
     for (; this.#readCount < entries.length && !out.isFull; this.#readCount += 1) {

@@ -12,7 +12,7 @@ import { ListenerSink, receiverLimits } from './listener-sink.js';
 import type { ListenerSource } from '../../../server/pipelines/pipeline.js';
 import type { Task, Workers } from '../../../lib/platform/worker-pool.js';
 import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
-import type { Collector } from '../common/source.js';
+import type { SourceCollector } from '../common/source.js';
 
 /** The section `listeners` of the agent's configuration. */
 export interface ListenerOptions {
@@ -33,7 +33,7 @@ const mainThread: Workers = {
   run: async <Input, Output>(task: unknown, input: Input) => await (task as Task<Input, Output>).run(input),
 };
 
-export class ListenerCollector implements Collector<ListenerPipeline> {
+export class ListenerCollector implements SourceCollector<ListenerPipeline> {
   readonly #parts: CollectorParts;
   readonly #options: ListenerOptions;
   /** Maps each running pipeline to the function that stops it. */

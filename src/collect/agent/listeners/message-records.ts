@@ -3,7 +3,7 @@ import { LabelSets } from '../../../services/ingest/label-sets.js';
 import type { LabelPair, LabelSet } from '../../../services/ingest/label-sets.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
 import type { Redactor } from '../common/redactor.js';
-import type { Labels, RecordLimits, RecordOutput } from '../common/source.js';
+import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';
 
 export interface MessageRecord {
   labels: Labels;
@@ -33,7 +33,7 @@ export class MessageRecords implements MessageOutput {
   #open: MessageRecord;
 
   /** @param ownLabels the labels of every record, unless its message has a label of the same name */
-  constructor(ownLabels: Labels, limits: RecordLimits, bodyBytes: number) {
+  constructor(ownLabels: Labels, limits: SourceRecordLimits, bodyBytes: number) {
     this.#ownLabels = ownLabels;
     this.#open = this.#emptyRecord();
     const records = {

@@ -11,11 +11,11 @@ import type { Redactor } from '../common/redactor.js';
 import type {
   SourceCheckpoint,
   Labels,
-  RecordLimits,
+  SourceRecordLimits,
   RecordOutput,
   AgentSource,
   SourceStatus,
-  TurnOutcome,
+  SliceOutcome,
 } from '../common/source.js';
 import type { MessageRecord } from './message-records.js';
 
@@ -81,7 +81,7 @@ export class MessageSource implements AgentSource {
     });
   }
 
-  restore(saved: SourceCheckpoint, limits: RecordLimits): Promise<void> {
+  restore(saved: SourceCheckpoint, limits: SourceRecordLimits): Promise<void> {
     // The server may have stored more than it could acknowledge.
     this.stored(saved);
     this.#output = new MessageRecords(this.#options.labels, limits, this.#options.bodyBytes);
@@ -91,7 +91,7 @@ export class MessageSource implements AgentSource {
     return Promise.resolve();
   }
 
-  read(out: RecordOutput): Promise<TurnOutcome> {
+  read(out: RecordOutput): Promise<SliceOutcome> {
     let { body: number, record: index } = this.#next;
     for (let body; !out.isFull && (body = this.#bodies.get(number)) !== undefined;) {
       const records = (this.#records ??= this.#decode(body));

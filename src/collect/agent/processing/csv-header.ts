@@ -1,8 +1,8 @@
 /** Nothing in CSV marks a header, so these functions weigh the evidence for and against one. */
 import { splitCsv } from '../../../lib/parsers/common/csv.js';
-import { fieldKey, Fields } from '../../../lib/parsers/common/fields.js';
+import { fieldKey, ParsedFields } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey } from '../../../lib/parsers/common/fields.js';
-import type { Entry } from './entry.js';
+import type { TextEntry } from './entry.js';
 
 export interface Cells {
   readonly delimiter: number;
@@ -33,9 +33,9 @@ const placeholder =
 const time = /\d:\d\d\b|^\d{4}-\d\d-/;
 const level = /^(DEBUG|INFO|WARN|WARNING|ERROR|FATAL)$/;
 
-const split = new Fields();
+const split = new ParsedFields();
 
-export function cellsOf(line: Buffer, delimiter: number): string[] {
+export function csvCellsOf(line: Buffer, delimiter: number): string[] {
   split.clear();
   if (splitCsv(line, 0, line.length, delimiter, [], false, split) !== undefined) return [line.toString()];
   return Array.from({ length: split.count }, (_, index) => split.text(index).trim());
@@ -43,7 +43,7 @@ export function cellsOf(line: Buffer, delimiter: number): string[] {
 
 /** Splits at the delimiter that gives `count` cells, or else the most. */
 export function bestSplit(line: Buffer, delimiters: readonly number[], count?: number): Cells {
-  const splits = delimiters.map((delimiter) => ({ delimiter, cells: cellsOf(line, delimiter) }));
+  const splits = delimiters.map((delimiter) => ({ delimiter, cells: csvCellsOf(line, delimiter) }));
   const fitting = splits.find(({ cells }) => cells.length === count);
   return fitting ?? splits.reduce((best, next) => (next.cells.length > best.cells.length ? next : best));
 }
@@ -154,7 +154,7 @@ export function couldAllBeNames(cells: readonly string[]): boolean {
  */
 export const Shape = { isKnown: 1, isTyped: 2, columns: 0xffffc } as const;
 
-export function shapeOf(row: readonly string[]): number {
+export function rowShapeOf(row: readonly string[]): number {
   const isNumeric = (cell: string): boolean => /^\d/.test(cell) && isValue(cell);
   const values = row.filter(isNumeric);
   const bits = row.slice(0, 18).reduce((sum, cell, index) => sum | (isNumeric(cell) ? 4 << index : 0), 0);
@@ -235,7 +235,7 @@ export function hashNames(names: readonly string[]): HashedNames {
  * a table of words, it is a row if it has one cell per column and at most one cell is a current or usual column name.
  */
 export function isPlainRow(
-  { buffer, start, end }: Entry,
+  { buffer, start, end }: TextEntry,
   delimiter: number,
   names: HashedNames,
   shape: number,

@@ -11,7 +11,7 @@ import {
   areAlike,
   areUsualNames,
   bestSplit,
-  cellsOf,
+  csvCellsOf,
   couldAllBeNames,
   countsColumns,
   declaredColumns,
@@ -28,7 +28,7 @@ import {
   mayMixWithWords,
   namesNumber,
   Shape,
-  shapeOf,
+  rowShapeOf,
   showsHeader,
   usualShare,
   valuesBelowWords,
@@ -36,9 +36,9 @@ import {
 } from './csv-header.js';
 import type { Cells } from './csv-header.js';
 import { HeldEntry } from './entry.js';
-import type { Entry } from './entry.js';
+import type { TextEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
-import type { RecordWriter } from './record-writer.js';
+import type { RecordEmitter } from './record-emitter.js';
 
 export interface CsvOptions {
   readonly columns: readonly FieldKey[] | undefined;
@@ -79,7 +79,7 @@ const shapeShift = 10;
 const mayBeRow = 'the line is taken for the header, but may be a row; name the columns';
 
 export class CsvRows implements Joiner {
-  readonly #writer: RecordWriter;
+  readonly #writer: RecordEmitter;
   readonly #options: CsvOptions;
   readonly #isContainer: boolean;
   readonly #row = new HeldEntry();
@@ -101,7 +101,7 @@ export class CsvRows implements Joiner {
   /** The header has a space after each delimiter, so such a space in a row is not part of the cell. */
   #isSpaced = false;
 
-  constructor(writer: RecordWriter, options: CsvOptions, isContainer: boolean) {
+  constructor(writer: RecordEmitter, options: CsvOptions, isContainer: boolean) {
     this.#writer = writer;
     this.#options = options;
     this.#isContainer = isContainer;
@@ -125,7 +125,7 @@ export class CsvRows implements Joiner {
     else this.#phase = awaitsHeader | (this.#phase & (isShown | isGuess | isDoubted));
   }
 
-  push(line: Entry, out: RecordOutput): void {
+  push(line: TextEntry, out: RecordOutput): void {
     const row = this.#row;
     if (this.#phase & fileHasEnded || (row.isOpen && !row.canTakeLine(line, this.#writer.joinedBytesMax)))
       this.flush(out);
@@ -201,7 +201,7 @@ export class CsvRows implements Joiner {
     return `not CSV: ${problem}`;
   };
 
-  #take(row: Entry, out: RecordOutput): void {
+  #take(row: TextEntry, out: RecordOutput): void {
     const { buffer, start, end } = row;
     const isPlain =
       row.cutBytes === 0 &&
@@ -238,10 +238,10 @@ export class CsvRows implements Joiner {
   }
 
   #shapeOf(line: Buffer): number {
-    return shapeOf(cellsOf(line, this.#delimiters[0] as number));
+    return rowShapeOf(csvCellsOf(line, this.#delimiters[0] as number));
   }
 
-  #examine(row: Entry): 'header' | 'candidate' | 'title' | 'row' {
+  #examine(row: TextEntry): 'header' | 'candidate' | 'title' | 'row' {
     const line = textOf(row);
     if (this.#readDirective(line)) return 'title';
     const { columns } = this.#options;
@@ -271,7 +271,7 @@ export class CsvRows implements Joiner {
 
   /** Splits the line as a row of the current table. */
   #ownCells(line: Buffer): string[] {
-    return this.#keys === undefined ? [] : cellsOf(line, this.#delimiters[0] as number);
+    return this.#keys === undefined ? [] : csvCellsOf(line, this.#delimiters[0] as number);
   }
 
   #mayBeNames(cells: readonly string[], own: readonly string[]): boolean {
@@ -326,8 +326,8 @@ export class CsvRows implements Joiner {
   }
 
   /** Judges a line of words in the middle of a file that would also fit as a row. */
-  #judgeFitting(cells: readonly string[], row: readonly string[]): 'header' | 'doubt' | 'row' {
-    const [isKnown, isUsual, below] = [this.#sharesNames(cells), areUsualNames(cells), shapeOf(row)];
+  #classifyFitting(cells: readonly string[], row: readonly string[]): 'header' | 'doubt' | 'row' {
+    const [isKnown, isUsual, below] = [this.#sharesNames(cells), areUsualNames(cells), rowShapeOf(row)];
     const isTyped = ((this.#shape | below) & Shape.isTyped) !== 0;
     if (isKnown && (isTyped || showsHeader(cells, row) || this.#names.every((name) => cells.includes(name))))
       return 'header';
@@ -345,7 +345,7 @@ export class CsvRows implements Joiner {
     const candidate = this.#candidate;
     const line = textOf(candidate);
     const { cells, delimiter } = bestSplit(line, this.#possibleDelimiters());
-    const row = next === undefined || next.equals(line) ? [] : cellsOf(next, delimiter);
+    const row = next === undefined || next.equals(line) ? [] : csvCellsOf(next, delimiter);
     if (!this.#mayBeNames(cells, this.#ownCells(line))) return this.#settleCrossTable({ cells, delimiter }, row, out);
     const isShownByRow = showsHeader(cells, row);
     const isUsual = areUsualNames(cells);
@@ -353,7 +353,7 @@ export class CsvRows implements Joiner {
     const followsTitle = (this.#phase & mayBeTitle) !== 0;
     const fits = !followsTitle && delimiter === this.#delimiters[0] && this.#fits(cells);
     const isFirst = (this.#phase & (awaitsHeader | mayBeTitle)) !== 0;
-    const verdict = fits && !isFirst ? this.#judgeFitting(cells, row) : undefined;
+    const verdict = fits && !isFirst ? this.#classifyFitting(cells, row) : undefined;
     const isHeader = isFirst
       ? isShownByRow ||
         isUsual ||
@@ -366,7 +366,7 @@ export class CsvRows implements Joiner {
 
     if (isFirst && !isShownByRow && !fits && this.#isTitle(cells, next)) this.#writer.write(candidate, undefined, out);
     else if (isHeader) {
-      const isSure = (isUsual || (isShownByRow && namesNumber(cells, shapeOf(row)))) && !areAlike(cells, row);
+      const isSure = (isUsual || (isShownByRow && namesNumber(cells, rowShapeOf(row)))) && !areAlike(cells, row);
       const mayReplace = isFirst ? !fits || isKnown : isShownByRow && (isKnown || (isUsual && !fits));
       this.#setHeader(line, delimiter);
       this.#phase = isUsual ? 0 : isShownByRow ? isShown : isKnown || isLikelyHeader(cells, row) ? 0 : isGuess;
@@ -434,7 +434,7 @@ export class CsvRows implements Joiner {
 
   #setHeader(line: Buffer, delimiter: number): void {
     const declared = declaredColumns(line);
-    const names = declared?.cells ?? cellsOf(line, delimiter);
+    const names = declared?.cells ?? csvCellsOf(line, delimiter);
     const [, ...others] = line.toString().split(String.fromCharCode(delimiter));
     this.#header = Buffer.from(line);
     this.#delimiters = [delimiter];
@@ -471,12 +471,12 @@ function isLikelyHeader(names: readonly string[], row: readonly string[]): boole
   return valuesBelowWords(names, row).length > 0 || usualShare(names) > 0;
 }
 
-function textOf({ buffer, start, end }: Entry): Buffer {
+function textOf({ buffer, start, end }: TextEntry): Buffer {
   return buffer.subarray(start, end);
 }
 
 /** A row may begin with `#` too, as in `#12` or `#general`. */
-function isComment({ buffer, start, end }: Entry): boolean {
+function isComment({ buffer, start, end }: TextEntry): boolean {
   return end - start > 1 && buffer[start] === hash && (buffer[start + 1] === space || buffer[start + 1] === hash);
 }
 

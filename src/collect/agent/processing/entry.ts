@@ -9,7 +9,7 @@ const heldBytesMin = 512;
 const keptBytesMax = 16 * 1024;
 
 /** One or more lines that will become a record. Entries are reused, so a receiver must copy any data that it keeps. */
-export class Entry {
+export class TextEntry {
   buffer: Buffer = noBytes;
   start = 0;
   end = 0;
@@ -31,10 +31,10 @@ export class Entry {
 }
 
 /** An entry that waits for more, in a buffer of its own. */
-export class HeldEntry extends Entry {
+export class HeldEntry extends TextEntry {
   isOpen = false;
 
-  begin(first: Entry): void {
+  begin(first: TextEntry): void {
     this.isOpen = true;
     this.end = 0;
     this.offset = first.offset;
@@ -44,7 +44,7 @@ export class HeldEntry extends Entry {
   }
 
   /** Bytes beyond `bytesMax` count as cut, and so does everything after a cut. */
-  append(more: Entry, bytesMax = Infinity): void {
+  append(more: TextEntry, bytesMax = Infinity): void {
     const bytes = more.end - more.start;
     const taken = this.cutBytes > 0 ? 0 : Math.max(0, Math.min(bytes, bytesMax - this.end));
     // The extra byte is for the line feed that `appendLine` adds.
@@ -58,16 +58,16 @@ export class HeldEntry extends Entry {
     this.problem ??= more.problem;
   }
 
-  hold(first: Entry): void {
+  hold(first: TextEntry): void {
     this.begin(first);
     this.append(first);
   }
 
-  canTakeLine(line: Entry, bytesMax: number): boolean {
+  canTakeLine(line: TextEntry, bytesMax: number): boolean {
     return this.cutBytes === 0 && this.end + 1 + line.end - line.start <= bytesMax;
   }
 
-  appendLine(line: Entry): void {
+  appendLine(line: TextEntry): void {
     this.buffer[this.end++] = 0x0a;
     this.append(line);
   }

@@ -1,17 +1,17 @@
 /** Finds the event times of one output's records, in the field that the pipeline names or by detection. */
 import { absurdTime, EventTimeFinder, timeKeys, timeModes } from '../../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory } from '../../../lib/parsers/event-time/finder.js';
-import type { FieldKey, Fields } from '../../../lib/parsers/common/fields.js';
+import type { FieldKey, ParsedFields } from '../../../lib/parsers/common/fields.js';
 import type { CompiledParsing, CompiledTime } from '../../../server/pipelines/check-parsing.js';
 import type { EventTime } from '../../../server/pipelines/pipeline.js';
 import type { TopicTime } from '../common/source.js';
-import type { Entry } from './entry.js';
+import type { TextEntry } from './entry.js';
 
 /** The time settings that all sources of a pipeline share. */
 export interface TimePlan {
   readonly given: EventTime | undefined;
   /** The finder knows JSON and logfmt itself, but not the fields of other parsers. */
-  readonly looksAtFields: boolean;
+  readonly searchesFields: boolean;
   /** A row of CSV is an event of its own, and continues no other. */
   readonly hasRows: boolean;
   inZone(topicZone: string | undefined): Pick<CompiledParsing, 'zone' | 'time' | 'namesake'>;
@@ -20,11 +20,11 @@ export interface TimePlan {
 /** A time in nanoseconds, a problem with the time, both, or undefined if the record has no time. */
 type Found = bigint | string | { readonly nanos: bigint; readonly problem: string } | undefined;
 
-export function nanosOf(found: Found): bigint | undefined {
+export function foundNanosOf(found: Found): bigint | undefined {
   return typeof found === 'string' ? undefined : typeof found === 'object' ? found.nanos : found;
 }
 
-export function problemOf(found: Found): string | undefined {
+export function timeProblemOf(found: Found): string | undefined {
   return typeof found === 'bigint' ? undefined : typeof found === 'object' ? found.problem : found;
 }
 
@@ -58,11 +58,11 @@ export class EventTimes {
   }
 
   /** @param fields undefined for text that is not parsed */
-  find({ buffer, start, end, timeNanos }: Entry, fields: Fields | undefined): Found {
+  find({ buffer, start, end, timeNanos }: TextEntry, fields: ParsedFields | undefined): Found {
     const finder = this.#finder;
     const ofNamesake = fields && this.#namesake && readIfPresent(this.#namesake, fields);
     if (ofNamesake !== undefined || finder === undefined) return ofNamesake;
-    const { given, looksAtFields, hasRows } = this.#plan;
+    const { given, searchesFields, hasRows } = this.#plan;
     finder.nowMs = Date.now();
     finder.writtenMs = this.writtenMs;
     if (this.#restored !== undefined) this.#remember(finder, this.#restored);
@@ -75,7 +75,7 @@ export class EventTimes {
     // The topic's setting is for records that come without a time.
     if (given?.mode === undefined && timeNanos !== undefined) return undefined;
     if (hasRows && fields?.count) finder.previous = undefined;
-    const found = looksAtFields && fields !== undefined ? this.#findInFields(finder, fields) : undefined;
+    const found = searchesFields && fields !== undefined ? this.#findInFields(finder, fields) : undefined;
     return found ?? (finder.findInLine(buffer, start, end) ? finder.nanos : finder.problem);
   }
 
@@ -112,7 +112,7 @@ export class EventTimes {
     this.#restored = this.#finder && saved;
   }
 
-  #readNamed(finder: EventTimeFinder, { field, read }: CompiledTime, fields: Fields): Found {
+  #readNamed(finder: EventTimeFinder, { field, read }: CompiledTime, fields: ParsedFields): Found {
     const index = fields.indexOf(field);
     if (index < 0) return readText(finder, objectAt(field, fields)) ?? `there is no field "${field}" for the time`;
     const layout = this.#plan.given?.layout;
@@ -130,7 +130,7 @@ export class EventTimes {
     );
   }
 
-  #findInFields(finder: EventTimeFinder, fields: Fields): Found {
+  #findInFields(finder: EventTimeFinder, fields: ParsedFields): Found {
     const rankAt = (index: number): number => rankOf(fields.keys[index] as FieldKey);
     const indexes: number[] = [];
     for (let index = 0; index < fields.count; index += 1) if (rankAt(index) >= 0) indexes.push(index);
@@ -149,7 +149,7 @@ export class EventTimes {
   }
 
   /** A time of day gets the field `date` before it. The W3C format, which has such fields as `cs-method`, is in UTC. */
-  #timeText(fields: Fields, index: number): string {
+  #timeText(fields: ParsedFields, index: number): string {
     const text = fields.text(index);
     if (!/^\d\d?:\d\d/.test(text)) return text;
     const names = fields.keys.slice(0, fields.count).map((key) => key.text.toLowerCase());
@@ -159,7 +159,7 @@ export class EventTimes {
   }
 }
 
-function readIfPresent({ field, read }: CompiledTime, fields: Fields): Found {
+function readIfPresent({ field, read }: CompiledTime, fields: ParsedFields): Found {
   const index = fields.indexOf(field);
   if (index < 0) return undefined;
   const nanos = read(fields.buffers[index] as Buffer, fields.starts[index] as number, fields.ends[index] as number);
@@ -182,7 +182,7 @@ function readText(finder: EventTimeFinder, text: string): bigint | undefined {
 }
 
 /** Puts a time such as `{"$date": ...}` together again, which the parser has flattened. */
-function objectAt(field: string, fields: Fields): string {
+function objectAt(field: string, fields: ParsedFields): string {
   const members = fields.keys
     .slice(0, fields.count)
     .flatMap(({ text }, index) =>

@@ -1,7 +1,7 @@
 import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { RecordOutput } from '../common/source.js';
-import type { Entry } from './entry.js';
-import type { RecordWriter } from './record-writer.js';
+import type { TextEntry } from './entry.js';
+import type { RecordEmitter } from './record-emitter.js';
 
 /** Decides where the records of one output end, and gives them to its writer. */
 export interface Joiner {
@@ -11,7 +11,7 @@ export interface Joiner {
   readonly isBehind?: boolean;
   catchUp?(out: RecordOutput): void;
   beginFile?(): void;
-  push(line: Entry, out: RecordOutput): void;
+  push(line: TextEntry, out: RecordOutput): void;
   flush(out: RecordOutput): void;
   /** Returns undefined if the state equals that of a new joiner. */
   save(): JoinerState | undefined;
@@ -21,7 +21,7 @@ export interface Joiner {
 
 export interface JoinerState {
   /** The text that is not yet in a record, oldest first. */
-  readonly held: readonly Entry[];
+  readonly held: readonly TextEntry[];
   /** The meaning of `phase` and `memory` depends on the kind of joiner. */
   readonly phase: number;
   readonly memory: Buffer | undefined;
@@ -32,15 +32,15 @@ export interface JoinerState {
 /** Each line is a record. */
 export class SingleLines implements Joiner {
   readonly flushAfterMs = undefined;
-  readonly #writer: RecordWriter;
+  readonly #writer: RecordEmitter;
   readonly #parser: FieldParser | undefined;
 
-  constructor(writer: RecordWriter, parser: FieldParser | undefined) {
+  constructor(writer: RecordEmitter, parser: FieldParser | undefined) {
     this.#writer = writer;
     this.#parser = parser;
   }
 
-  push(line: Entry, out: RecordOutput): void {
+  push(line: TextEntry, out: RecordOutput): void {
     this.#writer.write(line, this.#parser, out);
   }
 

@@ -10,15 +10,15 @@ import type { RedactionCounts } from '../common/redactor.js';
 import { CsvRows } from './csv-rows.js';
 import type { TimePlan } from './event-times.js';
 import { SingleLines } from './joiner.js';
-import { JsonRecords } from './json-records.js';
+import { JsonJoiner } from './json-joiner.js';
 import { loadModuleParser } from './module-parser.js';
-import { Multiline } from './multiline.js';
-import { Processor } from './processor.js';
-import type { Plan } from './processor.js';
+import { MultilineJoiner } from './multiline.js';
+import { SourceProcessor } from './processor.js';
+import type { ProcessingPlan } from './processor.js';
 import { newStateKey } from './state-cipher.js';
 
 /** Fragments are small, because the part that a full slice leaves unprocessed goes into the checkpoint. */
-const jsonPieceBytes = 32 * 1024;
+const jsonFragmentBytes = 32 * 1024;
 
 /**
  * Returns undefined for a pipeline that neither drops nor masks.
@@ -35,7 +35,7 @@ export function redactorOf(
 /** @throws FieldError */
 export async function loadProcessor(
   pipeline: Parsing & Partial<Pick<PipelineSpec, 'source'>>,
-  { redactor = redactorOf(pipeline), stateKey }: Partial<Pick<Plan, 'redactor' | 'stateKey'>> = {},
+  { redactor = redactorOf(pipeline), stateKey }: Partial<Pick<ProcessingPlan, 'redactor' | 'stateKey'>> = {},
 ): Promise<LineProcessorFactory> {
   const { multiline, parser: given } = pipeline;
   const { rule, ...compiled } = compileParsing(pipeline);
@@ -52,22 +52,22 @@ export async function loadProcessor(
     csv?.columns,
     csv?.delimiter,
   ]);
-  const plan: Plan = {
+  const plan: ProcessingPlan = {
     configuration: createHash('sha256').update(joining).digest().readUInt32LE(),
     parser,
     redactor,
     stateKey: stateKey ?? (redactor && newStateKey()),
     time: timePlanOf(pipeline, compiled),
-    pieceBytes: json && jsonPieceBytes,
+    fragmentBytes: json && jsonFragmentBytes,
     joiner(writer, isContainer) {
       if (csv !== undefined) return new CsvRows(writer, csvOptions, isContainer);
-      if (json && parser) return new JsonRecords(writer, parser, json.recordsField);
+      if (json && parser) return new JsonJoiner(writer, parser, json.recordsField);
       return rule && multiline
-        ? new Multiline(writer, parser, rule, multiline.timeoutMs)
+        ? new MultilineJoiner(writer, parser, rule, multiline.timeoutMs)
         : new SingleLines(writer, parser);
     },
   };
-  return (options) => new Processor(plan, options);
+  return (options) => new SourceProcessor(plan, options);
 }
 
 function timePlanOf(pipeline: Parsing, own: ReturnType<TimePlan['inZone']>): TimePlan {
@@ -75,7 +75,7 @@ function timePlanOf(pipeline: Parsing, own: ReturnType<TimePlan['inZone']>): Tim
   let last = { topicZone: '', compiled: own };
   return {
     given,
-    looksAtFields: parser?.type !== 'json' && parser?.type !== 'logfmt',
+    searchesFields: parser?.type !== 'json' && parser?.type !== 'logfmt',
     hasRows: parser?.type === 'csv',
     inZone(topicZone) {
       if (topicZone === undefined || given?.zone !== undefined) return own;

@@ -3,15 +3,15 @@ import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import { begins, continues, follows, mayContinue, verdictMask } from '../../../lib/parsers/traces.js';
 import type { LineRule } from '../../../lib/parsers/traces.js';
 import type { RecordOutput } from '../common/source.js';
-import { Entry, HeldEntry } from './entry.js';
+import { TextEntry, HeldEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
-import type { RecordWriter } from './record-writer.js';
+import type { RecordEmitter } from './record-emitter.js';
 
 /** After more doubtful lines in a row, the trace is assumed to have ended before them. */
 const doubtfulLinesMax = 200;
 
-export class Multiline implements Joiner {
-  readonly #writer: RecordWriter;
+export class MultilineJoiner implements Joiner {
+  readonly #writer: RecordEmitter;
   readonly #parser: FieldParser | undefined;
   readonly #rule: LineRule;
   readonly #timeoutMs: number;
@@ -24,7 +24,7 @@ export class Multiline implements Joiner {
   #doubtful = 0;
   #phase = 0;
 
-  constructor(writer: RecordWriter, parser: FieldParser | undefined, rule: LineRule, timeoutMs: number) {
+  constructor(writer: RecordEmitter, parser: FieldParser | undefined, rule: LineRule, timeoutMs: number) {
     this.#writer = writer;
     this.#parser = parser;
     this.#rule = rule;
@@ -35,7 +35,7 @@ export class Multiline implements Joiner {
     return this.#record.isOpen ? this.#timeoutMs : undefined;
   }
 
-  push(line: Entry, out: RecordOutput): void {
+  push(line: TextEntry, out: RecordOutput): void {
     const record = this.#record;
     const step = this.#rule(this.#phase, line.buffer, line.start, line.end);
     const verdict = step & verdictMask;
@@ -61,7 +61,7 @@ export class Multiline implements Joiner {
   save(): JoinerState | undefined {
     const record = this.#record;
     if (!record.isOpen) return undefined;
-    const sure = Object.assign(new Entry(), record, { end: this.#sureEnd() });
+    const sure = Object.assign(new TextEntry(), record, { end: this.#sureEnd() });
     return { held: [sure, ...this.#doubtfulLines(record.buffer)], phase: this.#phase, memory: undefined };
   }
 
@@ -73,13 +73,13 @@ export class Multiline implements Joiner {
   }
 
   /** Whether the record ends before its doubtful lines, after which `line` must be classified again. */
-  #endsDoubt(verdict: number, line: Entry, fits: boolean): boolean {
+  #endsDoubt(verdict: number, line: TextEntry, fits: boolean): boolean {
     if (verdict === continues) return false;
     if (verdict === begins || verdict === follows) return this.#doubtful > 0;
     return !fits || this.#doubtful >= doubtfulLinesMax || line.problem !== undefined || line.cutBytes > 0;
   }
 
-  #appendDoubtful(line: Entry): void {
+  #appendDoubtful(line: TextEntry): void {
     const index = this.#doubtful++;
     this.#starts[index] = this.#record.end + 1;
     this.#offsets[index] = line.offset;
@@ -104,9 +104,9 @@ export class Multiline implements Joiner {
     return this.#doubtful === 0 ? this.#record.end : (this.#starts[0] as number) - 1;
   }
 
-  #doubtfulLines(buffer: Buffer): Entry[] {
+  #doubtfulLines(buffer: Buffer): TextEntry[] {
     return Array.from({ length: this.#doubtful }, (_, index) => {
-      const line = new Entry();
+      const line = new TextEntry();
       line.buffer = buffer;
       line.start = this.#starts[index] as number;
       line.end = index + 1 < this.#doubtful ? (this.#starts[index + 1] as number) - 1 : this.#record.end;

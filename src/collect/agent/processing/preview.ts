@@ -7,7 +7,7 @@ import type { RecordOutput } from '../common/source.js';
 import { loadProcessor } from './load-processor.js';
 
 const recordsMax = 200;
-const answerLengthMax = 2 ** 20;
+const responseLengthMax = 2 ** 20;
 /** These approximate the limits of a server with default settings. */
 const limits = { recordBytes: 1_000_000, attributes: 1024, attributeBytes: 1_000_000 };
 
@@ -34,7 +34,7 @@ class Records implements RecordOutput {
       parse_error: this.#problem,
     });
     [this.#fields, this.#problem] = [[], undefined];
-    this.isFull ||= this.items.length === recordsMax || this.#length > answerLengthMax;
+    this.isFull ||= this.items.length === recordsMax || this.#length > responseLengthMax;
     if (this.isFull) return;
     this.items.push(item);
     this.#length += item.length;

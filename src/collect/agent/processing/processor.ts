@@ -4,20 +4,20 @@
  */
 import { ContainerLineParser } from '../../../lib/parsers/container-lines.js';
 import type { FieldParser } from '../../../lib/parsers/common/fields.js';
-import type { Line, LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
+import type { SourceLine, LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
 import type { Redactor } from '../common/redactor.js';
 import type { RecordOutput } from '../common/source.js';
-import { Entry, HeldEntry } from './entry.js';
+import { TextEntry, HeldEntry } from './entry.js';
 import { EventTimes } from './event-times.js';
 import type { TimePlan } from './event-times.js';
 import type { Joiner } from './joiner.js';
-import { RecordWriter } from './record-writer.js';
+import { RecordEmitter } from './record-emitter.js';
 import { decryptState, encryptState, isEncrypted } from './state-cipher.js';
 import { decodeState, encodeState } from './state.js';
 import type { OutputState, ProcessorState } from './state.js';
 
 /** The compiled settings that all sources of a pipeline share. */
-export interface Plan {
+export interface ProcessingPlan {
   /** See `ProcessorState.configuration`. */
   readonly configuration: number;
   readonly parser: FieldParser | undefined;
@@ -29,12 +29,12 @@ export interface Plan {
   readonly stateKey: Buffer | undefined;
   readonly time: TimePlan;
   /** See `LineProcessor.fragmentBytes`. */
-  readonly pieceBytes: number | undefined;
-  joiner(writer: RecordWriter, isContainer: boolean): Joiner;
+  readonly fragmentBytes: number | undefined;
+  joiner(writer: RecordEmitter, isContainer: boolean): Joiner;
 }
 
 interface Output {
-  readonly writer: RecordWriter;
+  readonly writer: RecordEmitter;
   readonly joiner: Joiner;
   readonly partial: HeldEntry;
   /** See `OutputState.timeNanos`. */
@@ -51,11 +51,11 @@ const damaged = { docker: "the line is not in Docker's JSON format", cri: 'the l
 /** All sources share this parser, because a line is processed synchronously. */
 const container = new ContainerLineParser();
 /** This entry is shared too. One per source would keep the chunk of each source's last line in memory. */
-const currentLine = new Entry();
+const currentLine = new TextEntry();
 const nowhere: RecordOutput = { isFull: false, write() {}, attribute() {}, loss() {} };
 
-export class Processor implements LineProcessor {
-  readonly #plan: Plan;
+export class SourceProcessor implements LineProcessor {
+  readonly #plan: ProcessingPlan;
   readonly #options: LineProcessorOptions;
   /** Index 0 is for lines without a stream, 1 for a container's stdout, and 2 for its stderr. */
   readonly #outputs: Output[] = [];
@@ -66,7 +66,7 @@ export class Processor implements LineProcessor {
   #plainState: Buffer | undefined;
   #hasChanged = false;
 
-  constructor(plan: Plan, options: LineProcessorOptions) {
+  constructor(plan: ProcessingPlan, options: LineProcessorOptions) {
     this.#plan = plan;
     this.#options = options;
     const { labels, format, limits, state } = options;
@@ -74,7 +74,7 @@ export class Processor implements LineProcessor {
     for (const own of isContainer
       ? [labels, { ...labels, stream: 'stdout' }, { ...labels, stream: 'stderr' }]
       : [labels]) {
-      const writer = new RecordWriter(own, limits, new EventTimes(plan.time), plan.redactor);
+      const writer = new RecordEmitter(own, limits, new EventTimes(plan.time), plan.redactor);
       const joiner = plan.joiner(writer, isContainer);
       this.#outputs.push({ writer, joiner, partial: new HeldEntry(), timeNanos: undefined });
     }
@@ -86,8 +86,8 @@ export class Processor implements LineProcessor {
     return this.#outputs.find(({ joiner }) => joiner.flushAfterMs !== undefined)?.joiner.flushAfterMs;
   }
 
-  get pieceBytes(): number | undefined {
-    return this.#options.format === 'plain' ? this.#plan.pieceBytes : undefined;
+  get fragmentBytes(): number | undefined {
+    return this.#options.format === 'plain' ? this.#plan.fragmentBytes : undefined;
   }
 
   get isBehind(): boolean {
@@ -108,10 +108,10 @@ export class Processor implements LineProcessor {
     return this.#options.format === 'plain' && (this.#outputs[0] as Output).joiner.needsHeader === true;
   }
 
-  async readHeader(chunks: AsyncIterable<Iterable<Line>> | Iterable<Iterable<Line>>): Promise<void> {
+  async readHeader(chunks: AsyncIterable<Iterable<SourceLine>> | Iterable<Iterable<SourceLine>>): Promise<void> {
     const { labels, limits } = this.#options;
     // A separate joiner keeps later lines from inheriting the times of these.
-    const reader = this.#plan.joiner(new RecordWriter(labels, limits, new EventTimes(this.#plan.time)), false);
+    const reader = this.#plan.joiner(new RecordEmitter(labels, limits, new EventTimes(this.#plan.time)), false);
     reader.beginFile?.();
     for await (const lines of chunks) for (const line of lines) reader.push(this.#plainEntry(line), nowhere);
     reader.flush(nowhere);
@@ -128,7 +128,7 @@ export class Processor implements LineProcessor {
     for (const { joiner } of this.#outputs.slice(-2)) joiner.beginFile?.();
   }
 
-  push(line: Line, out: RecordOutput): void {
+  push(line: SourceLine, out: RecordOutput): void {
     this.#hasChanged = true;
     this.#writeForeign?.(out);
     const { format } = this.#options;
@@ -137,7 +137,7 @@ export class Processor implements LineProcessor {
     if (format === 'plain') return own.joiner.push(entry, out);
     const { buffer, start, end } = line;
     if (format === 'cri' ? container.readCri(buffer, start, end) : container.readDocker(buffer, start, end))
-      return this.#pushPiece(entry, out);
+      return this.#pushFragment(entry, out);
     entry.problem ??= damaged[format];
     own.writer.write(entry, undefined, out);
   }
@@ -180,7 +180,7 @@ export class Processor implements LineProcessor {
     this.#state = state && mayShowSecret && redactor && stateKey ? encryptState(state, stateKey) : state;
   }
 
-  #plainEntry({ buffer, start, end, offset, oversizeBytes, warning, isPartial = false }: Line): Entry {
+  #plainEntry({ buffer, start, end, offset, oversizeBytes, warning, isPartial = false }: SourceLine): TextEntry {
     const entry = currentLine;
     entry.buffer = buffer;
     entry.start = start;
@@ -195,25 +195,25 @@ export class Processor implements LineProcessor {
   }
 
   /** Pushes the fragment that `container` has just parsed. */
-  #pushPiece(piece: Entry, out: RecordOutput): void {
+  #pushFragment(fragment: TextEntry, out: RecordOutput): void {
     const { timeNanos, isPartial } = container;
     const output = this.#outputs[container.isStderr ? 2 : 1] as Output;
     const other = this.#outputs[container.isStderr ? 1 : 2] as Output;
-    piece.buffer = container.buffer;
-    piece.start = container.start;
-    piece.end = container.end;
-    piece.timeNanos = timeNanos;
+    fragment.buffer = container.buffer;
+    fragment.start = container.start;
+    fragment.end = container.end;
+    fragment.timeNanos = timeNanos;
     // A source with a busy stdout is never idle, so the runtime's timestamps decide when its stderr has timed out.
     const waitMs = other.joiner.flushAfterMs;
     if (waitMs !== undefined && Number(timeNanos - (other.timeNanos ?? 0n)) > waitMs * 1e6) other.joiner.flush(out);
     output.timeNanos = timeNanos;
     const { partial } = output;
     if (!isPartial && !partial.isOpen) {
-      piece.dropCarriageReturn();
-      return output.joiner.push(piece, out);
+      fragment.dropCarriageReturn();
+      return output.joiner.push(fragment, out);
     }
-    if (!partial.isOpen) partial.begin(piece);
-    partial.append(piece, this.#options.limits.recordBytes);
+    if (!partial.isOpen) partial.begin(fragment);
+    partial.append(fragment, this.#options.limits.recordBytes);
     if (!isPartial) this.#closePartial(output, out);
   }
 
@@ -238,14 +238,14 @@ export class Processor implements LineProcessor {
       // The lines of a plain file and those of a container never share an output.
       const output = (stream === 0) === (this.#options.format === 'plain') ? this.#outputs[stream] : undefined;
       output?.writer.times.restore(times);
-      const foreign: Entry[] = [];
+      const foreign: TextEntry[] = [];
       if (joiner !== undefined && output !== undefined && state.configuration === configuration)
         output.joiner.restore(joiner);
       else foreign.push(...(joiner?.held ?? []));
       if (output !== undefined) output.timeNanos = timeNanos;
       if (partial !== undefined && output !== undefined) output.partial.hold(partial);
       else if (partial !== undefined) foreign.push(partial);
-      const writer = output?.writer ?? new RecordWriter(labels, limits, new EventTimes(time), redactor);
+      const writer = output?.writer ?? new RecordEmitter(labels, limits, new EventTimes(time), redactor);
       for (const entry of foreign) steps.push((out) => writer.write(entry, parser, out));
     }
     this.#keep(bytes, !isEncrypted(bytes));

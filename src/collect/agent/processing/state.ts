@@ -11,7 +11,7 @@
  * as JSON. A state without any is written as version 1, which release 0.2.0 can read.
  */
 import { readVarint, varintBytes, writeVarint } from '../../../lib/base/varint.js';
-import { Entry } from './entry.js';
+import { TextEntry } from './entry.js';
 import type { JoinerState } from './joiner.js';
 
 const latestVersion = 2;
@@ -21,7 +21,7 @@ export interface OutputState {
   readonly stream: number;
   /** The time of the last line that the joiner was given. */
   readonly timeNanos: bigint | undefined;
-  readonly partial: Entry | undefined;
+  readonly partial: TextEntry | undefined;
   readonly joiner: JoinerState | undefined;
   /** The state of event time detection. */
   readonly times: Buffer | undefined;
@@ -36,7 +36,7 @@ export interface ProcessorState {
 export function encodeState({ configuration, outputs }: ProcessorState): Buffer {
   const version = outputs.some(({ times }) => times !== undefined) ? 2 : 1;
   const parts: (number | Buffer)[] = [version, configuration];
-  const addEntries = (entries: readonly Entry[]): void => {
+  const addEntries = (entries: readonly TextEntry[]): void => {
     parts.push(entries.length);
     for (const { offset, cutBytes, timeNanos, problem, buffer, start, end } of entries) {
       const problemBytes = problem === undefined ? noBytes : Buffer.from(problem);
@@ -78,10 +78,10 @@ export function decodeState(state: Buffer): ProcessorState {
     if (length > state.length - at) throw new Error('it ends too early');
     return length === 0 ? undefined : state.subarray(at, (at += length));
   };
-  const entries = (): Entry[] => {
-    const list: Entry[] = [];
+  const entries = (): TextEntry[] => {
+    const list: TextEntry[] = [];
     for (let count = number(); count > 0; count -= 1) {
-      const entry = new Entry();
+      const entry = new TextEntry();
       entry.offset = number();
       entry.cutBytes = number();
       entry.timeNanos = bytes()?.readBigInt64LE();

@@ -19,7 +19,7 @@ import type { StatusReport } from './status.js';
 const socketName = /^agent-[\da-f]+\.sock$/;
 const lockAttempts = 6;
 const connectionsMax = 16;
-const answerTimeoutMs = 10_000;
+const responseTimeoutMs = 10_000;
 /** A connection is reset when the listener closes before it has accepted it. */
 const nobodyListens = ['ECONNREFUSED', 'ECONNRESET', 'ENOENT', 'ENOTSOCK'];
 
@@ -50,7 +50,7 @@ export class StatusSocket {
     this.#file = file;
     this.#handle = handle;
     this.#server = createServer((socket) => {
-      socket.on('error', () => {}).setTimeout(answerTimeoutMs, () => socket.destroy());
+      socket.on('error', () => {}).setTimeout(responseTimeoutMs, () => socket.destroy());
       socket.once('data', () => {
         report().then(
           (status) => socket.end(JSON.stringify(status)),
@@ -126,7 +126,7 @@ export async function askStatus(directory: string): Promise<StatusReport | undef
     for (const name of (await readdir(directory)).filter((each) => socketName.test(each))) {
       const socket = await reach(path.join(shortPath(directory, handle), name));
       if (!socket) continue;
-      socket.setTimeout(answerTimeoutMs, () => socket.destroy()).write('status\n');
+      socket.setTimeout(responseTimeoutMs, () => socket.destroy()).write('status\n');
       try {
         return JSON.parse(await text(socket)) as StatusReport;
       } catch (cause) {

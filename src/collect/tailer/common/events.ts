@@ -1,5 +1,5 @@
 /** A report of lines that cannot be recovered. */
-export interface Loss {
+export interface TailerLoss {
   readonly type: 'loss';
   readonly file: string;
   /** `truncated` and `deleted` are reported only if no copy of the file was found. */
@@ -12,7 +12,7 @@ export interface Loss {
 }
 
 /** A report that a file contains lines that were already read, because it was edited or rewritten. */
-export interface Edit {
+export interface EditEvent {
   readonly type: 'edited';
   readonly file: string;
   /**
@@ -26,9 +26,9 @@ export interface Edit {
 
 /** A condition to report to the user. Each is reported once, when it begins. */
 export type TailerEvent =
-  | Loss
+  | TailerLoss
   | { readonly type: 'absent' | 'replaced' | 'truncated'; readonly file: string }
-  | Edit
+  | EditEvent
   /** The file got a new time and has the same bytes. Its lines were not sent again, though they may have been written again. */
   | { readonly type: 'doubted'; readonly file: string; readonly keptLines: number }
   | { readonly type: 'unreadable'; readonly file: string; readonly error: Error };

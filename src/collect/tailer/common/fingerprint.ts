@@ -30,7 +30,7 @@ export function hashOf(bytes: Buffer): string {
   return createHash('sha256').update(bytes).digest('base64url').slice(0, 22);
 }
 
-export function fingerprintOf({ offset, head, tail, sum }: Edges): Fingerprint {
+export function fingerprintOfEdges({ offset, head, tail, sum }: Edges): Fingerprint {
   return { offset, head: hashOf(head), tail: hashOf(tail), sum };
 }
 

@@ -19,7 +19,7 @@ export interface FileFacts {
   readonly stamp: string;
 }
 
-export interface Entry extends FileFacts {
+export interface FileEntry extends FileFacts {
   /** The path with all symbolic links resolved. */
   readonly path: string;
   /** The given path whose file this is or was. */
@@ -33,18 +33,18 @@ export interface Entry extends FileFacts {
 }
 
 /** A file or directory that exists but cannot be read. */
-export interface Obstacle {
+export interface UnreadablePath {
   readonly source: string;
   readonly path: string;
   readonly error: Error;
   /** This is set for a file that was found and cannot be opened. */
-  readonly entry?: Entry;
+  readonly entry?: FileEntry;
 }
 
-export interface Listing {
+export interface FileListing {
   /** Each file appears once: first the given ones in order, then the rotated ones, oldest first. */
-  readonly entries: readonly Entry[];
-  readonly obstacles: readonly Obstacle[];
+  readonly entries: readonly FileEntry[];
+  readonly obstacles: readonly UnreadablePath[];
   /**
    * All rotated names in the directories, including those without an entry. A rotation during the listing may hide a
    * file.
@@ -150,15 +150,15 @@ export async function listFiles(
   sources: ReadonlyMap<string, string>,
   files = hostFiles,
   rotatedNames = rotatedNamesIn(files),
-  mayBeArchiveOf?: (archive: Entry, original: Entry) => Promise<boolean>,
-): Promise<Listing> {
-  const obstacles: Obstacle[] = [];
+  mayBeArchiveOf?: (archive: FileEntry, original: FileEntry) => Promise<boolean>,
+): Promise<FileListing> {
+  const obstacles: UnreadablePath[] = [];
   const attempt = <Result>(source: string, at: string, action: Promise<Result>): Promise<Result | undefined> =>
     action.catch((error: Error) => {
       if (!isAbsence(error)) obstacles.push({ source, path: at, error });
       return undefined;
     });
-  const entryAt = async (source: string, at: string, givenIndex?: number): Promise<Entry | undefined> => {
+  const entryAt = async (source: string, at: string, givenIndex?: number): Promise<FileEntry | undefined> => {
     const real = await attempt(source, at, files.realpath(at));
     const stats = real === undefined ? undefined : await attempt(source, at, files.stat(real));
     if (real === undefined || stats === undefined) return undefined;
@@ -169,7 +169,7 @@ export async function listFiles(
   };
 
   const given = await Promise.all([...sources].map(([at, source], index) => entryAt(source, at, index)));
-  const rotated: (Entry | undefined)[] = [];
+  const rotated: (FileEntry | undefined)[] = [];
   const names: string[] = [];
   const realPaths = new Set(given.map((entry) => entry?.path));
   for (const source of new Set(sources.values()))
@@ -190,17 +190,17 @@ export async function listFiles(
       }
     }
 
-  const byInode = new Map<string, Entry>();
+  const byInode = new Map<string, FileEntry>();
   for (const entry of [...given, ...rotated.filter((found) => found !== undefined).sort(oldestFirst)])
     if (entry && !byInode.has(entry.inode)) byInode.set(entry.inode, entry);
   return { entries: [...byInode.values()], obstacles, names };
 }
 
 /** Returns whether a rotated file already existed when collection began, and so is skipped. */
-export type History = (entry: Entry) => boolean;
+export type HistoryFilter = (entry: FileEntry) => boolean;
 
 /** Records the current rotated files for a run that starts reading later. Files rotated from now on are not history. */
-export async function historyOf(paths: readonly string[]): Promise<History> {
+export async function historyFilterOf(paths: readonly string[]): Promise<HistoryFilter> {
   const nowNs = BigInt(Date.now() - 1000) * 1_000_000n;
   const { entries } = await listFiles(sourcesOf(paths));
   const stamps = new Set(entries.filter(({ isLive }) => !isLive).map(({ stamp }) => stamp));
@@ -235,7 +235,7 @@ async function linkedPaths(source: string, files: FileSystem): Promise<string[]>
  */
 const stampedName = /\.(\d{8}-\d{6})(\.gz)?$/;
 
-function oldestFirst(a: Entry, b: Entry): number {
+function oldestFirst(a: FileEntry, b: FileEntry): number {
   const [stampA, stampB] = [a, b].map((entry) => stampedName.exec(entry.path)?.[1]);
   if (stampA && stampB && stampA !== stampB) return stampA < stampB ? -1 : 1;
   if (a.modifiedNs !== b.modifiedNs) return a.modifiedNs < b.modifiedNs ? -1 : 1;

@@ -1,5 +1,5 @@
 import { lstat, readdir, readlink, stat } from 'node:fs/promises';
-import type { LogFile } from './log-file.js';
+import type { TailedFile } from './tailed-file.js';
 import { factsOf, isAbsence } from './paths.js';
 
 /** The result of a search through all processes is cached for this long. */
@@ -29,12 +29,12 @@ let latest: { readonly atMs: number; readonly search: Promise<Search> } | undefi
 export class DeletedFile {
   /** The file's last known path. */
   readonly path: string;
-  readonly #file: LogFile;
+  readonly #file: TailedFile;
   #bytes: number;
   #grownAtMs: number | undefined;
   #isWriterHidden: boolean | undefined;
 
-  constructor(file: LogFile, path: string) {
+  constructor(file: TailedFile, path: string) {
     this.path = path;
     this.#file = file;
     this.#bytes = file.facts.bytes;

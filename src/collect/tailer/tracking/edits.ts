@@ -2,7 +2,7 @@
 import { ContentError } from '../../../lib/content/content-error.js';
 import { edgeBytes, hashOf } from '../common/fingerprint.js';
 import type { Fingerprint } from '../common/fingerprint.js';
-import type { LogFile } from '../common/log-file.js';
+import type { TailedFile } from '../common/tailed-file.js';
 
 /** The last lines before a position. */
 export interface Trail {
@@ -33,7 +33,7 @@ const lineFeed = 10;
 const emptyHash = 0x811c9dc5 | 0;
 
 /** Returns undefined if the file no longer has that position, or has no line before it. */
-export async function trailAt(file: LogFile, { offset, tail }: Fingerprint): Promise<Trail | undefined> {
+export async function trailAt(file: TailedFile, { offset, tail }: Fingerprint): Promise<Trail | undefined> {
   if (file.isCompressed) return undefined;
   const bytes = await file.bytesBefore(offset, trailBytesMax);
   if (hashOf(bytes.subarray(-edgeBytes)) !== tail) return undefined;
@@ -59,7 +59,7 @@ export async function trailAt(file: LogFile, { offset, tail }: Fingerprint): Pro
 }
 
 /** Reads the file until it has found the whole trail. */
-export async function findTrail(file: LogFile, trail: Trail): Promise<TrailMatch> {
+export async function findTrail(file: TailedFile, trail: Trail): Promise<TrailMatch> {
   const encoded = Buffer.from(trail.hashes, 'base64');
   const wanted = Array.from({ length: encoded.length / 4 }, (_, index) => encoded.readInt32LE(4 * index));
   const run = wanted.slice(-runLinesMax);
@@ -86,7 +86,7 @@ export async function findTrail(file: LogFile, trail: Trail): Promise<TrailMatch
 }
 
 /** Whether the first `count` lines of a file are all in `old`, in the same order. */
-export async function hasOnlyLinesOf(file: LogFile, count: number, old: LogFile): Promise<boolean> {
+export async function hasOnlyLinesOf(file: TailedFile, count: number, old: TailedFile): Promise<boolean> {
   const oldChunks = lineEnds(old);
   let oldEnds: { hash: number }[] = [];
   let [at, found] = [0, 0];
@@ -108,7 +108,7 @@ export function isRepetitive(text: Buffer): boolean {
   return !areDistinctive(text.toString('latin1').trimEnd().split('\n'));
 }
 
-async function* lineEnds(file: LogFile): AsyncGenerator<{ hash: number; end: number }[]> {
+async function* lineEnds(file: TailedFile): AsyncGenerator<{ hash: number; end: number }[]> {
   let hash = emptyHash;
   let offset = 0;
   try {

@@ -1,8 +1,8 @@
 import type { Trail } from './edits.js';
-import { fingerprintOf, noEdges } from '../common/fingerprint.js';
+import { fingerprintOfEdges, noEdges } from '../common/fingerprint.js';
 import type { Fingerprint } from '../common/fingerprint.js';
-import type { LogFile } from '../common/log-file.js';
-import type { Entry } from '../common/paths.js';
+import type { TailedFile } from '../common/tailed-file.js';
+import type { FileEntry } from '../common/paths.js';
 
 /** The part of a generation that is saved in a checkpoint. */
 export interface GenerationRecord {
@@ -64,12 +64,12 @@ export type NewRecord = Pick<GenerationRecord, 'position'> &
  * The content of one log file, from its first byte until it is rotated. A generation keeps its identity when its file
  * is renamed, copied or compressed.
  */
-export interface Generation {
+export interface FileGeneration {
   readonly record: GenerationRecord;
   /** Undefined if the file is missing, or is open but has no name that belongs to its source. */
-  entry: Entry | undefined;
+  entry: FileEntry | undefined;
   /** Undefined if the file is missing, or finished and closed. */
-  file: LogFile | undefined;
+  file: TailedFile | undefined;
   /** The time when the file was last seen to grow or be rotated. */
   activeAtMs: number;
   /** The time when the user was last warned that the file may have been rewritten. */
@@ -84,10 +84,10 @@ export function mayBeRepeat({ repeatsUntil = 0 }: GenerationRecord, lineEnd: num
   return lineEnd <= repeatsUntil;
 }
 
-export const fromStart: NewRecord = { position: fingerprintOf(noEdges) };
+export const fromStart: NewRecord = { position: fingerprintOfEdges(noEdges) };
 
 /** Whether this generation's lines are read from it, rather than from its original or by another tracker. */
-export function isOwn({ copyOf, owner }: GenerationRecord): boolean {
+export function isReadHere({ copyOf, owner }: GenerationRecord): boolean {
   return copyOf === undefined && owner === undefined;
 }
 
@@ -95,6 +95,6 @@ export function isOwn({ copyOf, owner }: GenerationRecord): boolean {
 export function lastWriteOf({
   facts: { modifiedNs },
   isPadded,
-}: LogFile): Pick<GenerationRecord, 'modified' | 'isQuiet' | 'isPadded'> {
+}: TailedFile): Pick<GenerationRecord, 'modified' | 'isQuiet' | 'isPadded'> {
   return { modified: String(modifiedNs), isQuiet: Date.now() - Number(modifiedNs / 1_000_000n) > 2000, isPadded };
 }

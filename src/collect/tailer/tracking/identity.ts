@@ -1,9 +1,9 @@
 /** Matches generations to files by content. Inodes and names only break ties between files whose content matches. */
 import { edgeBytes } from '../common/fingerprint.js';
 import type { Fingerprint } from '../common/fingerprint.js';
-import type { Generation, GenerationRecord } from './generation.js';
-import type { LogFile } from '../common/log-file.js';
-import type { Entry, FileFacts } from '../common/paths.js';
+import type { FileGeneration, GenerationRecord } from './generation.js';
+import type { TailedFile } from '../common/tailed-file.js';
+import type { FileEntry, FileFacts } from '../common/paths.js';
 import {
   distinctiveBytes,
   hasBirthTimes,
@@ -11,18 +11,18 @@ import {
   hasUnexplainedWrite,
   isSameFile,
   latestWriteNs,
-  mayBeWrittenAnew,
+  mayBeRewritten,
   repeatedBytesMax,
   sharedEnd,
 } from './proof.js';
 
 /** An open file, with its entry unless it has no name that belongs to a source. */
-export interface Place {
-  readonly file: LogFile;
-  readonly entry: Entry | undefined;
+export interface CandidateFile {
+  readonly file: TailedFile;
+  readonly entry: FileEntry | undefined;
 }
 
-export interface Placement extends Place {
+export interface Placement extends CandidateFile {
   /** False if the file contains the bytes that were read, but not all the bytes that were seen. */
   readonly isWhole: boolean;
   /** The file was rewritten with the bytes that were already read, and these are too many to send again. */
@@ -33,7 +33,7 @@ export interface Placement extends Place {
 
 /** A generation may be in any file that has this fingerprint. */
 interface Claim {
-  readonly generation: Generation;
+  readonly generation: FileGeneration;
   readonly fingerprint: Fingerprint;
 }
 
@@ -44,21 +44,21 @@ interface Claim {
  * @param isImport treats identical bytes as the same lines, even if they were rewritten
  */
 export async function placeGenerations(
-  generations: readonly Generation[],
-  places: readonly Place[],
+  generations: readonly FileGeneration[],
+  places: readonly CandidateFile[],
   sources: ReadonlySet<string>,
   isImport: boolean,
-): Promise<Map<Generation, Placement>> {
-  const placed = new Map<Generation, Placement>();
+): Promise<Map<FileGeneration, Placement>> {
+  const placed = new Map<FileGeneration, Placement>();
   const free = new Set(places);
-  const tryPlace = async ({ generation, fingerprint }: Claim, place: Place | undefined): Promise<void> => {
+  const tryPlace = async ({ generation, fingerprint }: Claim, place: CandidateFile | undefined): Promise<void> => {
     if (!place || placed.has(generation) || !free.has(place)) return;
     const { record } = generation;
     if (generation.file !== place.file && !mayMove(record, fingerprint, place, sources)) return;
     if (!(await holds(place, record, fingerprint))) return;
     if (place.file.facts.inode !== record.inode && (await isArchiveOfPlaced(place.file, placed))) return;
     const isLive = place.entry?.isLive === true;
-    const isRewritten = !isImport && (await mayBeWrittenAnew(place.file, isLive, generation));
+    const isRewritten = !isImport && (await mayBeRewritten(place.file, isLive, generation));
     if (isRewritten && record.position.offset <= repeatedBytesMax) return;
     if (!(await hasReadBytes(place.file, record))) return;
     const isDoubted = !isImport && !isRewritten && isLive && (await hasUnexplainedWrite(place.file, generation));
@@ -67,7 +67,7 @@ export async function placeGenerations(
   };
   const byInode = new Map(places.map((place) => [place.file.facts.inode, place]));
   const claims = generations.flatMap(claimsOf);
-  const isSpokenFor = ({ file }: Place): boolean =>
+  const isSpokenFor = ({ file }: CandidateFile): boolean =>
     generations.some(
       ({ record }) => record.inode === file.facts.inode && record.state !== 'missing' && record.copyOf === undefined,
     );
@@ -115,7 +115,10 @@ export async function placeGenerations(
  * A generation stays in its open file when a compressor deletes that, so nothing claims the archive, and a later generation that begins
  * alike fits it. The lines alone prove nothing, as a job may repeat them. But compressors keep the time of the last write.
  */
-async function isArchiveOfPlaced(archive: LogFile, placed: ReadonlyMap<Generation, Place>): Promise<boolean> {
+async function isArchiveOfPlaced(
+  archive: TailedFile,
+  placed: ReadonlyMap<FileGeneration, CandidateFile>,
+): Promise<boolean> {
   if (!archive.isCompressed) return false;
   for (const original of placed.values()) {
     const { facts, seen } = original.file;
@@ -135,7 +138,10 @@ function hasTimeOf(archive: FileFacts, original: FileFacts): boolean {
  * Returns the fingerprint of an unknown file's end if the file is a copy of the beginning of another. Such a file is
  * made by `copytruncate` before it truncates, or is the archive of a file that is still open.
  */
-export async function copiedPart(copy: LogFile, { file: original, entry }: Place): Promise<Fingerprint | undefined> {
+export async function copiedPart(
+  copy: TailedFile,
+  { file: original, entry }: CandidateFile,
+): Promise<Fingerprint | undefined> {
   const isPossible = entry?.isLive ? !wasWrittenBefore(copy.facts, original.facts) : copy.isCompressed || !entry;
   if (original.isCompressed || !isPossible) return undefined;
   if (copy.seen.offset >= edgeBytes && copy.seen.head !== original.seen.head) return undefined;
@@ -145,7 +151,11 @@ export async function copiedPart(copy: LogFile, { file: original, entry }: Place
 }
 
 /** Whether a rotated file was made later than another and continues it, as when rsync brings a log that was rotated at its origin. */
-export async function isLongerCopy({ file, entry }: Place, original: LogFile, source: string): Promise<boolean> {
+export async function isLongerCopy(
+  { file, entry }: CandidateFile,
+  original: TailedFile,
+  source: string,
+): Promise<boolean> {
   if (entry?.source !== source || entry.isLive || entry.isLent || file.isCompressed || original.isCompressed)
     return false;
   const { seen, facts } = original;
@@ -156,7 +166,11 @@ export async function isLongerCopy({ file, entry }: Place, original: LogFile, so
 }
 
 /** rsync and editors replace a file by a new one that has all its content. An archive of it shows a rotation instead. */
-async function longerVersionOf(old: LogFile, source: string, places: ReadonlySet<Place>): Promise<Place | undefined> {
+async function longerVersionOf(
+  old: TailedFile,
+  source: string,
+  places: ReadonlySet<CandidateFile>,
+): Promise<CandidateFile | undefined> {
   const { seen, facts } = old;
   const isDistinctive = seen.offset > distinctiveBytes;
   for (const place of places) {
@@ -173,14 +187,18 @@ export function hasReplaced(file: FileFacts, old: FileFacts): boolean {
   return old.isDeleted && file.bornNs <= old.changedNs;
 }
 
-function claimsOf(generation: Generation): Claim[] {
+function claimsOf(generation: FileGeneration): Claim[] {
   const { seen, position } = generation.record;
   if (seen.offset <= position.offset) return [{ generation, fingerprint: position }];
   // Offset 0 would match every file.
   return [seen, position].filter(({ offset }) => offset > 0).map((fingerprint) => ({ generation, fingerprint }));
 }
 
-async function holds({ file, entry }: Place, record: GenerationRecord, fingerprint: Fingerprint): Promise<boolean> {
+async function holds(
+  { file, entry }: CandidateFile,
+  record: GenerationRecord,
+  fingerprint: Fingerprint,
+): Promise<boolean> {
   if (!(await file.has(fingerprint))) return false;
   // A copy that has grown must be classified again.
   if (record.copyOf !== undefined) return entry?.isLive === false && (await file.end()).offset === fingerprint.offset;
@@ -190,7 +208,7 @@ async function holds({ file, entry }: Place, record: GenerationRecord, fingerpri
 function mayMove(
   record: GenerationRecord,
   { offset }: Fingerprint,
-  { file, entry }: Place,
+  { file, entry }: CandidateFile,
   sources: ReadonlySet<string>,
 ): boolean {
   // A rename does not compress, so this file is a copy of the generation's archive in a reused inode.

@@ -1,12 +1,15 @@
 import { assert } from '../../../lib/base/assert.js';
-import type { Generation } from './generation.js';
-import type { LogFile } from '../common/log-file.js';
+import type { FileGeneration } from './generation.js';
+import type { TailedFile } from '../common/tailed-file.js';
 
 /** Checks the invariants after every scan. A violation would skip or repeat lines, so it must not reach a checkpoint. */
-export function assertGenerations(generations: readonly Generation[], openFiles: ReadonlyMap<string, LogFile>): void {
+export function assertGenerations(
+  generations: readonly FileGeneration[],
+  openFiles: ReadonlyMap<string, TailedFile>,
+): void {
   const records = new Map(generations.map(({ record }) => [record.id, record]));
   assert(records.size === generations.length, () => `${generations.length} generations have ${records.size} ids`);
-  const taken = new Set<LogFile>();
+  const taken = new Set<TailedFile>();
   for (const { record, file, entry } of generations) {
     const { id, path, state, copyOf, position, inode } = record;
     const name = (): string => `the ${state} generation ${id} of ${path}`;

@@ -1,37 +1,37 @@
 /** The first step of a scan: list and open the files of some sources, and check that no rotation happened meanwhile. */
-import type { Generation } from './generation.js';
+import type { FileGeneration } from './generation.js';
 import { copiedPart } from './identity.js';
-import type { Place } from './identity.js';
-import type { LogFile } from '../common/log-file.js';
+import type { CandidateFile } from './identity.js';
+import type { TailedFile } from '../common/tailed-file.js';
 import type { OpenFiles } from './open-files.js';
 import { isAbsence } from '../common/paths.js';
-import type { Entry, Listing, Obstacle } from '../common/paths.js';
+import type { FileEntry, FileListing, UnreadablePath } from '../common/paths.js';
 
 /** A consistent view of the files. */
 export interface Observation {
-  readonly listing: Listing;
+  readonly listing: FileListing;
   /** The finished generations whose files have not changed, and so need not be opened. */
-  readonly unchanged: ReadonlyMap<Generation, Entry>;
+  readonly unchanged: ReadonlyMap<FileGeneration, FileEntry>;
   /** The entries of all other listed files. */
-  readonly byInode: ReadonlyMap<string, Entry>;
+  readonly byInode: ReadonlyMap<string, FileEntry>;
   /** The open files that must be matched with generations, oldest first. */
-  readonly places: readonly Place[];
-  readonly obstacles: readonly Obstacle[];
-  readonly unreadable: readonly Entry[];
+  readonly places: readonly CandidateFile[];
+  readonly obstacles: readonly UnreadablePath[];
+  readonly unreadable: readonly FileEntry[];
 }
 
 /** Returns undefined if the files were being rotated. */
 export async function observeFiles(
   files: OpenFiles,
   sourceOfPath: ReadonlyMap<string, string>,
-  generations: readonly Generation[],
+  generations: readonly FileGeneration[],
 ): Promise<Observation | undefined> {
   const listing = await files.access.list(sourceOfPath);
   const unchanged = unchangedGenerations(listing, generations);
   const unchangedEntries = new Set(unchanged.values());
   const entries = listing.entries.filter((entry) => !unchangedEntries.has(entry));
   const obstacles = [...listing.obstacles];
-  const unreadable: Entry[] = [];
+  const unreadable: FileEntry[] = [];
   for (const entry of entries)
     try {
       if (!(await files.open(entry.path, entry.inode, entry.givenIndex !== undefined))) return undefined;
@@ -44,7 +44,7 @@ export async function observeFiles(
   // Live files are refreshed first and the names are listed last. So if a live file changed after it was copied, the
   // whole copy is seen.
   const byInode = new Map(entries.map((entry) => [entry.inode, entry]));
-  const isLive = (file: LogFile): number => Number(byInode.get(file.facts.inode)?.isLive ?? false);
+  const isLive = (file: TailedFile): number => Number(byInode.get(file.facts.inode)?.isLive ?? false);
   for (const file of [...files.byInode.values()].sort((a, b) => isLive(b) - isLive(a))) await file.refresh();
   for (const file of files.byInode.values()) if (isLive(file) && !(await file.confirmReads())) return undefined;
   const later = await files.access.list(sourceOfPath);
@@ -55,14 +55,14 @@ export async function observeFiles(
 
   const unchangedInodes = new Set([...unchangedEntries].map(({ inode }) => inode));
   const archives = await archivesOfHeld(files, entries);
-  const indexes = new Map<Entry | undefined, number>(entries.map((entry, index) => [entry, index]));
-  const indexOf = ({ file, entry }: Place): number => {
+  const indexes = new Map<FileEntry | undefined, number>(entries.map((entry, index) => [entry, index]));
+  const indexOf = ({ file, entry }: CandidateFile): number => {
     const archive = archives.get(file);
     return (indexes.get(archive ?? entry) ?? -1) - (archive ? 0.5 : 0);
   };
   const places = [...files.byInode]
     .filter(([inode]) => !unchangedInodes.has(inode))
-    .map(([inode, file]): Place => ({ file, entry: byInode.get(inode) ?? files.held.get(file) }))
+    .map(([inode, file]): CandidateFile => ({ file, entry: byInode.get(inode) ?? files.held.get(file) }))
     .sort((a, b) => isLive(a.file) - isLive(b.file) || indexOf(a) - indexOf(b));
   return { listing, unchanged, byInode, places, obstacles, unreadable };
 }
@@ -71,8 +71,8 @@ export async function observeFiles(
  * A held file that has lost its name counts as the oldest. If it was compressed, it sorts just before its archive
  * instead.
  */
-async function archivesOfHeld(files: OpenFiles, entries: readonly Entry[]): Promise<Map<LogFile, Entry>> {
-  const archives = new Map<LogFile, Entry>();
+async function archivesOfHeld(files: OpenFiles, entries: readonly FileEntry[]): Promise<Map<TailedFile, FileEntry>> {
+  const archives = new Map<TailedFile, FileEntry>();
   for (const file of files.held.keys()) {
     if (entries.some(({ inode }) => inode === file.facts.inode)) continue;
     for (const entry of entries) {
@@ -85,9 +85,12 @@ async function archivesOfHeld(files: OpenFiles, entries: readonly Entry[]): Prom
   return archives;
 }
 
-function unchangedGenerations({ entries }: Listing, generations: readonly Generation[]): Map<Generation, Entry> {
+function unchangedGenerations(
+  { entries }: FileListing,
+  generations: readonly FileGeneration[],
+): Map<FileGeneration, FileEntry> {
   const byStamp = new Map(entries.filter(({ isLive }) => !isLive).map((entry) => [entry.stamp, entry]));
-  const unchanged = new Map<Generation, Entry>();
+  const unchanged = new Map<FileGeneration, FileEntry>();
   for (const generation of generations) {
     const { finishedStamp = '', copyOf, isHistory, lines, state } = generation.record;
     const entry = byStamp.get(finishedStamp);
@@ -99,6 +102,6 @@ function unchangedGenerations({ entries }: Listing, generations: readonly Genera
   return unchanged;
 }
 
-function namesOf({ entries, names }: Listing): string {
+function namesOf({ entries, names }: FileListing): string {
   return [...entries.map((entry) => `${entry.inode} ${entry.path}`), ...names].sort().join('\n');
 }

@@ -1,48 +1,48 @@
 import path from 'node:path';
-import type { Loss } from '../common/events.js';
+import type { TailerLoss } from '../common/events.js';
 import { hostFiles } from '../common/file-system.js';
-import type { Generation } from './generation.js';
-import { LogFile } from '../common/log-file.js';
+import type { FileGeneration } from './generation.js';
+import { TailedFile } from '../common/tailed-file.js';
 import { findByInode, listFiles } from '../common/paths.js';
-import type { Entry, Listing } from '../common/paths.js';
+import type { FileEntry, FileListing } from '../common/paths.js';
 import { DeletedFile } from '../common/writers.js';
 
 /** The file system operations that a tracker needs. */
 export interface FileAccess {
-  list(sources: ReadonlyMap<string, string>): Promise<Listing>;
-  open(path: string, mayDecompress: boolean): Promise<LogFile>;
+  list(sources: ReadonlyMap<string, string>): Promise<FileListing>;
+  open(path: string, mayDecompress: boolean): Promise<TailedFile>;
   findByInode(directory: string, inode: string): Promise<string | undefined>;
 }
 
 const directAccess: FileAccess = {
   list: listFiles,
-  open: async (at, mayDecompress) => LogFile.of(await hostFiles.open(at), { mayDecompress }),
+  open: async (at, mayDecompress) => TailedFile.of(await hostFiles.open(at), { mayDecompress }),
   findByInode,
 };
 
 interface OpenFilesOptions {
   readonly access?: FileAccess;
   readonly decompress: boolean;
-  readonly onEvent: (loss: Loss) => void;
-  readonly onLateWrite?: (loss: Loss) => void;
+  readonly onEvent: (loss: TailerLoss) => void;
+  readonly onLateWrite?: (loss: TailerLoss) => void;
 }
 
 /** Owns the descriptors of a tracker. An open file stays readable after it is renamed or deleted. */
 export class OpenFiles {
   readonly access: FileAccess;
   /** The files that `hold` keeps open until the next complete scan, each with its last known name. */
-  readonly held = new Map<LogFile, Entry>();
+  readonly held = new Map<TailedFile, FileEntry>();
   readonly #options: OpenFilesOptions;
-  readonly #byInode = new Map<string, LogFile>();
+  readonly #byInode = new Map<string, TailedFile>();
   /** The open files that were deleted while they held a generation. */
-  #deleted: Map<LogFile, DeletedFile> | undefined;
+  #deleted: Map<TailedFile, DeletedFile> | undefined;
 
   constructor(options: OpenFilesOptions) {
     this.#options = options;
     this.access = options.access ?? directAccess;
   }
 
-  get byInode(): ReadonlyMap<string, LogFile> {
+  get byInode(): ReadonlyMap<string, TailedFile> {
     return this.#byInode;
   }
 
@@ -57,8 +57,8 @@ export class OpenFiles {
 
   /** Finds files that got an unusual name, or lost their symbolic link, while they were closed. */
   async openRenamed(
-    { entries }: Listing,
-    generations: readonly Generation[],
+    { entries }: FileListing,
+    generations: readonly FileGeneration[],
     sources: ReadonlySet<string>,
   ): Promise<void> {
     for (const { record, file } of generations) {
@@ -72,7 +72,7 @@ export class OpenFiles {
   }
 
   /** Keeps the files of these generations open while the tracker replaces them with saved ones. */
-  hold(generations: readonly Generation[]): void {
+  hold(generations: readonly FileGeneration[]): void {
     for (const { file, record } of generations) {
       if (!file || record.copyOf !== undefined) continue;
       this.held.set(file, {
@@ -86,20 +86,20 @@ export class OpenFiles {
   }
 
   /** Ends `hold`. A generation that was placed under a file's last known name has no entry, because that name is gone. */
-  releaseHeld(generations: readonly Generation[]): void {
+  releaseHeld(generations: readonly FileGeneration[]): void {
     for (const generation of generations)
       if (generation.file && generation.entry === this.held.get(generation.file)) generation.entry = undefined;
     this.held.clear();
   }
 
   /** Registers a file as deleted, so that a write after it is closed is reported as a loss. */
-  markDeleted(file: LogFile, lastPath: string): DeletedFile {
-    const deleted = (this.#deleted ??= new Map<LogFile, DeletedFile>()).get(file) ?? new DeletedFile(file, lastPath);
+  markDeleted(file: TailedFile, lastPath: string): DeletedFile {
+    const deleted = (this.#deleted ??= new Map<TailedFile, DeletedFile>()).get(file) ?? new DeletedFile(file, lastPath);
     this.#deleted.set(file, deleted);
     return deleted;
   }
 
-  async closeUnused(generations: readonly Generation[]): Promise<void> {
+  async closeUnused(generations: readonly FileGeneration[]): Promise<void> {
     const needed = new Set(generations.map(({ file }) => file));
     for (const [inode, file] of this.#byInode)
       if (!needed.has(file) && !this.held.has(file)) {
@@ -113,12 +113,12 @@ export class OpenFiles {
     this.#byInode.clear();
   }
 
-  #closeAndWatch(file: LogFile): Promise<void> {
+  #closeAndWatch(file: TailedFile): Promise<void> {
     const lastPath = this.#deleted?.get(file)?.path;
     if (lastPath === undefined) return file.close();
     this.#deleted?.delete(file);
     const { onEvent, onLateWrite = onEvent } = this.#options;
-    const loss: Loss = { type: 'loss', file: lastPath, cause: 'deleted', bytes: 0, offset: file.facts.bytes };
+    const loss: TailerLoss = { type: 'loss', file: lastPath, cause: 'deleted', bytes: 0, offset: file.facts.bytes };
     return file.abandon(() => onLateWrite(loss));
   }
 }

@@ -8,9 +8,9 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { isRepetitive } from './edits.js';
 import { edgeBytes } from '../common/fingerprint.js';
 import type { Fingerprint } from '../common/fingerprint.js';
-import type { Generation, GenerationRecord } from './generation.js';
-import { diskBlockBytes } from '../common/log-file.js';
-import type { LogFile } from '../common/log-file.js';
+import type { FileGeneration, GenerationRecord } from './generation.js';
+import { diskBlockBytes } from '../common/tailed-file.js';
+import type { TailedFile } from '../common/tailed-file.js';
 import type { FileFacts } from '../common/paths.js';
 
 /** Two generations may share this much content by coincidence, such as a header or a line without a timestamp. */
@@ -59,7 +59,7 @@ const budget = new CompareBudget();
  * Whether a file that has the edges of a position also has the bytes between them. If the budget defers the comparison,
  * the result is true for now.
  */
-export async function hasReadBytes(file: LogFile, record: GenerationRecord): Promise<boolean> {
+export async function hasReadBytes(file: TailedFile, record: GenerationRecord): Promise<boolean> {
   const { offset, sum } = record.position;
   if (sum === undefined || offset <= 2 * edgeBytes) return true;
   if (file.isCompressed || (await isOverwritten(file, record))) return (await file.sumAt(offset)) === sum;
@@ -77,10 +77,10 @@ export async function hasReadBytes(file: LogFile, record: GenerationRecord): Pro
 }
 
 /** Whether a file that has the bytes of a generation may have got them from a writer that has logged the same lines again. */
-export async function mayBeWrittenAnew(
-  file: LogFile,
+export async function mayBeRewritten(
+  file: TailedFile,
   isLive: boolean,
-  { record, file: old }: Generation,
+  { record, file: old }: FileGeneration,
 ): Promise<boolean> {
   const { offset, sum } = record.position;
   // A checkpoint without sums has no reliable times either.
@@ -98,7 +98,7 @@ export async function mayBeWrittenAnew(
  * Whether a live file's time shows a write that added no bytes, although `mayBeRewritten` found nothing. The user is
  * warned at most once per `settleMs`.
  */
-export async function hasUnexplainedWrite(file: LogFile, { record, doubtedAtMs }: Generation): Promise<boolean> {
+export async function hasUnexplainedWrite(file: TailedFile, { record, doubtedAtMs }: FileGeneration): Promise<boolean> {
   if (record.position.sum === undefined || record.position.offset === 0 || record.owner) return false;
   if (doubtedAtMs !== undefined && performance.now() - doubtedAtMs < settleMs) return false;
   return isWrittenInPlace(file, record) && hasNotGrown(file);
@@ -116,7 +116,7 @@ export function wasMadeBeside(file: FileFacts, old: FileFacts): boolean {
  * Whether a file that was taken for a copy may be a generation of its own. `copytruncate` goes unseen when the writer
  * fills the file with the same lines again before the next scan.
  */
-export async function mayBeNoCopy({ file, record }: Generation, original: Generation): Promise<boolean> {
+export async function mayBeNoCopy({ file, record }: FileGeneration, original: FileGeneration): Promise<boolean> {
   const { offset, sum } = record.position;
   if (!file || !original.file || !original.entry || sum === undefined || file.quietMs < truncationMsMax) return false;
   if (file.isCompressed && !original.entry.isLive) return false;
@@ -135,7 +135,7 @@ export function latestWriteNs({ modifiedNs }: FileFacts): bigint {
 }
 
 /** Returns the end of `part` if `file` begins with all of it. */
-export async function sharedEnd(file: LogFile, part: LogFile): Promise<Fingerprint | undefined> {
+export async function sharedEnd(file: TailedFile, part: TailedFile): Promise<Fingerprint | undefined> {
   const edges = await part.end();
   if (!(await file.has(edges))) return undefined;
   if (edges.offset > comparedBytesMax) return edges;
@@ -144,7 +144,7 @@ export async function sharedEnd(file: LogFile, part: LogFile): Promise<Fingerpri
 }
 
 /** Adds the checksum to a position that was not reached by reading, or that an earlier release saved. */
-export async function withSum(position: Fingerprint, file: LogFile): Promise<Fingerprint> {
+export async function withSum(position: Fingerprint, file: TailedFile): Promise<Fingerprint> {
   if (position.sum !== undefined || position.offset > comparedBytesMax) return position;
   return { ...position, sum: await file.sumAt(position.offset) };
 }
@@ -159,12 +159,12 @@ function isWrittenSince({ modifiedNs }: FileFacts, { modified }: GenerationRecor
   return modified !== undefined && modifiedNs > BigInt(modified);
 }
 
-async function isOverwritten(file: LogFile, record: GenerationRecord): Promise<boolean> {
+async function isOverwritten(file: TailedFile, record: GenerationRecord): Promise<boolean> {
   return isWrittenInPlace(file, record) && !hasOtherCause(file, record) && hasNotGrown(file);
 }
 
 /** Whether the file of a generation was written, and has the length that it had before. */
-function isWrittenInPlace(file: LogFile, record: GenerationRecord): boolean {
+function isWrittenInPlace(file: TailedFile, record: GenerationRecord): boolean {
   const { facts } = file;
   if (facts.bytes !== record.seen.offset || !isWrittenSince(facts, record) || !isSameFile(facts, record)) return false;
   // A change of the padding sets the time too.
@@ -172,7 +172,7 @@ function isWrittenInPlace(file: LogFile, record: GenerationRecord): boolean {
 }
 
 /** Whether the new time is more likely that of a late or a failed write. These recur, and must not repeat the file each time. */
-function hasOtherCause({ facts, isRemote }: LogFile, record: GenerationRecord): boolean {
+function hasOtherCause({ facts, isRemote }: TailedFile, record: GenerationRecord): boolean {
   const isSoonAfter = Number(facts.modifiedNs - BigInt(record.modified ?? 0)) / 1e6 < settleMs;
   if (isRemote && isSoonAfter) return true;
   if (facts.bytes % diskBlockBytes !== 0) return false;
@@ -181,7 +181,7 @@ function hasOtherCause({ facts, isRemote }: LogFile, record: GenerationRecord): 
   return isSoonAfter && record.repeatsUntil === facts.bytes;
 }
 
-async function hasNotGrown(file: LogFile): Promise<boolean> {
+async function hasNotGrown(file: TailedFile): Promise<boolean> {
   if (file.quietMs < writeMsMax) await sleep(writeMsMax - file.quietMs);
   return file.endsAt(file.facts.bytes);
 }

@@ -1,20 +1,20 @@
 /** Detects whether a file that matches no generation is an edited version, or an unreadable archive, of a known one. */
 import { findTrail, hasOnlyLinesOf, trailAt } from './edits.js';
 import type { TrailMatch } from './edits.js';
-import type { Edit } from '../common/events.js';
-import { edgeBytes, fingerprintOf, hashOf } from '../common/fingerprint.js';
-import type { Generation, GenerationRecord, NewRecord } from './generation.js';
+import type { EditEvent } from '../common/events.js';
+import { edgeBytes, fingerprintOfEdges, hashOf } from '../common/fingerprint.js';
+import type { FileGeneration, GenerationRecord, NewRecord } from './generation.js';
 import { copiedPart, hasReplaced } from './identity.js';
-import type { Place } from './identity.js';
-import type { LogFile } from '../common/log-file.js';
-import type { Entry } from '../common/paths.js';
+import type { CandidateFile } from './identity.js';
+import type { TailedFile } from '../common/tailed-file.js';
+import type { FileEntry } from '../common/paths.js';
 import { distinctiveBytes, isSameFile, wasMadeBeside, withSum } from './proof.js';
 
 /** A generation that has no file with a name of its source. */
 interface Predecessor {
   readonly record: GenerationRecord;
   /** The open file from which the generation can still be read to its end. */
-  readonly file: LogFile | undefined;
+  readonly file: TailedFile | undefined;
 }
 
 /** A file contains lines of a generation, but there is no proof that everything before its new lines is stored. */
@@ -25,17 +25,17 @@ interface Doubt {
 }
 
 export interface Successions {
-  readonly doubts: Map<LogFile, Doubt>;
-  readonly starts: Map<LogFile, NewRecord>;
-  readonly predecessors: Set<Generation>;
-  readonly edits: Edit[];
+  readonly doubts: Map<TailedFile, Doubt>;
+  readonly starts: Map<TailedFile, NewRecord>;
+  readonly predecessors: Set<FileGeneration>;
+  readonly edits: EditEvent[];
 }
 
 /** @param unknown oldest first */
 export async function findSuccessions(
-  unknown: readonly Place[],
-  nameless: readonly Generation[],
-  placed: ReadonlyMap<Generation, Place>,
+  unknown: readonly CandidateFile[],
+  nameless: readonly FileGeneration[],
+  placed: ReadonlyMap<FileGeneration, CandidateFile>,
 ): Promise<Successions> {
   const found: Successions = { doubts: new Map(), starts: new Map(), predecessors: new Set(), edits: [] };
   const copies = [...placed].flatMap(([{ record }, place]) => (record.copyOf === undefined ? [] : place));
@@ -69,7 +69,11 @@ export async function findSuccessions(
 }
 
 /** A compressor deletes the rotated file after the new one was made, just as an editor does. Only the archive tells them apart. */
-async function hasArchive(old: LogFile, record: GenerationRecord, places: readonly Place[]): Promise<boolean> {
+async function hasArchive(
+  old: TailedFile,
+  record: GenerationRecord,
+  places: readonly CandidateFile[],
+): Promise<boolean> {
   if (record.state !== 'live') return false;
   for (const { entry, file } of places) {
     if (entry?.source !== record.source || entry.isLive || !file.isCompressed) continue;
@@ -82,7 +86,7 @@ async function hasArchive(old: LogFile, record: GenerationRecord, places: readon
 }
 
 /** A file with the fingerprint of a generation is unknown only if it has failed the proof. */
-async function sameBeginning(file: LogFile, entry: Entry, before: Predecessor): Promise<Doubt | undefined> {
+async function sameBeginning(file: TailedFile, entry: FileEntry, before: Predecessor): Promise<Doubt | undefined> {
   const { state, path, position, copyOf, isHistory } = before.record;
   const end = before.file?.seen ?? position;
   if (end.offset === 0 || copyOf !== undefined || isHistory) return undefined;
@@ -92,7 +96,7 @@ async function sameBeginning(file: LogFile, entry: Entry, before: Predecessor): 
 }
 
 /** Finds where the new lines of an edited file begin. */
-async function resumptionIn(file: LogFile, before: Predecessor): Promise<NewRecord | Doubt | undefined> {
+async function resumptionIn(file: TailedFile, before: Predecessor): Promise<NewRecord | Doubt | undefined> {
   const { record, file: old } = before;
   if (record.state !== 'live') return undefined;
   const match = old ? await matchOpen(file, old, record) : await matchGone(file, record);
@@ -108,7 +112,7 @@ async function resumptionIn(file: LogFile, before: Predecessor): Promise<NewReco
     ? wasMadeBeside(file.facts, old.facts) && (await hasOnlyLinesOf(file, match.lines, old))
     : match.kind === 'kept';
   if (!edges || !isProved || !isRestRead(edges.tail, record)) return { repeatsUntil: match.offset };
-  const position = await withSum(fingerprintOf(edges), file);
+  const position = await withSum(fingerprintOfEdges(edges), file);
   const lacksLineFeed = !old && record.lacksLineFeed;
   return { position, lines: match.lines, lacksLineFeed, trail: await trailAt(file, position) };
 }
@@ -119,7 +123,7 @@ function isRestRead(tail: Buffer, { trail }: GenerationRecord): boolean {
   return rest.every((byte) => byte === 0) || hashOf(rest) === trail?.restHash;
 }
 
-async function matchGone(file: LogFile, { trail }: GenerationRecord): Promise<TrailMatch> {
+async function matchGone(file: TailedFile, { trail }: GenerationRecord): Promise<TrailMatch> {
   return trail ? findTrail(file, trail) : { kind: 'none' };
 }
 
@@ -127,7 +131,7 @@ async function matchGone(file: LogFile, { trail }: GenerationRecord): Promise<Tr
  * The old file is read to its end, so the new one is read from after their common lines. Either may have grown since
  * the edit.
  */
-async function matchOpen(file: LogFile, old: LogFile, record: GenerationRecord): Promise<TrailMatch> {
+async function matchOpen(file: TailedFile, old: TailedFile, record: GenerationRecord): Promise<TrailMatch> {
   const restBytes = record.lacksLineFeed ? 0 : (record.trail?.restBytes ?? 0);
   const oldEnd = await trailAt(old, old.seen);
   const match: TrailMatch = oldEnd ? await findTrail(file, { ...oldEnd, restBytes }) : { kind: 'none' };
@@ -142,7 +146,7 @@ async function matchOpen(file: LogFile, old: LogFile, record: GenerationRecord):
  * Whether an archive that cannot be read holds nothing that will be missed. Compressors keep the time of the last write: if that
  * is still the one that was seen, nothing was added.
  */
-function isArchiveOf(archive: LogFile, { record, file }: Predecessor): boolean {
+function isArchiveOf(archive: TailedFile, { record, file }: Predecessor): boolean {
   if (record.modified === undefined || (!file && record.position.offset < record.seen.offset)) return false;
   const modifiedNs = file?.facts.modifiedNs ?? BigInt(record.modified);
   const archivedNs = archive.facts.modifiedNs;

@@ -7,18 +7,18 @@
  * 4. If the files did not change meanwhile, update the generations (transitions.ts) and close unneeded files (open-files.ts).
  */
 import { MismatchError } from '../common/events.js';
-import type { Loss, TailerEvent } from '../common/events.js';
+import type { TailerLoss, TailerEvent } from '../common/events.js';
 import type { Fingerprint } from '../common/fingerprint.js';
-import { fromStart, isOwn, lastWriteOf } from './generation.js';
-import type { Generation, GenerationRecord, NewRecord } from './generation.js';
+import { fromStart, isReadHere, lastWriteOf } from './generation.js';
+import type { FileGeneration, GenerationRecord, NewRecord } from './generation.js';
 import { placeGenerations } from './identity.js';
 import { assertGenerations } from './invariants.js';
-import type { LogFile } from '../common/log-file.js';
+import type { TailedFile } from '../common/tailed-file.js';
 import { observeFiles } from './observation.js';
 import { OpenFiles } from './open-files.js';
 import type { FileAccess } from './open-files.js';
 import { sourcesOf } from '../common/paths.js';
-import type { Entry, History, Listing, Obstacle } from '../common/paths.js';
+import type { FileEntry, HistoryFilter, FileListing, UnreadablePath } from '../common/paths.js';
 import { hasReadBytes, mayBeNoCopy, withSum } from './proof.js';
 import { findSuccessions } from './succession.js';
 import { markMissing, moveGeneration } from './transitions.js';
@@ -38,7 +38,7 @@ export interface TrackedFiles {
 export interface TrackerOptions {
   readonly paths: readonly string[];
   /** Selects the rotated files of a new source to skip. By default, all that the first scan finds are skipped. */
-  readonly history: History | undefined;
+  readonly history: HistoryFilter | undefined;
   /** Whether files that were given are decompressed. Rotated files that were found always are. */
   readonly decompress: boolean;
   /** How long a rotated or deleted file stays open after it last grew. */
@@ -49,7 +49,7 @@ export interface TrackerOptions {
    * Reports a write to a deleted file after it was closed. This may run at any time, even after `close`. Default:
    * `onEvent`.
    */
-  readonly onLateWrite?: (loss: Loss) => void;
+  readonly onLateWrite?: (loss: TailerLoss) => void;
   readonly access?: FileAccess;
   /** How many generations are remembered in case their files come back. Default: 100. */
   readonly missingMax?: number;
@@ -63,20 +63,20 @@ export interface TrackerOptions {
    */
   readonly isStored?: (record: GenerationRecord) => boolean;
   /** Returns the starting point in an unknown file, if another tracker knows the file. */
-  readonly knownElsewhere?: (file: LogFile) => Promise<NewRecord | undefined>;
+  readonly knownElsewhere?: (file: TailedFile) => Promise<NewRecord | undefined>;
 }
 
-export class Tracker {
-  generations: Generation[] = [];
+export class FileTracker {
+  generations: FileGeneration[] = [];
   /** The paths that the last scan could not read. */
-  obstacles: readonly Obstacle[] = [];
+  obstacles: readonly UnreadablePath[] = [];
   readonly #options: TrackerOptions;
   readonly #sourceOfPath: ReadonlyMap<string, string>;
   readonly #sources: ReadonlySet<string>;
   #seenSources = new Set<string>();
   readonly #files: OpenFiles;
-  #told: readonly string[] = [];
-  #abandoned: readonly Generation[] = [];
+  #reported: readonly string[] = [];
+  #abandoned: readonly FileGeneration[] = [];
   #nextId = 0;
   #isFirstScan = true;
 
@@ -116,17 +116,18 @@ export class Tracker {
   }
 
   /** The generations that may have lines to read: in the order of the given paths, each after its rotated files. */
-  readable(): Generation[] {
+  readable(): FileGeneration[] {
     const sources = [...this.#sourceOfPath.values()];
-    const rank = ({ entry, record }: Generation): number => entry?.givenIndex ?? sources.indexOf(record.source) - 0.5;
+    const rank = ({ entry, record }: FileGeneration): number =>
+      entry?.givenIndex ?? sources.indexOf(record.source) - 0.5;
     return this.generations
-      .filter(({ file, record }) => file && isOwn(record) && record.finishedStamp !== file.facts.stamp)
+      .filter(({ file, record }) => file && isReadHere(record) && record.finishedStamp !== file.facts.stamp)
       .sort((a, b) => rank(a) - rank(b));
   }
 
   /** Whether the writer has moved on to a newer file, so that this one is not expected to grow. */
-  isSuperseded({ record, entry }: Generation): boolean {
-    const isNewer = (other: Generation): boolean =>
+  isSuperseded({ record, entry }: FileGeneration): boolean {
+    const isNewer = (other: FileGeneration): boolean =>
       other.record.source === record.source &&
       other.record.copyOf === undefined &&
       (other.entry?.bytes ?? 0) > 0 &&
@@ -135,7 +136,7 @@ export class Tracker {
   }
 
   /** Whether the file was deleted and has no writer, so that it is closed once it is read. */
-  isAbandoned(generation: Generation): boolean {
+  isAbandoned(generation: FileGeneration): boolean {
     return this.#abandoned.includes(generation);
   }
 
@@ -197,7 +198,7 @@ export class Tracker {
     const added = await classifyUnknown(context, unknown, placed, successions);
     const positions = new Map<GenerationRecord, Fingerprint>();
     for (const [{ record }, { file, entry }] of placed)
-      if (entry?.isLive && isOwn(record)) positions.set(record, await withSum(record.position, file));
+      if (entry?.isLive && isReadHere(record)) positions.set(record, await withSum(record.position, file));
     // After a truncation in the middle of this scan, the copy would have been taken for a new generation.
     for (const { file } of places) if (!(await file.hasSeen())) return false;
 
@@ -210,7 +211,7 @@ export class Tracker {
     this.#isFirstScan = false;
     this.obstacles = obstacles;
     for (const edit of edits) this.#options.onEvent(edit);
-    for (const { record } of repeated) this.#tellOfRepeat(record);
+    for (const { record } of repeated) this.#reportRepeat(record);
     for (const [record, position] of positions) record.position = position;
     for (const [generation, entry] of unchanged) this.#keepUnchanged(generation, entry);
     for (const [generation, place] of placed)
@@ -222,7 +223,7 @@ export class Tracker {
     this.#putLiveLast(added);
     this.generations.push(...unreadableHistory(context, unreadable));
     this.#files.releaseHeld(this.generations);
-    this.#tellAbout(listing);
+    this.#reportUnavailable(listing);
     await this.#noteWriters();
     this.#forget();
     for (const source of this.#sources) this.#seenSources.add(source);
@@ -249,11 +250,11 @@ export class Tracker {
       const original = this.generations.find((other) => other.record.id === record.copyOf);
       if (!original || !(await mayBeNoCopy(copy, original))) continue;
       Object.assign(record, fromStart, { copyOf: undefined, repeatsUntil: record.position.offset });
-      this.#tellOfRepeat(record);
+      this.#reportRepeat(record);
     }
   }
 
-  #tellOfRepeat({ path: file }: GenerationRecord): void {
+  #reportRepeat({ path: file }: GenerationRecord): void {
     this.#options.onEvent({ type: 'edited', file, keptLines: undefined });
   }
 
@@ -262,10 +263,10 @@ export class Tracker {
    * the order of saved generations. An empty live file is known by its inode alone, so it may have been filled, copied
    * and truncated since.
    */
-  #putLiveLast(added: readonly Generation[]): void {
+  #putLiveLast(added: readonly FileGeneration[]): void {
     for (const generation of added.length > 0 ? this.generations : []) {
       const { id, source, state, position } = generation.record;
-      const isOlder = ({ record }: Generation): boolean =>
+      const isOlder = ({ record }: FileGeneration): boolean =>
         record.source === source && record.state === 'rotated' && record.copyOf === undefined;
       if (state !== 'live' || (position.offset > 0 && !added.includes(generation)) || !added.some(isOlder)) continue;
       const newId = this.#nextId++;
@@ -275,14 +276,14 @@ export class Tracker {
     }
   }
 
-  #keepUnchanged(generation: Generation, entry: Entry): void {
+  #keepUnchanged(generation: FileGeneration, entry: FileEntry): void {
     Object.assign(generation.record, { path: entry.path, inode: entry.inode, source: entry.source, state: 'rotated' });
     generation.entry = entry;
     if (this.#hasLingered(generation) || generation.file?.facts.inode !== entry.inode) generation.file = undefined;
   }
 
   /** Handles a generation that no file holds. */
-  #lose(generation: Generation, added: readonly Generation[]): void {
+  #lose(generation: FileGeneration, added: readonly FileGeneration[]): void {
     const { record, file } = generation;
     generation.entry = generation.file = undefined;
     if (record.state === 'missing' || this.obstacles.some(({ source }) => source === record.source)) return;
@@ -291,19 +292,19 @@ export class Tracker {
     if (loss && this.#sources.has(record.source)) this.#options.onEvent(loss, record);
   }
 
-  #tellAbout({ entries }: Listing): void {
+  #reportUnavailable({ entries }: FileListing): void {
     const events: TailerEvent[] = this.obstacles.map(({ path: file, error }) => ({ type: 'unreadable', file, error }));
     for (const file of this.#sources) {
       const isThere = entries.some((entry) => entry.source === file && entry.isLive);
       if (!isThere && !this.obstacles.some(({ source }) => source === file)) events.push({ type: 'absent', file });
     }
     const keyOf = ({ type, file }: TailerEvent): string => `${type} ${file}`;
-    for (const event of events) if (!this.#told.includes(keyOf(event))) this.#options.onEvent(event);
-    this.#told = events.map(keyOf);
+    for (const event of events) if (!this.#reported.includes(keyOf(event))) this.#options.onEvent(event);
+    this.#reported = events.map(keyOf);
   }
 
   async #noteWriters(): Promise<void> {
-    const abandoned: Generation[] = [];
+    const abandoned: FileGeneration[] = [];
     for (const generation of this.generations) {
       const { file, record, activeAtMs } = generation;
       if (!file?.facts.isDeleted) continue;
@@ -322,7 +323,7 @@ export class Tracker {
   #forget(): void {
     for (const generation of this.generations) {
       const { record, entry, file } = generation;
-      const isDone = file && !entry && (record.finishedStamp === file.facts.stamp || !isOwn(record));
+      const isDone = file && !entry && (record.finishedStamp === file.facts.stamp || !isReadHere(record));
       if (!isDone || !this.#hasLingered(generation)) continue;
       if (!this.isSuperseded(generation) && !this.isAbandoned(generation)) continue;
       record.state = 'missing';
@@ -338,7 +339,7 @@ export class Tracker {
       if (record.copyOf !== undefined && !present.has(record.copyOf)) record.copyOf = undefined;
   }
 
-  #hasLingered({ activeAtMs, record }: Generation): boolean {
+  #hasLingered({ activeAtMs, record }: FileGeneration): boolean {
     const { lingerMs, isStored } = this.#options;
     return performance.now() - activeAtMs >= lingerMs && (isStored?.(record) ?? true);
   }

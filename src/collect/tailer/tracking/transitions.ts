@@ -1,13 +1,13 @@
 /** Updates one generation with the result of a scan, and reports its rotation, edit or loss. */
-import type { Loss, TailerEvent } from '../common/events.js';
-import { fromStart, isOwn, lastWriteOf } from './generation.js';
-import type { Generation, GenerationRecord } from './generation.js';
+import type { TailerLoss, TailerEvent } from '../common/events.js';
+import { fromStart, isReadHere, lastWriteOf } from './generation.js';
+import type { FileGeneration, GenerationRecord } from './generation.js';
 import type { Placement } from './identity.js';
-import type { LogFile } from '../common/log-file.js';
+import type { TailedFile } from '../common/tailed-file.js';
 
 /** Binds a generation to the file that now holds it. */
 export function moveGeneration(
-  generation: Generation,
+  generation: FileGeneration,
   placement: Placement,
   hasSuccessor: boolean,
   onEvent: (event: TailerEvent, record?: GenerationRecord) => void,
@@ -60,9 +60,9 @@ export function moveGeneration(
  */
 export function markMissing(
   record: GenerationRecord,
-  file: LogFile | undefined,
-  added: readonly Generation[],
-): { mayReturn: boolean; loss?: Loss } {
+  file: TailedFile | undefined,
+  added: readonly FileGeneration[],
+): { mayReturn: boolean; loss?: TailerLoss } {
   const { offset } = record.position;
   const wasLive = record.state === 'live';
   record.state = 'missing';
@@ -71,11 +71,12 @@ export function markMissing(
     file !== undefined ||
     successors.some((other) => other.record.born === record.born && other.record.inode === record.inode);
   const mayReturn = !isTruncated && offset !== 0 && record.copyOf === undefined;
-  if (!isOwn(record) || record.isHistory) return { mayReturn };
+  if (!isReadHere(record) || record.isHistory) return { mayReturn };
   const bytes = record.finishedStamp === undefined || wasLive ? Math.max(0, record.seen.offset - offset) : 0;
   // A file that was last seen empty has no content to be recognized by. A new rotated file is taken for its archive.
   const isArchived =
-    record.seen.offset === 0 && successors.some((other) => other.record.state === 'rotated' && isOwn(other.record));
+    record.seen.offset === 0 &&
+    successors.some((other) => other.record.state === 'rotated' && isReadHere(other.record));
   if (bytes === 0 && (!wasLive || isArchived)) return { mayReturn };
   const cause = isTruncated ? 'truncated' : 'deleted';
   return { mayReturn, loss: { type: 'loss', file: record.path, cause, bytes, offset } };

@@ -1,41 +1,41 @@
 /** Decides where reading begins in the files that hold no known generation. */
-import { fromStart, isOwn, lastWriteOf } from './generation.js';
-import type { Generation, GenerationRecord, NewRecord } from './generation.js';
+import { fromStart, isReadHere, lastWriteOf } from './generation.js';
+import type { FileGeneration, GenerationRecord, NewRecord } from './generation.js';
 import { copiedPart, isLongerCopy } from './identity.js';
-import type { Place } from './identity.js';
-import type { LogFile } from '../common/log-file.js';
-import type { Entry, History } from '../common/paths.js';
+import type { CandidateFile } from './identity.js';
+import type { TailedFile } from '../common/tailed-file.js';
+import type { FileEntry, HistoryFilter } from '../common/paths.js';
 import type { Successions } from './succession.js';
 
 /** The state and the options of the tracker on which a new generation depends. */
 export interface ScanContext {
   readonly seenSources: ReadonlySet<string>;
-  readonly held: ReadonlyMap<LogFile, Entry>;
+  readonly held: ReadonlyMap<TailedFile, FileEntry>;
   readonly isFirstScan: boolean;
-  readonly history: History | undefined;
-  readonly knownElsewhere: ((file: LogFile) => Promise<NewRecord | undefined>) | undefined;
+  readonly history: HistoryFilter | undefined;
+  readonly knownElsewhere: ((file: TailedFile) => Promise<NewRecord | undefined>) | undefined;
   readonly nextId: () => number;
 }
 
 /** A file that holds no known generation is a new one, a copy of another, or history. */
 export async function classifyUnknown(
   context: ScanContext,
-  unknown: readonly Place[],
-  placed: ReadonlyMap<Generation, Place>,
+  unknown: readonly CandidateFile[],
+  placed: ReadonlyMap<FileGeneration, CandidateFile>,
   { starts, doubts }: Successions,
-): Promise<Generation[]> {
+): Promise<FileGeneration[]> {
   const { knownElsewhere } = context;
   const originals = [...placed].map(([{ record }, { file, entry }]) => ({ record, file, entry }));
-  const anew = (file: LogFile): NewRecord => ({ repeatsUntil: doubts.get(file)?.repeatsUntil, ...fromStart });
-  const live: Generation[] = [];
-  const rotated: Generation[] = [];
+  const fresh = (file: TailedFile): NewRecord => ({ repeatsUntil: doubts.get(file)?.repeatsUntil, ...fromStart });
+  const live: FileGeneration[] = [];
+  const rotated: FileGeneration[] = [];
   for (const { entry, file } of unknown)
     if (entry?.isLive) {
       const generation = newGeneration(
         context,
         entry,
         file,
-        (await knownElsewhere?.(file)) ?? starts.get(file) ?? anew(file),
+        (await knownElsewhere?.(file)) ?? starts.get(file) ?? fresh(file),
       );
       live.push(generation);
       originals.push({ record: generation.record, file, entry });
@@ -54,7 +54,7 @@ export async function classifyUnknown(
         const position = await copiedPart(file, original);
         if (!position) continue;
         // Rotation makes one copy of a file. A second may be another generation with the same lines.
-        const isTwin = ({ record, file: other }: Pick<Generation, 'record' | 'file'>): boolean =>
+        const isTwin = ({ record, file: other }: Pick<FileGeneration, 'record' | 'file'>): boolean =>
           record.copyOf === original.record.id &&
           record.position.offset === position.offset &&
           other?.isCompressed === file.isCompressed &&
@@ -80,7 +80,7 @@ export async function classifyUnknown(
         finishedStamp: file.facts.stamp,
       };
     }
-    const generation = newGeneration(context, entry, file, start ?? anew(file));
+    const generation = newGeneration(context, entry, file, start ?? fresh(file));
     rotated.push(generation);
     if (isHeld) originals.push({ record: generation.record, file, entry: undefined });
   }
@@ -88,7 +88,7 @@ export async function classifyUnknown(
 }
 
 /** Records the history files that cannot be opened, so that a later scan does not take them for new files. */
-export function unreadableHistory(context: ScanContext, unreadable: readonly Entry[]): Generation[] {
+export function unreadableHistory(context: ScanContext, unreadable: readonly FileEntry[]): FileGeneration[] {
   return unreadable
     .filter((entry) => isHistory(context, entry))
     .map((entry) =>
@@ -96,12 +96,17 @@ export function unreadableHistory(context: ScanContext, unreadable: readonly Ent
     );
 }
 
-function isHistory(context: ScanContext, entry: Entry): boolean {
+function isHistory(context: ScanContext, entry: FileEntry): boolean {
   if (entry.givenIndex !== undefined || context.seenSources.has(entry.source)) return false;
   return context.history?.(entry) ?? true;
 }
 
-function newGeneration(context: ScanContext, entry: Entry, file: LogFile | undefined, start: NewRecord): Generation {
+function newGeneration(
+  context: ScanContext,
+  entry: FileEntry,
+  file: TailedFile | undefined,
+  start: NewRecord,
+): FileGeneration {
   const record: GenerationRecord = {
     id: context.nextId(),
     source: entry.source,
@@ -120,11 +125,15 @@ function newGeneration(context: ScanContext, entry: Entry, file: LogFile | undef
 
 /** The live or deleted file of which an unknown one is a longer copy. */
 async function shorterVersionOf(
-  copy: Place,
-  placed: ReadonlyMap<Generation, Place>,
-): Promise<{ record: GenerationRecord; file: LogFile } | undefined> {
+  copy: CandidateFile,
+  placed: ReadonlyMap<FileGeneration, CandidateFile>,
+): Promise<{ record: GenerationRecord; file: TailedFile } | undefined> {
   for (const [{ record }, { file, entry }] of placed)
-    if ((entry?.isLive || file.facts.isDeleted) && isOwn(record) && (await isLongerCopy(copy, file, record.source)))
+    if (
+      (entry?.isLive || file.facts.isDeleted) &&
+      isReadHere(record) &&
+      (await isLongerCopy(copy, file, record.source))
+    )
       return { record, file };
   return undefined;
 }

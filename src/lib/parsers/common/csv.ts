@@ -1,6 +1,6 @@
 /** Splits a row of CSV (RFC 4180). Spaces may stand around a quoted cell, and a quote inside a bare one is text. */
 import { fieldKey } from './fields.js';
-import type { FieldKey, Fields } from './fields.js';
+import type { FieldKey, ParsedFields } from './fields.js';
 
 const quote = 0x22;
 const space = 0x20;
@@ -17,7 +17,7 @@ export function splitCsv(
   delimiter: number,
   keys: readonly FieldKey[],
   skipsSpaces: boolean,
-  fields: Fields,
+  fields: ParsedFields,
 ): string | undefined {
   for (let at = start, cell = 0; at <= end; at += 1, cell += 1) {
     const key = keys[cell] ?? unnamed;
@@ -44,7 +44,7 @@ export function splitUnquoted(
   end: number,
   delimiter: number,
   keys: readonly FieldKey[],
-  fields: Fields,
+  fields: ParsedFields,
 ): void {
   for (let at = start, cell = 0; at <= end; at += 1, cell += 1) {
     const cellStart = at;
@@ -93,8 +93,8 @@ function closingQuote(bytes: Buffer, start: number, end: number): number {
   return -1;
 }
 
-function addQuoted(key: FieldKey, bytes: Buffer, start: number, end: number, fields: Fields): void {
-  const target = fields.room(end - start);
+function addQuoted(key: FieldKey, bytes: Buffer, start: number, end: number, fields: ParsedFields): void {
+  const target = fields.reserve(end - start);
   let to = fields.used;
   for (let at = start; at < end; at += bytes[at] === quote ? 2 : 1) target[to++] = bytes[at] as number;
   fields.addWritten(key, to);

@@ -63,10 +63,10 @@ export function escapeFinder(bytes: Buffer): (start: number, end: number) => boo
  */
 export function decodeEscapes(
   { bytes, start, end }: Text,
-  roomFor: (bytes: number) => Buffer,
+  allocate: (bytes: number) => Buffer,
   origins?: [start: number, end: number][],
 ): Decoded | undefined {
-  const out = roomFor(end - start);
+  const out = allocate(end - start);
   let length = 0;
   let changedStart = -1;
   let changedEnd = 0;

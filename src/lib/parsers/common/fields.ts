@@ -30,7 +30,7 @@ export type FieldParser = (
   bytes: Buffer,
   start: number,
   end: number,
-  fields: Fields,
+  fields: ParsedFields,
   defaults?: TimeDefaults,
 ) => string | undefined;
 
@@ -44,7 +44,7 @@ export const notUtf8 = "the line is not valid UTF-8; set the source's encoding";
 const scratchBytesMin = 4096;
 const loopTextMax = 48;
 
-export class Fields {
+export class ParsedFields {
   count = 0;
   readonly keys: FieldKey[] = [];
   readonly buffers: Buffer[] = [];
@@ -69,7 +69,7 @@ export class Fields {
   }
 
   addText(key: FieldKey, text: string): void {
-    const scratch = this.room(3 * text.length);
+    const scratch = this.reserve(3 * text.length);
     let length = 0;
     // For short ASCII text a loop is quicker than a call into the runtime.
     if (text.length <= loopTextMax)
@@ -79,7 +79,7 @@ export class Fields {
   }
 
   /** Returns a buffer with this many free bytes from `used` on, for a value that differs from its text in the line. */
-  room(bytes: number): Buffer {
+  reserve(bytes: number): Buffer {
     if (this.used + bytes > this.#scratch.length) {
       // Earlier fields keep the old buffer.
       this.#scratch = Buffer.allocUnsafeSlow(this.used + Math.max(bytes, this.used, scratchBytesMin));

@@ -4,7 +4,7 @@ import { skipBlanks } from '../common/fields.js';
 import { offsetSeconds, TimeParser } from '../time/time.js';
 import { findTimeZone, type TimeZone } from '../time/time-zone.js';
 import { dateOrders, readDate, type DateOrder, type DateReading } from './dates.js';
-import { findStamp, findUnknownStamp, isMention, isWholeValue, type Stamp } from './stamps.js';
+import { findStamp, findUnknownStamp, isMention, isWholeValue, type TimestampMatch } from './stamps.js';
 import { timeCell, timeColumnOf, type TimeColumn } from './time-column.js';
 import { jsonTimeFields, logfmtTimeFields, timeOfObject, type TimeField } from './time-fields.js';
 
@@ -206,7 +206,7 @@ export class EventTimeFinder {
   }
 
   /** The number wins over a date because it needs no zone. It is an id if a full date contradicts it. */
-  #readLeadingEpoch(head: string, stamp: Stamp | undefined): boolean {
+  #readLeadingEpoch(head: string, stamp: TimestampMatch | undefined): boolean {
     const digits = leadingEpoch.exec(head)?.[1];
     if (digits === undefined || !this.#parser.parse(Buffer.from(digits))) return false;
     const atMs = msOf(this.#parser);
@@ -238,7 +238,7 @@ export class EventTimeFinder {
     return this.#parser.parse(bytes) ? this.#accept(msOf(this.#parser)) : this.#failToRead(text);
   }
 
-  #readStamp(stamp: Stamp): boolean {
+  #readStamp(stamp: TimestampMatch): boolean {
     const { seconds, text } = stamp;
     const readings = this.#readingsOf(stamp.date);
     if (seconds === undefined || readings.length === 0) {

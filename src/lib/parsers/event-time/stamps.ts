@@ -2,7 +2,7 @@
 import { monthNames, zoneAbbreviations } from '../../base/calendar-time.js';
 
 /** The parts of a timestamp, as they were written. */
-export interface Stamp {
+export interface TimestampMatch {
   readonly index: number;
   readonly text: string;
   /** The date includes a year that was written after the time of day, as `date` does. */
@@ -56,7 +56,7 @@ const zoneBeforeYearAt = new RegExp(raw` ([A-Z]{3,5})(?= ${year}\b)`, 'y');
 const lacksYear = /^(?:[a-z]{3}\D+\d\d?|\d\d?\W[a-z]+)$/i;
 
 /** Returns the first timestamp of the text. */
-export function findStamp(text: string): Stamp | undefined {
+export function findStamp(text: string): TimestampMatch | undefined {
   const match = separated.exec(text);
   const digits = match !== null && match.index < 2 ? null : compact.exec(text);
   // A run of digits after a word is more often an id than a time.
@@ -75,7 +75,7 @@ export function findStamp(text: string): Stamp | undefined {
  * Returns the date and the time of day, with its seconds, that begin at `index`. It reads nothing after them, because
  * in a header the next word may be a host as well as a zone or a year.
  */
-export function stampAt(text: string, index: number): Omit<Stamp, 'zone'> | undefined {
+export function stampAt(text: string, index: number): Omit<TimestampMatch, 'zone'> | undefined {
   leading.lastIndex = index;
   const match = leading.exec(text);
   if (match?.[4] === undefined) return undefined;
@@ -104,7 +104,7 @@ function secondsOf(hour: number, minute = '0', second = '0'): number | undefined
 }
 
 /** Adds the zone and the year, which follow the time of day in either order. */
-function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDigits?: string): Stamp {
+function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDigits?: string): TimestampMatch {
   const { index, input } = match;
   let date = match[1] as string;
   let end = index + match[0].length;
@@ -139,7 +139,7 @@ const prose = new RegExp(
 );
 
 /** Whether a timestamp of the text belongs to the message, as in "the token expired at", and not to the line's header. */
-export function isMention(text: string, { index, date }: Stamp): boolean {
+export function isMention(text: string, { index, date }: TimestampMatch): boolean {
   if (index < 2) return false;
   const before = text.slice(0, index);
   // In an access log, the name of a user stands before the time, and may be any text.
@@ -166,7 +166,7 @@ export function findUnknownStamp(text: string): string | undefined {
 }
 
 /** Whether the text holds nothing but the timestamp, a weekday, brackets and the name of its zone. */
-export function isWholeValue(text: string, stamp: Stamp): boolean {
+export function isWholeValue(text: string, stamp: TimestampMatch): boolean {
   const rest = text.slice(stamp.index + stamp.text.length);
   const remarks = stamp.zone === undefined ? /^[\s\]]*$/ : /^(?:$|[\s[\]])/;
   return remarks.test(rest) && /^[\s[]*$/.test(text.slice(0, stamp.index).replace(weekday, ''));

@@ -1,5 +1,5 @@
 /** A row of CSV may have other dates before its own time, so the header decides which cell counts. */
-import { Fields } from '../common/fields.js';
+import { ParsedFields } from '../common/fields.js';
 import { splitCsv } from '../common/csv.js';
 
 export interface TimeColumn {
@@ -10,7 +10,7 @@ export interface TimeColumn {
 
 const header = /^"?[a-z_@#][\w .()-]*"?([,;\t|])(?: ?"?[a-z_@][\w .()-]*"?(?:\1|$))+$/i;
 const timeName = /^\W*(?:ts|(?:event|log|date)?[ _]?time(?:stamp)?)\W*$/i;
-const cells = new Fields();
+const cells = new ParsedFields();
 
 /** Returns undefined unless the line is a header that names a time. */
 export function timeColumnOf(line: string): TimeColumn | undefined {

@@ -1,5 +1,5 @@
 /** Finds the host and the time of messages that have the header of neither RFC. */
-import { Cursor, fieldOf } from './cursor.js';
+import { TextCursor, headerFieldOf } from './cursor.js';
 import { readSyslogTime } from './time.js';
 import { TimeParser } from '../time/time.js';
 import type { SyslogContext } from './time.js';
@@ -32,7 +32,7 @@ export function findOrigin(text: string, start: number, context: SyslogContext):
 
 /** Cisco's systems put counters, the host and a card before the time, each optional and each with a colon. */
 function fromPrefix(text: string, context: SyslogContext): Origin | undefined {
-  const cursor = new Cursor(text);
+  const cursor = new TextCursor(text);
   let host: string | undefined;
   for (let fields = 0; fields <= prefixFieldsMax; fields += 1) {
     const time = readSyslogTime(text, cursor.at, context, 'any');
@@ -45,14 +45,14 @@ function fromPrefix(text: string, context: SyslogContext): Origin | undefined {
     if (text[cursor.at] === '%') return cursor.sees(messageIdPattern) ? { header: 'none', host } : undefined;
     const field = cursor.take(prefixFieldPattern);
     if (field === undefined) break;
-    if (!notHostPattern.test(field[1] ?? '')) host ??= fieldOf(field[1]);
+    if (!notHostPattern.test(field[1] ?? '')) host ??= headerFieldOf(field[1]);
   }
   return undefined;
 }
 
 /** Meraki writes the version of RFC 5424, seconds since 1970, and the host. */
 function fromEpoch(text: string, context: SyslogContext): Origin | undefined {
-  const match = new Cursor(text).take(epochHeaderPattern);
+  const match = new TextCursor(text).take(epochHeaderPattern);
   return match && /^1 |^\d{10}\.\d{9}/.test(text) ? originOf(match[2], match[1], context) : undefined;
 }
 
@@ -61,7 +61,7 @@ function fromEpoch(text: string, context: SyslogContext): Origin | undefined {
  * the other side of the traffic.
  */
 function fromPairs(text: string, context: SyslogContext): Origin | undefined {
-  const cursor = new Cursor(text);
+  const cursor = new TextCursor(text);
   const pairs = new Map<string | undefined, string | undefined>();
   for (let pair; (pair = cursor.take(pairPattern)) !== undefined;)
     if (!pairs.has(pair[1])) pairs.set(pair[1], pair[2] ?? pair[3]);
@@ -84,7 +84,7 @@ function fromEventFormat(text: string, context: SyslogContext): Origin | undefin
 }
 
 function originOf(name: string | undefined, written = '', context: SyslogContext): Origin {
-  const host = fieldOf(name?.slice(0, 255));
+  const host = headerFieldOf(name?.slice(0, 255));
   const header = host === undefined ? 'none' : 'device';
   if (/^\d{10}[\d.]*$/.test(written) && epochs.parse(Buffer.from(written)))
     return { header, host, timeNanos: epochs.nanos };

@@ -1,6 +1,6 @@
 /** Parses syslog messages of RFC 5424 and RFC 3164, with the deviations of common senders. */
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
-import { Cursor, decoded, fieldOf } from './cursor.js';
+import { TextCursor, decoded, headerFieldOf } from './cursor.js';
 import { findOrigin } from './devices.js';
 import { readSyslogTime } from './time.js';
 import type { SyslogContext } from './time.js';
@@ -69,7 +69,7 @@ const tagPattern = / *([^ :[{"]{1,128})(?:\[([^ \]]{1,128})\](?:: ?| |$)|:(?: |$
 
 /** Returns undefined if the bytes have neither a priority nor a header, or a damaged header of RFC 5424. */
 export function parseSyslog(bytes: Buffer, context: SyslogContext): SyslogMessage | undefined {
-  const cursor = new Cursor(bytes.toString('latin1'));
+  const cursor = new TextCursor(bytes.toString('latin1'));
   cursor.skip(byteOrderMark);
   const digits = cursor.take(priorityPattern)?.[1];
   const priority = digits === undefined ? undefined : Number(digits);
@@ -105,7 +105,7 @@ export function attributesOf({
   return attributes;
 }
 
-function parseRfc5424(cursor: Cursor, priority: number, context: SyslogContext): SyslogMessage | undefined {
+function parseRfc5424(cursor: TextCursor, priority: number, context: SyslogContext): SyslogMessage | undefined {
   let timeNanos: bigint | undefined;
   if (!cursor.skip('-')) {
     const time = readSyslogTime(cursor.text, cursor.at, context, 'none');
@@ -125,15 +125,15 @@ function parseRfc5424(cursor: Cursor, priority: number, context: SyslogContext):
     priority,
     timeNanos,
     statesYear: true,
-    host: fieldOf(fields[1]),
-    app: fieldOf(fields[2]),
-    procId: fieldOf(fields[3]),
-    msgId: fieldOf(fields[4]),
+    host: headerFieldOf(fields[1]),
+    app: headerFieldOf(fields[2]),
+    procId: headerFieldOf(fields[3]),
+    msgId: headerFieldOf(fields[4]),
     ...(isValid ? { structuredData, textStart: cursor.at } : { isStructuredDataInvalid: true, textStart: dataStart }),
   };
 }
 
-function takeStructuredData(cursor: Cursor): [string, string][] | undefined {
+function takeStructuredData(cursor: TextCursor): [string, string][] | undefined {
   const pairs: [string, string][] = [];
   for (let element = cursor.take(elementPattern); element !== undefined; element = cursor.take(elementPattern)) {
     const id = decoded(element[1] ?? '');
@@ -154,7 +154,7 @@ function takeStructuredData(cursor: Cursor): [string, string][] | undefined {
 
 /** @param start the offset after the priority */
 function parseRfc3164(
-  cursor: Cursor,
+  cursor: TextCursor,
   priority: number | undefined,
   start: number,
   context: SyslogContext,
@@ -190,13 +190,13 @@ function parseRfc3164(
     doubt ??= 'the host and the app may be the first words of the text';
   const isOther = time.form === 'other';
   if (isOther || (priority === undefined && time.form !== 'bsd' && !context.isFromFile)) {
-    const after = new Cursor(cursor.text, hostEnd);
+    const after = new TextCursor(cursor.text, hostEnd);
     const hasTag = tag !== undefined && !after.sees(notHostPattern) && (!isOther || /\d/.test(host ?? ''));
     if (host === undefined || !(hasTag || after.sees(afterHostPattern)))
       return { header: 'none', priority, timeNanos, doubt: time.doubt, textStart: start };
   }
   if (isOther) return { header: 'device', priority, timeNanos, host, doubt, textStart: start };
-  const [app, procId] = [fieldOf(tag?.[1]), fieldOf(tag?.[2])];
+  const [app, procId] = [headerFieldOf(tag?.[1]), headerFieldOf(tag?.[2])];
   return {
     header: 'rfc3164',
     priority,
@@ -213,15 +213,15 @@ function parseRfc3164(
 const isZoneName = (word: string): boolean => /^[A-Z]{3,4}$/.test(word) && zoneOffsetsMs(word).length > 0;
 
 /** The C library's syslog(), BusyBox, HAProxy and Docker leave the host out. */
-function takeHost(cursor: Cursor, priority: number | undefined, { isFromFile }: SyslogContext): string | undefined {
+function takeHost(cursor: TextCursor, priority: number | undefined, { isFromFile }: SyslogContext): string | undefined {
   if (cursor.sees(tagPattern)) return cursor.take(hostBeforeIdPattern)?.[1];
   if (cursor.sees(notHostPattern)) return undefined;
   const selector = cursor.sees(selectorPattern)
-    ? new Cursor(cursor.text, cursor.at).take(selectorPattern)?.[0].trim()
+    ? new TextCursor(cursor.text, cursor.at).take(selectorPattern)?.[0].trim()
     : undefined;
   if (selector !== undefined && isOwnSelector(selector, priority) && (isFromFile || !domainPattern.test(selector)))
     return undefined;
-  return fieldOf((cursor.take(forwardedPattern) ?? cursor.take(hostPattern))?.[1]);
+  return headerFieldOf((cursor.take(forwardedPattern) ?? cursor.take(hostPattern))?.[1]);
 }
 
 /** `mail.info` can only be a host in a message of another facility or severity. */

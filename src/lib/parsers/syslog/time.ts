@@ -6,7 +6,7 @@ import { zoneOffsetsMs } from '../../base/calendar-time.js';
 import { readDate } from '../event-time/dates.js';
 import { absurdTime, latestDateMs } from '../event-time/finder.js';
 import { inHalfOfDay, stampAt } from '../event-time/stamps.js';
-import { Cursor } from './cursor.js';
+import { TextCursor } from './cursor.js';
 import { secondsMax } from '../time/time.js';
 import type { TimeZone } from '../time/time-zone.js';
 
@@ -54,7 +54,7 @@ export function readSyslogTime(
   // Cisco says with these signs that its clock is not set, or no longer synchronized.
   const stamp = stampAt(text, text[start] === '*' || text[start] === '.' ? start + 1 : start);
   if (stamp?.seconds === undefined) return undefined;
-  const cursor = new Cursor(text, stamp.index + stamp.text.length);
+  const cursor = new TextCursor(text, stamp.index + stamp.text.length);
   let day = dayOf(stamp.date, context);
   if (day === undefined) return undefined;
   const form = day.isNamed
@@ -114,7 +114,7 @@ function dayOf(date: string, { nowMs, isFromFile, writtenMs }: SyslogContext): D
 
 /** A host may be called AM or PM. The hour, the present or a host and a tag after the word decide which it is. */
 function takeHalf(
-  cursor: Cursor,
+  cursor: TextCursor,
   midnightMs: number,
   seconds: number,
   { zone, nowMs }: SyslogContext,
@@ -134,7 +134,7 @@ function takeHalf(
 const offsetMs = (offset: RegExpExecArray): number =>
   (offset[1] === '-' ? -60_000 : 60_000) * (Number(offset[2] ?? 0) * 60 + Number(offset[3] ?? 0));
 
-function takeZoneName(cursor: Cursor, names: ZoneNames): string | undefined {
+function takeZoneName(cursor: TextCursor, names: ZoneNames): string | undefined {
   const { at, text } = cursor;
   if (names === 'known' && text.charCodeAt(at + 1) > 0x5a) return undefined;
   const [, name, beforeMessageId, beforeColon] = cursor.take(zoneNamePattern) ?? [];

@@ -1,13 +1,13 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { findRuntimes } from '../../../../src/collect/agent/containers/runtimes.js';
-import { matchesPattern, selects } from '../../../../src/collect/agent/containers/selection.js';
+import { matchesWildcard, selects } from '../../../../src/collect/agent/containers/selection.js';
 
 test('a pattern matches what the regular expression with `.*` for `*` matches', () => {
   const of = (...units: string[]): fc.Arbitrary<string> => fc.string({ unit: fc.constantFrom(...units), maxLength: 6 });
   fc.assert(
     fc.property(of('a', 'b', '*'), of('a', 'b'), (pattern, text) => {
-      expect(matchesPattern(pattern, text)).toBe(new RegExp(`^${pattern.replaceAll('*', '.*')}$`).test(text));
+      expect(matchesWildcard(pattern, text)).toBe(new RegExp(`^${pattern.replaceAll('*', '.*')}$`).test(text));
     }),
   );
 });

@@ -49,7 +49,7 @@ export class TestAgent {
   async start(...pipelines: ContainersPipeline[]): Promise<ReadonlyMap<string, Error>> {
     const log = (message: string, fields: unknown): void => void this.logged.push([message, fields]);
     const logger: Logger = { debug: log, info: log, warn: log, error: log, child: () => logger };
-    this.#resources = new FileResources({ timings: { pollMs: 100, searchMs: 200, gatherMs: 5 } });
+    this.#resources = new FileResources({ timings: { pollMs: 100, searchMs: 200, debounceMs: 5 } });
     const parts = { registry: this.registry, logger, labels: { host: 'h' } };
     this.collector = new ContainerCollector(parts, this.#options, this.#resources, this.#timings);
     return this.collector.apply(pipelines);

@@ -4,7 +4,7 @@ import { decodeEntries, SourceEntries } from '../../../../src/collect/sending/ch
 import { defaultLimits, recordLimitsOf } from '../../../../src/collect/agent/delivery/limits.js';
 import { BufferPool } from '../../../../src/collect/sending/buffer-pool.js';
 import type { RecordSetWriter } from '../../../../src/lib/records/writer.js';
-import { TurnOutput } from '../../../../src/collect/agent/delivery/turn-output.js';
+import { SliceOutput } from '../../../../src/collect/agent/delivery/slice-output.js';
 import { loadProcessor } from '../../../../src/collect/agent/processing/load-processor.js';
 import { rounds } from '../../../support/rounds.js';
 import { decodeRecords } from './world.js';
@@ -28,7 +28,7 @@ test('turns that are joined into a batch decode to the records that were written
     const many = Array.from({ length: 150 }, (_, source) => ({ ...given[0]![0]!, source }));
     const expected: unknown[] = [];
     const [batch, ...rest] = [many, ...given, many.toReversed()].map((records) => {
-      const out = new TurnOutput(pool, defaultLimits, Infinity);
+      const out = new SliceOutput(pool, defaultLimits, Infinity);
       for (const { source, value, timeNanos, attributes } of records) {
         const bytes = Buffer.concat([
           Buffer.from('<'),
@@ -55,7 +55,7 @@ test('turns that are joined into a batch decode to the records that were written
 test.each([256, 4096, 1024 * 1024])('the largest record that a source may write fits a limit of %i', (recordBytes) => {
   const limits = { ...defaultLimits, recordBytes };
   const allowed = recordLimitsOf(limits);
-  const out = new TurnOutput(pool, limits, Infinity);
+  const out = new SliceOutput(pool, limits, Infinity);
   for (let count = 0; count < allowed.attributes; count += 1) out.attribute('k', Buffer.from('v'), 0, 1);
   const value = Buffer.alloc(allowed.recordBytes - 2 * allowed.attributes, 'x');
   out.write({}, value, 0, value.length, -1n);
@@ -67,12 +67,12 @@ test.each([256, 4096, 1024 * 1024])('the largest record that a source may write 
 test('a turn outgrew every batch when its last line ended 200 lines that were no stack trace', async () => {
   const create = await loadProcessor({ multiline: { preset: 'java', timeoutMs: 1000 } });
   const processor = create({ labels: {}, format: 'plain', limits: recordLimitsOf(defaultLimits), state: undefined });
-  const out = new TurnOutput(pool, defaultLimits, Infinity);
+  const out = new SliceOutput(pool, defaultLimits, Infinity);
   const push = (text: string): void => {
     const buffer = Buffer.from(text);
     processor.push({ buffer, start: 0, end: buffer.length, offset: 0, oversizeBytes: 0, warning: undefined }, out);
   };
-  const roomy = new TurnOutput(pool, defaultLimits, Infinity);
+  const roomy = new SliceOutput(pool, defaultLimits, Infinity);
   while (!roomy.isFull) roomy.write({}, Buffer.alloc(0), 0, 0);
   while ((out.records?.recordCount ?? 0) < (roomy.records?.recordCount ?? 0) - 1) push('a line');
   push('java.io.IOException: failed');
@@ -84,14 +84,14 @@ test('a turn outgrew every batch when its last line ended 200 lines that were no
 });
 
 test('a source that was slow to begin its turns got one record into each', () => {
-  const out = new TurnOutput(pool, defaultLimits, Infinity);
+  const out = new SliceOutput(pool, defaultLimits, Infinity);
   out.cutShort();
   while (!out.isFull) out.write({}, Buffer.alloc(1024), 0, 1024);
   expect(out.records?.recordCount).toBe(64);
 });
 
 test('what the server would refuse is cut down, and counted', () => {
-  const out = new TurnOutput(pool, { ...defaultLimits, recordBytes: 124, labelBytes: 20 }, Infinity);
+  const out = new SliceOutput(pool, { ...defaultLimits, recordBytes: 124, labelBytes: 20 }, Infinity);
   const value = Buffer.alloc(150, 'x');
   out.write({ host: 'here', long: 'y'.repeat(30) }, value, 0, value.length);
   const [stored] = decodeRecords(out.records as RecordSetWriter);

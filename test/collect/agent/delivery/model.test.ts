@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Delivery } from '../../../../src/collect/agent/delivery/delivery.js';
+import type { AgentDelivery } from '../../../../src/collect/agent/delivery/delivery.js';
 import { defaultLimits } from '../../../../src/collect/agent/delivery/limits.js';
 import { sleep } from '../../../../src/lib/base/ports/clock.js';
 import { testSeed } from '../../../integration/support/random.js';
@@ -16,7 +16,7 @@ class Scenario {
   /** With their topics. */
   readonly logs = new Map<LineLog, string>();
   readonly sources: LineSource[] = [];
-  #delivery!: Delivery;
+  #delivery!: AgentDelivery;
 
   constructor(seed: number) {
     this.world = new World(seed);

@@ -1,6 +1,6 @@
 import { rm } from 'node:fs/promises';
 import { describe, expect, onTestFinished, test } from 'vitest';
-import { Delivery } from '../../../../src/collect/agent/delivery/delivery.js';
+import { AgentDelivery } from '../../../../src/collect/agent/delivery/delivery.js';
 import { serverOf } from '../../../../src/collect/agent/delivery/server.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { ledgerTopic } from '../../../../src/lib/base/shards.js';
@@ -14,10 +14,10 @@ async function startServer(flags: string[] = []) {
   const client = new LogboomClient({ address: node.addresses.grpc });
   onTestFinished(() => client.close());
   const fatal: Error[] = [];
-  const run = async (stateDirectory: string): Promise<Delivery> => {
+  const run = async (stateDirectory: string): Promise<AgentDelivery> => {
     const identity = { identity: 'web-1', labels: { host: 'web-1' } };
     const onFatal = (error: Error): void => void fatal.push(error);
-    const delivery = await Delivery.open({
+    const delivery = await AgentDelivery.open({
       server: serverOf(client),
       stateDirectory,
       logger: noLogger,

@@ -1,7 +1,7 @@
 import { readFile, writeFile } from 'node:fs/promises';
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../../../src/client/index.js';
-import { Delivery } from '../../../../src/collect/agent/delivery/delivery.js';
+import { AgentDelivery } from '../../../../src/collect/agent/delivery/delivery.js';
 import { serverOf } from '../../../../src/collect/agent/delivery/server.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { runHere } from '../../../cli/command-runner.js';
@@ -23,7 +23,7 @@ test('a topic that is newer than the snapshot gets its lines again, and one that
   /** Answers all that the topic has then. */
   const deliver = async (client: LogboomClient, count: number): Promise<string[]> => {
     const agent = { identity: 'web-1', labels: {}, logger: noLogger, onFatal: () => {} };
-    const delivery = await Delivery.open({ server: serverOf(client), stateDirectory, ...agent });
+    const delivery = await AgentDelivery.open({ server: serverOf(client), stateDirectory, ...agent });
     log.write(count).addTo(delivery, 'logs');
     await delivery.close(60_000);
     const texts: string[] = [];

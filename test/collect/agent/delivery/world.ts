@@ -1,9 +1,9 @@
 /** Delivery on a simulated clock, server and state directory. */
-import { Delivery } from '../../../../src/collect/agent/delivery/delivery.js';
+import { AgentDelivery } from '../../../../src/collect/agent/delivery/delivery.js';
 import type { DeliveryOptions } from '../../../../src/collect/agent/delivery/delivery.js';
 import type { StateFiles } from '../../../../src/collect/agent/common/state-files.js';
 import { defaultLimits } from '../../../../src/collect/agent/delivery/limits.js';
-import type { Server, Writer } from '../../../../src/collect/agent/delivery/server.js';
+import type { Server, ShardWriter } from '../../../../src/collect/agent/delivery/server.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { sleep } from '../../../../src/lib/base/ports/clock.js';
 import type { Clock } from '../../../../src/lib/base/ports/clock.js';
@@ -61,7 +61,7 @@ export class World {
   }
 
   /** Kills the run before, wherever it is. */
-  start(options: Partial<DeliveryOptions> = {}): Promise<Delivery> {
+  start(options: Partial<DeliveryOptions> = {}): Promise<AgentDelivery> {
     this.kill();
     const run = { isAlive: true };
     this.#run = run;
@@ -73,7 +73,7 @@ export class World {
       throw error;
     };
     const agent = { stateDirectory: '', identity: 'agent', labels: { host: 'here' }, onFatal };
-    return Delivery.open(
+    return AgentDelivery.open(
       { ...agent, server: this.#server(run), logger: { ...noLogger, warn }, ...options },
       { clock, random: () => this.random.below(100) / 100, files: this.#stateFiles(clock) },
     );
@@ -166,7 +166,7 @@ export class World {
     name: string,
     topic: Topic,
     onInterruption: (error: Error) => void,
-  ): Writer {
+  ): ShardWriter {
     const { producerEpoch, createdMs, epoch } = topic;
     const isCurrent = (): boolean => this.topics.get(name) === topic && topic.producerEpoch === producerEpoch;
     const carryOut = async (records: EncodedRecords | undefined, edit: CheckpointEdit): Promise<void> => {

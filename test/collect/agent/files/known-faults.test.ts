@@ -2,7 +2,7 @@
 import fs from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { expect, test, vi } from 'vitest';
-import { Tracker } from '../../../../src/collect/tailer/tracking/tracker.js';
+import { FileTracker } from '../../../../src/collect/tailer/tracking/tracker.js';
 import { rounds } from '../../../support/rounds.js';
 import { numbered, scene, textOf } from './scene.js';
 import { needsLinux } from '../../../support/linux.js';
@@ -342,7 +342,7 @@ test.each([
   await until(Date.now).toBeGreaterThan(fs.statSync(at('x.log')).ctimeMs + 20);
   for (const step of steps.split(' '))
     if (step === 'look') {
-      const scan = vi.spyOn(Tracker.prototype, 'scan');
+      const scan = vi.spyOn(FileTracker.prototype, 'scan');
       await until(() => scan.mock.settledResults.some(({ value }) => value === true))
         .toBe(true)
         .finally(() => scan.mockRestore());

@@ -3,8 +3,8 @@ import fs from 'node:fs';
 import { execFileSync } from 'node:child_process';
 import { gzipSync } from 'node:zlib';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { CheckpointWriter, filesOf } from '../../../../src/collect/agent/files/checkpoint.js';
-import { LogFile } from '../../../../src/collect/tailer/common/log-file.js';
+import { FileCheckpointEncoder, filesOf } from '../../../../src/collect/agent/files/checkpoint.js';
+import { TailedFile } from '../../../../src/collect/tailer/common/tailed-file.js';
 import { needsLinux } from '../../../support/linux.js';
 import { nextTick, replace } from '../../tailer/job-model.js';
 import type { MemoryRegistry } from '../support/memory-registry.js';
@@ -118,7 +118,7 @@ test.each([
 });
 
 test('on a file server, a new time gets an entry soon after a write, and a marked repeat later', async () => {
-  const remote = vi.spyOn(LogFile.prototype, 'isRemote', 'get').mockReturnValue(true);
+  const remote = vi.spyOn(TailedFile.prototype, 'isRemote', 'get').mockReturnValue(true);
   onTestFinished(() => remote.mockRestore());
   const { at, write, start, stored, registry, until } = await scene();
   write('app.log', 'backup done\n');
@@ -158,7 +158,7 @@ test('a position without a sum is resumed, and gets one', async () => {
   await stored(...report);
   await stop();
   const { sum, ...position } = saved().position;
-  const writer = new CheckpointWriter(new Map());
+  const writer = new FileCheckpointEncoder(new Map());
   writer.write([{ ...saved(), position }], undefined);
   registry.checkpoints.set(id, { topic: 'logs', checkpoint: writer.checkpoint });
   replace(at('app.log'), textOf(report));
@@ -180,7 +180,7 @@ test.each([
   fs.copyFileSync(at('app.log'), at('app.log.1'));
   nextTick();
   write('app.log', textOf([...lines, 'alive']));
-  const anHourLater = vi.spyOn(LogFile.prototype, 'quietMs', 'get').mockReturnValue(3_600_000);
+  const anHourLater = vi.spyOn(TailedFile.prototype, 'quietMs', 'get').mockReturnValue(3_600_000);
   onTestFinished(() => anHourLater.mockRestore());
   await start();
   expect([await drained(), marked(registry)]).toEqual([[...lines, ...again, 'alive'], again]);

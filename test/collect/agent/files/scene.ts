@@ -18,7 +18,14 @@ export type PipelineParts = Partial<Omit<FilesPipeline, 'source'> & FilesSource>
 
 const never = 3_600_000;
 /** Only events find changes, and nothing times out, unless a test says otherwise. */
-const timings = { pollMs: never, searchMs: never, gatherMs: 1, lingerMs: never, halfLineMs: never, lastLineMs: never };
+const timings = {
+  pollMs: never,
+  searchMs: never,
+  debounceMs: 1,
+  lingerMs: never,
+  halfLineMs: never,
+  lastLineMs: never,
+};
 
 export async function scene(options: FileResourcesOptions & MemoryRegistryOptions = {}) {
   const directory = fs.realpathSync(await temporaryDirectory());

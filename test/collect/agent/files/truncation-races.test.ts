@@ -1,13 +1,13 @@
 /** `copytruncate` comes between a look at a file and the read that follows it. */
 import fs from 'node:fs';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { LogFile } from '../../../../src/collect/tailer/common/log-file.js';
+import { TailedFile } from '../../../../src/collect/tailer/common/tailed-file.js';
 import { numbered, scene, textOf } from './scene.js';
 
 /** Rotates the file when the agent first calls that method. */
 function rotateBefore(method: 'chunks' | 'bytesBefore', live: string, next: string): void {
-  const spy = vi.spyOn(LogFile.prototype, method).mockImplementation(function (
-    this: LogFile,
+  const spy = vi.spyOn(TailedFile.prototype, method).mockImplementation(function (
+    this: TailedFile,
     from: number,
     length?: number,
   ) {

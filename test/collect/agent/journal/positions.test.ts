@@ -25,8 +25,8 @@ test.each([
 ])('while the agent is down, %s', (_, before, after, unread, gapCount) => {
   const positions = positionsAtEnd(filesOf(before));
   planReading(positions, filesOf(before), true);
-  const { stretches, gaps } = planReading(positions, filesOf(after), false);
-  expect(stretches.map(({ sequence, position, last }) => `${sequence}:${position.done + 1}-${last}`).join(' ')).toBe(
+  const { ranges, gaps } = planReading(positions, filesOf(after), false);
+  expect(ranges.map(({ sequence, position, last }) => `${sequence}:${position.done + 1}-${last}`).join(' ')).toBe(
     unread,
   );
   expect(gaps).toHaveLength(gapCount);
@@ -36,5 +36,5 @@ test.each([
 test('files that are moved away and back are no gap, and are not read again', () => {
   const files = filesOf('A:a@:1-5 A:b:6-9');
   const positions = positionsAtEnd(files);
-  for (const now of [[], files]) expect(planReading(positions, now, true)).toEqual({ stretches: [], gaps: [] });
+  for (const now of [[], files]) expect(planReading(positions, now, true)).toEqual({ ranges: [], gaps: [] });
 });

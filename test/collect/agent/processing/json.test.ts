@@ -32,7 +32,7 @@ test.each(['utf8', 'utf16le'] as const)(
       const out = new Collected();
       Object.defineProperty(out, 'isFull', { get: () => out.records.length >= 100 });
       const lines = new LineReader(
-        { lineBytesMax: limits.recordBytes, pieceBytes: processor.pieceBytes },
+        { lineBytesMax: limits.recordBytes, fragmentBytes: processor.fragmentBytes },
         { offset, head: content },
       );
       lines.push(content.subarray(offset));

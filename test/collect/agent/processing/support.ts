@@ -1,6 +1,10 @@
 import { expect } from 'vitest';
-import type { Line, LineProcessor, LineProcessorOptions } from '../../../../src/collect/agent/common/line-processor.js';
-import type { Labels, Loss, RecordLimits, RecordOutput } from '../../../../src/collect/agent/common/source.js';
+import type {
+  SourceLine,
+  LineProcessor,
+  LineProcessorOptions,
+} from '../../../../src/collect/agent/common/line-processor.js';
+import type { Labels, Loss, SourceRecordLimits, RecordOutput } from '../../../../src/collect/agent/common/source.js';
 import { loadProcessor } from '../../../../src/collect/agent/processing/load-processor.js';
 import type { Parsing } from '../../../../src/server/pipelines/check-parsing.js';
 import { LineReader } from '../../../../src/lib/content/line-reader.js';
@@ -12,7 +16,7 @@ export interface Written {
   readonly timeNanos: bigint | undefined;
 }
 
-export const limits: RecordLimits = { recordBytes: 64 * 1024, attributes: 64, attributeBytes: 16 * 1024 };
+export const limits: SourceRecordLimits = { recordBytes: 64 * 1024, attributes: 64, attributeBytes: 16 * 1024 };
 export const defaults: LineProcessorOptions = { labels: { host: 'a' }, format: 'plain', limits, state: undefined };
 const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 
@@ -21,7 +25,7 @@ export class Collected implements RecordOutput {
   readonly isFull = false;
   readonly records: Written[] = [];
   readonly losses: Loss[] = [];
-  readonly #limits: RecordLimits;
+  readonly #limits: SourceRecordLimits;
   #fields: [string, string][] = [];
 
   constructor(own = limits) {
@@ -59,9 +63,9 @@ export class Collected implements RecordOutput {
   }
 }
 
-export function linesOf(content: string | Buffer, lineBytesMax = limits.recordBytes, encoding?: string): Line[] {
+export function linesOf(content: string | Buffer, lineBytesMax = limits.recordBytes, encoding?: string): SourceLine[] {
   const reader = new LineReader({ lineBytesMax, encoding });
-  const lines: Line[] = [];
+  const lines: SourceLine[] = [];
   reader.push(Buffer.from(content));
   while (reader.finish()) {
     const { buffer, start, end, offset, oversizeBytes, warning } = reader;
@@ -71,7 +75,7 @@ export function linesOf(content: string | Buffer, lineBytesMax = limits.recordBy
 }
 
 /** Overwrites the line afterwards, as a reader does. */
-export function push(processor: LineProcessor, line: Line, out: RecordOutput): void {
+export function push(processor: LineProcessor, line: SourceLine, out: RecordOutput): void {
   const buffer = Buffer.concat([Buffer.from('"\n'), line.buffer.subarray(line.start, line.end), Buffer.from('\n"1')]);
   processor.push({ ...line, buffer, start: 2, end: buffer.length - 3 }, out);
   buffer.fill('?');

@@ -6,7 +6,7 @@ import type {
   SourceHandle,
   SourceRegistry,
   SourceStatus,
-  TurnOutcome,
+  SliceOutcome,
 } from '../../../../src/collect/agent/common/source.js';
 
 /** Stands for a file: it outlives the sources that read it. A line that begins with `lost` is a gap, and no record. */
@@ -77,7 +77,7 @@ export class LineSource implements AgentSource {
     });
   }
 
-  read(out: RecordOutput): Promise<TurnOutcome> {
+  read(out: RecordOutput): Promise<SliceOutcome> {
     return this.#call(async () => {
       if (this.restoredAt.length === 0) this.breaches.push('read before restore');
       const { lines } = this.#log;

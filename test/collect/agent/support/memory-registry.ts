@@ -2,7 +2,7 @@ import type {
   SourceCheckpoint,
   Labels,
   Loss,
-  RecordLimits,
+  SourceRecordLimits,
   RecordOutput,
   AgentSource,
   SourceHandle,
@@ -19,7 +19,7 @@ export interface KeptRecord {
 }
 
 export interface MemoryRegistryOptions {
-  readonly limits?: Partial<RecordLimits>;
+  readonly limits?: Partial<SourceRecordLimits>;
   /** A turn is over after so many records. */
   readonly turnRecords?: number;
 }
@@ -41,7 +41,7 @@ export class MemoryRegistry implements SourceRegistry {
   readonly losses: Loss[] = [];
   /** What sources threw. They are restored and tried again. */
   readonly errors: unknown[] = [];
-  readonly limits: RecordLimits;
+  readonly limits: SourceRecordLimits;
   topicTime: RecordOutput['topicTime'];
   checkpoints: Checkpoints = new Map();
   readonly #turnRecords: number;

@@ -1,12 +1,12 @@
 /** The last step of the chain: an entry becomes a record within the limits, with its fields, its time and its marks. */
 import { parseErrorKey } from '../../../lib/base/marks.js';
 import { isUtf8 } from '../../../lib/base/protobuf.js';
-import { fieldKey, Fields, notUtf8, skipBlanks } from '../../../lib/parsers/common/fields.js';
+import { fieldKey, ParsedFields, notUtf8, skipBlanks } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
 import type { Redactor } from '../common/redactor.js';
-import type { Labels, RecordLimits, RecordOutput } from '../common/source.js';
-import { Entry } from './entry.js';
-import { nanosOf, problemOf } from './event-times.js';
+import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';
+import { TextEntry } from './entry.js';
+import { foundNanosOf, timeProblemOf } from './event-times.js';
 import type { EventTimes } from './event-times.js';
 
 const cutKey = 'cut_bytes';
@@ -18,17 +18,17 @@ const cutMarkBytes = cutKey.length + 16 + attributeOverheadBytes;
 const marksBytes = cutMarkBytes + parseErrorKey.length + problemBytesMax + attributeOverheadBytes;
 
 /** All sources share this object, because a record is written synchronously. */
-const fields = new Fields();
+const fields = new ParsedFields();
 
-export class RecordWriter {
+export class RecordEmitter {
   readonly #labels: Labels;
-  readonly #limits: RecordLimits;
+  readonly #limits: SourceRecordLimits;
   readonly times: EventTimes;
   readonly redactor: Redactor | undefined;
   /** The names that no field may have, as a query spells them. */
   #taken: ReadonlySet<string> | undefined;
 
-  constructor(labels: Labels, limits: RecordLimits, times: EventTimes, redactor?: Redactor) {
+  constructor(labels: Labels, limits: SourceRecordLimits, times: EventTimes, redactor?: Redactor) {
     this.redactor = redactor;
     this.#labels = labels;
     this.#limits = limits;
@@ -46,17 +46,17 @@ export class RecordWriter {
   }
 
   /** Masks come first, so that fields, marks and entries of the ledger are all made of the masked text. */
-  write(entry: Entry, parser: FieldParser | undefined, out: RecordOutput): void {
+  write(entry: TextEntry, parser: FieldParser | undefined, out: RecordOutput): void {
     const { redactor } = this;
     if (redactor === undefined) return this.#write(entry, parser, out);
     const text = entry.buffer.subarray(entry.start, entry.end);
     if (redactor.drops(text)) return;
     const { bytes, cutBytes } = redactor.mask(text, entry.cutBytes > 0);
     const masked = { buffer: bytes, start: 0, end: bytes.length, cutBytes: entry.cutBytes + cutBytes };
-    this.#write(Object.assign(new Entry(), entry, masked), parser && maskingFields(parser, redactor), out);
+    this.#write(Object.assign(new TextEntry(), entry, masked), parser && maskingFields(parser, redactor), out);
   }
 
-  #write(entry: Entry, parser: FieldParser | undefined, out: RecordOutput): void {
+  #write(entry: TextEntry, parser: FieldParser | undefined, out: RecordOutput): void {
     const { buffer, start, end } = entry;
     if (entry.cutBytes > 0 || end - start > this.#limits.recordBytes) return this.#writeCut(entry, out);
     const isParsed = entry.problem === undefined && parser !== undefined && skipBlanks(buffer, start, end) < end;
@@ -74,7 +74,7 @@ export class RecordWriter {
   }
 
   /** Writes nothing, and returns false, unless the parser accepts the entry as it is and no redactor has to see it. */
-  writeIfParsed(entry: Entry, parser: FieldParser, out: RecordOutput): boolean {
+  writeIfParsed(entry: TextEntry, parser: FieldParser, out: RecordOutput): boolean {
     if (this.redactor !== undefined) return false;
     const { buffer, start, end } = entry;
     fields.clear();
@@ -83,12 +83,12 @@ export class RecordWriter {
     return true;
   }
 
-  #writeWithFields(entry: Entry, isParsed: boolean, parseProblem: string | undefined, out: RecordOutput): void {
+  #writeWithFields(entry: TextEntry, isParsed: boolean, parseProblem: string | undefined, out: RecordOutput): void {
     const { buffer, start, end } = entry;
     const time = this.times.isActive(out.topicTime) ? this.times.find(entry, isParsed ? fields : undefined) : undefined;
-    const timeNanos = nanosOf(time) ?? entry.timeNanos;
-    const invalid = this.#mendFields();
-    let problem = parseProblem ?? problemOf(time) ?? invalid;
+    const timeNanos = foundNanosOf(time) ?? entry.timeNanos;
+    const invalid = this.#sanitizeFields();
+    let problem = parseProblem ?? timeProblemOf(time) ?? invalid;
     let mark = problem === undefined ? undefined : markOf(problem);
     const excess = this.#excess(end - start, mark);
     if (excess !== undefined && fields.count > 0) {
@@ -120,10 +120,10 @@ export class RecordWriter {
   }
 
   /** A cut line is not parsed, because its last field would be silently wrong. */
-  #writeCut(entry: Entry, out: RecordOutput): void {
+  #writeCut(entry: TextEntry, out: RecordOutput): void {
     const { buffer, start, end, cutBytes, offset } = entry;
     const time = this.times.isActive(out.topicTime) ? this.times.find(entry, undefined) : undefined;
-    const timeNanos = nanosOf(time) ?? entry.timeNanos;
+    const timeNanos = foundNanosOf(time) ?? entry.timeNanos;
     const { recordBytes, attributes, attributeBytes } = this.#limits;
     const isMarked = attributes > 0 && Math.min(attributeBytes, recordBytes) >= cutMarkBytes;
     const kept = characterStart(buffer, start, Math.min(end, start + recordBytes - (isMarked ? cutMarkBytes : 0)));
@@ -136,7 +136,7 @@ export class RecordWriter {
   }
 
   /** Renames the fields that would hide a label or a mark, as LogQL does, and makes their values UTF-8, which the server demands. */
-  #mendFields(): string | undefined {
+  #sanitizeFields(): string | undefined {
     const taken = (this.#taken ??= new Set(
       [...Object.keys(this.#labels), parseErrorKey, cutKey].map((name) => fieldKey(name).queryName),
     ));

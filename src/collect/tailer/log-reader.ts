@@ -1,53 +1,53 @@
 import { ContentError } from '../../lib/content/content-error.js';
 import { describeNotText, notTextHeadBytes } from '../../lib/content/not-text.js';
-import type { Loss } from './common/events.js';
-import type { Generation } from './tracking/generation.js';
-import type { LogFile } from './common/log-file.js';
+import type { TailerLoss } from './common/events.js';
+import type { FileGeneration } from './tracking/generation.js';
+import type { TailedFile } from './common/tailed-file.js';
 import { GenerationReader } from './reader.js';
 import type { LineConsumer, ReaderOptions, ReadOutcome } from './reader.js';
-import type { Tracker } from './tracking/tracker.js';
+import type { FileTracker } from './tracking/tracker.js';
 
-export interface ReadingOptions extends ReaderOptions {
+export interface LogReaderOptions extends ReaderOptions {
   /** A file that is not text goes to `onDamage`. */
   readonly refusesNotText?: boolean;
   /** The time for which a rotated file must be idle before its unterminated last line is read. */
   readonly halfLineMs: number;
   /** Whether the end of a file ends a line, although no newer file has replaced it. */
-  readonly isComplete: (generation: Generation, file: LogFile) => boolean;
+  readonly isComplete: (generation: FileGeneration, file: TailedFile) => boolean;
   /** Receives the number of content bytes that each read consumed. */
   readonly onPassed?: (bytes: number) => void;
   /** The rest of the file is skipped, unless this throws. */
-  readonly onDamage: (loss: Loss, generation: Generation, error: ContentError) => void;
+  readonly onDamage: (loss: TailerLoss, generation: FileGeneration, error: ContentError) => void;
 }
 
 /** Reads a tracker's generations in order, and decides when the end of a file also ends a line. */
-export class Reading {
-  readonly #options: ReadingOptions;
-  readonly #readers = new WeakMap<Generation, GenerationReader>();
-  readonly #waitingSinceMs = new WeakMap<Generation, number>();
+export class LogReader {
+  readonly #options: LogReaderOptions;
+  readonly #readers = new WeakMap<FileGeneration, GenerationReader>();
+  readonly #waitingSinceMs = new WeakMap<FileGeneration, number>();
 
-  constructor(options: ReadingOptions) {
+  constructor(options: LogReaderOptions) {
     this.#options = options;
   }
 
   /** Returns the size of the generation's unterminated last line. */
-  incompleteBytes(generation: Generation): number {
+  incompleteBytes(generation: FileGeneration): number {
     return this.#readers.get(generation)?.incompleteBytes ?? 0;
   }
 
   /** Frees the generation's reader. The next read starts from the generation's position. */
-  forget(generation: Generation): void {
+  forget(generation: FileGeneration): void {
     this.#readers.delete(generation);
   }
 
-  async #describeNotText(file: LogFile): Promise<string | undefined> {
+  async #describeNotText(file: TailedFile): Promise<string | undefined> {
     if (!this.#options.refusesNotText) return undefined;
     const head = await (file.isOpaque ? file.bytesBefore(notTextHeadBytes, notTextHeadBytes) : file.head());
     return describeNotText(head, this.#options.encoding);
   }
 
   /** Returns `waiting` if newer files are held back until a rotated file's last line is complete. */
-  async readAll(tracker: Tracker, consumer: LineConsumer): Promise<ReadOutcome | 'waiting'> {
+  async readAll(tracker: FileTracker, consumer: LineConsumer): Promise<ReadOutcome | 'waiting'> {
     const { isComplete, halfLineMs } = this.#options;
     // The newer files of these sources must wait too, to keep the lines in order.
     const waitingSources = new Set<string>();
@@ -69,7 +69,7 @@ export class Reading {
     return waitingSources.size > 0 ? 'waiting' : 'end';
   }
 
-  async read(generation: Generation, consumer: LineConsumer, endsLine: boolean): Promise<ReadOutcome> {
+  async read(generation: FileGeneration, consumer: LineConsumer, endsLine: boolean): Promise<ReadOutcome> {
     const { record, file, entry } = generation;
     if (!file) return 'end';
     const startOffset = record.position.offset;
@@ -94,7 +94,14 @@ export class Reading {
       const { offset } = record.position;
       // The content size of a damaged archive is unknown, so its file size is the best estimate.
       const bytes = Math.max(record.seen.offset - offset, file.facts.bytes);
-      const loss: Loss = { type: 'loss', file: record.path, cause: 'damaged', bytes, offset, detail: error.message };
+      const loss: TailerLoss = {
+        type: 'loss',
+        file: record.path,
+        cause: 'damaged',
+        bytes,
+        offset,
+        detail: error.message,
+      };
       if (error.code === 'FORMAT_UNSUPPORTED') record.refusal = error.message;
       this.#options.onDamage(loss, generation, error);
       record.finishedStamp = file.facts.stamp;

@@ -10,12 +10,12 @@ const forgottenMs = 0.25;
  * Lengthens the interval between small batches while the server is busy, so that a fleet sends fewer and larger ones.
  * Only latency above the fastest response counts, because a distant server is not a busy one.
  */
-export class Pace {
+export class BatchThrottle {
   everyMs: number = everyMsMin;
   #fastestMs = Infinity;
   #lastMs = 0;
 
-  answered(afterMs: number): void {
+  observeLatency(afterMs: number): void {
     this.#fastestMs = Math.min(this.#fastestMs + forgottenMs, afterMs);
     // One slow response may be due to an election or a new connection, so two in a row are required.
     const delayMs = Math.min(afterMs, this.#lastMs) - this.#fastestMs;

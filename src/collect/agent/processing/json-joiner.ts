@@ -3,26 +3,26 @@ import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import { JsonEvents } from '../../../lib/parsers/json-events.js';
 import type { JsonEventSink, JsonEventsState } from '../../../lib/parsers/json-events.js';
 import type { RecordOutput } from '../common/source.js';
-import { Entry } from './entry.js';
+import { TextEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
-import type { RecordWriter } from './record-writer.js';
+import type { RecordEmitter } from './record-emitter.js';
 
 /** A writer's buffer may end within an object. */
 const openObjectMs = 10_000;
 
-export class JsonRecords implements Joiner {
-  readonly #writer: RecordWriter;
+export class JsonJoiner implements Joiner {
+  readonly #writer: RecordEmitter;
   readonly #parser: FieldParser;
   readonly #hasWrappers: boolean;
   readonly #events: JsonEvents;
   /** This entry has the offset and the time of the line in which the held text begins. */
-  readonly #event = new Entry();
+  readonly #event = new TextEntry();
   /** `#out` and `#line` are set only during a call. */
   #out: RecordOutput | undefined;
-  #line: Entry | undefined;
+  #line: TextEntry | undefined;
   #isInLine = false;
 
-  constructor(writer: RecordWriter, parser: FieldParser, recordsField: string | undefined) {
+  constructor(writer: RecordEmitter, parser: FieldParser, recordsField: string | undefined) {
     this.#writer = writer;
     this.#parser = parser;
     this.#hasWrappers = recordsField !== undefined;
@@ -51,7 +51,7 @@ export class JsonRecords implements Joiner {
     this.#isInLine = false;
   }
 
-  push(line: Entry, out: RecordOutput): void {
+  push(line: TextEntry, out: RecordOutput): void {
     const events = this.#events;
     const { buffer, start, end, isPartial } = line;
     if (line.cutBytes > 0 || (line.problem !== undefined && !isPartial && events.isIdle)) {
@@ -74,7 +74,7 @@ export class JsonRecords implements Joiner {
     if (this.#events.isIdle) return undefined;
     const { state, held } = this.#events.save();
     const { offset, timeNanos } = this.#event;
-    const entry = Object.assign(new Entry(), { buffer: held, end: held.length, offset, timeNanos });
+    const entry = Object.assign(new TextEntry(), { buffer: held, end: held.length, offset, timeNanos });
     return {
       held: held.length > 0 ? [entry] : [],
       phase: Number(this.#isInLine),
@@ -95,13 +95,13 @@ export class JsonRecords implements Joiner {
     this.#out = this.#line = undefined;
   }
 
-  #beginIn({ offset, timeNanos }: Entry): void {
+  #beginIn({ offset, timeNanos }: TextEntry): void {
     this.#event.offset = offset;
     this.#event.timeNanos = timeNanos;
   }
 
   readonly #write: JsonEventSink = (buffer, start, end, problem, cutBytes) => {
-    const entry = Object.assign(new Entry(), this.#event, { buffer, start, end, cutBytes });
+    const entry = Object.assign(new TextEntry(), this.#event, { buffer, start, end, cutBytes });
     // The parser reports where a line is broken, but cannot know that it is part of something larger.
     const parse: FieldParser = (...range) => {
       const own = this.#parser(...range);

@@ -4,7 +4,7 @@ import { crc32 } from '@node-rs/crc32';
 import { compressionOf, decompressed, headBytes, isSupported } from '../../../lib/content/compression.js';
 import { ContentError } from '../../../lib/content/content-error.js';
 import { isUtf16le } from '../../../lib/content/encoding.js';
-import { edgeBytes, extended, fingerprintOf, fits, hashOf, noEdges } from './fingerprint.js';
+import { edgeBytes, extended, fingerprintOfEdges, fits, hashOf, noEdges } from './fingerprint.js';
 import type { Edges, Fingerprint } from './fingerprint.js';
 import { contentEnd, lengthWithoutNuls } from './padding.js';
 import { factsOf } from './paths.js';
@@ -15,7 +15,7 @@ const chunkBytes = 512 * 1024;
 export const diskBlockBytes = 4096;
 const directBytesMax = 128 * 1024;
 
-export interface LogFileOptions {
+export interface TailedFileOptions {
   readonly mayDecompress: boolean;
   /**
    * Whether the file is on a local disk, where a call cannot hang. Small calls then bypass the thread pool, which costs
@@ -34,7 +34,7 @@ interface Growth {
 }
 
 /** An open file, seen as its content: offsets count decompressed bytes. It stays readable when it is renamed or deleted. */
-export class LogFile {
+export class TailedFile {
   /** The file's metadata at the last `refresh`. Nothing beyond that size is read. */
   facts!: FileFacts;
   isCompressed = false;
@@ -44,9 +44,9 @@ export class LogFile {
    * The end of the content at the last `refresh`. For an archive this covers only the beginning, which is cheap to
    * read.
    */
-  seen: Fingerprint = fingerprintOf(noEdges);
+  seen: Fingerprint = fingerprintOfEdges(noEdges);
   readonly #handle: FileHandle;
-  readonly #options: LogFileOptions;
+  readonly #options: TailedFileOptions;
   /** The size of the file, including its padding. */
   #fileBytes = 0;
   #growth: Growth | undefined;
@@ -58,8 +58,8 @@ export class LogFile {
   #time = { modifiedNs: -1n, isTouched: false };
 
   /** Takes ownership of the handle, and closes it on failure. */
-  static async of(handle: FileHandle, options: LogFileOptions): Promise<LogFile> {
-    const file = new LogFile(handle, options);
+  static async of(handle: FileHandle, options: TailedFileOptions): Promise<TailedFile> {
+    const file = new TailedFile(handle, options);
     try {
       await file.refresh();
       return file;
@@ -69,7 +69,7 @@ export class LogFile {
     }
   }
 
-  private constructor(handle: FileHandle, options: LogFileOptions) {
+  private constructor(handle: FileHandle, options: TailedFileOptions) {
     this.#handle = handle;
     this.#options = options;
   }
@@ -92,7 +92,7 @@ export class LogFile {
     const edges = await (this.isCompressed ? this.#edgesOfArchive(edgeBytes) : this.edgesAt(this.facts.bytes));
     // The file was just truncated, or reports a size that it does not have, as files in /sys do.
     if (!edges) this.facts = { ...this.facts, bytes: 0 };
-    this.seen = fingerprintOf(edges ?? noEdges);
+    this.seen = fingerprintOfEdges(edges ?? noEdges);
   }
 
   /**
@@ -228,7 +228,7 @@ export class LogFile {
 
   /** The end of the content at the last `refresh`. */
   async end(): Promise<Fingerprint> {
-    return this.isCompressed ? fingerprintOf(await this.#edgesOfArchive(Infinity)) : this.seen;
+    return this.isCompressed ? fingerprintOfEdges(await this.#edgesOfArchive(Infinity)) : this.seen;
   }
 
   /** Whether the content ends at `offset`, counting bytes that were written since `refresh`. */

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { Batcher } from '../../../src/collect/sending/batcher.js';
 import { BufferPool } from '../../../src/collect/sending/buffer-pool.js';
-import { Pace } from '../../../src/collect/sending/pace.js';
+import { BatchThrottle } from '../../../src/collect/sending/batch-throttle.js';
 import { ByteBuffer } from '../../../src/lib/base/byte-buffer.js';
 import { sleep } from '../../../src/lib/base/ports/clock.js';
 import { RecordSetWriter } from '../../../src/lib/records/writer.js';
@@ -64,10 +64,10 @@ test('full batches are not held back', async () => {
 });
 
 test('a leader that is farther away counts as busy only for a while', () => {
-  const pace = new Pace();
-  pace.answered(1);
-  for (let answer = 0; answer < 2; answer += 1) pace.answered(80);
-  expect(pace.everyMs).toBeGreaterThan(700);
-  for (let answer = 0; answer < 300; answer += 1) pace.answered(80);
-  expect(pace.everyMs).toBe(100);
+  const throttle = new BatchThrottle();
+  throttle.observeLatency(1);
+  for (let answer = 0; answer < 2; answer += 1) throttle.observeLatency(80);
+  expect(throttle.everyMs).toBeGreaterThan(700);
+  for (let answer = 0; answer < 300; answer += 1) throttle.observeLatency(80);
+  expect(throttle.everyMs).toBe(100);
 });

@@ -4,7 +4,7 @@ import type { RecordSetWriter } from '../../../lib/records/writer.js';
 import { encodeLabels } from '../../../client/append/labels.js';
 import type { LabelSet } from '../../../client/append/labels.js';
 import type { Labels, Loss, RecordOutput, TopicTime } from '../common/source.js';
-import { isMarked } from '../ledger/ledger.js';
+import { isMarkedOnRecord } from '../ledger/ledger.js';
 import type { CountedLoss } from '../ledger/ledger.js';
 import { recordFramingBytes } from './limits.js';
 import type { ServerLimits } from './limits.js';
@@ -28,7 +28,7 @@ const staged = new ByteBuffer(16 * 1024);
  * throws affects no other. An oversized record would block the whole lane, so it is cut here and reported to the
  * ledger.
  */
-export class TurnOutput implements RecordOutput {
+export class SliceOutput implements RecordOutput {
   isFull = false;
   topicTime: TopicTime | undefined;
   /** Undefined before the first record. */
@@ -89,7 +89,7 @@ export class TurnOutput implements RecordOutput {
 
   loss(loss: Loss): void {
     const { losses } = this;
-    const maySum = isMarked(loss.cause) || losses.length >= lossesMax;
+    const maySum = isMarkedOnRecord(loss.cause) || losses.length >= lossesMax;
     const index = maySum ? losses.findLastIndex(({ cause, file }) => cause === loss.cause && file === loss.file) : -1;
     const sum = losses[index];
     if (sum === undefined) losses.push({ ...loss, count: 1 });
