@@ -13,8 +13,9 @@ import { buildOf } from './support/history.js';
 import { releases } from './support/releases.js';
 
 test.runIf(isSoak).each(releases)(
-  'a single node goes back to $version while feature-level-max is $featureLevel, and is refused afterwards',
+  'a single node goes back to $version while feature-level-max is $featureLevel, and is refused at any higher level',
   async ({ commit, featureLevel }) => {
+    const isBehind = featureLevel < supportedFeatureLevel;
     const release = await buildOf(commit);
     const settings = { partitions: 1, disk: { lowWaterMarkBytes: 0 }, ...withRepository(temporaryDirectory()) };
     const cluster = await ClusterHosts.alone(settings);
@@ -42,9 +43,11 @@ test.runIf(isSoak).each(releases)(
 
     await runWith(today);
     await client.append('s', ['held']);
-    const ofNextLevel =
-      featureLevel === 1 ? client.streams.resetTime('s') : client.topics.update('s', { time: 'auto' });
-    await expect(ofNextLevel).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+    if (isBehind) {
+      const ofNextLevel =
+        featureLevel === 1 ? client.streams.resetTime('s') : client.topics.update('s', { time: 'auto' });
+      await expect(ofNextLevel).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+    }
     for (const partition of [0, 1]) await client.cluster.createSnapshot(partition);
     await client.append('s', ['only in the log']);
     expect((await byRelease('restore')).code).toBe(0);
@@ -52,6 +55,7 @@ test.runIf(isSoak).each(releases)(
 
     await runWith(release);
     expect(await texts()).toEqual(['release', 'held', 'only in the log']);
+    if (!isBehind) return;
 
     await runWith(today);
     await client.cluster.setSetting('feature-level-max', undefined);

@@ -1,6 +1,7 @@
 /** The client library and the command line of a release, against today's server. */
 import path from 'node:path';
 import { beforeAll, describe, expect, onTestFinished, test } from 'vitest';
+import { supportedFeatureLevel } from '../../src/core/metadata/index.js';
 import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { storedZstdFrame } from '../../src/lib/zstd/frame.js';
 import type { LogRecord } from '../../src/client/index.js';
@@ -158,12 +159,12 @@ describe.runIf(isSoak).each(releases)('release $version', (pinned) => {
 
   test('its commands print what they printed against its own server', async () => {
     // From 0.2.0 on, `snapshot verify` refuses a feature level above its own, as going-back.long.test.ts shows.
-    const verifier = hasServices(pinned) ? today : release;
+    const verifier = hasServices(pinned) && pinned.featureLevel < supportedFeatureLevel ? today : release;
     expect(missingFacts(pinnedFacts(pinned, 'session'), await sessionFacts(release, today, verifier))).toEqual([]);
   });
 
   test.runIf(hasServices(pinned))('its agent, its operator and its other commands do so too', async () => {
-    expect(missingFacts(pinnedFacts(pinned, 'services'), await serviceFacts(release, today))).toEqual([]);
+    expect(missingFacts(pinnedFacts(pinned, 'services'), await serviceFacts(release, today, pinned))).toEqual([]);
   });
 
   test('its `status` and `cluster status` find a missing repository, a lost node and a lost majority', async () => {

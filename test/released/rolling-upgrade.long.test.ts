@@ -13,7 +13,7 @@ import { today } from './support/build.js';
 import type { Build } from './support/build.js';
 import { lineOf, recordsOf, streamPartitions, withRepository } from './support/contents.js';
 import { buildOf, buildTimeoutMs } from './support/history.js';
-import { builtReleases } from './support/releases.js';
+import { builtReleases, hasSealing } from './support/releases.js';
 
 const seed = 1;
 /** Steady, and light enough for snapshots to finish: they give way to appends. */
@@ -21,19 +21,24 @@ const pace = { valueBytesMax: 300, batchRecordsMax: 5, pendingRecordsMax: 5, pau
 const nodes = [1, 2, 3];
 /** One in each partition. */
 const streams = ['events', 'payments', 'orders'];
+/** With these settings, segments are due in every stream from the start. */
+const dueSegments = { ...smallSegments, sealing: { ...smallSegments.sealing, segmentBytes: '8KiB' } };
+/** A release that seals does so throughout the test, so it gets fewer segments. */
+const steadySegments = { ...smallSegments, sealing: { segmentBytes: '64KiB', intervalMs: 200 } };
 
-describe.each(builtReleases)('release $version', ({ commit }) => {
+describe.each(builtReleases)('release $version', (pinned) => {
   let release: Build;
   beforeAll(async () => {
-    release = await buildOf(commit);
+    release = await buildOf(pinned.commit);
   }, buildTimeoutMs);
 
-  test('a rolling upgrade under load loses and repeats nothing, and seals only when all nodes are upgraded', async () => {
+  test('a rolling upgrade under load loses and repeats nothing, and seals only when all nodes can', async () => {
     const cluster = await ClusterHosts.make({
       ...smallSettings,
       ...withRepository(temporaryDirectory()),
       partitions: streamPartitions.length,
       trim: { delayMs: 0 },
+      ...(hasSealing(pinned) ? steadySegments : {}),
     });
     for (const host of cluster.hosts) host.program = release.server;
     await cluster.start();
@@ -85,26 +90,24 @@ describe.each(builtReleases)('release $version', ({ commit }) => {
     for (const id of nodes) {
       const host = cluster.node(id);
       expectNoErrorIn(id);
-      expect(cluster.hosts.flatMap(segmentFiles)).toEqual([]);
+      if (hasSealing(pinned)) await hasReleased(cluster.hosts);
+      else expect(cluster.hosts.flatMap(segmentFiles)).toEqual([]);
       // The second node is killed, so that today's build also replays a log that the release did not close.
       if (id === 2) await host.process.kill();
       else expect((await host.process.stop()).code).toBe(0);
       await everyWriterGetsOn();
       host.program = today.server;
-      // Segments are due in every stream from the start.
-      host.settings = {
-        ...host.settings,
-        ...smallSegments,
-        sealing: { ...smallSegments.sealing, segmentBytes: '8KiB' },
-      };
+      if (!hasSealing(pinned)) host.settings = { ...host.settings, ...dueSegments };
       await cluster.start();
       // In the short case the first new node leads, then the last old one, then a new one again.
       await leadInTurn(rounds([id === 2 ? 3 : 1], nodes));
     }
 
+    // A release that seals has left no backlog, so the last node needs new records to show that it releases batches.
+    await hasReleased(cluster.hosts);
     await Promise.all(writers.map((writer) => writer.stop()));
     // A batch has a record at least, and streams take turns, so this is about all that the release had stored by then.
-    await hasReleased(cluster.hosts, released.flat().length);
+    if (!hasSealing(pinned)) await hasReleased(cluster.hosts, released.flat().length);
     expect((await readAll()).map((lines, at) => lines.slice(0, released[at]!.length))).toEqual(released);
     for (const stream of streams) {
       for (const reader of [releasedClient, client]) await new StreamChecker(stream, writers).check(reader);

@@ -1,9 +1,6 @@
 /** Today's build opens a released cluster's data and snapshots whole, and goes on with them. */
-import { writeFileSync } from 'node:fs';
-import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { ClusterHosts } from '../integration/support/cluster-hosts.js';
-import { jsonLines, today } from './support/build.js';
 import {
   fixtureSettings,
   readContents,
@@ -12,7 +9,7 @@ import {
   type StreamContents,
 } from './support/contents.js';
 import { releases } from './support/releases.js';
-import { expectOpenedWhole, expectToGoOn, extract, recordedIn } from './support/stored.js';
+import { expectOpenedWhole, expectToGoOn, extract, recordedIn, verifyAndRestore } from './support/stored.js';
 
 describe.each(releases)('what $version stored', (release) => {
   test('the data directories of three nodes that were killed open whole, take appends and a snapshot', async () => {
@@ -37,12 +34,7 @@ describe.each(releases)('what $version stored', (release) => {
     const recorded = recordedIn(release, 'repository');
     const cluster = await ClusterHosts.alone({ ...fixtureSettings, ...withRepository(extract(release, 'repository')) });
     const node = cluster.node(1);
-    const config = path.join(node.directory, 'restore.json');
-    writeFileSync(config, JSON.stringify({ ...node.settings, port: node.port, dataDir: node.dataDirectory }));
-
-    const verified = jsonLines(await today.output(['snapshot', 'verify', '--config', config, '--output', 'json']));
-    expect(verified).toMatchObject([0, ...streamPartitions].map((partition) => ({ partition, is_well: true })));
-    await today.output(['snapshot', 'restore', '--config', config]);
+    await verifyAndRestore(node);
     await cluster.start();
 
     const client = node.client();

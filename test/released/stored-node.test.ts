@@ -32,7 +32,12 @@ describe.each(releases)('what $version stored', (release) => {
 
     await node.start();
     await sealedWhole(node);
-    await expectOpenedWhole(cluster, node.client(), recorded);
+    const streams = recorded.streams.map((stream) => ({
+      ...stream,
+      info: { ...stream.info, sealedRecords: stream.records.length, diskBytes: expect.any(Number) as number },
+    }));
+    await expect.poll(() => readContents(node.client())).toMatchObject(streams);
+    await expectOpenedWhole(cluster, node.client(), { ...recorded, streams });
     await expectToGoOn(node.client(), recorded);
   });
 });

@@ -1,6 +1,5 @@
 /** Today's groups, exports, search, Kafka listener, agent and `append` go on from a release's state. pin/services.pin.ts wrote it. */
 import { appendFileSync, readFileSync, renameSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
 import { beforeEach, describe, expect, test } from 'vitest';
 import type { LogboomClient, ReadOptions } from '../../src/client/index.js';
 import type { ServerHost, ServerProcess } from '../integration/support/server-process.js';
@@ -10,7 +9,7 @@ import { startAgent } from './support/agent.js';
 import { extractArchive } from './support/archive.js';
 import { jsonLines, today } from './support/build.js';
 import { fixedDirectory } from './support/fixed-directory.js';
-import { hasServices, pinnedFile, releases } from './support/releases.js';
+import { hasSealing, hasServices, pinnedFile, releases } from './support/releases.js';
 import {
   agentSettings,
   all,
@@ -27,7 +26,7 @@ import {
   textsOf,
 } from './support/services.js';
 import type { RecordedServices } from './support/services.js';
-import { sealedWhole, sealEverything } from './support/stored.js';
+import { sealedWhole, sealEverything, verifyAndRestore } from './support/stored.js';
 
 beforeEach(({ skip }) => skip(process.platform !== 'linux', `the fixtures need ${fixedDirectory} on Linux`));
 
@@ -46,9 +45,9 @@ describe.each(releases.filter(hasServices))('what the services of $version store
 
     expect((await node.start()).replayedEntries).toBeGreaterThan(0);
     await expectOpenedWhole(node, recorded);
-    // The released index is replaced by segments.
+    // The block index of 0.2.0 is replaced by segments.
     const isReleased = (file: string): boolean => releasedIndex.includes(file);
-    await expect.poll(() => filesIn('data/search-index').filter(isReleased)).toEqual([]);
+    if (!hasSealing(release)) await expect.poll(() => filesIn('data/search-index').filter(isReleased)).toEqual([]);
     const searchWidely = async (): Promise<number> => {
       const { hits, stats } = await node
         .client()
@@ -81,9 +80,7 @@ describe.each(releases.filter(hasServices))('what the services of $version store
   test('in a snapshot repository is restored whole, and all of them go on', async () => {
     const node = await servicesNode();
     const recorded = extract('services-repository');
-    const config = path.join(node.directory, 'restore.json');
-    writeFileSync(config, JSON.stringify({ ...node.settings, port: node.port, dataDir: node.dataDirectory }));
-    await today.output(['snapshot', 'restore', '--config', config]);
+    await verifyAndRestore(node);
 
     await node.start();
     await expectOpenedWhole(node, recorded);

@@ -8,15 +8,9 @@ import { temporaryDirectory } from '../../integration/support/temporary-director
 import { eventually } from '../../support/patience.js';
 import { fixtureSettings, readContents, streamPartitions, withRepository } from '../support/contents.js';
 import type { Recorded } from '../support/contents.js';
-import { archive, outputFile, release } from './release.js';
+import { start, thousandYearsMs } from './cluster.js';
+import { archive, outputFile } from './release.js';
 
-/**
- * Nodes store their addresses, and try them again when they are started elsewhere. On this loopback address they cannot
- * meet the servers of other tests. (Linux has it by itself; other systems need an alias.)
- */
-const host = '127.76.66.1';
-/** Stored and checked like any age, and never reached. */
-const thousandYearsMs = 1000 * 365 * 86_400_000;
 const clusterSettings = { 'moves-max': '1' };
 
 const lines = (tag: string, count: number): string[] =>
@@ -80,17 +74,6 @@ async function record(client: LogboomClient, name: string, settings: Recorded['s
     streams: await readContents(client),
   };
   writeFileSync(outputFile(`${name}.json`), `${JSON.stringify(recorded, null, 1)}\n`);
-}
-
-/** Starts the release on all nodes; answers its client. */
-async function start(cluster: ClusterHosts): Promise<LogboomClient> {
-  const nodes = cluster.listed.map((item) => item.replace('127.0.0.1', host));
-  for (const node of cluster.hosts) {
-    node.program = release.server;
-    node.settings = { ...node.settings, host, ...(nodes.length > 1 ? { cluster: { nodes } } : {}) };
-  }
-  await cluster.start();
-  return release.client({ addresses: cluster.hosts.map(({ port }) => `${host}:${port}`) });
 }
 
 /** A clean stop flushes every store. */

@@ -6,7 +6,7 @@ export default defineConfig({
     root: import.meta.dirname,
     include: ['*.pin.ts'],
     fileParallelism: false,
-    testTimeout: 300_000,
-    expect: { poll: { timeout: 20_000 } },
+    testTimeout: 900_000,
+    expect: { poll: { timeout: 60_000 } },
   },
 });

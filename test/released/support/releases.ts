@@ -13,6 +13,7 @@ export interface Release {
 export const releases: readonly Release[] = [
   { version: '0.1.0', commit: '718a50a', featureLevel: 1 },
   { version: '0.2.0', commit: 'b7b91147', featureLevel: 2 },
+  { version: '0.3.0', commit: '480e0bbe', featureLevel: 3 },
 ];
 
 /** The releases that the project `upgrade` builds and runs. */
@@ -20,6 +21,9 @@ export const builtReleases: readonly Release[] = rounds(releases.slice(-1), rele
 
 /** Whether the release has more than streams: topics, search, groups, exports, the agent, and the HTTP and Kafka listeners. */
 export const hasServices = ({ featureLevel }: Release): boolean => featureLevel >= 2;
+
+/** Whether the release has sealed history and the features that came with it: erasure, alerts, limits, patterns and journald. */
+export const hasSealing = ({ featureLevel }: Release): boolean => featureLevel >= 3;
 
 export const pinnedFile = ({ commit }: Release, name: string): string =>
   path.resolve(import.meta.dirname, '../testdata', commit, name);

@@ -1,5 +1,6 @@
 /** Unpacks what a release stored, and checks it in today's build. pin/fixtures.pin.ts makes the fixtures. */
-import { readFileSync } from 'node:fs';
+import { readFileSync, writeFileSync } from 'node:fs';
+import path from 'node:path';
 import { expect } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
 import type { ClusterHosts } from '../../integration/support/cluster-hosts.js';
@@ -7,6 +8,7 @@ import { hasReleased } from '../../integration/support/sealed-history.js';
 import type { ServerHost } from '../../integration/support/server-process.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
 import { extractArchive } from './archive.js';
+import { jsonLines, today } from './build.js';
 import { lineOf, readContents, recordsOf, streamPartitions, type Recorded } from './contents.js';
 import { pinnedFile, type Release } from './releases.js';
 
@@ -16,6 +18,16 @@ export const recordedIn = (release: Release, name: string): Recorded =>
 export function extract(release: Release, name: string, directory = temporaryDirectory()): string {
   extractArchive(pinnedFile(release, `${name}.bin`), directory);
   return directory;
+}
+
+/** Fills the data directory of a node from its repository. */
+export async function verifyAndRestore(node: ServerHost): Promise<void> {
+  const config = path.join(node.directory, 'restore.json');
+  writeFileSync(config, JSON.stringify({ ...node.settings, port: node.port, dataDir: node.dataDirectory }));
+
+  const verified = jsonLines(await today.output(['snapshot', 'verify', '--config', config, '--output', 'json']));
+  expect(verified).toMatchObject([0, ...streamPartitions].map((partition) => ({ partition, is_well: true })));
+  await today.output(['snapshot', 'restore', '--config', config]);
 }
 
 export const sealEverything = {

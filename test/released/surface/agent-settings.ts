@@ -50,6 +50,12 @@ const sources: Examples = {
     { exclude: selector },
     { paths: '/var/log/*.log', excludePaths: 'debug-*', encoding: 'utf-16le' },
   ],
+  journald: [
+    'all',
+    { directory: 'journal', units: ['shop', 'worker@*'], matches: '_TRANSPORT=stdout' },
+    ...['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info', 'debug', 3].map((priority) => ({ priority })),
+    ...['beginning', 'end'].map((start) => ({ start })),
+  ],
   syslog: ['127.0.0.1:0', { listen: '127.0.0.1:0', tls: false, udp: true, timeZone: 'Europe/Berlin' }],
   lumberjack: ['127.0.0.1:0', { listen: '127.0.0.1:0', tls: false }],
 };
@@ -59,7 +65,8 @@ const processing: Examples = {
   labels: [{ team: 'shop' }],
   multiline: ['java', 'python', 'go', { preset: 'java' }, { start: '^\\d', timeout: '2s' }],
   parser: [
-    ...['json', 'logfmt', 'csv', 'nginx', 'apache'],
+    ...['json', 'logfmt', 'csv', 'nginx', 'apache', 'syslog'],
+    { json: { recordsField: 'Records' } },
     { csv: { columns: ['time', 'text'], delimiter: 'tab' } },
     { regex: '(?<level>\\w+) .*' },
     { nginx: '$remote_addr $status' },
@@ -67,7 +74,14 @@ const processing: Examples = {
     { apache: 'common' },
     { module: 'parse.mjs' },
   ],
-  time: ['at', { field: 'at', layout: '%Y-%m-%d %H:%M:%S', zone: '+05:30' }],
+  time: [
+    'at',
+    { field: 'at', layout: '%Y-%m-%d %H:%M:%S', zone: '+05:30' },
+    'auto',
+    ...['auto', 'dmy', 'mdy', 'ymd'].map((mode) => ({ mode, zone: 'Europe/Berlin' })),
+  ],
+  drop: ['healthz', ['healthz', '^DEBUG']],
+  mask: ['password=(?<value>.+)', [{ pattern: '[0-9]{16}', with: '[card]' }]],
 };
 
 export async function agentSettingFacts(build: Build): Promise<string[]> {

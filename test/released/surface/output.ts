@@ -4,8 +4,10 @@ import type { Build, CommandOptions } from '../support/build.js';
 
 /** Fields whose values scripts compare. */
 const codes = /\.(error\.reason|held\[\]\.kind|findings\[\]\.severity|settings\[\]\.name|event|end|mode)$/;
-/** Only there while a replica or a snapshot is on its way, which is a matter of timing. */
-const transient = /\.(behind\[\]|wait\b|replicas\[\]\.(snapshot|bootstrap)\b)/;
+/** These fields depend on timing: a replica or a snapshot is in progress, or growth was measured in time. */
+const transient = /\.(behind\[\]|wait\b|replicas\[\]\.(snapshot|bootstrap)\b|growth\.\w+\[\])/;
+/** The event of a stopped node may or may not still name its process. */
+const ofStoppedProcess = /^json cluster local \.(pid|process_start)$/;
 
 /** Runs commands with `--output json`, and notes the fields of what they print. */
 export class Session {
@@ -41,6 +43,7 @@ export function jsonFacts(place: string, value: unknown): string[] {
   if (transient.test(place)) return [];
   if (Array.isArray(value)) return [`${place}: array`, ...value.flatMap((item) => jsonFacts(`${place}[]`, item))];
   if (value === null) return [`${place}: null`];
+  if (ofStoppedProcess.test(place)) return [];
   if (typeof value === 'object') {
     return Object.entries(value).flatMap(([name, inner]) => jsonFacts(`${place}.${name}`, inner));
   }

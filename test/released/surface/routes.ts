@@ -2,6 +2,7 @@
 import { once } from 'node:events';
 import { expect } from 'vitest';
 import { WebSocket } from 'ws';
+import { parse } from 'yaml';
 import type { Build } from '../support/build.js';
 import { jsonFacts, labelFacts } from './output.js';
 import { openApiRoutes } from './schemas.js';
@@ -19,6 +20,9 @@ const lokiReads = [
   'detected_labels',
   'detected_fields',
   'detected_field/level/values',
+  'patterns',
+  'format_query',
+  'drilldown-limits',
 ];
 
 const otlpLogs = { resourceLogs: [{ scopeLogs: [{ logRecords: [{ body: { stringValue: 'line' } }] }] }] };
@@ -28,13 +32,30 @@ const pushes: Readonly<Record<string, object>> = {
   '/loki/api/v1/push': { streams: [{ stream: { host: 'web-1' }, values: [['1700000000000000000', 'line']] }] },
 };
 
+/** The rule of this group fires while the topic `web` has recent records. */
+export const ruleGroup = {
+  name: 'checkout',
+  interval: '1s',
+  rules: [
+    {
+      alert: 'Busy',
+      expr: 'sum by (host) (count_over_time({topic="web"}[1h])) > 0',
+      labels: { severity: 'page' },
+      annotations: { summary: '{{ $value }} lines' },
+    },
+  ],
+};
+
+/** Sends a request, records its status as a fact, and returns the body of the response. */
+type Ask = (route: string, init?: RequestInit, query?: string) => Promise<string>;
+
 const mediaTypeOf = ({ headers }: Response): string => headers.get('content-type')?.split(';')[0] ?? 'empty';
 
 /** The node must have recent records in the topic `web`. */
 export async function apiFacts(server: Build, port: number): Promise<string[]> {
   const origin = `http://127.0.0.1:${port}`;
   const facts: string[] = [];
-  const ask = async (route: string, init: RequestInit = {}, query = ''): Promise<string> => {
+  const ask: Ask = async (route, init = {}, query = '') => {
     const [method = '', path = ''] = route.split(' ');
     // Each request has its own name, because an append creates its topic.
     const response = await fetch(`${origin}${path.replace(/\{\w+\}/, `absent-${facts.length}`)}${query}`, {
@@ -64,7 +85,33 @@ export async function apiFacts(server: Build, port: number): Promise<string[]> {
   for (const [path, logs] of Object.entries(pushes)) await ask(`POST ${path}`, { headers, body: JSON.stringify(logs) });
   // The fields of these are among the declared facts. A bare request shows that the node has the route.
   for (const route of ['GET /', 'GET /ready', ...openApiRoutes(server)]) await ask(route);
+  await askRuler(ask, facts);
+  await askToDelete(ask, facts);
   return facts;
+}
+
+async function askRuler(ask: Ask, facts: string[]): Promise<void> {
+  const body = JSON.stringify(ruleGroup);
+  for (const prefix of ['/loki/api/v1/rules', '/api/prom/rules']) {
+    for (const path of [`${prefix}/shop/checkout`, `${prefix}/shop`]) {
+      facts.push(...jsonFacts(`http api POST ${prefix}/shop `, JSON.parse(await ask(`POST ${prefix}/shop`, { body }))));
+      for (const route of [`GET ${prefix}`, `GET ${path}`])
+        facts.push(...jsonFacts(`http api ${route} `, parse(await ask(route))));
+      await ask(`DELETE ${path}`);
+    }
+  }
+  await ask('POST /loki/api/v1/rules/shop', { body });
+  for (const route of ['GET /prometheus/api/v1/alerts', 'GET /prometheus/api/v1/rules']) {
+    await expect.poll(() => ask(route)).toContain('"firing"');
+    facts.push(...jsonFacts(`http api ${route} `, JSON.parse(await ask(route))));
+  }
+}
+
+async function askToDelete(ask: Ask, facts: string[]): Promise<void> {
+  const path = '/loki/api/v1/delete';
+  const query = new URLSearchParams({ query: '{topic="web"} |= "first"', start: '0' });
+  for (const method of ['POST', 'PUT', 'DELETE']) await ask(`${method} ${path}`, {}, `?${String(query)}`);
+  facts.push(...jsonFacts(`http api GET ${path} `, JSON.parse(await ask(`GET ${path}`))));
 }
 
 export async function healthFacts(listener: string, port: number): Promise<string[]> {

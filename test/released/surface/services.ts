@@ -7,17 +7,30 @@ import { freeDevPorts, freePorts } from '../../integration/support/free-ports.js
 import { ServerHost } from '../../integration/support/server-process.js';
 import { temporaryDirectory } from '../../integration/support/temporary-directory.js';
 import { MockApiServer } from '../../collect/operator/mock-api-server.js';
+import { startWebhook } from '../../services/alerts/delivery/webhook.js';
 import { eventually } from '../../support/patience.js';
 import { startAgent } from '../support/agent.js';
 import type { Build } from '../support/build.js';
-import { fixtureSettings } from '../support/contents.js';
+import { fixtureSettings, withRepository } from '../support/contents.js';
+import { hasSealing, releases } from '../support/releases.js';
 import { jsonFacts, Session } from './output.js';
-import { apiFacts, healthFacts } from './routes.js';
+import { apiFacts, healthFacts, ruleGroup } from './routes.js';
 
-/** The command line, the agent and the operator of one build against a node of another, or of the same. */
-export async function serviceFacts(commandLine: Build, server: Build): Promise<string[]> {
+/**
+ * The command line, the agent and the operator of one build against a node of another, or of the same.
+ * Only the commands that the release `pinned` has are run.
+ */
+export async function serviceFacts(commandLine: Build, server: Build, pinned = releases.at(-1)!): Promise<string[]> {
   const lake = temporaryDirectory();
-  const settings = { ...fixtureSettings, api: { enabled: true }, export: { allowedLocations: [lake] } };
+  const settings = {
+    ...fixtureSettings,
+    ...withRepository(temporaryDirectory()),
+    stateStore: { flushAgeMs: 100 },
+    sealing: { segmentBatches: 4, intervalMs: 50 },
+    alerts: { webhookUrls: [(await startWebhook()).url] },
+    api: { enabled: true },
+    export: { allowedLocations: [lake] },
+  };
   const node = await ServerHost.make(settings, { port: await freeDevPorts() });
   node.program = server.server;
   await node.start();
@@ -28,6 +41,12 @@ export async function serviceFacts(commandLine: Build, server: Build): Promise<s
   await useGroups(session);
   await useExports(session, lake);
   await useAgent(session, commandLine, node);
+  if (hasSealing(pinned)) {
+    await usePatterns(session, client);
+    await useAlerts(session, client);
+    await useLimits(session, client);
+    await useErasure(session, lake);
+  }
   const http = [
     ...(await operatorFacts(commandLine, node)),
     ...(await apiFacts(server, node.port + 3)),
@@ -72,6 +91,81 @@ async function useExports(session: Session, lake: string): Promise<void> {
   await session.run('read --archive', ['lake']);
   await session.run('export delete', ['lake']);
   await session.fail('export describe lake');
+}
+
+async function usePatterns(session: Session, client: LogboomClient): Promise<void> {
+  await client.append(
+    'web',
+    Array.from({ length: 50 }, (_, id) => `level=info order ${id} paid`),
+    { labels: { host: 'web-1' } },
+  );
+  const earlier = { value: 'level=warn cache is cold', timestampNanos: BigInt(Date.now() - 90 * 60_000) * 1_000_000n };
+  await client.append(
+    'web',
+    Array.from({ length: 50 }, () => earlier),
+  );
+  await session.run('patterns', ['web']);
+  await session.run('patterns --each', ['web']);
+  await session.run('patterns --compare', ['1h', 'web', '--since', '1h']);
+}
+
+async function useAlerts(session: Session, client: LogboomClient): Promise<void> {
+  const file = path.join(temporaryDirectory(), 'shop.yaml');
+  const rules = [...ruleGroup.rules, { alert: 'Panic', expr: '{topic="web"} |= "panic"' }];
+  writeFileSync(file, JSON.stringify({ groups: [{ ...ruleGroup, rules }] }));
+  await session.run('alert apply', [file]);
+  await client.append('web', ['level=error panic'], { labels: { host: 'web-1' } });
+  const firing = {
+    state: 'firing',
+    health: 'ok',
+    alerts: [{ samples: expect.arrayContaining([expect.anything()]) as unknown }],
+  };
+  await expect.poll(() => client.alerts.rules()).toMatchObject({ groups: [{ rules: [firing, firing] }] });
+  await session.run('alert list');
+  await session.run('alert show');
+  await session.run('alert test', [file, '--since', '10m']);
+  await session.run('alert delete', ['shop']);
+  await session.fail('alert delete shop');
+}
+
+/** Leaves the topic `cold` with history that only the repository has. */
+async function useLimits(session: Session, client: LogboomClient): Promise<void> {
+  const local = ['--local-age', '2d', '--local-bytes', '1'];
+  const rate = ['--rate-limit', '5MB/s'];
+  await session.run('topic create', ['cold', ...local, ...rate, '--time', 'auto', '--time-zone', 'Europe/Berlin']);
+  for (const line of ['one', 'two', 'three', 'hunter2']) await client.append('cold', [line]);
+  await expect.poll(() => client.streams.get('cold')).toMatchObject({ sealedRecords: 4 });
+  await session.run('snapshot create', ['--all']);
+  await expect.poll(async () => (await client.streams.get('cold')).remoteBytes).toBeGreaterThan(0);
+  for (const command of ['topic describe', 'stream describe', 'topic list']) await session.run(command, ['cold']);
+  await session.run('topic update --dry-run', ['cold', '--local-bytes', '0']);
+  await session.run('search --explain', ['cold', 'three']);
+  await session.run('plan', ['--rate', '5MB/s', '--retention', '14d', '--local-age', '2d']);
+
+  const file = path.join(temporaryDirectory(), 'tokens.yaml');
+  const permissions = ['--grant', 'erase:cold', '--cluster', 'alerts'];
+  await session.run('token create', [
+    '--name',
+    'limited',
+    ...permissions,
+    ...rate,
+    '--concurrent-queries',
+    '4',
+    '--add-to',
+    file,
+  ]);
+  await session.run('token list', [file]);
+}
+
+async function useErasure(session: Session, lake: string): Promise<void> {
+  await session.run('export create', ['cold', '--topic', 'cold', '--to', path.join(lake, 'cold')]);
+  await session.run('export flush', ['cold']);
+  const query = '{topic="cold"} |= "hunter2"';
+  await session.run('erase --dry-run', [query]);
+  await session.run('erase', [query, '--since', '1h', '--yes', '--wait']);
+  await session.run('erase list');
+  await session.run('read', ['cold']);
+  await session.run('erase purge', ['cold']);
 }
 
 async function useAgent(session: Session, build: Build, node: ServerHost): Promise<void> {
