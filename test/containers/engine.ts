@@ -63,8 +63,8 @@ export class Engine {
   async provideBaseImage(): Promise<string> {
     const image = baseImage;
     if ((await finish(['docker', 'image', 'inspect', image])).code === 0) return `${image}, which was there`;
-    const standIn = path.resolve(root, '../shared/tools/node-base-image.sh');
-    if (existsSync(standIn)) return text(['bash', standIn, image], { timeoutMs: 15 * 60_000 });
+    const standIn = process.env['LOGBOOM_TEST_BASE_IMAGE_SCRIPT'];
+    if (standIn) return text(['bash', standIn, image], { timeoutMs: 15 * 60_000 });
     await run(['docker', 'pull', image], { timeoutMs: 15 * 60_000 });
     return `${image}, pulled`;
   }

@@ -3,6 +3,7 @@
  * `npm run containers`; needs a container engine (`node scripts/ci-services.mjs`), which it starts and stops itself.
  *
  *   LOGBOOM_CI_CONTAINERS=required   fails where there is no engine, in place of saying so
+ *   LOGBOOM_TEST_BASE_IMAGE_SCRIPT   a Bash script that makes the base image, for a machine that cannot pull it
  */
 import assert from 'node:assert/strict';
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs';
