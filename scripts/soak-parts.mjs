@@ -91,7 +91,18 @@ export const parts = {
     about: 'real processes, all rounds: 100 kills under load, a start with 1 GiB of log, failovers',
     lane: 'rest',
     services: servicesOfCi,
-    commands: [`${fullRounds} --project integration --project third-party --maxWorkers 2`],
+    commands: [`${fullRounds} --project integration --maxWorkers 2`],
+  },
+  clients: {
+    about: 'third-party clients, senders and tools of every protocol, and each supported version of Node.js',
+    lane: 'rest',
+    services: [
+      ...servicesOfCi,
+      ...['python', 'pysenders', 'rsyslog', 'syslogng', 'lumber', 'logrotate', 'nginx', 'ripgrep'],
+      ...['kafkago', 'kafkajs', 'kafkapython', 'postgresql', 'psycopg', 'postgresjs', 'pyarrow'],
+      ...['node20', 'node22', 'node24'],
+    ],
+    commands: [`${fullRounds} --project third-party --maxWorkers 2`],
   },
   agent: {
     about: 'the agent on 1,000 files that rotate, with kills, reloads and a lost state directory',

@@ -25,7 +25,7 @@ export const projects = {
   component: '**',
 };
 
-/** The 45 minutes of CI have no room for these: programs that take minutes to build, JVMs, and slow cases of real clusters. */
+/** These do not fit into the 35 minutes of CI: most third-party clients, and slow cases of real clusters. */
 export const onlyInSoak = [
   projects.collector,
   projects.kafka,
@@ -37,12 +37,11 @@ export const onlyInSoak = [
   'integration/cluster/{groups,kafka-groups,kafka-records,topic-reads}.long',
   'integration/cluster/{http-search,search-command,search-index,sql}.long',
   'integration/cluster/{http-ingest,queries,topic-appends}.long',
-  'integration/erasure/no-trace.long',
   'integration/node/{bit-rot,loghub,refused-starts,tails}',
-  'integration/{sealing/sealing,tiering/beyond-the-disks}.long',
   '{cli/search/patterns,console/{alerts,patterns},server/api/streams/{remote-reads,sealed-reads}}',
   '{node/purge,services/erasure/{cluster,compressed}}',
-  'integration/third-party/{logrotate,otlp-loki,postgres-dialect,ripgrep,s3,syslog-lumberjack}',
+  'integration/third-party/{agent,export-pyarrow,kafka-clients,logrotate,nginx-proxy}',
+  'integration/third-party/{postgres-dialect,python-client,ripgrep,s3}',
   'services/{protocols/postgres/dialect,query/erasure/against-naive,query/in-repository,sql/limits,sql/segments}',
   'integration/node/full-disk-deletion',
   'integration/{own-logs/plan,search/index-states,snapshots/full-disk-import}.long',
@@ -129,8 +128,8 @@ const notAgainTiered = ['server/restore/after-restore', 'services/groups/node'];
  */
 const needsOwnProcess =
   /\bvi\.(mock|doMock|resetModules)\(|\bvi\.useFakeTimers\((\)|.*'set)|'node:v8'|process\.(memoryUsage|getActiveResourcesInfo)\(/;
-/** A file without rounds or a seed would do in the soak just what it does in CI. */
-const variesInSoak = /\/rounds\.js'|'fast-check'|\btestSeed\(/;
+/** A file without rounds, a seed or a program of the soak would do in the soak just what it does in CI. */
+const variesInSoak = /\/rounds\.js'|'fast-check'|\b(testSeed|soakProgram)\(/;
 
 const matchers = Object.entries(projects).map(([project, pattern]) => ({ project, matches: picomatch(pattern) }));
 const isOnlyInSoak = picomatch(onlyInSoak);

@@ -15,7 +15,7 @@ jobs:
   gate:
     if: github.event_name == 'push' || github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 45
     # The tests use Debian 12's packages, and mount file systems.
     container:
       image: node:20-bookworm
@@ -59,6 +59,7 @@ jobs:
         with:
           fetch-depth: 0
       - uses: ./.github/actions/toolchains
+      - run: apt-get install -y -qq --no-install-recommends openjdk-17-jdk-headless maven
       - run: npm run soak -- ${{ matrix.part }}
       - if: failure()
         uses: actions/upload-artifact@v5

@@ -1,4 +1,5 @@
-import { readFileSync } from 'node:fs';
+import { existsSync, readFileSync } from 'node:fs';
+import path from 'node:path';
 import picomatch from 'picomatch';
 import { expect, test, vi } from 'vitest';
 import { profiles } from '../../cluster-sim/plan.js';
@@ -11,8 +12,23 @@ async function soakParts(seed: number) {
   return Object.values(parts);
 }
 
-const servicesOf = (file: string) =>
-  [...readFileSync(file, 'utf8').matchAll(/(?:installedProgram|shouldRunWith)\('(\w+)'\)/g)].map((match) => match[1]!);
+/** Returns the text of a test file and of all helpers in test/ that it imports, directly or not. */
+function withHelpers(file: string): string {
+  const files = new Set([file]);
+  let all = '';
+  for (const each of files) {
+    const text = readFileSync(each, 'utf8');
+    all += text;
+    for (const [, name] of text.matchAll(/^(?:import (?!type).*|\}) from '(\..*)\.js';$/gm)) {
+      const imported = path.join(path.dirname(each), `${name}.ts`);
+      if (imported.startsWith('test') && existsSync(imported)) files.add(imported);
+    }
+  }
+  return all;
+}
+
+const servicesIn = (text: string): string[] =>
+  text.match(/(?<=(?:(?:installedProgram|soakProgram|shouldRunWith)\(|'--where', )')\w+/g) ?? [];
 
 test('every pattern matches a file', () => {
   const alternatives = (pattern: string): string[] => {
@@ -25,7 +41,8 @@ test('every pattern matches a file', () => {
     ...quickExamples,
     ...slow,
   ].flatMap(alternatives);
-  expect(patterns.filter((pattern) => !testFiles.some(({ name }) => picomatch.isMatch(name, pattern)))).toEqual([]);
+  const matchesAFile = (matches: picomatch.Matcher): boolean => testFiles.some(({ name }) => matches(name));
+  expect(patterns.filter((pattern) => !matchesAFile(picomatch(pattern)))).toEqual([]);
 });
 
 test('a part of the soak runs each of its files, and has the programs for it', async () => {
@@ -36,16 +53,18 @@ test('a part of the soak runs each of its files, and has the programs for it', a
       !parts.some(
         ({ commands, services = [] }) =>
           commands.some((command) => `${command} `.includes(`--project ${project} `)) &&
-          servicesOf(file).every((service) => services.includes(service)),
+          servicesIn(withHelpers(file)).every((service) => services.includes(service)),
       ),
   );
   expect(orphans).toEqual([]);
 });
 
-test('CI has the programs for each file that the soak leaves out', () => {
-  const installed = readFileSync('.ci/services', 'utf8').split('\n');
-  const needed = testFiles.filter(({ suites }) => !suites.includes('soak')).flatMap(({ file }) => servicesOf(file));
-  expect(installed).toEqual(expect.arrayContaining(needed));
+test('CI installs the programs that its tests look for, and no others', () => {
+  const needed = testFiles
+    .filter(({ suites }) => suites.includes('quick') || suites.includes('rest'))
+    .flatMap(({ file }) => servicesIn(withHelpers(file).replaceAll(/soakProgram\(|isSoak && .*/g, '')));
+  // The tests of the console find Chromium on the PATH.
+  expect(new Set(readFileSync('.ci/services', 'utf8').trim().split('\n'))).toEqual(new Set([...needed, 'chromium']));
 });
 
 test('no file that CI leaves out has a case that the soak skips', () => {
@@ -54,16 +73,28 @@ test('no file that CI leaves out has a case that the soak skips', () => {
 });
 
 test.each([
-  ['trimming against S3', 'integration/snapshots/snapshots-s3.long'],
-  ['bootstrap from a snapshot', 'integration/snapshots/snapshots.long'],
-  ['bootstrap from a peer', 'integration/snapshots/peer-snapshots.long'],
-  ['kills at the steps of a snapshot', 'integration/snapshots/snapshot-steps.long'],
-  ['a damaged snapshot', 'integration/snapshots/damaged-snapshots.long'],
-  ['restore of a whole cluster', 'integration/snapshots/restore.long'],
-  ['replacing a node', 'integration/cluster/membership.long'],
-  ['a rolling upgrade from the last release', 'released/rolling-upgrade.long'],
-])('CI keeps its test of %s', (_, wanted) => {
+  ['trimming against S3', 'integration/snapshots/snapshots-s3.long', 'an S3 store that is away'],
+  [
+    'bootstrap from a snapshot',
+    'integration/snapshots/snapshots.long',
+    'three nodes with one repository trim their logs',
+  ],
+  ['bootstrap from a peer', 'integration/snapshots/peer-snapshots.long', 'a node that was wiped'],
+  ['kills at the steps of a snapshot', 'integration/snapshots/snapshot-steps.long', 'nodes die at steps of a snapshot'],
+  ['a damaged snapshot', 'integration/snapshots/damaged-snapshots.long', 'a node on a new disk'],
+  ['restore of a whole cluster', 'integration/snapshots/restore.long', 'all nodes are lost'],
+  ['replacing a node', 'integration/cluster/membership.long', 'a node joins'],
+  ['a rolling upgrade from the last release', 'released/rolling-upgrade.long', 'a rolling upgrade under load'],
+  ['kills while sealing', 'integration/sealing/sealing.long', 'the leader of three is killed while it seals'],
+  ['history that has left the disks', 'integration/tiering/beyond-the-disks.long', 'history that has left the disks'],
+  ['an erasure in a cluster', 'integration/erasure/no-trace.long', 'an erasure on three nodes'],
+])('CI keeps its test of %s', (_, wanted, title) => {
   expect(testFiles.find(({ name }) => name === wanted)?.suites).toContain('rest');
+  // The file alone is not enough, because the case or its suite could be left to the soak.
+  const text = readFileSync(`test/${wanted}.test.ts`, 'utf8');
+  const runsInCi = /(?<=\btest(\.skipIf\((isSoak|s3ServerBinary === undefined)\))?\(\s*['`]).*/g;
+  expect(text.match(runsInCi)).toContainEqual(expect.stringContaining(title));
+  expect(text.slice(0, text.indexOf(title))).not.toMatch(/\bdescribe\.(runIf|skip)/);
 });
 
 test('the soak runs every profile of the simulator from the seed that it drew', async () => {

@@ -6,6 +6,7 @@ import { expect, test } from 'vitest';
 import type { Erasure, LogboomClient, RecordFields } from '../../../src/client/index.js';
 import { runProcess } from '../../cli/command-runner.js';
 import { eventually, patienceMs } from '../../support/patience.js';
+import { isSoak } from '../../support/rounds.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { settled } from '../support/placement.js';
@@ -160,22 +161,37 @@ function report(what: string, sinceMs: number): void {
   console.log(`${what}: ${Math.round(performance.now() - sinceMs)} ms`);
 }
 
-test(
+async function leakedCluster(): Promise<Leak> {
+  const repository = await temporaryDirectory();
+  const cluster = await ClusterHosts.make({
+    ...settingsWith(pathToFileURL(repository).href),
+    sealing: { segmentBytes: '64KiB' },
+    retention: { checkIntervalMs: 500 },
+    query: { blockBytes: '64KiB' },
+    log: { level: 'debug' },
+  });
+  await cluster.start();
+  const leak = new Leak(cluster, repository);
+  await leakEverywhere(leak);
+  return leak;
+}
+
+test('an erasure on three nodes outlasts a killed leader, and leaves no trace', async () => {
+  const leak = await leakedCluster();
+  const { cluster, client } = leak;
+  const { id } = await eventually(() => client.erasures.erase(query));
+  await leak.kill(await cluster.leaderOf(1, client));
+  await cluster.start();
+  await leak.until(id, { state: 'done' });
+  await leak.expectNoTrace();
+});
+
+test.runIf(isSoak)(
   'an erasure outlasts a killed leader and an absent node, and leaves no trace, nor do a bootstrap and a restore bring one back',
   { timeout: 5 * patienceMs },
   async () => {
-    const repository = await temporaryDirectory();
-    const cluster = await ClusterHosts.make({
-      ...settingsWith(pathToFileURL(repository).href),
-      sealing: { segmentBytes: '64KiB' },
-      retention: { checkIntervalMs: 500 },
-      query: { blockBytes: '64KiB' },
-      log: { level: 'debug' },
-    });
-    await cluster.start();
-    const leak = new Leak(cluster, repository);
-    const { client } = leak;
-    await leakEverywhere(leak);
+    const leak = await leakedCluster();
+    const { cluster, client } = leak;
 
     const away = 3;
     await leak.kill(away);

@@ -2,7 +2,8 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
-import { rounds } from '../../support/rounds.js';
+import { eventually } from '../../support/patience.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { DeadlySteps, type DeadlyStep } from '../support/deadly-steps.js';
 import { testSeed } from '../support/random.js';
@@ -50,7 +51,9 @@ async function killAt(cluster: ClusterHosts, names: readonly Step[]): Promise<(h
   // What the kills have left behind is gone in the end: the files are a row without a gap, the same on every node.
   await expect.poll(() => filesAreAsSealed(cluster, client)).toBe(true);
   return async (host) => {
-    if (cluster.hosts.length > 1) await client.cluster.transferLeadership(1, { node: cluster.hosts.indexOf(host) + 1 });
+    // A transfer is refused while its successor lags.
+    if (cluster.hosts.length > 1)
+      await eventually(() => client.cluster.transferLeadership(1, { node: cluster.hosts.indexOf(host) + 1 }));
     await new StreamChecker(stream, writers).check(host.client(patient));
   };
 }
@@ -79,16 +82,19 @@ const settings = (repository: string): Settings => ({
 });
 const times = (names: readonly Step[], count: number): Step[] => Array.from({ length: count }, () => names).flat();
 
-test('a single node is killed at each step; a reader has its lost and damaged files fetched from the repository', async () => {
-  const cluster = await ClusterHosts.alone(settings(temporaryDirectory()));
-  // Without other replicas, nothing lies between a file that is built and one that is copied.
-  const check = await killAt(cluster, times(['unnamed', 'copied', 'sealed', 'released'], rounds(1, 5)));
-  const host = cluster.node(1);
-  await host.client(patient).cluster.createSnapshot(1);
-  const repaired = harm(host, (bytes) => bytes.fill(0));
-  await check(host);
-  await repaired();
-});
+test.runIf(isSoak)(
+  'a single node is killed at each step; a reader has its lost and damaged files fetched from the repository',
+  async () => {
+    const cluster = await ClusterHosts.alone(settings(temporaryDirectory()));
+    // Without other replicas, nothing lies between a file that is built and one that is copied.
+    const check = await killAt(cluster, times(['unnamed', 'copied', 'sealed', 'released'], 5));
+    const host = cluster.node(1);
+    await host.client(patient).cluster.createSnapshot(1);
+    const repaired = harm(host, (bytes) => bytes.fill(0));
+    await check(host);
+    await repaired();
+  },
+);
 
 test('the leader of three is killed while it seals; the scrub has lost and damaged files fetched from a peer', async () => {
   const scrubbed = { sealing: { ...smallSegments.sealing, scrubIntervalMs: 1000 } };

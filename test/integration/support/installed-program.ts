@@ -1,6 +1,7 @@
 import { spawnSync } from 'node:child_process';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { isSoak } from '../../support/rounds.js';
 
 const script = path.resolve(import.meta.dirname, '../../../scripts/ci-services.mjs');
 
@@ -17,3 +18,6 @@ export function installedProgram(service: string): string {
   });
   return '';
 }
+
+/** Returns the path of a program that only the soak installs. Outside the soak it is empty, so the program's tests are skipped. */
+export const soakProgram = (service: string): string => (isSoak ? installedProgram(service) : '');

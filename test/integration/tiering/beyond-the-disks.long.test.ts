@@ -8,7 +8,7 @@ import { runProcess } from '../../cli/command-runner.js';
 import { KafkaClient } from '../../services/protocols/kafka/support/kafka-client.js';
 import { fetchOne } from '../../services/protocols/kafka/support/record-calls.js';
 import { patienceMs } from '../../support/patience.js';
-import { rounds } from '../../support/rounds.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
 import { freePorts } from '../support/free-ports.js';
 import { settled } from '../support/placement.js';
@@ -102,35 +102,50 @@ async function restoreAll(cluster: ClusterHosts): Promise<void> {
   }
 }
 
-test.skipIf(s3ServerBinary === undefined)(
-  'three nodes hold ten times what their disks may; one is replaced; all are restored; every record is read once',
-  { timeout: rounds(5, 20) * patienceMs },
-  async () => {
-    const server = await S3Server.start();
-    const sealing = { segmentBytes: localBytes / 2, intervalMs: 50 };
-    const settings = { ...settingsWith(server.repositoryUrl('logs')), partitions: 1, sealing };
-    const cluster = await ClusterHosts.make({ ...settings, retention: { checkIntervalMs: 100 } });
-    const kafkaPorts = (await freePorts(3)) - 1;
-    for (const [at, host] of cluster.hosts.entries())
-      host.settings = { ...host.settings, kafka: { enabled: true, port: kafkaPorts + at + 1 } };
-    await cluster.start();
-    const client = cluster.client(patient);
-    // The topic will be over half of its retention, so counting both tiers would delete records.
-    const limits = { localBytes, retentionBytes: Math.ceil(1.5 * records * lineOf(0).length), ifNotExists: true };
-    await expect.poll(() => client.topics.create(topic, limits)).toBeDefined();
+/** Appends all batches but the last to a new cluster, whose leader is killed in every second stage. */
+async function filledCluster() {
+  const server = await S3Server.start();
+  const sealing = { segmentBytes: localBytes / 2, intervalMs: 50 };
+  const settings = { ...settingsWith(server.repositoryUrl('logs')), partitions: 1, sealing };
+  const cluster = await ClusterHosts.make({ ...settings, retention: { checkIntervalMs: 100 } });
+  const kafkaPorts = (await freePorts(3)) - 1;
+  for (const [at, host] of cluster.hosts.entries())
+    host.settings = { ...host.settings, kafka: { enabled: true, port: kafkaPorts + at + 1 } };
+  await cluster.start();
+  const client = cluster.client(patient);
+  // The topic will be over half of its retention, so counting both tiers would delete records.
+  const limits = { localBytes, retentionBytes: Math.ceil(1.5 * records * lineOf(0).length), ifNotExists: true };
+  await expect.poll(() => client.topics.create(topic, limits)).toBeDefined();
 
-    for (let stage = 0; stage < stages; stage++) {
-      const [from, to] = [stage, stage + 1].map((each) => Math.floor((each * (batches - 1)) / stages));
-      const middle = (from! + to!) >> 1;
-      await append(client, from!, middle);
-      const victim = cluster.node(await cluster.leaderOf(1, client));
-      await Promise.all([append(client, middle, to!), stage % 2 === 1 && victim.process.kill()]);
-      await cluster.start();
-      await expectWithinLimit(cluster, client);
-    }
-    const { clusterId } = await client.cluster.describe();
-    const folder = server.pathOf(`logs/${clusterId}/1/segments`);
-    expect(sum(readdirSync(folder).map((name) => sizeOf(path.join(folder, name))))).toBeGreaterThan(10 * localBytes);
+  for (let stage = 0; stage < stages; stage++) {
+    const [from, to] = [stage, stage + 1].map((each) => Math.floor((each * (batches - 1)) / stages));
+    const middle = (from! + to!) >> 1;
+    await append(client, from!, middle);
+    const victim = cluster.node(await cluster.leaderOf(1, client));
+    await Promise.all([append(client, middle, to!), stage % 2 === 1 && victim.process.kill()]);
+    await cluster.start();
+    await expectWithinLimit(cluster, client);
+  }
+  const { clusterId } = await client.cluster.describe();
+  const folder = server.pathOf(`logs/${clusterId}/1/segments`);
+  expect(sum(readdirSync(folder).map((name) => sizeOf(path.join(folder, name))))).toBeGreaterThan(10 * localBytes);
+  return { server, cluster, client, clusterId, kafkaPorts };
+}
+
+test.skipIf(s3ServerBinary === undefined)(
+  'history that has left the disks of three nodes is read once by every reader',
+  async () => {
+    const { cluster, client, kafkaPorts } = await filledCluster();
+    await append(client, batches - 1, batches);
+    await expectAllRead(cluster.node(1), kafkaPorts + 1);
+  },
+);
+
+test.runIf(isSoak && s3ServerBinary !== undefined)(
+  'three nodes hold ten times what their disks may; one is replaced; all are restored; every record is read once',
+  { timeout: 20 * patienceMs },
+  async () => {
+    const { server, cluster, client, clusterId, kafkaPorts } = await filledCluster();
 
     // With another node down, the last batch is committed only if the new one votes and stores.
     const leader = await cluster.leaderOf(1, client);
