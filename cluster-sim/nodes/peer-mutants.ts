@@ -1,9 +1,9 @@
 /** A deliberate bug of the replicas that stream their state, between the server's own code and the network. */
 import { asLsn, asNodeId, asPartitionId } from '../../src/lib/base/ids.js';
 import {
-  decodeOpenAnswer,
+  decodeOpenResponse,
   decodePeerRequest,
-  encodeOpenAnswer,
+  encodeOpenResponse,
   encodePeerRequest,
   manifestPartBytes,
 } from '../../src/core/partition/install/peer-messages.js';
@@ -41,12 +41,12 @@ function ofTheNextLsn(answer: Answer): Answer {
   return async (partitionId, from, request) => {
     const asked = decodePeerRequest(request);
     if (asked.type === 'open') {
-      const offer = decodeOpenAnswer(await answer(partitionId, from, request));
-      if (offer.type === 'preparing') return encodeOpenAnswer(offer);
+      const offer = decodeOpenResponse(await answer(partitionId, from, request));
+      if (offer.type === 'preparing') return encodeOpenResponse(offer);
       const bytes = await changed(partitionId, from, offer.id);
       const id = manifestChecksum(parseManifest('a manifest', bytes));
       offers.set(id, { id: offer.id, bytes });
-      return encodeOpenAnswer({ ...offer, id, lsn: asLsn(offer.lsn + 1), manifestBytes: bytes.length });
+      return encodeOpenResponse({ ...offer, id, lsn: asLsn(offer.lsn + 1), manifestBytes: bytes.length });
     }
     const offer = offers.get(asked.id);
     if (offer === undefined) return answer(partitionId, from, request);

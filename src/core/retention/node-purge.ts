@@ -3,7 +3,7 @@ import { Semaphore } from '../../lib/async/semaphore.js';
 import type { Lsn, PartitionId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { PurgeProgress } from '../../lib/base/ports/purge.js';
-import { type PurgedReplica, ReplicaPurge, waitsForTurn } from './replica-purge.js';
+import { type PurgedReplica, ReplicaPurge, waitsForPermit } from './replica-purge.js';
 
 /** Maps each partition id to an LSN. No data that was hidden at or below that LSN may remain. */
 export type PurgeLsns = ReadonlyMap<number, number>;
@@ -21,14 +21,14 @@ export interface PurgedPartitions {
 
 /** The result of the last scan for directories that a partition's earlier replicas have left. */
 interface Leftovers {
-  isLooking: boolean;
+  isScanning: boolean;
   /** The reason why the purge must wait; undefined if no such directory exists. */
   waitsFor: string | undefined;
 }
 
 export class NodePurge {
   readonly #environment: Pick<Environment, 'clock'>;
-  readonly #turns = new Semaphore(1);
+  readonly #permits = new Semaphore(1);
   readonly #parts = new Set<PurgedPart>();
   /** Both maps are keyed by partition id. */
   readonly #replicas = new Map<number, ReplicaPurge>();
@@ -45,7 +45,12 @@ export class NodePurge {
   /** Returns a function that unregisters the replica and stops its purge. */
   addReplica(replica: PurgedReplica, deletePhysically: () => Promise<void>): () => Promise<void> {
     const { partitionId } = replica;
-    const purge = new ReplicaPurge({ environment: this.#environment, replica, deletePhysically, turns: this.#turns });
+    const purge = new ReplicaPurge({
+      environment: this.#environment,
+      replica,
+      deletePhysically,
+      permits: this.#permits,
+    });
     this.#replicas.set(partitionId, purge);
     this.#leftovers.delete(partitionId);
     return () => {
@@ -71,7 +76,7 @@ export class NodePurge {
     for (const { isDone, waitsFor } of [log, ...Array.from(this.#parts, (part) => part(lsns))])
       if (!isDone) waits.push(waitsFor);
     // Prefer the report of the replica that holds the permit, because it explains why the others wait.
-    const waitsFor = waits.find((text) => !text.endsWith(waitsForTurn)) ?? waits[0] ?? '';
+    const waitsFor = waits.find((text) => !text.endsWith(waitsForPermit)) ?? waits[0] ?? '';
     return { isDone: waits.length === 0, waitsFor };
   }
 
@@ -79,23 +84,23 @@ export class NodePurge {
     const purge = this.#replicas.get(id);
     if (purge === undefined && partitions.findReplica(id) !== undefined)
       return `the replica of partition ${id} is starting or stopping`;
-    const [own, left] = [purge?.purge(lsn), this.#lookForLeftovers(partitions, id)];
+    const [own, left] = [purge?.purge(lsn), this.#scanForLeftovers(partitions, id)];
     return own === undefined ? left : `the replica of partition ${id} ${own}`;
   }
 
   /** A clean result is cached, because only adding or removing a replica can leave new directories. */
-  #lookForLeftovers(partitions: PurgedPartitions, id: PartitionId): string | undefined {
+  #scanForLeftovers(partitions: PurgedPartitions, id: PartitionId): string | undefined {
     const leftovers = this.#leftovers.get(id) ?? {
-      isLooking: false,
+      isScanning: false,
       waitsFor: `the directories of partition ${id} are being checked`,
     };
     this.#leftovers.set(id, leftovers);
-    if (leftovers.waitsFor !== undefined && !leftovers.isLooking) {
-      leftovers.isLooking = true;
+    if (leftovers.waitsFor !== undefined && !leftovers.isScanning) {
+      leftovers.isScanning = true;
       void partitions
         .findLeftovers(id)
         .catch((error: unknown) => `the directories of partition ${id} cannot be checked: ${String(error)}`)
-        .then((waitsFor) => Object.assign(leftovers, { isLooking: false, waitsFor }));
+        .then((waitsFor) => Object.assign(leftovers, { isScanning: false, waitsFor }));
     }
     return leftovers.waitsFor;
   }

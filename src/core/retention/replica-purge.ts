@@ -29,7 +29,7 @@ export interface ReplicaPurgeParts {
    * The node's one permit. Stores are purged one at a time, because each purge occupies a thread that WAL writes need
    * too.
    */
-  readonly turns: Semaphore;
+  readonly permits: Semaphore;
 }
 
 /** The target of one purge, as of the applied LSN at which it began. */
@@ -51,7 +51,7 @@ interface Goal {
 }
 
 const retry = { minMs: 250, maxMs: 10_000 };
-export const waitsForTurn = 'waits for its turn to rewrite its state store';
+export const waitsForPermit = 'waits for its turn to rewrite its state store';
 const stages: Readonly<Record<PurgeStage, string>> = {
   readers: 'waits for a snapshot or a verification that reads its state store',
   rewriting: 'is rewriting its state store',
@@ -135,12 +135,12 @@ export class ReplicaPurge {
   async #attempt(goal: Goal): Promise<string | undefined> {
     const { replica } = this.#parts;
     // Batches and files are deleted only once the entry that hid them is persisted.
-    await this.#inTurn(() => goal.store.flush());
+    await this.#withPermit(() => goal.store.flush());
     if (!goal.isStorePurged) {
       await this.#parts.deletePhysically();
       const streamId = goal.unclearedStream();
       if (streamId !== undefined) return this.#whyUncleared(streamId);
-      await this.#inTurn(() => goal.store.purge((stage) => (this.#waitsFor = stages[stage])));
+      await this.#withPermit(() => goal.store.purge((stage) => (this.#waitsFor = stages[stage])));
       goal.isStorePurged = true;
     }
     if (!(await replica.discardImport())) return 'has a snapshot that it is importing, or has begun to delete';
@@ -150,11 +150,11 @@ export class ReplicaPurge {
     return undefined;
   }
 
-  async #inTurn(work: () => Promise<unknown>): Promise<void> {
-    const { turns } = this.#parts;
+  async #withPermit(work: () => Promise<unknown>): Promise<void> {
+    const { permits } = this.#parts;
     const waitsFor = this.#waitsFor;
-    if (turns.used > 0) this.#waitsFor = waitsForTurn;
-    const release = await turns.acquire(1, this.#stopping.signal);
+    if (permits.used > 0) this.#waitsFor = waitsForPermit;
+    const release = await permits.acquire(1, this.#stopping.signal);
     this.#waitsFor = waitsFor;
     try {
       await orAborted(work(), this.#stopping.signal);

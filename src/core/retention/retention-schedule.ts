@@ -5,7 +5,7 @@
 import { Rounds } from '../../lib/async/rounds.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
-import { streamsPerTurn, type RetentionTask } from './retention-task.js';
+import { streamsPerSlice, type RetentionTask } from './retention-task.js';
 
 export class RetentionSchedule {
   readonly #clock: Clock;
@@ -45,7 +45,7 @@ export class RetentionSchedule {
     let streams = 0;
     for (const task of [...this.#tasks]) {
       streams += task.beginRound();
-      if (streams < streamsPerTurn) continue;
+      if (streams < streamsPerSlice) continue;
       streams = 0;
       await sleep(this.#clock, 1, signal);
       if (signal.aborted) return;

@@ -65,11 +65,11 @@ const stepBatchesMaxDefault = 1000;
 /** A step has a fixed cost, so it counts as at least this many batches. */
 const stepBatchesMin = 20;
 /** A round yields after this many streams, because thousands of them would block the event loop. */
-export const streamsPerTurn = 200;
+export const streamsPerSlice = 200;
 /** Producers are kept for days, so checking for idle ones more often would gain nothing. */
 const producerCheckMsMax = 60 * 60 * 1000;
 /** A larger change of the wall clock's offset between two rounds counts as a jump. Ordinary corrections are smaller. */
-const clockLeapMsMax = 60_000;
+const clockJumpMsMax = 60_000;
 const clockDistrustMs = 60 * 60 * 1000;
 /** If the last append is older than this at startup, the machine may have booted with a wrong clock. */
 const startGapMsMax = 24 * 60 * 60 * 1000;
@@ -106,13 +106,13 @@ export class RetentionTask {
   #clockOffsetMs: number;
   readonly #startedMs: number;
   #distrustedUntilMs = Number.NEGATIVE_INFINITY;
-  #hasToldOfRestore = false;
+  #hasLoggedRestore = false;
   /**
    * Limits the current round's waits for the repository, so that an outage blocks neither other streams nor physical
    * deletion.
    */
   #gate: RemoteGate | undefined;
-  #underWay: Promise<void> | undefined;
+  #inProgress: Promise<void> | undefined;
 
   constructor(environment: Environment, replica: RetainedReplica, options: RetentionOptions) {
     this.#environment = environment;
@@ -138,16 +138,16 @@ export class RetentionTask {
    * yields.
    */
   beginRound(): number {
-    if (this.#underWay !== undefined || this.#isStopping) return 0;
-    this.#underWay = this.#round().finally(() => (this.#underWay = undefined));
-    return Math.min(streamsPerTurn, this.#streamCount());
+    if (this.#inProgress !== undefined || this.#isStopping) return 0;
+    this.#inProgress = this.#round().finally(() => (this.#inProgress = undefined));
+    return Math.min(streamsPerSlice, this.#streamCount());
   }
 
   /** Deletes every batch that the persisted state no longer needs, without waiting for the next round. */
   async catchUp(): Promise<void> {
-    await this.#underWay;
+    await this.#inProgress;
     this.beginRound();
-    await this.#underWay;
+    await this.#inProgress;
   }
 
   /** The remaining time for which retention by age is paused, because the clock jumped. */
@@ -157,7 +157,7 @@ export class RetentionTask {
 
   async stop(): Promise<void> {
     this.#stopping.abort();
-    await this.#underWay;
+    await this.#inProgress;
   }
 
   /** Runs one round. A failure on one stream does not stop the others; the first failure is thrown at the end. */
@@ -176,9 +176,9 @@ export class RetentionTask {
   }
 
   /** Records a failure for the end of the round, and then returns undefined. */
-  async #attempt<Answer>(work: () => Promise<Answer>): Promise<{ readonly answer: Answer } | undefined> {
+  async #attempt<Value>(work: () => Promise<Value>): Promise<{ readonly value: Value } | undefined> {
     try {
-      return { answer: await work() };
+      return { value: await work() };
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       this.#failure ??= error;
@@ -198,7 +198,7 @@ export class RetentionTask {
     const offsetMs = wallMs - monotonicMs;
     const leapMs = Math.round(offsetMs - this.#clockOffsetMs);
     this.#clockOffsetMs = offsetMs;
-    if (Math.abs(leapMs) > clockLeapMsMax) {
+    if (Math.abs(leapMs) > clockJumpMsMax) {
       this.#distrustedUntilMs = monotonicMs + clockDistrustMs;
       const facts = { partition: this.#replica.partitionId, leapMs, forMs: clockDistrustMs };
       logger.warn('the clock jumped: retention by age is paused', facts);
@@ -280,11 +280,11 @@ export class RetentionTask {
     const restored = await batchHolding(this.#history, stream, forkSeq - 1);
     const newBytes = stream.bytesThrough - (restored?.bytesThrough ?? 0);
     if (newBytes >= (this.#options.restoredHoldBytes ?? restoredHoldBytes)) return false;
-    if (!this.#hasToldOfRestore) {
+    if (!this.#hasLoggedRestore) {
       const facts = { partition: this.#replica.partitionId, untilUnixMs };
       logger.info('retention keeps restored records for now (retention.afterRestoreMs)', facts);
     }
-    this.#hasToldOfRestore = true;
+    this.#hasLoggedRestore = true;
     return true;
   }
 
@@ -330,7 +330,7 @@ export class RetentionTask {
       const found = await this.#attempt(() => nextPhysicalDeletion(machine, store, budget));
       // After a failure, deletion continues with the other streams.
       if (found === undefined) continue;
-      const step = found.answer;
+      const step = found.value;
       if (!step) return;
       await store.deletePhysically(step.deletion);
       step.done();
@@ -345,7 +345,8 @@ export class RetentionTask {
   async *#streamIds(): AsyncIterable<number> {
     const ids = Array.from(this.#replica.machine.streams(), (stream) => stream.id);
     for (const [index, id] of ids.entries()) {
-      if (index % streamsPerTurn === streamsPerTurn - 1) await sleep(this.#environment.clock, 1, this.#stopping.signal);
+      if (index % streamsPerSlice === streamsPerSlice - 1)
+        await sleep(this.#environment.clock, 1, this.#stopping.signal);
       if (this.#isStopping || !this.#replica.isLeader) return;
       yield id;
     }

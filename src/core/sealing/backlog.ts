@@ -1,7 +1,7 @@
 /** Tracks the bytes that a leader has yet to seal, and decides when appends must wait for sealing to catch up. */
 import { isSystemStream } from '../../lib/base/shards.js';
 import type { StreamView } from '../streams/index.js';
-import { pays, segmentsIn, type DueTail, type SizedTail } from './seal-choice.js';
+import { isWorthSealing, segmentsIn, type DueTail, type SizedTail } from './seal-choice.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /** A backlog of up to this many segments is the normal lag behind the appends. */
@@ -44,8 +44,8 @@ export class Backlog {
     return this.segments > ordinarySegmentsMax && this.growthBytes < due.tail.storedBytes / this.#segmentsOf(due);
   }
 
-  surveyed(sized: readonly SizedTail[], due: readonly DueTail[]): void {
-    const exempt = new Set(sized.filter((tail) => !pays(tail)).map(({ tail }) => tail.streamId));
+  onScan(sized: readonly SizedTail[], due: readonly DueTail[]): void {
+    const exempt = new Set(sized.filter((tail) => !isWorthSealing(tail)).map(({ tail }) => tail.streamId));
     for (const { tail } of due) exempt.delete(tail.streamId);
     this.#exempt = exempt;
     if (this.bytes === 0) this.#seen.clear();

@@ -2,7 +2,7 @@
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { headerAt, type BatchHeader, type BatchTable } from '../../lib/base/ports/segment-codec.js';
 import { batchCountOf, isMarked, type SealedSegment } from '../streams/index.js';
-import { storedBatches } from './piece.js';
+import { storedBatches } from './segment-loader.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /**

@@ -12,8 +12,8 @@ import {
   type ErasureMark,
   type SealedSegment,
 } from '../streams/index.js';
-import { addErased } from './piece.js';
-import { beginSegment, buildSegment, commitSegment, copyToQuorum, type Intent } from './seal.js';
+import { addErased } from './segment-loader.js';
+import { beginSegment, buildSegment, commitSegment, copyToQuorum, type SealIntent } from './seal.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /** Each read of the old file is limited, because other readers of sealed segments wait behind it. */
@@ -22,13 +22,13 @@ const readMax = { bytes: 2 ** 21, batches: 1024 };
  * Rewriting an evicted segment puts a file back on the disks. Once such files take this many times `segmentBytes`,
  * rewriting waits for a snapshot, after which they can be evicted again.
  */
-const returnedSegmentsMax = 16;
+const unarchivedSegmentsMax = 16;
 const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
 
 export class Rewriter {
   /** The segment that is being written, which the sealer must not abort. */
-  intent: Intent | undefined;
+  intent: SealIntent | undefined;
   readonly #parts: ReplicaSealingParts;
   /** The consecutive failures of each stream id. */
   readonly #failures = new Map<
@@ -39,7 +39,7 @@ export class Rewriter {
   /** The applied LSN at which no marked segment was found. The search is skipped until more is applied. */
   #settledLsn: number | undefined;
   /** The new files of segments that had been evicted. These files stay on the disks until a snapshot includes them. */
-  #returned: { readonly sealLsn: Lsn; readonly fileBytes: number }[] = [];
+  #unarchived: { readonly sealLsn: Lsn; readonly fileBytes: number }[] = [];
 
   constructor(parts: ReplicaSealingParts) {
     this.#parts = parts;
@@ -84,12 +84,12 @@ export class Rewriter {
    * disks, and rewriting adds too little to the Raft log to trigger a snapshot by size.
    */
   async #waitsForSnapshot(): Promise<boolean> {
-    const { replica, options, room } = this.#parts;
-    this.#returned = this.#returned.filter((segment) => !replica.segments.remote.holds(segment));
-    const last = this.#returned.at(-1);
+    const { replica, options, space } = this.#parts;
+    this.#unarchived = this.#unarchived.filter((segment) => !replica.segments.remote.holds(segment));
+    const last = this.#unarchived.at(-1);
     if (last === undefined) return false;
-    const bytes = this.#returned.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
-    if (bytes < returnedSegmentsMax * options.segmentBytes && !(await room.isShort())) return false;
+    const bytes = this.#unarchived.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
+    if (bytes < unarchivedSegmentsMax * options.segmentBytes && !(await space.isShort())) return false;
     replica.askToPurge(last.sealLsn);
     return true;
   }
@@ -117,7 +117,7 @@ export class Rewriter {
       assert(segment.id > old.id, () => `segment ${old.id} is replaced by the older segment ${segment.id}`);
       await copyToQuorum(parts, segment, signal);
       await commitSegment(parts, segment);
-      if (wasRemote) this.#returned.push({ sealLsn: parts.replica.lsns.applied, fileBytes: segment.fileBytes });
+      if (wasRemote) this.#unarchived.push({ sealLsn: parts.replica.lsns.applied, fileBytes: segment.fileBytes });
       this.#failures.delete(old.streamId);
       parts.metrics.count('rewrites');
     } catch (error) {
@@ -130,15 +130,15 @@ export class Rewriter {
 
   async #build(old: SealedSegment, signal: AbortSignal): Promise<SealedSegment> {
     const parts = this.#parts;
-    const { replica, builds, room } = parts;
-    await room.require(old.fileBytes);
+    const { replica, builds, space } = parts;
+    await space.require(old.fileBytes);
     // Try the repository before taking a build permit, so that a repository that hangs does not block sealing.
     if (replica.segments.reads.isRemote(old)) await this.#read(old, [0], signal);
     return builds.run(async () => {
       const { name, erasures } = requireStreamById(replica.machine, old.streamId);
       const draft = replica.segments.codec.draft({ topic: topicOfStream(name), blockBytes: old.search?.blockBytes });
       await this.#load(old, draft, erasures.marks, signal);
-      const intent: Intent = { id: undefined, afterLsn: replica.lsns.applied };
+      const intent: SealIntent = { id: undefined, afterLsn: replica.lsns.applied };
       assert(
         this.intent === undefined,
         () => `segment ${old.id} is rewritten while segment ${this.intent?.id} is in progress`,

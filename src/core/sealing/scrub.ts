@@ -11,14 +11,14 @@ import type { ReplicaSealingParts } from './types.js';
  * These are fractions of the scrub interval: the time between two scans for new and lost files, and the time for
  * checking all files. Their sum is below 1, to leave a margin.
  */
-const shares = { look: 1 / 16, checks: 7 / 8 };
+const shares = { scan: 1 / 16, checks: 7 / 8 };
 
 export class Scrub {
   readonly #parts: ReplicaSealingParts;
   readonly #tiers: Pick<Tiers, 'isRemote'>;
   /** The ids of the segments, with the least recently checked first. */
   readonly #queue = new Set<number>();
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #scannedAtMs = Number.NEGATIVE_INFINITY;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ReplicaSealingParts, tiers: Pick<Tiers, 'isRemote'>) {
@@ -31,7 +31,7 @@ export class Scrub {
     const { replica, environment, options } = this.#parts;
     if (replica.machine.segments.count === 0) return this.#queue.clear();
     const nowMs = environment.clock.monotonicMs();
-    if (nowMs >= this.#lookedAtMs + shares.look * options.scrubIntervalMs) await this.#look();
+    if (nowMs >= this.#scannedAtMs + shares.scan * options.scrubIntervalMs) await this.#scan();
     const dueMs = this.#checkedAtMs + (shares.checks * options.scrubIntervalMs) / Math.max(1, this.#queue.size);
     const segment = nowMs < dueMs ? undefined : this.#next();
     if (segment === undefined) return;
@@ -41,12 +41,12 @@ export class Scrub {
     if (!files.has(segment)) return;
     if ((await files.readChecked(segment)) !== undefined) this.#parts.metrics.count('scrubbedBytes', segment.fileBytes);
     // If one file is gone, others may be gone too.
-    else await this.#look();
+    else await this.#scan();
   }
 
-  async #look(): Promise<void> {
+  async #scan(): Promise<void> {
     const { replica, environment } = this.#parts;
-    this.#lookedAtMs = environment.clock.monotonicMs();
+    this.#scannedAtMs = environment.clock.monotonicMs();
     const all = [...replica.machine.segments.all()].filter((segment) => !this.#tiers.isRemote(segment));
     // The first pass begins at a random file, so that a node which is often restarted gets to all of them.
     const start = this.#queue.size === 0 && all.length > 0 ? nextInteger(environment.random, all.length) : 0;

@@ -5,11 +5,11 @@
 import { isSystemStream, isUnlisted } from '../../lib/base/shards.js';
 import { weightOf } from '../../lib/base/ports/segment-codec.js';
 import type { SealedSegment, StreamView } from '../streams/index.js';
-import type { Tail, TailSize } from './tail-sizes.js';
+import type { UnsealedTail, TailSize } from './tail-sizes.js';
 import type { SealingOptions } from './types.js';
 
 export interface SizedTail {
-  readonly tail: Tail;
+  readonly tail: UnsealedTail;
   readonly size: TailSize;
   /** The number of segments that the stream has already. */
   readonly segmentCount: number;
@@ -48,7 +48,7 @@ const shortLivedMs = 10 * 60_000;
 export function tailOf(
   stream: StreamView,
   reserved: Pick<SealedSegment, 'toSeq' | 'bytesThrough'> | undefined,
-): Tail | undefined {
+): UnsealedTail | undefined {
   const before = reserved !== undefined && reserved.toSeq > stream.firstSeq ? reserved : undefined;
   const fromSeq = before?.toSeq ?? stream.firstSeq;
   if (fromSeq >= stream.nextSeq || isSystemStream(stream.name) || isUnlisted(stream)) return undefined;
@@ -60,16 +60,21 @@ export function tailOf(
  * Returns the tails that may be due, largest first, without reading the store. The record count serves as an upper
  * bound of the batch count.
  */
-export function worthMeasuring(tails: readonly Tail[], options: SealingOptions): Tail[] {
+export function worthMeasuring(tails: readonly UnsealedTail[], options: SealingOptions): UnsealedTail[] {
   const mayBeForced = tails.reduce((sum, { records }) => sum + records, 0) > options.tailBatches;
   const recordsMin = mayBeForced ? forcedMin(0, options) : options.segmentBatches;
   const recordWeight = weightOf({ uncompressedBytes: 0, recordCount: 1 });
-  const mayBeWhole = ({ storedBytes, records }: Tail): boolean =>
+  const mayBeWhole = ({ storedBytes, records }: UnsealedTail): boolean =>
     compressionMax * storedBytes + recordWeight * records >= options.segmentBytes;
   return tails.filter((tail) => tail.records >= recordsMin || mayBeWhole(tail)).sort((a, b) => b.records - a.records);
 }
 
-export function isShortLived({ config }: StreamView, size: TailSize, tail: Tail, options: SealingOptions): boolean {
+export function isShortLived(
+  { config }: StreamView,
+  size: TailSize,
+  tail: UnsealedTail,
+  options: SealingOptions,
+): boolean {
   const { retentionAgeMs, retentionBytes } = config;
   const segmentStoredBytes = tail.storedBytes / Math.max(1, segmentsIn(size, options));
   return (
@@ -85,7 +90,7 @@ export const segmentsIn = (
 ): number => Math.max(weight / options.segmentBytes, batches / options.segmentBatches);
 
 /** Whether the tail should be sealed as soon as it fills a segment. */
-export const pays = ({ size, isShortLived, isTiered }: SizedTail): boolean =>
+export const isWorthSealing = ({ size, isShortLived, isTiered }: SizedTail): boolean =>
   isTiered || (!isShortLived && !size.gainsLittle);
 
 /**
@@ -93,7 +98,7 @@ export const pays = ({ size, isShortLived, isTiered }: SizedTail): boolean =>
  * batches, the largest other tails are added.
  */
 export function dueTails(tails: readonly SizedTail[], options: SealingOptions): DueTail[] {
-  const isWhole = (tail: SizedTail): boolean => segmentsIn(tail.size, options) >= 1 && pays(tail);
+  const isWhole = (tail: SizedTail): boolean => segmentsIn(tail.size, options) >= 1 && isWorthSealing(tail);
   const isDue = (tail: SizedTail): boolean => tail.isMarked || isWhole(tail);
   const due: DueTail[] = tails.filter(isDue).map((tail) => ({ ...tail, isForced: tail.isMarked }));
   const others = tails.filter((tail) => !isDue(tail)).sort((a, b) => b.size.batches - a.size.batches);

@@ -6,7 +6,7 @@ import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { isQuorum, membersOf } from '../raft/index.js';
 import { encodeCommand, encodeSegmentValue, expectResult, requireStreamById } from '../streams/index.js';
 import type { SealedSegment, StreamsCommand, StreamsResult } from '../streams/index.js';
-import type { PieceFacts } from './piece.js';
+import type { RangeDescriptor } from './segment-loader.js';
 import type { ReplicaSealingParts } from './types.js';
 
 export async function propose(
@@ -18,7 +18,7 @@ export async function propose(
 }
 
 /** A segment that this leader is about to seal, and so must not abort. */
-export interface Intent {
+export interface SealIntent {
   /** The LSN of the `begin-segment` entry; undefined until that entry is applied. */
   id: number | undefined;
   /** The applied LSN before the proposal. The id will be above it. */
@@ -49,7 +49,7 @@ export async function buildSegment(
     draft,
     facts,
     generation = 0,
-  }: { readonly draft: SegmentDraft; readonly facts: PieceFacts; readonly generation?: number },
+  }: { readonly draft: SegmentDraft; readonly facts: RangeDescriptor; readonly generation?: number },
   signal: AbortSignal,
 ): Promise<SealedSegment> {
   // A follower applies the log up to the id, and then expects to have every batch of the file.
@@ -58,7 +58,7 @@ export async function buildSegment(
   assert(bytes.length > 0, () => `segment ${id} has an empty file for its ${facts.batchCount} batches`);
   const sha256 = await parts.environment.sha256(bytes);
   const segment = { ...facts, id, sha256, fileBytes: bytes.length, search, sealLsn: 0, generation };
-  await parts.room.require(bytes.length);
+  await parts.space.require(bytes.length);
   await parts.replica.segments.files.store(segment, { bytes: () => Promise.resolve(bytes) });
   return segment;
 }

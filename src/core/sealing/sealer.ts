@@ -10,7 +10,7 @@ import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { isMarked, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
 import { Backlog } from './backlog.js';
-import { loadPiece, type Piece, type PieceFacts } from './piece.js';
+import { loadSegmentRange, type LoadedRange, type RangeDescriptor } from './segment-loader.js';
 import { Rewriter } from './rewriter.js';
 import {
   dueTails,
@@ -21,13 +21,13 @@ import {
   type DueTail,
   type SizedTail,
 } from './seal-choice.js';
-import { beginSegment, buildSegment, commitSegment, copyToQuorum, propose, type Intent } from './seal.js';
-import { TailSizes, type Tail } from './tail-sizes.js';
+import { beginSegment, buildSegment, commitSegment, copyToQuorum, propose, type SealIntent } from './seal.js';
+import { TailSizes, type UnsealedTail } from './tail-sizes.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /** A segment in progress. The segments of one stream are built concurrently, and sealed in order. */
-interface UnderWay extends Intent {
-  readonly facts: PieceFacts;
+interface PendingSegment extends SealIntent {
+  readonly facts: RangeDescriptor;
   /** Whether an earlier segment of the stream has failed, so that this one will fail too. */
   isDoomed: boolean;
   /** Resolves with whether the segment was sealed, and never rejects. */
@@ -36,7 +36,7 @@ interface UnderWay extends Intent {
 
 interface Loaded {
   readonly draft: SegmentDraft;
-  readonly facts: PieceFacts;
+  readonly facts: RangeDescriptor;
   /** The LSN of the last erasure that the draft reflects. */
   readonly erasedLsn: number;
 }
@@ -59,7 +59,7 @@ export class Sealer {
   readonly #sizes: TailSizes;
   readonly #rewriter: Rewriter;
   /** The segments are in the order in which they were begun. */
-  readonly #underWay = new Set<UnderWay>();
+  readonly #pending = new Set<PendingSegment>();
   /** The consecutive failures of each stream id. */
   readonly #failures = new Map<
     number,
@@ -99,7 +99,7 @@ export class Sealer {
   }
 
   async ended(): Promise<void> {
-    await Promise.all(Array.from(this.#underWay, ({ outcome }) => outcome));
+    await Promise.all(Array.from(this.#pending, ({ outcome }) => outcome));
   }
 
   /**
@@ -112,10 +112,10 @@ export class Sealer {
     const signal = this.#leadingSignal();
     while (!signal.aborted && this.#settledLsn !== replica.lsns.applied) {
       await this.#abortOthers();
-      const due = await this.#survey(signal);
+      const due = await this.#scan(signal);
       let hasBegun = false;
       // Streams are served round-robin, one segment each.
-      for (const tail of due) hasBegun = (await this.#beginInTurn(tail, signal)) || hasBegun;
+      for (const tail of due) hasBegun = (await this.#beginThrottled(tail, signal)) || hasBegun;
       if (!hasBegun) return;
     }
   }
@@ -143,7 +143,7 @@ export class Sealer {
   }
 
   async #abortOthers(): Promise<void> {
-    const intents = [...this.#underWay, this.#rewriter.intent ?? []].flat();
+    const intents = [...this.#pending, this.#rewriter.intent ?? []].flat();
     const own = new Set(intents.map(({ id }) => id));
     // One of this leader's own segments may be in the state before its proposal has returned the id.
     const idMax = Math.min(...intents.map(({ id, afterLsn }) => (id === undefined ? afterLsn : Infinity)));
@@ -151,22 +151,22 @@ export class Sealer {
     if (ids.length > 0) await propose(this.#parts, { type: 'abort-segments', ids });
   }
 
-  #lastUnderWay(streamId: number): UnderWay | undefined {
-    return [...this.#underWay].findLast(({ facts }) => facts.streamId === streamId);
+  #lastPending(streamId: number): PendingSegment | undefined {
+    return [...this.#pending].findLast(({ facts }) => facts.streamId === streamId);
   }
 
-  #tailOf(stream: StreamView): Tail | undefined {
-    const underWay = this.#underWay.size > 0 ? this.#lastUnderWay(stream.id)?.facts : undefined;
-    return tailOf(stream, underWay ?? this.#parts.replica.machine.segments.of(stream.id).at(-1));
+  #tailOf(stream: StreamView): UnsealedTail | undefined {
+    const pending = this.#pending.size > 0 ? this.#lastPending(stream.id)?.facts : undefined;
+    return tailOf(stream, pending ?? this.#parts.replica.machine.segments.of(stream.id).at(-1));
   }
 
-  async #survey(signal: AbortSignal): Promise<DueTail[]> {
+  async #scan(signal: AbortSignal): Promise<DueTail[]> {
     const { replica, options } = this.#parts;
     const lsn = replica.lsns.applied;
     const { machine } = replica;
     // The estimates of deleted streams are not removed individually, so clear the cache when they dominate it.
     if (this.#sizes.count > 2 * machine.streamCount) this.#sizes.clear();
-    const [marked, others] = [new Set<Tail>(), [] as Tail[]];
+    const [marked, others] = [new Set<UnsealedTail>(), [] as UnsealedTail[]];
     for (const stream of machine.streams()) {
       const tail = this.#tailOf(stream);
       if (tail !== undefined && isMarked(stream, tail.fromSeq, stream.nextSeq)) marked.add(tail);
@@ -176,7 +176,7 @@ export class Sealer {
     const unmeasured = new Set<number>();
     let measures = 0;
     for (const tail of [...marked, ...worthMeasuring(others, options)]) {
-      const mayMeasure = (): boolean => !this.#waits(tail.streamId) && measures++ < measuresMax;
+      const mayMeasure = (): boolean => !this.#mustWait(tail.streamId) && measures++ < measuresMax;
       const size = this.#sizes.known(tail) ?? (mayMeasure() ? await this.#measure(tail, signal) : undefined);
       const stream = machine.streamById(tail.streamId);
       if (size === undefined) unmeasured.add(tail.streamId);
@@ -190,14 +190,14 @@ export class Sealer {
     if (signal.aborted) return [];
     const due = dueTails(sized, options);
     const open = new Set([...unmeasured, ...due.map(({ tail }) => tail.streamId)]);
-    for (const { facts } of this.#underWay) open.add(facts.streamId);
+    for (const { facts } of this.#pending) open.add(facts.streamId);
     for (const streamId of this.#failures.keys()) if (!open.has(streamId)) this.#failures.delete(streamId);
     this.#settledLsn = open.size === 0 && machine.segments.begun.size === 0 ? lsn : undefined;
-    this.backlog.surveyed(sized, due);
+    this.backlog.onScan(sized, due);
     return due;
   }
 
-  async #measure(tail: Tail, signal: AbortSignal): Promise<SizedTail['size'] | undefined> {
+  async #measure(tail: UnsealedTail, signal: AbortSignal): Promise<SizedTail['size'] | undefined> {
     try {
       return await this.#sizes.measure(this.#parts.replica.reader, tail);
     } catch (error) {
@@ -206,8 +206,8 @@ export class Sealer {
     }
   }
 
-  #waits(streamId: number): boolean {
-    if (this.#lastUnderWay(streamId)?.isDoomed === true) return true;
+  #mustWait(streamId: number): boolean {
+    if (this.#lastPending(streamId)?.isDoomed === true) return true;
     return (this.#failures.get(streamId)?.retryAtMs ?? 0) > this.#parts.environment.clock.monotonicMs();
   }
 
@@ -215,34 +215,34 @@ export class Sealer {
    * An old backlog is throttled, so that it yields to appends and reads. If the disk is short of space, each segment's
    * batches are deleted before the next segment is built.
    */
-  async #beginInTurn(due: DueTail, signal: AbortSignal): Promise<boolean> {
-    const { room, pace, releaseNow } = this.#parts;
-    if (signal.aborted || this.#waits(due.tail.streamId)) return false;
-    const isShort = await room.isShort();
+  async #beginThrottled(due: DueTail, signal: AbortSignal): Promise<boolean> {
+    const { space, throttle, releaseNow } = this.#parts;
+    if (signal.aborted || this.#mustWait(due.tail.streamId)) return false;
+    const isShort = await space.isShort();
     if (!isShort && !this.backlog.isStanding(due)) return (await this.#begin(due, signal)) !== undefined;
-    const endTurn = await pace.takeTurn(signal).catch(() => undefined);
-    if (endTurn === undefined) return false;
+    const release = await throttle.acquire(signal).catch(() => undefined);
+    if (release === undefined) return false;
     try {
-      const underWay = await this.#begin(due, signal);
-      if ((await underWay?.outcome) === true && isShort) await releaseNow();
-      return underWay !== undefined;
+      const pending = await this.#begin(due, signal);
+      if ((await pending?.outcome) === true && isShort) await releaseNow();
+      return pending !== undefined;
     } finally {
-      endTurn();
+      release();
     }
   }
 
   /** Loads the stream's next segment, and starts building and sealing it in the background. */
-  async #begin(due: DueTail, signal: AbortSignal): Promise<UnderWay | undefined> {
+  async #begin(due: DueTail, signal: AbortSignal): Promise<PendingSegment | undefined> {
     const { builds, options } = this.#parts;
     const { streamId } = due.tail;
     // Slow followers hold the leader back, so that files which are not sealed do not pile up.
-    while (this.#underWay.size >= 2 * options.builds)
-      await Promise.race(Array.from(this.#underWay, ({ outcome }) => outcome));
-    if (signal.aborted || this.#waits(streamId)) return undefined;
+    while (this.#pending.size >= 2 * options.builds)
+      await Promise.race(Array.from(this.#pending, ({ outcome }) => outcome));
+    if (signal.aborted || this.#mustWait(streamId)) return undefined;
     const release = await builds.acquire(1, signal).catch(() => undefined);
     if (release === undefined) return undefined;
     let loaded: Loaded | undefined;
-    const before = this.#lastUnderWay(streamId);
+    const before = this.#lastPending(streamId);
     try {
       loaded = await this.#load(due, signal);
     } catch (error) {
@@ -254,16 +254,16 @@ export class Sealer {
     }
     this.backlog.begun(loaded.facts.bytesThrough - loaded.facts.bytesBefore);
     const afterLsn = this.#parts.replica.lsns.applied;
-    const underWay: UnderWay = {
+    const pending: PendingSegment = {
       facts: loaded.facts,
       id: undefined,
       afterLsn,
       isDoomed: false,
       outcome: Promise.resolve(false),
     };
-    this.#underWay.add(underWay);
+    this.#pending.add(pending);
     // Only the build holds the draft, so a segment that waits for followers takes no memory.
-    underWay.outcome = this.#build(underWay, loaded, signal)
+    pending.outcome = this.#build(pending, loaded, signal)
       .finally(release)
       .then((segment) => this.#seal(segment, before?.outcome, signal))
       .catch((error: unknown) => {
@@ -271,11 +271,11 @@ export class Sealer {
         return false;
       })
       .then((isSealed) => {
-        this.#underWay.delete(underWay);
-        for (const other of this.#underWay) other.isDoomed ||= !isSealed && other.facts.streamId === streamId;
+        this.#pending.delete(pending);
+        for (const other of this.#pending) other.isDoomed ||= !isSealed && other.facts.streamId === streamId;
         return isSealed;
       });
-    return underWay;
+    return pending;
   }
 
   async #load(due: DueTail, signal: AbortSignal): Promise<Loaded | undefined> {
@@ -283,7 +283,7 @@ export class Sealer {
     const stream = replica.machine.streamById(due.tail.streamId);
     const tail = stream && this.#tailOf(stream);
     if (stream === undefined || tail === undefined) return undefined;
-    await this.#parts.room.require(0);
+    await this.#parts.space.require(0);
     const { retentionAgeMs, indexDisabled } = stream.config;
     const isPlain = indexDisabled === true || due.size.gainsLittle;
     const draft = replica.segments.codec.draft({
@@ -298,8 +298,8 @@ export class Sealer {
       spanMsMax: retentionAgeMs === 0 || due.isShortLived ? Infinity : spanShareMax * retentionAgeMs,
       marks: stream.erasures.marks,
     };
-    const piece = await loadPiece(this.#parts, bounds, draft, signal);
-    const { fromSeq, toSeq } = piece.facts;
+    const range = await loadSegmentRange(this.#parts, bounds, draft, signal);
+    const { fromSeq, toSeq } = range.facts;
     assert(
       fromSeq === tail.fromSeq,
       () => `a segment of stream ${stream.id} begins at seq ${fromSeq}, but its tail at ${tail.fromSeq}`,
@@ -308,20 +308,24 @@ export class Sealer {
       toSeq <= bounds.toSeq,
       () => `a segment of stream ${stream.id} ends at seq ${toSeq}, beyond its tail's end ${bounds.toSeq}`,
     );
-    const loaded = { draft, facts: piece.facts, erasedLsn: stream.erasures.lastLsn };
-    return due.isForced || this.#isEnough(piece, tail, stream) ? loaded : undefined;
+    const loaded = { draft, facts: range.facts, erasedLsn: stream.erasures.lastLsn };
+    return due.isForced || this.#isEnough(range, tail, stream) ? loaded : undefined;
   }
 
-  #isEnough({ facts, weight }: Piece, tail: Tail, { nextSeq }: StreamView): boolean {
+  #isEnough({ facts, weight }: LoadedRange, tail: UnsealedTail, { nextSeq }: StreamView): boolean {
     const size = { batches: facts.batchCount, weight, gainsLittle: false };
     if (facts.toSeq < nextSeq || segmentsIn(size, this.#parts.options) >= wholeShareMin) return true;
     this.#sizes.set(tail, size);
     return false;
   }
 
-  async #build(underWay: UnderWay, { draft, facts, erasedLsn }: Loaded, signal: AbortSignal): Promise<SealedSegment> {
-    underWay.id = await beginSegment(this.#parts, facts.streamId, erasedLsn);
-    return buildSegment(this.#parts, underWay.id, { draft, facts }, signal);
+  async #build(
+    pending: PendingSegment,
+    { draft, facts, erasedLsn }: Loaded,
+    signal: AbortSignal,
+  ): Promise<SealedSegment> {
+    pending.id = await beginSegment(this.#parts, facts.streamId, erasedLsn);
+    return buildSegment(this.#parts, pending.id, { draft, facts }, signal);
   }
 
   /** @param before the outcome of the stream's previous segment, if that is in progress */
@@ -345,18 +349,18 @@ export class Sealer {
     const count = (this.#failures.get(streamId)?.count ?? 0) + 1;
     const waitMs = backoffMs({ minMs: options.intervalMs, maxMs: retryIntervalsMax * options.intervalMs }, count);
     // A race with retention, a deletion or an election is reported only if it keeps recurring.
-    const passes = count < 3 && isLogboomError(error) && passingReasons.includes(error.reason);
-    if (!passes) this.#parts.metrics.count('failures');
-    const problem = passes ? '' : (error as Error).message;
+    const isTransient = count < 3 && isLogboomError(error) && transientReasons.includes(error.reason);
+    if (!isTransient) this.#parts.metrics.count('failures');
+    const problem = isTransient ? '' : (error as Error).message;
     this.#failures.set(streamId, { count, retryAtMs: nowMs + waitMs, problem });
-    const heldBack = passes ? undefined : this.#logRate.take(nowMs);
+    const heldBack = isTransient ? undefined : this.#logRate.take(nowMs);
     if (heldBack === undefined) return;
     const facts = { partition: replica.partitionId, streamId, error, heldBack };
     environment.logger.warn('sealing failed; the records stay in the state store until it succeeds', facts);
   }
 }
 
-const passingReasons: readonly string[] = [
+const transientReasons: readonly string[] = [
   'RECORD_TRIMMED',
   'STREAM_NOT_FOUND',
   'SEQ_MISMATCH',

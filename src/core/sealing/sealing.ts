@@ -2,7 +2,7 @@
  * Sealing for all replicas of a node: the oldest batches of a stream move from the state store into immutable files.
  *
  * 1. The leader commits `begin-segment`, whose LSN names the file, and builds it (sealer.ts, seal.ts).
- * 2. The other replicas copy the file, and compare it with their own batches (keeper.ts).
+ * 2. The other replicas copy the file, and compare it with their own batches (file-reconciler.ts).
  * 3. Once a quorum has it synced, the leader commits `seal-segment`, which takes the batches out of the state.
  * 4. Each replica deletes its own batches when that entry is persisted and it has the file
  *    (streams/retention/physical-deletion.ts).
@@ -20,10 +20,10 @@ import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
-import { DiskRoom } from './disk-room.js';
-import { Keeper, type MissingSegment } from './keeper.js';
+import { SealingSpace } from './disk-space.js';
+import { FileReconciler, type MissingSegment } from './file-reconciler.js';
 import { SealingMetrics } from './metrics.js';
-import { SealingPace } from './pace.js';
+import { SealingThrottle } from './throttle.js';
 import { Scrub } from './scrub.js';
 import { Sealer } from './sealer.js';
 import { Tiers } from './tiers.js';
@@ -82,8 +82,8 @@ export class Sealing {
       builds: new Semaphore(options.builds),
       fetches: new Semaphore(fetchesMax),
       remoteReads: new Semaphore(remoteReadsMax),
-      room: new DiskRoom(environment.disk, parts.dataDirectory, options),
-      pace: new SealingPace(environment.clock),
+      space: new SealingSpace(environment.disk, parts.dataDirectory, options),
+      throttle: new SealingThrottle(environment.clock),
     };
     this.#rounds = new Rounds(environment.clock, options.intervalMs, () => {
       for (const replica of this.#replicas.values()) replica.beginRounds();
@@ -101,7 +101,7 @@ export class Sealing {
   /** Starts the replica's tasks, and returns a function that stops them. */
   add(replica: SealedReplica, releaseNow: ReplicaSealingParts['releaseNow']): () => Promise<void> {
     const sealing = new ReplicaSealing(this.#parts, replica, releaseNow);
-    const unwatch = this.#parts.pace.watch(() => replica.movedBytes);
+    const unwatch = this.#parts.throttle.watch(() => replica.movedBytes);
     this.#replicas.set(replica.partitionId, sealing);
     return () => {
       unwatch();
@@ -137,9 +137,9 @@ class ReplicaSealing {
   readonly #replica: SealedReplica;
   readonly #stopping = new AbortController();
   readonly #sealer: Sealer;
-  readonly #keeper: Keeper;
+  readonly #reconciler: FileReconciler;
   readonly #tiers: Tiers;
-  readonly #tasks: { readonly round: () => Promise<void>; underWay: Promise<void> | undefined }[];
+  readonly #tasks: { readonly round: () => Promise<void>; inProgress: Promise<void> | undefined }[];
   readonly #copies = new Set<Promise<void>>();
   readonly #unwatch: () => void;
   readonly #logRate = new LogRate(logEveryMs);
@@ -153,23 +153,23 @@ class ReplicaSealing {
     const parts = { ...nodeParts, replica, signal, metrics, releaseNow: () => orAborted(release(), signal) };
     this.#parts = parts;
     const tiers = new Tiers(parts);
-    const [sealer, keeper, scrub] = [new Sealer(parts), new Keeper(parts, tiers), new Scrub(parts, tiers)];
-    [this.#sealer, this.#keeper, this.#tiers] = [sealer, keeper, tiers];
+    const [sealer, reconciler, scrub] = [new Sealer(parts), new FileReconciler(parts, tiers), new Scrub(parts, tiers)];
+    [this.#sealer, this.#reconciler, this.#tiers] = [sealer, reconciler, tiers];
     const rounds = [
       () => sealer.round(),
       () => sealer.rewrite(),
-      () => keeper.sweep(),
-      () => keeper.getMissing(),
-      () => keeper.bringBack(),
-      () => tiers.giveUp(),
+      () => reconciler.sweep(),
+      () => reconciler.fetchMissing(),
+      () => reconciler.download(),
+      () => tiers.evict(),
       () => scrub.step(),
       () => this.#report(),
       () => this.#releaseIfShort(),
     ];
-    this.#tasks = rounds.map((round) => ({ round, underWay: undefined }));
+    this.#tasks = rounds.map((round) => ({ round, inProgress: undefined }));
     this.#unwatch = replica.watchLeadership(() => sealer.onLeadership());
     replica.segments.onCopy = (...request) => {
-      const copy = keeper.copy(...request).finally(() => this.#copies.delete(copy));
+      const copy = reconciler.copy(...request).finally(() => this.#copies.delete(copy));
       this.#copies.add(copy);
       // The leader gets the error too, but would only retry.
       copy.catch((error: unknown) => {
@@ -190,12 +190,12 @@ class ReplicaSealing {
     const backlog = { backlogBytes, backlogSegments, growthBytes, slowsAppends, problem: this.#sealer.problem };
     try {
       const { count: segments, fileBytes } = this.#replica.machine.segments;
-      const { missing, returning, returnProblem } = this.#keeper;
-      const remoteBytes = Math.min(fileBytes, this.#tiers.remoteBytes + returning.bytes);
+      const { missing, downloads, downloadProblem: returnProblem } = this.#reconciler;
+      const remoteBytes = Math.min(fileBytes, this.#tiers.remoteBytes + downloads.bytes);
       const tiers = {
         localBytes: fileBytes - remoteBytes,
         remoteBytes,
-        returningBytes: returning.bytes,
+        returningBytes: downloads.bytes,
         returnProblem,
       };
       return { ...backlog, ...tiers, segments, fileBytes, missing, lost: this.#lost };
@@ -207,7 +207,7 @@ class ReplicaSealing {
 
   bytesOf(streamId: number): TierBytes {
     const fileBytes = this.#replica.machine.segments.fileBytesOf(streamId);
-    const absentBytes = this.#tiers.remoteBytesOf(streamId) + this.#keeper.returning.bytesOf(streamId);
+    const absentBytes = this.#tiers.remoteBytesOf(streamId) + this.#reconciler.downloads.bytesOf(streamId);
     const remoteBytes = Math.min(fileBytes, absentBytes);
     return { localBytes: fileBytes - remoteBytes, remoteBytes };
   }
@@ -235,15 +235,15 @@ class ReplicaSealing {
     const { count } = this.#replica.machine.segments;
     if (count === this.#segmentsSeen) return;
     this.#segmentsSeen = count;
-    if (await this.#parts.room.isShort()) await this.#parts.releaseNow();
+    if (await this.#parts.space.isShort()) await this.#parts.releaseNow();
   }
 
   beginRounds(): void {
     for (const task of this.#tasks) {
-      task.underWay ??= task
+      task.inProgress ??= task
         .round()
         .catch((error: unknown) => this.#failed(error))
-        .finally(() => (task.underWay = undefined));
+        .finally(() => (task.inProgress = undefined));
     }
   }
 
@@ -251,7 +251,7 @@ class ReplicaSealing {
     this.#replica.segments.onCopy = undefined;
     this.#unwatch();
     this.#stopping.abort(new LogboomError('SHUTTING_DOWN', 'the replica is stopping'));
-    await Promise.allSettled([...this.#tasks.flatMap(({ underWay }) => underWay ?? []), ...this.#copies]);
+    await Promise.allSettled([...this.#tasks.flatMap(({ inProgress }) => inProgress ?? []), ...this.#copies]);
     await this.#sealer.ended();
   }
 

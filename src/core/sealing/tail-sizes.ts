@@ -8,7 +8,7 @@ import type { StateReader } from '../../lib/base/state-machine.js';
 import { readTailBatches, scanStoredBatchesBackward, type BatchEntry } from '../streams/index.js';
 
 /** The records of a stream from `fromSeq` to its end. */
-export interface Tail {
+export interface UnsealedTail {
   readonly streamId: number;
   readonly fromSeq: number;
   readonly records: number;
@@ -50,7 +50,7 @@ export class TailSizes {
   }
 
   /** Returns the cached estimate, scaled to the tail's current length; undefined if the tail must be measured. */
-  known({ streamId, fromSeq, records, storedBytes }: Tail): TailSize | undefined {
+  known({ streamId, fromSeq, records, storedBytes }: UnsealedTail): TailSize | undefined {
     const measure = this.#measures.get(streamId);
     if (measure === undefined || records > growthMax * measure.records) return undefined;
     // The estimate survives a small shift of the tail's start, because retention moves it a little at a time.
@@ -62,12 +62,12 @@ export class TailSizes {
   }
 
   /** Caches a size. The sealer calls this to correct the estimate of a tail that it has read completely. */
-  set({ streamId, fromSeq, records }: Omit<Tail, 'storedBytes'>, size: TailSize): void {
+  set({ streamId, fromSeq, records }: Omit<UnsealedTail, 'storedBytes'>, size: TailSize): void {
     this.#measures.set(streamId, { ...size, fromSeq, records });
   }
 
   /** Returns undefined if its batches were deleted meanwhile. @throws LogboomError DATA_CORRUPT */
-  async measure(reader: StateReader, tail: Tail): Promise<TailSize | undefined> {
+  async measure(reader: StateReader, tail: UnsealedTail): Promise<TailSize | undefined> {
     const { streamId, fromSeq, records } = tail;
     const count = Math.min(samplesMax, records);
     const entries: BatchEntry[] = [];
@@ -88,10 +88,10 @@ export class TailSizes {
 
   async #areIncompressible(batches: readonly TailBatch[]): Promise<boolean> {
     for (const { header, payload } of batches) {
-      const piece = payload.subarray(0, largeBatchBytes);
+      const sample = payload.subarray(0, largeBatchBytes);
       const share =
         header.codec === Codec.none
-          ? (await this.#compressor.compress(Codec.zstd, piece)).length / piece.length
+          ? (await this.#compressor.compress(Codec.zstd, sample)).length / sample.length
           : payload.length / header.uncompressedBytes;
       if (share < incompressibleShare) return false;
     }

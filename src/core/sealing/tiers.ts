@@ -41,7 +41,7 @@ export class Tiers {
   }
 
   /** Applies the current limits. Returns the segments that were beyond the limits and now belong on the disk again. */
-  look(): SealedSegment[] {
+  applyLimits(): SealedSegment[] {
     const { machine } = this.#parts.replica;
     const returned: (readonly SealedSegment[])[] = [];
     for (const id of new Set([...this.#streams.keys(), ...machine.segments.streamIds()])) {
@@ -52,7 +52,7 @@ export class Tiers {
         returned.push(segments.slice(indexAbove(segments, coldSeq), indexAbove(segments, before.coldSeq)));
       if (coldSeq === 0) this.#streams.delete(id);
       else this.#streams.set(id, { ...boundary, localSeq: Math.min(before.localSeq, coldSeq) });
-      this.#nextToGiveUp(id);
+      this.#nextToEvict(id);
     }
     return returned.flat();
   }
@@ -94,13 +94,13 @@ export class Tiers {
    * Deletes the files that are beyond the limits, oldest first. Calls must not overlap.
    * @throws LogboomError while the replica cannot be read; DiskError
    */
-  async giveUp(): Promise<void> {
+  async evict(): Promise<void> {
     const { environment, options, signal } = this.#parts;
     if (environment.clock.monotonicMs() < this.#retryAtMs) return;
     for (const id of [...this.#streams.keys()]) {
-      for (let segment = this.#nextToGiveUp(id); segment !== undefined; segment = this.#nextToGiveUp(id)) {
+      for (let segment = this.#nextToEvict(id); segment !== undefined; segment = this.#nextToEvict(id)) {
         if (signal.aborted) return;
-        if (await this.#giveUp(segment)) continue;
+        if (await this.#evict(segment)) continue;
         this.#retryAtMs = environment.clock.monotonicMs() + pauseIntervals * options.intervalMs;
         break;
       }
@@ -120,7 +120,7 @@ export class Tiers {
   }
 
   /** Skips segments without a local file, and damaged files that are the last remaining copy of their segment. */
-  #nextToGiveUp(streamId: number): SealedSegment | undefined {
+  #nextToEvict(streamId: number): SealedSegment | undefined {
     const { machine, segments: own } = this.#parts.replica;
     const tiers = this.#streams.get(streamId);
     if (tiers === undefined) return undefined;
@@ -134,7 +134,7 @@ export class Tiers {
   }
 
   /** Returns false if the file must stay: the repository has not returned an intact copy, or the limits were raised. */
-  async #giveUp(segment: SealedSegment): Promise<boolean> {
+  async #evict(segment: SealedSegment): Promise<boolean> {
     const { replica, remoteReads, metrics, signal } = this.#parts;
     const release = await remoteReads.acquire(1, signal);
     try {

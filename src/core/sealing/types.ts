@@ -3,11 +3,11 @@ import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Replica } from '../partition/index.js';
 import type { StreamsResult, StreamsStateMachine } from '../streams/index.js';
-import type { DiskRoom, RoomOptions } from './disk-room.js';
+import type { SealingSpace, SpaceOptions } from './disk-space.js';
 import type { SealingMetrics } from './metrics.js';
-import type { SealingPace } from './pace.js';
+import type { SealingThrottle } from './throttle.js';
 
-export interface SealingOptions extends RoomOptions {
+export interface SealingOptions extends SpaceOptions {
   /**
    * If false, the node seals nothing as a leader, except for erasures. It still copies, reads and repairs what others
    * seal.
@@ -61,8 +61,8 @@ export interface SealingParts {
    * sealing.
    */
   readonly remoteReads: Semaphore;
-  readonly room: DiskRoom;
-  readonly pace: SealingPace;
+  readonly space: SealingSpace;
+  readonly throttle: SealingThrottle;
 }
 
 export interface ReplicaSealingParts extends SealingParts {

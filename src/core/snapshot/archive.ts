@@ -81,7 +81,7 @@ export class PartitionArchive extends ArchivedObjects {
   /**
    * Deletes old manifests and unreferenced chunks and segments. An object is deleted only after calls with the same memory, at most
    * half a grace period apart, have seen it unused for the whole period. A process that may not delete yet must still
-   * call that often, with `onlyLooks`.
+   * call that often, with `isScanOnly`.
    */
   collect(memory: CollectionMemory, options: CollectionOptions): Promise<CollectionReport> {
     return collectGarbage(this, memory, options);

@@ -5,7 +5,7 @@ import { noLogger } from '../../lib/base/ports/logger.js';
 import type { ObjectOptions, ObjectStore } from '../object-store/types.js';
 import { PartitionArchive } from './archive.js';
 import { corrupt, onObject } from './common/failures.js';
-import { Fields } from './format/fields.js';
+import { JsonFieldReader } from './format/fields.js';
 import { isClusterId, randomHex, repositoryName } from './format/names.js';
 import { defaultGraceMs, defaultSnapshotSizes, type SnapshotOptions, type SnapshotTools } from './common/options.js';
 
@@ -151,7 +151,7 @@ export function encodeRepository(id: string, createdUnixMs: number): Uint8Array 
 }
 
 export function parseRepository(bytes: Uint8Array): string {
-  const fields = Fields.parse(repositoryName, bytes);
+  const fields = JsonFieldReader.parse(repositoryName, bytes);
   fields.version('formatVersion', formatVersion);
   const id = fields.text('id', /^[0-9a-f]{32}$/);
   const createdUnixMs = fields.integer('createdUnixMs', 0);

@@ -6,7 +6,7 @@ import type { AddressInfo } from 'node:net';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { openObjectStore, parseObjectStoreLocation } from '../../../src/core/object-store/index.js';
 import type { AttemptLimits } from '../../../src/core/object-store/attempts.js';
-import { segmentName } from '../../../src/core/snapshot/format/names.js';
+import { segmentObjectName } from '../../../src/core/snapshot/format/names.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import { History } from '../../core/snapshot/history.js';
 import { reasonOf, smallSnapshots } from '../../core/snapshot/support.js';
@@ -79,7 +79,7 @@ describe.skipIf(s3ServerBinary === undefined)('a repository on S3', () => {
     const { manifest } = await history.write(archive);
     const [kept, random] = [manifest.segments[0]!, seededRandom(1)];
     for (let id = 1000; id < 2100; id++)
-      writeFileSync(folder + segmentName({ ...kept, id }, manifest.lsn, random), 'x');
+      writeFileSync(folder + segmentObjectName({ ...kept, id }, manifest.lsn, random), 'x');
     const atMs: number[] = [];
     // The first collection runs out of attempts. After that, one request in three passes.
     proxy.trouble = ({ url }, response) =>

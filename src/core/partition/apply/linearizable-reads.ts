@@ -141,8 +141,8 @@ export class LinearizableReads {
     if (this.#collecting !== batch) return;
     this.#collecting = undefined;
     try {
-      const answer = this.#parts.request(batch.context);
-      if (!answer.ok) this.#take(batch.context)?.reject(this.#parts.refused(answer));
+      const result = this.#parts.request(batch.context);
+      if (!result.ok) this.#take(batch.context)?.reject(this.#parts.refused(result));
     } catch (error) {
       this.#take(batch.context)?.reject(error instanceof Error ? error : new Error(String(error)));
     }

@@ -56,7 +56,7 @@ export const defaultProcessorOptions: ProcessorOptions = {
 /** Callbacks to the replica. For each apply group they are called in this order. */
 export interface ProcessorEvents<Result> {
   /** Backpressure: returns a promise to await while unflushed state exceeds the memory budget, otherwise undefined. */
-  awaitRoom(): Promise<void> | undefined;
+  awaitCapacity(): Promise<void> | undefined;
   /** Applies a configuration entry and returns the resulting configuration. A replay returns the same one again. */
   onConfChange(entry: Entry): ConfState;
   /** Effects up to `appliedLsn` are readable. */
@@ -91,7 +91,7 @@ export interface ProcessorEvents<Result> {
  * On a full disk the store could be closed but not reopened. The failed instance has everything that was applied, so it
  * stays open and serves reads until there is space.
  */
-export class Processor<Result> {
+export class ApplyProcessor<Result> {
   readonly #environment: Environment;
   readonly #options: ProcessorOptions;
   readonly #log: PartitionLog;
@@ -279,13 +279,13 @@ export class Processor<Result> {
 
   async #applyGroups(): Promise<void> {
     const { clock } = this.#environment;
-    let turnStartedMs = clock.monotonicMs();
+    let sliceStartedMs = clock.monotonicMs();
     while (this.#watermarks.applied < this.#target && !this.#stopping && !this.#reopening) {
       await this.#applyGroup();
       // This loop may never wait for I/O, so it yields periodically to let other work run.
-      if (this.#watermarks.applied === this.#target || clock.monotonicMs() - turnStartedMs < turnMsMax) continue;
+      if (this.#watermarks.applied === this.#target || clock.monotonicMs() - sliceStartedMs < sliceMsMax) continue;
       await sleep(clock, 0);
-      turnStartedMs = clock.monotonicMs();
+      sliceStartedMs = clock.monotonicMs();
     }
   }
 
@@ -298,8 +298,8 @@ export class Processor<Result> {
       this.#log.entriesInMemory(from, to, this.#options.groupBytesMax) ??
       (await this.#log.read(from, to, this.#options.groupBytesMax));
     assert(entries[0]?.lsn === from, () => `asked the log for entry ${from}, got ${entries[0]?.lsn}`);
-    const room = this.#events.awaitRoom();
-    if (room !== undefined) await room;
+    const capacity = this.#events.awaitCapacity();
+    if (capacity !== undefined) await capacity;
     if (this.#reopening || this.#stopping) return;
 
     const startedMs = this.#environment.clock.monotonicMs();
@@ -313,9 +313,9 @@ export class Processor<Result> {
       return;
     }
     const batch = transaction.finish();
-    let storeRoom: Promise<void> | undefined;
+    let storeCapacity: Promise<void> | undefined;
     try {
-      storeRoom = this.#store.write(batch);
+      storeCapacity = this.#store.write(batch);
     } catch (error) {
       if (!isLogboomError(error, 'STATE_STORE_FAILED')) throw error;
       this.#reopening = true;
@@ -329,7 +329,7 @@ export class Processor<Result> {
       if (command !== undefined) this.#events.onPartitionCommand(entry, command);
     }
     this.#metrics.groupApplied(applied.length, this.#environment.clock.monotonicMs() - startedMs);
-    if (storeRoom !== undefined) await storeRoom;
+    if (storeCapacity !== undefined) await storeCapacity;
   }
 
   /** Applies as many of the entries as fit in one group. A checkpoint ends the group. */
@@ -495,6 +495,6 @@ interface AppliedEntry<Result> {
 const groupLookupsMax = 4096;
 
 /** Approximate time for which a replay may block the event loop before it yields. */
-const turnMsMax = 10;
+const sliceMsMax = 10;
 
 const nothingUnflushed: StateStoreStats = { dirtyBytes: 0, flushingBytes: 0, dirtySinceMs: undefined, heldBytes: 0 };

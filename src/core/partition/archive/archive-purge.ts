@@ -29,7 +29,7 @@ export interface ArchivePurgeParts extends ArchivingContext {
   readonly flushAndTrim: () => void;
 }
 
-const lookEveryMs = 250;
+const pollEveryMs = 250;
 
 /**
  * Describes the setting that an operator must change before this replica's log can be trimmed at all; undefined if
@@ -50,8 +50,8 @@ export class ArchivePurge {
 
   constructor(parts: ArchivePurgeParts) {
     this.#parts = parts;
-    this.#ofLeader = new PurgeRounds(parts, (_, say) => this.#replaceSnapshots(say));
-    this.#ofLateUploads = new PurgeRounds(parts, (lsn, say) => this.#sweepAgain(lsn, say));
+    this.#ofLeader = new PurgeRounds(parts, (_, report) => this.#replaceSnapshots(report));
+    this.#ofLateUploads = new PurgeRounds(parts, (lsn, report) => this.#sweepAgain(lsn, report));
   }
 
   /** See `PartitionReplica.purgeArchive`. */
@@ -81,7 +81,7 @@ export class ArchivePurge {
     await Promise.all([this.#ofLeader.ended(), this.#ofLateUploads.ended()]);
   }
 
-  async #replaceSnapshots(say: (waitsFor: string) => void): Promise<Lsn> {
+  async #replaceSnapshots(report: (waitsFor: string) => void): Promise<Lsn> {
     const { partitionId, replica, committed, archiver, pressure, trims, signal } = this.#parts;
     // Snapshots that begin from now on upload nothing that is hidden by now.
     const purgedLsn = replica.raftStatus.applied;
@@ -92,23 +92,23 @@ export class ArchivePurge {
     const isUnused = !trims && committed.state.archivedLsn === 0;
     if (isUnused && !(await needsSweep(archive, inventory, { keptLsn: asLsn(Number.MAX_SAFE_INTEGER), signal })))
       return purgedLsn;
-    if (archiver.lastFailure === '') say('is taking a snapshot');
+    if (archiver.lastFailure === '') report('is taking a snapshot');
     const archived = await archiver.snapshotOfLive();
     const { archivedLsn } = archived;
     while (trims && committed.state.trimPoint < archivedLsn) {
       if (!replica.isLeader) throw leadershipLost();
       pressure.onAsked(archivedLsn, true);
       const holds = this.#parts.trimProposer.holds.filter(({ code }) => code !== 'DELAY' && code !== 'MARGIN');
-      say(holds.length === 0 ? 'is trimming its Raft log' : `cannot trim its Raft log yet: ${holdsText(holds)}`);
+      report(holds.length === 0 ? 'is trimming its Raft log' : `cannot trim its Raft log yet: ${holdsText(holds)}`);
       await this.#pause();
     }
-    say('is deleting its older snapshots');
+    report('is deleting its older snapshots');
     const manifest = await committed.verify(this.#repository, archived);
     await sweep(archive, inventory, { keptLsn: archivedLsn, signal }, manifest);
     return purgedLsn;
   }
 
-  async #sweepAgain(lsn: Lsn, say: (waitsFor: string) => void): Promise<Lsn> {
+  async #sweepAgain(lsn: Lsn, report: (waitsFor: string) => void): Promise<Lsn> {
     const { partitionId, replica, committed, archiver, repairs, pressure, signal } = this.#parts;
     // A repair that began before the segment was retired may store its old bytes again.
     await repairs.ended();
@@ -117,7 +117,7 @@ export class ArchivePurge {
     const inventory = await takeInventory(archive, { signal });
     const rule = { keptLsn: lsn, signal };
     if (!(await needsSweep(archive, inventory, rule))) return lsn;
-    say('waits for its leader to take a snapshot');
+    report('waits for its leader to take a snapshot');
     await this.#parts.awaitLinearizable(signal);
     const afterInventory = asLsn(Math.max(lsn, replica.raftStatus.applied) + 1);
     while (committed.state.archivedLsn < afterInventory) {
@@ -136,7 +136,7 @@ export class ArchivePurge {
 
   async #pause(): Promise<void> {
     const { environment, signal } = this.#parts;
-    await sleep(environment.clock, lookEveryMs, signal);
+    await sleep(environment.clock, pollEveryMs, signal);
     signal.throwIfAborted();
   }
 }

@@ -3,12 +3,12 @@ import { orAborted } from '../../../lib/async/abort.js';
 import type { Manifest, ManifestSegment, PartitionArchive } from '../../snapshot/index.js';
 import type { CommittedArchive } from './committed-archive.js';
 
-export type Names = ReadonlyMap<number, ManifestSegment>;
+export type SegmentObjects = ReadonlyMap<number, ManifestSegment>;
 
 export class ArchivedNames {
   readonly #committed: Pick<CommittedArchive, 'state'>;
   readonly #stopping: AbortSignal;
-  readonly #onChanged: (names: Names, before: Names) => void;
+  readonly #onChanged: (names: SegmentObjects, before: SegmentObjects) => void;
   readonly #guessed = new Map<number, ManifestSegment>();
   #manifest = '';
   #names = new Map<number, ManifestSegment>();
@@ -17,7 +17,7 @@ export class ArchivedNames {
   constructor(
     committed: Pick<CommittedArchive, 'state'>,
     stopping: AbortSignal,
-    onChanged: (names: Names, before: Names) => void,
+    onChanged: (names: SegmentObjects, before: SegmentObjects) => void,
   ) {
     this.#committed = committed;
     this.#stopping = stopping;
@@ -41,7 +41,7 @@ export class ArchivedNames {
    * Returns the archived snapshot's objects by segment id.
    * @throws LogboomError as `PartitionArchive.read` does; the signal's reason
    */
-  async current(archive: PartitionArchive, signal: AbortSignal): Promise<Names> {
+  async current(archive: PartitionArchive, signal: AbortSignal): Promise<SegmentObjects> {
     for (let name = this.#committed.state.manifest; name !== this.#manifest; name = this.#committed.state.manifest) {
       this.#loading ??= archive
         .read(name, { signal: this.#stopping })

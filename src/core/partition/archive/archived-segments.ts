@@ -8,7 +8,7 @@ import { nextInteger } from '../../../lib/base/ports/random.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import { unlessUnusable, type ManifestSegment, type PartitionArchive } from '../../snapshot/index.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
-import { ArchivedNames, type Names } from './archived-names.js';
+import { ArchivedNames, type SegmentObjects } from './archived-names.js';
 import { noRepository } from './archiver.js';
 import type { ArchivingContext } from './archiving-context.js';
 
@@ -17,7 +17,7 @@ export interface ArchivedSegmentsParts extends ArchivingContext {
 }
 
 /** A pass begins this soon after a start, so that a node which is often restarted checks something too. */
-const firstLookMs = 3_600_000;
+const firstScrubMs = 3_600_000;
 
 export class ArchivedSegments {
   readonly names: ArchivedNames;
@@ -30,14 +30,14 @@ export class ArchivedSegments {
   #pauseMs = 0;
   #scrubAtMs: number;
   #retryAtMs = 0;
-  #underWay: Promise<void> | undefined;
+  #inProgress: Promise<void> | undefined;
 
   constructor(parts: ArchivedSegmentsParts) {
     this.#parts = parts;
     const { environment, options, jitter, committed, signal } = parts;
     this.names = new ArchivedNames(committed, signal, (names, before) => this.#takeMarks(names, before));
     committed.onRead = (name, manifest) => this.names.note(name, manifest);
-    this.#scrubAtMs = environment.clock.monotonicMs() + jitter * Math.min(firstLookMs, options.scrubIntervalMs);
+    this.#scrubAtMs = environment.clock.monotonicMs() + jitter * Math.min(firstScrubMs, options.scrubIntervalMs);
   }
 
   /** See `RemoteSegments.lost`. */
@@ -60,7 +60,7 @@ export class ArchivedSegments {
     this.#suspects.add(id);
   }
 
-  #takeMarks(names: Names, before: Names): void {
+  #takeMarks(names: SegmentObjects, before: SegmentObjects): void {
     for (const id of this.#lost.keys()) if (before.get(id)?.place === 'missing') this.#lost.delete(id);
     for (const { id, name, place } of names.values())
       if (place === 'missing') this.#lost.set(id, `the object ${name} is missing`);
@@ -110,9 +110,9 @@ export class ArchivedSegments {
     const { environment, options, replica, repository, committed, signal } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
     const isScrubDue = replica.isLeader && options.scrubIntervalMs > 0 && nowMs >= this.#scrubAtMs;
-    if ((!isScrubDue && !this.#hasDoubts) || this.#underWay !== undefined || nowMs < this.#retryAtMs) return;
+    if ((!isScrubDue && !this.#hasDoubts) || this.#inProgress !== undefined || nowMs < this.#retryAtMs) return;
     if (repository?.problem !== '' || committed.state.archivedLsn === 0) return;
-    this.#underWay = (isScrubDue ? this.#scrub() : Promise.resolve())
+    this.#inProgress = (isScrubDue ? this.#scrub() : Promise.resolve())
       .then(() => this.#repairSuspects())
       .catch((error: unknown) => {
         if (signal.aborted) return;
@@ -121,12 +121,12 @@ export class ArchivedSegments {
           error: String(error),
         });
       })
-      .finally(() => (this.#underWay = undefined));
+      .finally(() => (this.#inProgress = undefined));
   }
 
   /** Resolves when nothing is in progress any more, after the signal has aborted. */
   async ended(): Promise<void> {
-    await this.#underWay;
+    await this.#inProgress;
   }
 
   /** @throws LogboomError REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE */

@@ -23,7 +23,7 @@ import type { ArchiveState } from '../common/archive-state.js';
 import type { ArchivingMetrics } from '../common/archiving-metrics.js';
 import { isFencing } from '../common/state-errors.js';
 import { trimHolds, type TrimHold } from '../common/trim-holds.js';
-import type { SnapshotUnderWay } from '../common/types.js';
+import type { SnapshotInProgress } from '../common/types.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import type { ArchivingContext } from './archiving-context.js';
 import type { GarbageCollection } from './garbage-collection.js';
@@ -53,7 +53,7 @@ export interface ArchiverParts extends ArchivingContext {
 export class Archiver {
   readonly #parts: ArchiverParts;
   #job: { readonly done: Promise<ArchiveState>; readonly abort: AbortController } | undefined;
-  #underWay: SnapshotUnderWay | undefined;
+  #inProgress: SnapshotInProgress | undefined;
   /** Whether the job has asked for its checkpoint, so that it lacks the appends that are acknowledged from now on. */
   #hasAskedForCheckpoint = false;
   /**
@@ -72,8 +72,8 @@ export class Archiver {
     return this.#job !== undefined;
   }
 
-  get underWay(): SnapshotUnderWay | undefined {
-    return this.#underWay;
+  get inProgress(): SnapshotInProgress | undefined {
+    return this.#inProgress;
   }
 
   /** Error message of the last snapshot; empty if it did not fail. */
@@ -86,7 +86,7 @@ export class Archiver {
     const problem = this.#parts.repository?.problem ?? '';
     const holds = problem === '' ? [] : [trimHolds.repositoryProblem(problem)];
     if (this.#failure !== undefined) holds.push(trimHolds.snapshotFailed(this.#failure.message));
-    else if (this.#underWay !== undefined && this.#parts.committed.state.archivedLsn === 0)
+    else if (this.#inProgress !== undefined && this.#parts.committed.state.archivedLsn === 0)
       holds.push(trimHolds.snapshotUnderWay);
     return holds;
   }
@@ -156,7 +156,7 @@ export class Archiver {
     const done = this.#run(either.signal, this.#waitingForLive > 0).finally(() => {
       unlink();
       this.#job = undefined;
-      this.#underWay = undefined;
+      this.#inProgress = undefined;
       this.#hasAskedForCheckpoint = false;
     });
     this.#job = { done, abort };
@@ -171,7 +171,7 @@ export class Archiver {
     const { environment, replica, metrics, throttle, schedule } = this.#parts;
     const ended = throttle.begin(() => (isOnlyLive ? Number.POSITIVE_INFINITY : schedule.owedBytes));
     const startedMs = environment.clock.monotonicMs();
-    this.#underWay = { lsn: undefined, progress: undefined };
+    this.#inProgress = { lsn: undefined, progress: undefined };
     schedule.onBegun();
     try {
       const archived = await this.#archiveState(signal, isOnlyLive);
@@ -216,7 +216,7 @@ export class Archiver {
       this.#hasAskedForCheckpoint = true;
       const checkpoint = await this.#parts.checkpoint();
       const { state, lsn, term, confState } = checkpoint;
-      this.#underWay = { lsn, progress: undefined };
+      this.#inProgress = { lsn, progress: undefined };
       let name: string;
       try {
         const written = await archive.write({
@@ -233,7 +233,7 @@ export class Archiver {
           // Reuse only the archived snapshot: an unconfirmed one may come from a diverged replica.
           mayReuse: (name) => name === committed.state.manifest,
           isOnlyLive,
-          onProgress: (progress) => (this.#underWay = { lsn, progress }),
+          onProgress: (progress) => (this.#inProgress = { lsn, progress }),
         });
         name = written.name;
         metrics.uploaded(written.uploadedBytes, written.reusedBytes);

@@ -38,7 +38,7 @@ export class CheckpointResponder {
       if (membersOf(replica.confState).includes(from))
         this.#parts.pressure.onAsked(message.lsn, message.type === 'purging');
     } else if (message !== undefined) {
-      this.#answer(from, message);
+      this.#respond(from, message);
     }
   }
 
@@ -48,7 +48,7 @@ export class CheckpointResponder {
   }
 
   /** Reports this replica's state hash at a checkpoint, and the repository that it can read. */
-  #answer(to: ReplicaId, request: CheckpointRequest): void {
+  #respond(to: ReplicaId, request: CheckpointRequest): void {
     const { replica } = this.#parts;
     const hashBefore = this.#parts.agreement.hashBefore(request.lsn);
     // Only the current leader may report the majority's hash. A deposed leader must not fence this replica.
@@ -70,6 +70,6 @@ export class CheckpointResponder {
   #reportOn(to: ReplicaId, request: CheckpointRequest): string {
     const isTrimmed = isTrimmedToMargin(this.#parts.committed.state, this.#parts.options.trimMarginEntries);
     const use = request.lsn !== this.#parts.committed.state.archivedLsn ? 'none' : isTrimmed ? 'trimmed' : 'archived';
-    return this.#probe.reportOn(request.lsn, use, () => this.#answer(to, request));
+    return this.#probe.reportOn(request.lsn, use, () => this.#respond(to, request));
   }
 }

@@ -27,7 +27,7 @@ export class GarbageCollection {
   #nextMs: number;
   /** When the next scan is due while a snapshot is in progress. */
   #nextScanMs: number;
-  #underWay: Promise<void> | undefined;
+  #inProgress: Promise<void> | undefined;
   #keepsDeletedSegments = false;
 
   constructor(parts: GarbageCollectionParts) {
@@ -44,22 +44,22 @@ export class GarbageCollection {
   }
 
   /** Call about once a second. */
-  tick(repository: RepositoryAccess, isSnapshotUnderWay: boolean): void {
+  tick(repository: RepositoryAccess, isSnapshotInProgress: boolean): void {
     const { environment, options, replica, signal } = this.#parts;
     const nowMs = environment.clock.monotonicMs();
-    const dueMs = isSnapshotUnderWay ? this.#nextScanMs : this.#nextMs;
-    if (nowMs < dueMs || this.#underWay !== undefined || repository.problem !== '') return;
+    const dueMs = isSnapshotInProgress ? this.#nextScanMs : this.#nextMs;
+    if (nowMs < dueMs || this.#inProgress !== undefined || repository.problem !== '') return;
     this.#nextScanMs = nowMs + this.#scanEveryMs;
     // A scan during a snapshot does not postpone the collection that is due after the snapshot.
-    if (!isSnapshotUnderWay) this.#nextMs = replica.isLeader ? nowMs + options.collectEveryMs : this.#nextScanMs;
-    this.#underWay = this.#collect(repository, isSnapshotUnderWay || !replica.isLeader)
+    if (!isSnapshotInProgress) this.#nextMs = replica.isLeader ? nowMs + options.collectEveryMs : this.#nextScanMs;
+    this.#inProgress = this.#collect(repository, isSnapshotInProgress || !replica.isLeader)
       .catch((error: unknown) => {
         if (signal.aborted) return;
         this.#bringForward();
         environment.logger.warn('snapshot garbage collection failed', { error: String(error) });
       })
       .finally(() => {
-        this.#underWay = undefined;
+        this.#inProgress = undefined;
         this.#forgetNames();
       });
   }
@@ -71,17 +71,17 @@ export class GarbageCollection {
 
   /** Resolves when no collection is in progress. */
   async ended(): Promise<void> {
-    await this.#underWay;
+    await this.#inProgress;
   }
 
-  async #collect(repository: RepositoryAccess, onlyLooks: boolean): Promise<void> {
+  async #collect(repository: RepositoryAccess, isScanOnly: boolean): Promise<void> {
     const { partitionId, environment, options, committed, signal } = this.#parts;
-    if (!onlyLooks) await this.#verifyArchived(repository);
+    if (!isScanOnly) await this.#verifyArchived(repository);
     const { manifestsKept: keep, hoursKept: keepHourly, graceMs } = options;
     const archive = repository.archive(partitionId);
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
     const rule = { keep, keepHourly, graceMs, isPinned, archived: committed.state.manifest };
-    const report = await archive.collect(this.#memory, { ...rule, onlyLooks, signal });
+    const report = await archive.collect(this.#memory, { ...rule, isScanOnly, signal });
     for (const id of report.damagedSegments) this.#parts.onDamagedSegment(id);
     this.#keepsDeletedSegments = this.#memory.named.hasSegmentsBeyond(rule.archived);
     environment.logger.debug('snapshot garbage collection finished', { ...report });
@@ -117,6 +117,6 @@ export class GarbageCollection {
 
   /** Drops the cache of chunk names on non-leaders: it can be very large, and only a leader needs it again soon. */
   #forgetNames(): void {
-    if (this.#underWay === undefined && !this.#parts.replica.isLeader) this.#memory.named.clear();
+    if (this.#inProgress === undefined && !this.#parts.replica.isLeader) this.#memory.named.clear();
   }
 }

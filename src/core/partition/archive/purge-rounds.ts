@@ -10,7 +10,7 @@ import type { ArchivingContext } from './archiving-context.js';
 import { repositoryProblemOf } from './repository-access.js';
 
 /** A round resolves with the LSN up to which it has purged, and passes each reason for waiting to `report`. */
-export type PurgeRound = (lsn: Lsn, say: (waitsFor: string) => void) => Promise<Lsn>;
+export type PurgeRound = (lsn: Lsn, report: (waitsFor: string) => void) => Promise<Lsn>;
 
 export class PurgeRounds {
   readonly #parts: ArchivingContext;
@@ -19,7 +19,7 @@ export class PurgeRounds {
   #waitsFor = '';
   #failures = 0;
   #retryAtMs = 0;
-  #underWay: Promise<void> | undefined;
+  #inProgress: Promise<void> | undefined;
 
   constructor(parts: ArchivingContext, round: PurgeRound) {
     this.#parts = parts;
@@ -33,23 +33,23 @@ export class PurgeRounds {
     if (replica.raftStatus.applied < lsn) return waits(`has yet to apply LSN ${lsn}`);
     const problem = repository?.problem ?? '';
     if (problem !== '') return waits(`waits until the snapshot repository is back: ${problem}`);
-    if (this.#underWay === undefined && environment.clock.monotonicMs() >= this.#retryAtMs)
-      this.#underWay = this.#run(lsn).finally(() => (this.#underWay = undefined));
+    if (this.#inProgress === undefined && environment.clock.monotonicMs() >= this.#retryAtMs)
+      this.#inProgress = this.#run(lsn).finally(() => (this.#inProgress = undefined));
     return waits(this.#waitsFor);
   }
 
   /** Resolves when nothing is in progress any more, after the signal has aborted. */
   async ended(): Promise<void> {
-    await this.#underWay;
+    await this.#inProgress;
   }
 
   async #run(lsn: Lsn): Promise<void> {
     const { environment, options, signal } = this.#parts;
-    const say = (waitsFor: string): void => void (this.#waitsFor = waitsFor);
+    const report = (waitsFor: string): void => void (this.#waitsFor = waitsFor);
     try {
       // The cause of a failure stays visible until the next attempt reports progress.
-      if (this.#failures === 0) say('is looking through its snapshots');
-      this.#purgedLsn = Math.max(this.#purgedLsn, await this.#round(lsn, say));
+      if (this.#failures === 0) report('is looking through its snapshots');
+      this.#purgedLsn = Math.max(this.#purgedLsn, await this.#round(lsn, report));
       this.#failures = 0;
     } catch (error) {
       if (signal.aborted || isLogboomError(error, 'NOT_LEADER') || isLogboomError(error, 'LEADERSHIP_LOST')) return;

@@ -137,9 +137,13 @@ export class RepositoryConnection implements RepositoryAccess {
     while (!signal.aborted) {
       const check = this.#check();
       if (this.isConnecting) this.firstCheck = check;
-      const isWell = await check;
-      failures = isWell ? 0 : failures + 1;
-      await sleep(clock, isWell ? checkEveryMs : backoffMs({ minMs: retryMsMin, maxMs: retryMsMax }, failures), signal);
+      const isReachable = await check;
+      failures = isReachable ? 0 : failures + 1;
+      await sleep(
+        clock,
+        isReachable ? checkEveryMs : backoffMs({ minMs: retryMsMin, maxMs: retryMsMax }, failures),
+        signal,
+      );
     }
   }
 
@@ -151,7 +155,7 @@ export class RepositoryConnection implements RepositoryAccess {
       const before = this.#repository;
       if (before !== undefined && before.id !== repository.id) {
         // A different repository is now at this location, and it lacks the archived snapshots.
-        this.#complain(
+        this.#reportProblem(
           `the id of the snapshot repository has changed from ${before.id} to ${repository.id}; if its file ` +
             'system was not mounted yet when this node started, restart the node',
         );
@@ -163,12 +167,12 @@ export class RepositoryConnection implements RepositoryAccess {
       this.#reachedMs = this.#environment.clock.monotonicMs();
       return true;
     } catch (error) {
-      if (!signal.aborted) this.#complain(repositoryProblemOf(error));
+      if (!signal.aborted) this.#reportProblem(repositoryProblemOf(error));
       return false;
     }
   }
 
-  #complain(problem: string): void {
+  #reportProblem(problem: string): void {
     // Log each problem once, because the check is retried indefinitely.
     if (problem !== this.#problem) this.#environment.logger.warn('the snapshot repository cannot be used', { problem });
     this.#problem = problem;

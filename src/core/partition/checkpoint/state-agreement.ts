@@ -19,7 +19,7 @@ import {
   type CheckpointRequest,
   type CheckpointReport,
 } from './checkpoint-messages.js';
-import { diverged, noMajority, notConfirmed } from '../common/state-errors.js';
+import { diverged, noMajority, snapshotNotConfirmed } from '../common/state-errors.js';
 
 export interface StateAgreementParts {
   readonly partitionId: PartitionId;
@@ -42,9 +42,9 @@ export const askEveryMs = 250;
 /** The number of requests sent when no quorum can answer (`requireNoOther`). */
 const quorumlessAsks = 4;
 const pollsPerAsk = 5;
-const disputeTold = 3;
-const agreementTold = 10;
-const agreementToldEveryMs = 1000;
+const disputeSends = 3;
+const agreementSends = 10;
+const agreementResendMs = 1000;
 
 export class StateAgreement {
   readonly reports = new CheckpointReports();
@@ -91,10 +91,10 @@ export class StateAgreement {
     await this.#agree(lsn, signal, 'compare');
     const { replica, environment } = this.#parts;
     const others = membersOf(replica.confState).filter((member) => member !== replica.replicaId);
-    for (let told = 1; told < agreementTold; told += 1) {
+    for (let sent = 1; sent < agreementSends; sent += 1) {
       const heard = this.reports.hashesAt(lsn);
       if (others.every((member) => heard.has(member))) return;
-      await sleep(environment.clock, agreementToldEveryMs, signal);
+      await sleep(environment.clock, agreementResendMs, signal);
       signal.throwIfAborted();
       this.ask(lsn, this.hashBefore(lsn), 'compare');
     }
@@ -165,11 +165,11 @@ export class StateAgreement {
         // Fence this replica before repeating the notice. The notified replicas are fenced permanently, and this one
         // must be too, even if its process is killed during the repetitions.
         replica.fail(disputed);
-        await this.#tellDisputeAgain(lsn);
+        await this.#resendDispute(lsn);
         throw disputed;
       }
       if (clock.monotonicMs() >= deadlineMs) {
-        throw notConfirmed(this.#parts.partitionId, lsn, judgement?.type === 'open' ? judgement.unheard : []);
+        throw snapshotNotConfirmed(this.#parts.partitionId, lsn, judgement?.type === 'open' ? judgement.unheard : []);
       }
       this.ask(lsn, undefined, type);
       await sleep(clock, askEveryMs, signal);
@@ -179,8 +179,8 @@ export class StateAgreement {
   /**
    * The notice may be lost. A replica that missed it would keep serving, under a new leader that knows of no dispute.
    */
-  async #tellDisputeAgain(lsn: Lsn): Promise<void> {
-    for (let told = 1; told < disputeTold; told += 1) {
+  async #resendDispute(lsn: Lsn): Promise<void> {
+    for (let sent = 1; sent < disputeSends; sent += 1) {
       await sleep(this.#parts.environment.clock, askEveryMs);
       this.#sendAll({ type: 'disputed', lsn });
     }

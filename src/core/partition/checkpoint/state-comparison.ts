@@ -32,7 +32,7 @@ export interface StateComparisonParts {
    * A snapshot is in progress, and compares the states itself. Replicas remember only a few checkpoints, and those of
    * comparisons must not evict the snapshot's before it is confirmed.
    */
-  readonly isSnapshotUnderWay: () => boolean;
+  readonly isSnapshotInProgress: () => boolean;
   /** @throws LogboomError NOT_LEADER, QUEUE_FULL, ... */
   readonly proposeCheckpoint: () => Lsn;
 }
@@ -43,7 +43,7 @@ export class StateComparison {
   #bytesCompared = 0;
   #lastMs: number;
   readonly #everyMs: number;
-  #underWay: { readonly done: Promise<void>; readonly abort: AbortController } | undefined;
+  #inProgress: { readonly done: Promise<void>; readonly abort: AbortController } | undefined;
   #halted = false;
 
   constructor(parts: StateComparisonParts) {
@@ -56,15 +56,15 @@ export class StateComparison {
 
   /** Call about once a second. */
   tick(): void {
-    const { environment, replica, isSnapshotUnderWay } = this.#parts;
-    if (this.#halted || this.#underWay !== undefined || !replica.isLeader || isSnapshotUnderWay()) return;
+    const { environment, replica, isSnapshotInProgress } = this.#parts;
+    if (this.#halted || this.#inProgress !== undefined || !replica.isLeader || isSnapshotInProgress()) return;
     const nowMs = environment.clock.monotonicMs();
     if (nowMs - this.#lastMs < this.#everyMs || replica.appliedBytes === this.#bytesCompared) return;
     if (membersOf(replica.confState).length < 2) return;
     this.#lastMs = nowMs;
     const abort = new AbortController();
-    const done = this.#compare(abort.signal).finally(() => (this.#underWay = undefined));
-    this.#underWay = { done, abort };
+    const done = this.#compare(abort.signal).finally(() => (this.#inProgress = undefined));
+    this.#inProgress = { done, abort };
   }
 
   /** A checkpoint was applied. A follower counts it as compared, because its proposer checks the agreement. */
@@ -76,17 +76,17 @@ export class StateComparison {
   }
 
   onLeadership(reason: LogboomError): void {
-    this.#underWay?.abort.abort(reason);
+    this.#inProgress?.abort.abort(reason);
   }
 
   halt(reason: LogboomError): void {
     this.#halted = true;
-    this.#underWay?.abort.abort(reason);
+    this.#inProgress?.abort.abort(reason);
   }
 
   /** Resolves when no comparison is in progress any more, after `halt`. */
   async ended(): Promise<void> {
-    await this.#underWay?.done;
+    await this.#inProgress?.done;
   }
 
   /** The returned promise never rejects. */

@@ -11,14 +11,14 @@ export interface ReplicaHost {
   /** Runs `work` once, at the end of this event loop turn, after the work that was queued earlier. */
   atEndOfTurn(work: () => void): void;
   /** Backpressure: returns a promise to await while unflushed state exceeds the node's memory budget. */
-  awaitRoom(): Promise<void> | undefined;
+  awaitCapacity(): Promise<void> | undefined;
   nodesKnown(): number;
   /** The reason why appends are rejected now; undefined if they are accepted. */
   appendsRefused(): LogboomError | undefined;
   /** The current fault of the WAL's disk, if any. */
   storageFault(): StorageFault | undefined;
   /** Reserves WAL space for entries from a leader. Returns false if there is not enough. */
-  takeRoomFor(entries: readonly Entry[]): boolean;
+  takeSpaceFor(entries: readonly Entry[]): boolean;
   /** Whether the node rejects appends to keep its remaining disk space for operations that free space. */
   isShortOfSpace(): boolean;
   /** Returns true if there is no storage fault and the node is not short of space. */

@@ -32,7 +32,7 @@ export function noMajority(partition: PartitionId, lsn: Lsn): LogboomError {
   );
 }
 
-export function notConfirmed(partition: PartitionId, lsn: Lsn, unheard: readonly ReplicaId[]): LogboomError {
+export function snapshotNotConfirmed(partition: PartitionId, lsn: Lsn, unheard: readonly ReplicaId[]): LogboomError {
   return new LogboomError(
     'SNAPSHOT_NOT_CONFIRMED',
     `no quorum has confirmed the state of the snapshot at LSN ${lsn} in time; no answer from replica ` +

@@ -14,7 +14,7 @@ import type { WatermarkValues } from './watermarks.js';
 export type TrimMode = 'archived' | 'persisted' | 'none';
 
 /** A snapshot that is being taken. */
-export interface SnapshotUnderWay {
+export interface SnapshotInProgress {
   readonly lsn: Lsn | undefined;
   readonly progress: SnapshotProgress | undefined;
 }
@@ -74,7 +74,7 @@ export interface ReplicaStatus {
   /** The name of the manifest of the newest archived snapshot; empty if there is none. */
   readonly archivedManifest: string;
   /** A snapshot that this replica, as the leader, is taking. */
-  readonly snapshot: SnapshotUnderWay | undefined;
+  readonly snapshot: SnapshotInProgress | undefined;
   /** The reason why the last snapshot of this leader failed; empty when it did not. */
   readonly snapshotFailure: string;
   /** A snapshot that this replica is fetching, because its group no longer has the entries that it lacks. */

@@ -96,7 +96,7 @@ export class Watermarks {
   }
 }
 
-export function statusOf({ durable, commit, applied, persisted }: WatermarkValues): {
+export function lsnStatusOf({ durable, commit, applied, persisted }: WatermarkValues): {
   readonly durableLsn: Lsn;
   readonly commitLsn: Lsn;
   readonly appliedLsn: Lsn;

@@ -72,13 +72,13 @@ export class CoreDriver {
   }
 
   /** Calls the core and returns its result. Undefined if the replica had stopped, or stops during the call. */
-  request<Answer>(call: () => Answer): { readonly value: Answer } | undefined {
-    let answer: { readonly value: Answer } | undefined;
+  request<Value>(call: () => Value): { readonly value: Value } | undefined {
+    let result: { readonly value: Value } | undefined;
     this.report(() => {
-      answer = { value: call() };
+      result = { value: call() };
     });
-    assert(answer !== undefined || this.#parts.isStopped(), () => 'a core that serves did not answer');
-    return this.#parts.isStopped() ? undefined : answer;
+    assert(result !== undefined || this.#parts.isStopped(), () => 'a core that serves did not answer');
+    return this.#parts.isStopped() ? undefined : result;
   }
 
   schedulePump(): void {

@@ -26,7 +26,7 @@ export function startState(log: PartitionLog, store: StateStore): StartState {
 }
 
 /** The dependencies of a Raft core: its node and its log. */
-export interface CoreSurroundings {
+export interface CoreDependencies {
   readonly environment: Environment;
   readonly host: ReplicaHost;
   readonly log: PartitionLog;
@@ -45,7 +45,7 @@ export interface CoreOptions {
 
 /** Creates a Raft core from the replica's options and its initial state. */
 export function makeCore(
-  { options, environment, host }: CoreSurroundings,
+  { options, environment, host }: CoreDependencies,
   start: StartState & Pick<RaftOptions, 'log' | 'applied'>,
   isIdle: () => boolean,
 ): RaftCore {

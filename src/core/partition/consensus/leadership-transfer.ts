@@ -13,14 +13,14 @@ export interface TransferOptions {
   readonly successorName?: string;
 }
 
-export interface LeadershipTransferParts {
+export interface GracefulTransferParts {
   readonly partitionId: PartitionId;
   readonly clock: Clock;
   readonly raftStatus: () => RaftStatus;
   readonly leadership: () => Leadership;
   /** The error that stopped the replica; undefined while it runs. */
   readonly fault: () => Error | undefined;
-  readonly proposalsUnderWay: () => number;
+  readonly proposalsInFlight: () => number;
   /** Starts the transfer in the Raft core. @throws LogboomError */
   readonly transferInCore: (to: ReplicaId) => void;
   /** `isRefusing` has changed. */
@@ -49,12 +49,12 @@ const pollShare = 1 / 8;
  * Safety does not depend on these steps: they only wait and reject, and an election decides who leads. For liveness,
  * step 2 ends after `refusingMsMax` or with the leadership, and the core gives up after an election timeout.
  */
-export class LeadershipTransfer {
-  readonly #parts: LeadershipTransferParts;
-  #underWay: { readonly to: ReplicaId; readonly done: Promise<void> } | undefined;
+export class GracefulTransfer {
+  readonly #parts: GracefulTransferParts;
+  #inProgress: { readonly to: ReplicaId; readonly done: Promise<void> } | undefined;
   #isRefusing = false;
 
-  constructor(parts: LeadershipTransferParts) {
+  constructor(parts: GracefulTransferParts) {
     this.#parts = parts;
   }
 
@@ -71,9 +71,9 @@ export class LeadershipTransfer {
    */
   run(to: ReplicaId, options: TransferOptions): Promise<void> {
     const { partitionId, leadership } = this.#parts;
-    if (this.#underWay?.to === to) return this.#underWay.done;
-    if (this.#underWay !== undefined) {
-      const message = `leadership of partition ${partitionId} is already being transferred to replica ${this.#underWay.to}`;
+    if (this.#inProgress?.to === to) return this.#inProgress.done;
+    if (this.#inProgress !== undefined) {
+      const message = `leadership of partition ${partitionId} is already being transferred to replica ${this.#inProgress.to}`;
       const facts = { partition: partitionId };
       return Promise.reject(new LogboomError('TRANSFER_IN_PROGRESS', message, { facts, retryAfterMs: 500 }));
     }
@@ -81,15 +81,15 @@ export class LeadershipTransfer {
     if (role !== 'leader') return Promise.reject(notLeader(partitionId, leader));
     if (leader === to) return Promise.resolve();
     const done = this.#transfer(to, options).finally(() => {
-      this.#underWay = undefined;
+      this.#inProgress = undefined;
       this.#refuse(false);
     });
-    this.#underWay = { to, done };
+    this.#inProgress = { to, done };
     return done;
   }
 
   async #transfer(to: ReplicaId, options: TransferOptions): Promise<void> {
-    const { clock, leadership, raftStatus, proposalsUnderWay, transferInCore } = this.#parts;
+    const { clock, leadership, raftStatus, proposalsInFlight, transferInCore } = this.#parts;
     const { term } = leadership();
     const startedMs = clock.monotonicMs();
     const name = options.successorName ?? `replica ${to}`;
@@ -100,9 +100,9 @@ export class LeadershipTransfer {
     if (!(await this.#until(isFit, term, Math.min(left(), unfitMsMax)))) throw this.#unfit(to, name);
 
     this.#refuse(true);
-    const isReady = (): boolean => proposalsUnderWay() === 0 && this.#matchOf(to) === raftStatus().lastLsn;
+    const isReady = (): boolean => proposalsInFlight() === 0 && this.#matchOf(to) === raftStatus().lastLsn;
     if (!(await this.#until(isReady, term, Math.min(left(), refusingMsMax)))) {
-      const why = proposalsUnderWay() > 0 ? 'the writes in flight were not applied' : `${name} did not catch up`;
+      const why = proposalsInFlight() > 0 ? 'the writes in flight were not applied' : `${name} did not catch up`;
       throw this.#failed(name, `${why} within ${refusingMsMax} ms`);
     }
     transferInCore(to);

@@ -15,14 +15,14 @@ import type {
 import { ConfHistory } from './conf-history.js';
 import { ConfDurability } from './conf-durability.js';
 import { CoreDriver, type CoreDriverParts } from './core-driver.js';
-import { LeadershipTransfer, type TransferOptions } from './leadership-transfer.js';
+import { GracefulTransfer, type TransferOptions } from './leadership-transfer.js';
 import { LoadingLog } from './loading-log.js';
 import type { PartitionMetrics } from '../common/metrics.js';
 import { partitionStopped, refused, shuttingDown } from '../common/errors.js';
 import { StorageFaults } from './storage-faults.js';
 import type { StateAgreement } from '../checkpoint/state-agreement.js';
 import { Watchers } from '../common/watchers.js';
-import { makeCore, type CoreSurroundings, type StartState } from './core-start.js';
+import { makeCore, type CoreDependencies, type StartState } from './core-start.js';
 
 /** The dependencies that the replica provides. */
 export interface ReplicaGroupParts extends Pick<
@@ -36,13 +36,13 @@ export interface ReplicaGroupParts extends Pick<
   | 'onSnapshotNeeded'
   | 'onFault'
 > {
-  readonly surroundings: CoreSurroundings;
+  readonly dependencies: CoreDependencies;
   readonly start: StartState;
   readonly metrics: Pick<PartitionMetrics, 'leadershipGivenUp'>;
   readonly agreement: () => StateAgreement;
   /** Whether this replica has no work that requires the group to stay awake. */
   readonly isIdle: () => boolean;
-  readonly proposalsUnderWay: () => number;
+  readonly proposalsInFlight: () => number;
   /** The error that stopped the replica; undefined while it runs. */
   readonly fault: () => Error | undefined;
   /** Role, leader or term have changed. `isLost`: this replica was the leader, and that term's leadership has ended. */
@@ -55,7 +55,7 @@ export class ReplicaGroup {
   readonly #core: RaftCore;
   readonly #driver: CoreDriver;
   readonly #storageFaults: StorageFaults;
-  readonly #transfer: LeadershipTransfer;
+  readonly #transfer: GracefulTransfer;
   readonly #confDurability = new ConfDurability(() => this.#core);
   readonly #leadershipWatchers = new Watchers();
   #confHistory: ConfHistory;
@@ -66,16 +66,16 @@ export class ReplicaGroup {
 
   constructor(parts: ReplicaGroupParts) {
     this.#parts = parts;
-    const { surroundings, start, watermarks, observer, metrics } = parts;
-    const { environment, host, options } = surroundings;
-    this.#partitionId = surroundings.log.partitionId;
+    const { dependencies, start, watermarks, observer, metrics } = parts;
+    const { environment, host, options } = dependencies;
+    this.#partitionId = dependencies.log.partitionId;
     this.#confHistory = new ConfHistory(watermarks.applied, start.confState);
     // Constructing the replica can still fail on a corrupt store, so loads that finish before `begin` are ignored.
-    const log = new LoadingLog(surroundings.log, {
+    const log = new LoadingLog(dependencies.log, {
       onLoaded: () => this.#hasBegun && this.#driver.report(() => this.#core.onLogLoaded()),
       onFailed: (error) => this.#hasBegun && parts.onFault(error),
     });
-    this.#core = makeCore(surroundings, { ...start, log, applied: watermarks.applied }, parts.isIdle);
+    this.#core = makeCore(dependencies, { ...start, log, applied: watermarks.applied }, parts.isIdle);
     this.#storageFaults = new StorageFaults({
       core: this.#core,
       host,
@@ -92,7 +92,7 @@ export class ReplicaGroup {
     this.#leadership = { role: this.#core.role, leader: this.#core.leader, term: this.#core.term };
     this.#driver = new CoreDriver({
       core: this.#core,
-      log: surroundings.log,
+      log: dependencies.log,
       watermarks,
       observer,
       send: (messages) => host.send(this.#partitionId, messages),
@@ -107,13 +107,13 @@ export class ReplicaGroup {
       atEndOfTurn: (work) => host.atEndOfTurn(work),
       onFault: parts.onFault,
     });
-    this.#transfer = new LeadershipTransfer({
+    this.#transfer = new GracefulTransfer({
       partitionId: this.#partitionId,
       clock: environment.clock,
       raftStatus: () => this.raftStatus,
       leadership: () => this.#leadership,
       fault: parts.fault,
-      proposalsUnderWay: parts.proposalsUnderWay,
+      proposalsInFlight: parts.proposalsInFlight,
       transferInCore: (to) => this.transferLeader(to),
       onRefusing: () => this.#leadershipWatchers.wakeAll(),
     });
@@ -188,15 +188,15 @@ export class ReplicaGroup {
 
   deliver(message: Message): void {
     // The leader sends the entries again, as it does after any lost message.
-    if (message.type === 'append' && !this.#hasRoomFor(message.entries)) return;
+    if (message.type === 'append' && !this.#hasSpaceFor(message.entries)) return;
     this.#driver.report(() => this.#core.step(message));
   }
 
   /** Entries that are sent a second time need no space. */
-  #hasRoomFor(entries: readonly Entry[]): boolean {
-    const { host, log } = this.#parts.surroundings;
+  #hasSpaceFor(entries: readonly Entry[]): boolean {
+    const { host, log } = this.#parts.dependencies;
     if (!host.isShortOfSpace()) return true;
-    return host.takeRoomFor(entries.filter(({ lsn, term }) => lsn >= log.firstLsn && log.termAt(lsn) !== term));
+    return host.takeSpaceFor(entries.filter(({ lsn, term }) => lsn >= log.firstLsn && log.termAt(lsn) !== term));
   }
 
   peerUnreachable(replicaId: ReplicaId): void {
@@ -204,7 +204,7 @@ export class ReplicaGroup {
   }
 
   nodeSilent(nodeId: NodeId, ticks: number): void {
-    const { nodeHeartbeats } = this.#parts.surroundings.host;
+    const { nodeHeartbeats } = this.#parts.dependencies.host;
     const isSilent = (member: ReplicaId): boolean => (nodeHeartbeats?.nodeOf(member) ?? nodeId) === nodeId;
     if (this.isQuiet) this.#driver.report(() => this.#core.onSilence(isSilent, ticks));
   }
@@ -217,16 +217,16 @@ export class ReplicaGroup {
 
   /** @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, BATCH_TOO_LARGE, PARTITION_STOPPED */
   propose(command: Uint8Array): { readonly lsn: Lsn; readonly term: Term } {
-    const answer = this.#request(() => this.#core.propose([command]));
-    if (!answer.ok) throw refused(this.#partitionId, answer);
-    return { lsn: answer.lastLsn, term: answer.term };
+    const result = this.#request(() => this.#core.propose([command]));
+    if (!result.ok) throw refused(this.#partitionId, result);
+    return { lsn: result.lastLsn, term: result.term };
   }
 
   /** @throws LogboomError NOT_LEADER, QUEUE_FULL, DISK_FULL, PARTITION_STOPPED */
   proposeConfChange(change: ConfChange): Lsn {
-    const answer = this.#request(() => this.#core.proposeConfChange(change));
-    if (!answer.ok) throw refused(this.#partitionId, answer);
-    return answer.lastLsn;
+    const result = this.#request(() => this.#core.proposeConfChange(change));
+    if (!result.ok) throw refused(this.#partitionId, result);
+    return result.lastLsn;
   }
 
   /** Returns the configuration in force after the entry. A replay returns the same one again. */
@@ -250,11 +250,11 @@ export class ReplicaGroup {
 
   /** @throws LogboomError NOT_LEADER, INVALID_ARGUMENT (no voter), PARTITION_STOPPED */
   transferLeader(to: ReplicaId): void {
-    const answer = this.#request(() => this.#core.transferLeader(to));
-    if (!answer.ok && answer.reason !== 'forwarded') throw refused(this.#partitionId, answer);
+    const result = this.#request(() => this.#core.transferLeader(to));
+    if (!result.ok && result.reason !== 'forwarded') throw refused(this.#partitionId, result);
   }
 
-  /** See {@link LeadershipTransfer.run}. */
+  /** See {@link GracefulTransfer.run}. */
   handOver(to: ReplicaId, options: TransferOptions): Promise<void> {
     return this.#transfer.run(to, options);
   }
@@ -282,10 +282,10 @@ export class ReplicaGroup {
   }
 
   /** @throws LogboomError PARTITION_STOPPED */
-  #request<Answer>(call: () => Answer): Answer {
-    const answer = this.#driver.request(call);
-    if (answer === undefined) throw partitionStopped(this.#partitionId, this.#parts.fault() ?? shuttingDown());
-    return answer.value;
+  #request<Value>(call: () => Value): Value {
+    const result = this.#driver.request(call);
+    if (result === undefined) throw partitionStopped(this.#partitionId, this.#parts.fault() ?? shuttingDown());
+    return result.value;
   }
 
   /**
@@ -299,7 +299,7 @@ export class ReplicaGroup {
 
   /** Changes the node's epoch if this replica has led, as it can no longer wake its followers (src/core/raft/quiet.ts). */
   #withdraw(): void {
-    if (this.#hasLed) this.#parts.surroundings.host.nodeHeartbeats?.withdraw();
+    if (this.#hasLed) this.#parts.dependencies.host.nodeHeartbeats?.withdraw();
     this.#hasLed = this.#core.role === 'leader';
   }
 
@@ -308,7 +308,7 @@ export class ReplicaGroup {
     const isLost = before.role === 'leader' && (leadership.role !== 'leader' || leadership.term !== before.term);
     this.#leadership = leadership;
     this.#hasLed ||= leadership.role === 'leader';
-    const { logger } = this.#parts.surroundings.environment;
+    const { logger } = this.#parts.dependencies.environment;
     logger.debug('leadership', { partition: this.#partitionId, ...leadership });
     this.#parts.onLeadership(isLost);
     this.#leadershipWatchers.wakeAll();

@@ -175,14 +175,14 @@ export class Bootstrap {
     this.#problem = '';
     this.#problemCode = undefined;
     this.#repositoryFailures = 0;
-    let isTold = false;
+    let isLogged = false;
     while (!signal.aborted && isNeeded(start)) {
-      if (!isTold) {
+      if (!isLogged) {
         logger.info('required Raft entries were trimmed; installing a snapshot', {
           neededLsn: start.lsn,
         });
       }
-      isTold = true;
+      isLogged = true;
       const delayMs = backoffMs({ minMs: retryMsMin, maxMs: retryMsMax }, failures + 1);
       const startedMs = clock.monotonicMs();
       this.#show(idle(start));
@@ -232,7 +232,7 @@ export class Bootstrap {
         if (signal.aborted || !isOfPeer(error)) throw error;
         begun.failures += 1;
         // Retry this peer, which may only be restarting. Switching sources would discard the partial import.
-        if (isAbout(error, passingReasons) && begun.failures < peerTries) throw error;
+        if (isAbout(error, transientReasons) && begun.failures < peerTries) throw error;
         this.#peer = undefined;
       }
     }
@@ -328,7 +328,7 @@ export class Bootstrap {
     const release = await this.#permitFor(peer, signal);
     const ended = new AbortController();
     // Requests for segments do not keep the offer alive. If it is lost all the same, the first chunk fails.
-    if (peer.manifest.segments.length > 0) peer.keep(AbortSignal.any([signal, ended.signal])).catch(() => {});
+    if (peer.manifest.segments.length > 0) peer.keepAlive(AbortSignal.any([signal, ended.signal])).catch(() => {});
     try {
       this.#show({ ...status, snapshotLsn: lsn });
       await restore(
@@ -360,7 +360,7 @@ export class Bootstrap {
   async #permitFor(peer: SnapshotReceiver, signal: AbortSignal): Promise<() => void> {
     const lost = new AbortController();
     const taken = new AbortController();
-    peer.keep(AbortSignal.any([signal, taken.signal])).catch((error: unknown) => lost.abort(error));
+    peer.keepAlive(AbortSignal.any([signal, taken.signal])).catch((error: unknown) => lost.abort(error));
     try {
       return await this.#parts.permits.take(AbortSignal.any([signal, lost.signal]));
     } finally {
@@ -390,7 +390,7 @@ const noRepositoryReasons: readonly Reason[] = [
   'REPOSITORY_REFUSED',
 ];
 /** The other replica cannot be reached now. */
-const passingReasons: readonly Reason[] = [
+const transientReasons: readonly Reason[] = [
   'NODE_UNREACHABLE',
   'DEADLINE_EXCEEDED',
   'LINK_CORRUPT',

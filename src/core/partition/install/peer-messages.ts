@@ -31,7 +31,7 @@ export type PeerRequest =
   | { readonly type: 'chunk'; readonly id: string; readonly name: string }
   | { readonly type: 'close'; readonly id: string };
 
-export type OpenAnswer =
+export type OpenResponse =
   | { readonly type: 'preparing'; readonly lsn: Lsn; readonly bytesDone: number; readonly bytesTotal: number }
   | { readonly type: 'ready'; readonly lsn: Lsn; readonly id: string; readonly manifestBytes: number };
 
@@ -72,9 +72,9 @@ function decodeKind(reader: LayoutReader): PeerRequest {
   }
 }
 
-export function encodeOpenAnswer(answer: OpenAnswer): Uint8Array {
-  if (answer.type === 'preparing') {
-    const { lsn, bytesDone, bytesTotal } = answer;
+export function encodeOpenResponse(response: OpenResponse): Uint8Array {
+  if (response.type === 'preparing') {
+    const { lsn, bytesDone, bytesTotal } = response;
     return new LayoutWriter(version, 26)
       .uint8(states.preparing)
       .uint64(lsn)
@@ -82,28 +82,28 @@ export function encodeOpenAnswer(answer: OpenAnswer): Uint8Array {
       .uint64(bytesTotal)
       .finish();
   }
-  const id = encodeUtf8(answer.id);
+  const id = encodeUtf8(response.id);
   return new LayoutWriter(version, 18 + textBytes(id))
     .uint8(states.ready)
-    .uint64(answer.lsn)
+    .uint64(response.lsn)
     .text(id)
-    .uint64(answer.manifestBytes)
+    .uint64(response.manifestBytes)
     .finish();
 }
 
 /** @throws LogboomError DATA_CORRUPT */
-export function decodeOpenAnswer(bytes: Uint8Array): OpenAnswer {
+export function decodeOpenResponse(bytes: Uint8Array): OpenResponse {
   const reader = new LayoutReader('offer of a snapshot', bytes, version);
   const state = reader.uint8();
   const lsn = asLsn(reader.uint64());
-  let answer: OpenAnswer;
+  let response: OpenResponse;
   if (state === states.preparing) {
-    answer = { type: 'preparing', lsn, bytesDone: reader.uint64(), bytesTotal: reader.uint64() };
+    response = { type: 'preparing', lsn, bytesDone: reader.uint64(), bytesTotal: reader.uint64() };
   } else if (state === states.ready) {
-    answer = { type: 'ready', lsn, id: reader.text(), manifestBytes: reader.uint64() };
+    response = { type: 'ready', lsn, id: reader.text(), manifestBytes: reader.uint64() };
   } else {
     throw reader.corrupt(`state ${state}`);
   }
   reader.end();
-  return answer;
+  return response;
 }

@@ -13,10 +13,10 @@ import {
   type SnapshotSizes,
 } from '../../snapshot/index.js';
 import {
-  decodeOpenAnswer,
+  decodeOpenResponse,
   encodePeerRequest,
   manifestPartBytes,
-  type OpenAnswer,
+  type OpenResponse,
   type PeerRequest,
 } from './peer-messages.js';
 import type { ReplicaTransport } from '../common/types.js';
@@ -30,18 +30,18 @@ export interface SnapshotReceiverParts {
 }
 
 /** Poll interval while the sender prepares its offer, for which it reads its whole state. */
-const againMs = 500;
+const pollMs = 500;
 /** Timeout of one request. A chunk is at most some tens of MiB. */
-const answerMs = 60_000;
-const openAnswerBytesMax = 1024;
+const requestTimeoutMs = 60_000;
+const openResponseBytesMax = 1024;
 /** A broken connection usually recovers quickly. If not, the attempt fails, and the next one resumes the import. */
 const tries = 4;
 const retryMs = 250;
 const manifestBytesMax = 256 << 20;
 /** Keepalive interval. The sender releases an offer after minutes without a request (`offerIdleMs`). */
-const keepEveryMs = 30_000;
+const keepAliveEveryMs = 30_000;
 
-const passing: readonly Reason[] = ['NODE_UNREACHABLE', 'LINK_CORRUPT', 'DEADLINE_EXCEEDED', 'QUEUE_FULL'];
+const transientReasons: readonly Reason[] = ['NODE_UNREACHABLE', 'LINK_CORRUPT', 'DEADLINE_EXCEEDED', 'QUEUE_FULL'];
 
 export class SnapshotReceiver implements ChunkSource {
   readonly clusterId: string;
@@ -87,17 +87,17 @@ export class SnapshotReceiver implements ChunkSource {
   ): Promise<SnapshotReceiver> {
     const { partitionId, clusterId, environment } = parts;
     const ask = (request: PeerRequest, bytesMax: number): Promise<Uint8Array> =>
-      askAgain(parts, replica, request, { signal, bytesMax });
+      askWithRetries(parts, replica, request, { signal, bytesMax });
     for (;;) {
-      const answer: OpenAnswer = decodeOpenAnswer(await ask({ type: 'open', minLsn }, openAnswerBytesMax));
-      if (answer.type === 'preparing') {
-        const { lsn, bytesDone, bytesTotal } = answer;
+      const response: OpenResponse = decodeOpenResponse(await ask({ type: 'open', minLsn }, openResponseBytesMax));
+      if (response.type === 'preparing') {
+        const { lsn, bytesDone, bytesTotal } = response;
         onPreparing(lsn, { bytesDone, bytesTotal });
-        await sleep(environment.clock, againMs, signal);
+        await sleep(environment.clock, pollMs, signal);
         signal.throwIfAborted();
         continue;
       }
-      const { id, manifestBytes } = answer;
+      const { id, manifestBytes } = response;
       const object = `the manifest that replica ${replica} of partition ${partitionId} sends`;
       if (manifestBytes > manifestBytesMax)
         throw notAsked(object, `has ${manifestBytes} bytes, more than ${manifestBytesMax}`);
@@ -124,7 +124,7 @@ export class SnapshotReceiver implements ChunkSource {
   }
 
   getStored({ name, storedBytes }: ManifestChunk, signal: AbortSignal): Promise<Uint8Array> {
-    return askAgain(
+    return askWithRetries(
       this.#parts,
       this.replica,
       { type: 'chunk', id: this.#id, name },
@@ -133,13 +133,13 @@ export class SnapshotReceiver implements ChunkSource {
   }
 
   /** Sends keepalives for the offer until `signal` aborts. @throws LogboomError as `getStored` does */
-  async keep(signal: AbortSignal): Promise<void> {
+  async keepAlive(signal: AbortSignal): Promise<void> {
     // A read at the end of the manifest returns no bytes.
     const request = { type: 'manifest', id: this.#id, offset: this.#manifestBytes } as const;
     for (;;) {
-      await sleep(this.#parts.environment.clock, keepEveryMs, signal);
+      await sleep(this.#parts.environment.clock, keepAliveEveryMs, signal);
       if (signal.aborted) return;
-      await askAgain(this.#parts, this.replica, request, { signal, bytesMax: 0 });
+      await askWithRetries(this.#parts, this.replica, request, { signal, bytesMax: 0 });
     }
   }
 
@@ -153,7 +153,7 @@ export class SnapshotReceiver implements ChunkSource {
   }
 }
 
-async function askAgain(
+async function askWithRetries(
   { ask, partitionId, environment }: SnapshotReceiverParts,
   replica: ReplicaId,
   request: PeerRequest,
@@ -163,10 +163,10 @@ async function askAgain(
   for (let attempt = 1; ; attempt += 1) {
     signal.throwIfAborted();
     try {
-      return await ask(partitionId, replica, bytes, { signal, timeoutMs: answerMs, answerBytesMax: bytesMax });
+      return await ask(partitionId, replica, bytes, { signal, timeoutMs: requestTimeoutMs, answerBytesMax: bytesMax });
     } catch (error) {
       signal.throwIfAborted();
-      if (attempt === tries || !isLogboomError(error) || !passing.includes(error.reason)) throw error;
+      if (attempt === tries || !isLogboomError(error) || !transientReasons.includes(error.reason)) throw error;
       await sleep(environment.clock, retryMs * attempt, signal);
     }
   }

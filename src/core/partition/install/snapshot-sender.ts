@@ -14,7 +14,7 @@ import type { LogicalView, StateScan } from '../../../lib/base/state-machine.js'
 import { PinnedSnapshot, type SnapshotProgress, type SnapshotSizes } from '../../snapshot/index.js';
 import type { SnapshotFacts } from '../../snapshot/common/types.js';
 import type { PinnedCheckpoint } from '../archive/archiver.js';
-import { decodePeerRequest, encodeOpenAnswer, manifestPartBytes } from './peer-messages.js';
+import { decodePeerRequest, encodeOpenResponse, manifestPartBytes } from './peer-messages.js';
 
 export interface SnapshotSenderParts {
   readonly partitionId: PartitionId;
@@ -66,7 +66,7 @@ interface Offered {
   /** Limits how many chunks are built at once. */
   readonly making: Semaphore;
   readonly abort: AbortController;
-  underWay: number;
+  inProgress: number;
   /** Nodes that received the offer and have not closed it. It is released when the last one closes it, or when idle. */
   readonly receivers: Set<NodeId>;
   readonly sinceMs: number;
@@ -124,7 +124,7 @@ export class SnapshotSender {
     const isClaimed = this.#offered !== undefined && this.#offered.receivers.size > 0;
     if (idleMs < (isClaimed ? this.#parts.idleMs : Math.min(this.#parts.idleMs, unclaimedMsMax))) return;
     this.#preparing?.abort.abort(new Error('no replica is requesting the snapshot any more'));
-    if (this.#offered?.underWay === 0) this.#withdraw();
+    if (this.#offered?.inProgress === 0) this.#withdraw();
   }
 
   halt(reason: LogboomError): void {
@@ -146,14 +146,14 @@ export class SnapshotSender {
       // The receivers are a set, so that a restarted receiver counts once. Counted twice, it would hold the node's slot
       // for minutes.
       offered.receivers.add(from);
-      return encodeOpenAnswer({ type: 'ready', id, lsn: manifest.lsn, manifestBytes: encodedManifest.length });
+      return encodeOpenResponse({ type: 'ready', id, lsn: manifest.lsn, manifestBytes: encodedManifest.length });
     }
     const failure = this.#failure;
     this.#failure = undefined;
     if (failure !== undefined) throw failure;
     this.#preparing ??= this.#prepare();
     const { lsn, progress } = this.#preparing;
-    return encodeOpenAnswer({ type: 'preparing', lsn, ...progress });
+    return encodeOpenResponse({ type: 'preparing', lsn, ...progress });
   }
 
   #prepare(): Preparing {
@@ -221,7 +221,7 @@ export class SnapshotSender {
         release,
         making: new Semaphore(sizes.chunksInFlightMax),
         abort: new AbortController(),
-        underWay: 0,
+        inProgress: 0,
         receivers: new Set(),
         sinceMs: environment.clock.monotonicMs(),
       };
@@ -248,7 +248,7 @@ export class SnapshotSender {
   }
 
   async #chunk(offered: Offered, name: string, signal: AbortSignal): Promise<Uint8Array> {
-    offered.underWay += 1;
+    offered.inProgress += 1;
     const ending = AbortSignal.any([signal, offered.abort.signal]);
     try {
       const release = await offered.making.acquire(1, ending);
@@ -263,7 +263,7 @@ export class SnapshotSender {
         release();
       }
     } finally {
-      offered.underWay -= 1;
+      offered.inProgress -= 1;
       this.#usedMs = this.#parts.environment.clock.monotonicMs();
     }
   }

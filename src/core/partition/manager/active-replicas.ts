@@ -55,9 +55,9 @@ export class ActiveReplicas<Replica> {
     const chosen: { readonly replica: Replica; readonly isQuiet: boolean }[] = [];
     let position = 0;
     for (const [id, replica] of this.#replicas) {
-      const isTurn = (position + this.#samples) % quietSampleEvery === 0;
+      const isInRotation = (position + this.#samples) % quietSampleEvery === 0;
       const isQuiet = !this.#awake.has(id);
-      if (!isQuiet || isTurn || this.#due.has(id)) chosen.push({ replica, isQuiet });
+      if (!isQuiet || isInRotation || this.#due.has(id)) chosen.push({ replica, isQuiet });
       position += 1;
     }
     this.#due.clear();

@@ -7,7 +7,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
-import { readRows, writeRows, type ReplicaFileParts } from './replica-file.js';
+import { readReplicaRows, writeReplicaRows, type ReplicaFileParts } from './replica-file.js';
 import type { FencingReason } from '../common/state-errors.js';
 
 interface Fence {
@@ -32,7 +32,7 @@ export class FencedReplicas {
   /** @param directory absolute; the parent of all replica directories. @throws LogboomError DATA_CORRUPT */
   static async load({ disk, crc32 }: Pick<Environment, 'disk' | 'crc32'>, directory: string): Promise<FencedReplicas> {
     const file = { disk, crc32, path: `${directory}/fenced.json` };
-    const rows = await readRows(file, 'fenced');
+    const rows = await readReplicaRows(file, 'fenced');
     const fences = rows.map(({ partition, replica, reason, message }) => {
       const fence = {
         replicaId: replica as ReplicaId,
@@ -93,7 +93,7 @@ export class FencedReplicas {
         reason,
         message,
       }));
-      return writeRows(this.#file, 'fenced', rows);
+      return writeReplicaRows(this.#file, 'fenced', rows);
     });
     written.catch(() => {
       this.#isBehind = true;

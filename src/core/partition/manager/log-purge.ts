@@ -33,7 +33,7 @@ export class LogPurge<Result, Machine extends StateMachine<Result>> {
    * The replicas' applied LSNs when the current purge began. Later requests wait for it, because restarting it for each
    * could keep it from finishing.
    */
-  #underWay: Lsns | undefined;
+  #inProgress: Lsns | undefined;
   /** The replicas' applied LSNs when the last completed purge began. */
   #purged: Lsns | undefined;
   #waitsFor = '';
@@ -55,24 +55,24 @@ export class LogPurge<Result, Machine extends StateMachine<Result>> {
     }
     const uploads = here.map(({ replica, lsn }) => replica.purgeUploads(lsn)).find(({ isDone }) => !isDone);
     if (this.#covers(lsns)) return uploads ?? this.#setAside.progress(lsns);
-    if (this.#underWay === undefined) this.#begin();
+    if (this.#inProgress === undefined) this.#begin();
     return waits(this.#waitsFor);
   }
 
   /** A new replica may be sent entries that the others have dropped. */
   onReplicaAdded(): void {
-    this.#underWay = undefined;
+    this.#inProgress = undefined;
     this.#purged = undefined;
   }
 
   /** Call about once a second. */
   tick(): void {
-    if (this.#underWay === undefined) return;
+    if (this.#inProgress === undefined) return;
     const { wal } = this.#parts;
     const { isDone, holders } = wal.continuePurge();
     if (isDone) {
-      this.#purged = this.#underWay;
-      this.#underWay = undefined;
+      this.#purged = this.#inProgress;
+      this.#inProgress = undefined;
       this.#setAside.forget();
       return;
     }
@@ -92,7 +92,7 @@ export class LogPurge<Result, Machine extends StateMachine<Result>> {
 
   #begin(): void {
     const { wal, replicas } = this.#parts;
-    this.#underWay = new Map([...replicas].map(([id, { lsns }]) => [id, lsns.applied]));
+    this.#inProgress = new Map([...replicas].map(([id, { lsns }]) => [id, lsns.applied]));
     wal.beginPurge();
     this.tick();
   }
@@ -110,7 +110,7 @@ export class LogPurge<Result, Machine extends StateMachine<Result>> {
     if (status.persistedLsn < lsn) this.#parts.flushScheduler.flushSoon(partitionId);
     replica.trimPersisted();
     if (status.trimMode === 'archived' && status.groupTrimPoint < lsn) replica.askToPurge(lsn);
-    const holds = status.trimHolds.filter(({ code }) => !passingHolds.includes(code));
+    const holds = status.trimHolds.filter(({ code }) => !transientHolds.includes(code));
     if (holds.length > 0)
       return { waitsFor: `${name} cannot trim its Raft log yet: ${holdsText(holds)}`, isStuck: true };
     const advice = status.trimMode === 'archived' ? '; if this lasts, `logboom trim explain` says why' : '';
@@ -118,7 +118,7 @@ export class LogPurge<Result, Machine extends StateMachine<Result>> {
   }
 }
 
-const passingHolds: readonly string[] = ['DELAY', 'MARGIN', 'NO_SNAPSHOT', 'SNAPSHOT_UNDER_WAY', 'REPLICA_BEHIND'];
+const transientHolds: readonly string[] = ['DELAY', 'MARGIN', 'NO_SNAPSHOT', 'SNAPSHOT_UNDER_WAY', 'REPLICA_BEHIND'];
 
 function stoppedText({
   partitionId,

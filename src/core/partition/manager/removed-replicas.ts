@@ -8,7 +8,7 @@
  */
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import { readRows, writeRows, type ReplicaFileParts } from './replica-file.js';
+import { readReplicaRows, writeReplicaRows, type ReplicaFileParts } from './replica-file.js';
 
 interface Removal {
   /** The highest removed replica id. */
@@ -29,7 +29,7 @@ export class RemovedReplicas {
   /** @param directory absolute; the parent of all replica directories. @throws LogboomError DATA_CORRUPT */
   static async load({ disk, crc32 }: Pick<Environment, 'disk' | 'crc32'>, directory: string): Promise<RemovedReplicas> {
     const file = { disk, crc32, path: `${directory}/removed.json` };
-    const rows = await readRows(file, 'removed');
+    const rows = await readReplicaRows(file, 'removed');
     const removals = rows.map(
       ({ partition, replica, done }) =>
         [partition as PartitionId, { replicaId: replica as ReplicaId, isDone: done === true }] as const,
@@ -66,7 +66,7 @@ export class RemovedReplicas {
       replica,
       done,
     }));
-    await writeRows(this.#file, 'removed', rows);
+    await writeReplicaRows(this.#file, 'removed', rows);
     this.#removals.set(partitionId, removal);
   }
 }

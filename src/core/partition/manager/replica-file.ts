@@ -14,7 +14,7 @@ export interface ReplicaFileParts {
   readonly path: string;
 }
 
-export type Rows = readonly Readonly<Record<string, unknown>>[];
+export type ReplicaRows = readonly Readonly<Record<string, unknown>>[];
 
 const format = 1;
 
@@ -24,7 +24,7 @@ const format = 1;
  * @param field the name that the rows have in the file
  * @throws LogboomError DATA_CORRUPT
  */
-export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: string): Promise<Rows> {
+export async function readReplicaRows({ disk, crc32, path }: ReplicaFileParts, field: string): Promise<ReplicaRows> {
   const corrupt = (problem: string): LogboomError =>
     new LogboomError('DATA_CORRUPT', `${path} ${problem}: see "A damaged data directory" in docs/operate/recovery.md`, {
       facts: { file: path },
@@ -34,22 +34,26 @@ export async function readRows({ disk, crc32, path }: ReplicaFileParts, field: s
   const rows = value[field];
   if (value['format'] !== format || !Array.isArray(rows)) throw corrupt('has a format that this build does not know');
   // Earlier builds wrote no checksum.
-  if (value['crc32'] !== undefined && value['crc32'] !== checksum(crc32, rows as Rows))
+  if (value['crc32'] !== undefined && value['crc32'] !== checksum(crc32, rows as ReplicaRows))
     throw corrupt('is damaged: its checksum does not match');
-  for (const { partition, replica } of rows as Rows) {
+  for (const { partition, replica } of rows as ReplicaRows) {
     if (!Number.isSafeInteger(partition) || !Number.isSafeInteger(replica)) throw corrupt('names no replica');
   }
   // The writer may have been killed between its rename and its sync. The caller deletes data because of these rows, so
   // a power loss must not take them back.
   await disk.syncDirectory(path.slice(0, path.lastIndexOf('/')) || '/');
-  return rows as Rows;
+  return rows as ReplicaRows;
 }
 
 /** The change is durable on return. */
-export async function writeRows({ disk, crc32, path }: ReplicaFileParts, field: string, rows: Rows): Promise<void> {
+export async function writeReplicaRows(
+  { disk, crc32, path }: ReplicaFileParts,
+  field: string,
+  rows: ReplicaRows,
+): Promise<void> {
   const value = { format, [field]: rows, crc32: checksum(crc32, rows) };
   await writeJsonFile(disk, path, value);
 }
 
-const checksum = (crc32: Environment['crc32'], rows: Rows): number =>
+const checksum = (crc32: Environment['crc32'], rows: ReplicaRows): number =>
   crc32(new TextEncoder().encode(JSON.stringify(rows)));

@@ -15,7 +15,7 @@ export class SetAsideFiles {
   readonly #directory: string;
   /** The files that the last scan found, or its error message. */
   #found: readonly SetAside[] | string | undefined;
-  #looking: Promise<void> | undefined;
+  #scanning: Promise<void> | undefined;
 
   constructor(disk: Disk, directory: string) {
     this.#disk = disk;
@@ -25,23 +25,23 @@ export class SetAsideFiles {
   /** Discards the last result, and starts a new scan. */
   forget(): void {
     this.#found = undefined;
-    this.#look();
+    this.#scan();
   }
 
   progress(partitions: ReadonlyMap<PartitionId, unknown>): PurgeProgress {
     const found = this.#found ?? 'the node is looking through its data directory';
     const waitsFor = typeof found === 'string' ? found : adviceOn(found, partitions);
-    if (waitsFor !== '') this.#look();
+    if (waitsFor !== '') this.#scan();
     return { isDone: waitsFor === '', waitsFor };
   }
 
-  #look(): void {
-    if (this.#looking !== undefined) return;
-    this.#looking = this.#find()
+  #scan(): void {
+    if (this.#scanning !== undefined) return;
+    this.#scanning = this.#find()
       .catch((error: unknown) => `the data directory cannot be listed: ${String(error)}`)
       .then((found) => {
         this.#found = found;
-        this.#looking = undefined;
+        this.#scanning = undefined;
       });
   }
 

@@ -70,7 +70,7 @@ export class WalHealth {
    * Whether a follower may store these entries. The end of the WAL's last segment is kept for votes, trim points and the
    * empty entries of new leaders: behind an entry that does not fit, they would wait until there is space.
    */
-  takeRoomFor(entries: readonly Entry[]): boolean {
+  takeSpaceFor(entries: readonly Entry[]): boolean {
     if (this.#wal.space === 'ok' || entries.every(({ data }) => data.length === 0)) return true;
     const bytes = entries.reduce((sum, { data }) => sum + data.length + entryOverheadBytes, 0);
     const roomBytes = this.#wal.roomBytes - this.#wal.segmentBytes / 8;

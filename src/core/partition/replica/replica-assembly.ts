@@ -3,7 +3,7 @@ import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import { membersOf } from '../../raft/index.js';
 import type { StateStore } from '../../state-store/index.js';
-import { Processor } from '../apply/processor.js';
+import { ApplyProcessor } from '../apply/processor.js';
 import { LogTrimming } from '../archive/log-trimming.js';
 import { partitionMetrics, type PartitionMetrics } from '../common/metrics.js';
 import type { ReplicaObserver } from '../common/observer.js';
@@ -35,7 +35,7 @@ export class ReplicaAssembly<Result, Machine extends StateMachine<Result>> imple
   readonly group: ReplicaGroup;
   readonly proposals: ReplicaProposals<Result>;
   readonly reads: ReplicaReads;
-  readonly processor: Processor<Result>;
+  readonly processor: ApplyProcessor<Result>;
   readonly segments: ReplicaSegments;
   readonly snapshots: ReplicaSnapshots<Result, Machine>;
   readonly trimming: LogTrimming;
@@ -54,7 +54,7 @@ export class ReplicaAssembly<Result, Machine extends StateMachine<Result>> imple
     this.observer = observeStart(parts, start, store);
     this.watermarks = startWatermarks(parts.log, store);
     this.group = new ReplicaGroup({
-      surroundings: parts,
+      dependencies: parts,
       start,
       watermarks: this.watermarks,
       observer: this.observer,
@@ -62,7 +62,7 @@ export class ReplicaAssembly<Result, Machine extends StateMachine<Result>> imple
       agreement: () => this.snapshots.agreement,
       isIdle: () => this.#isIdle,
       isInstalling: () => this.snapshots.isInstalling,
-      proposalsUnderWay: () => this.proposals.pending.items,
+      proposalsInFlight: () => this.proposals.pending.items,
       fault: () => this.lifecycle.fault,
       onAppliable: (lsn) => this.processor.advanceTo(lsn),
       onReadConfirmed: (read) => this.reads.confirmed(read),
@@ -94,7 +94,7 @@ export class ReplicaAssembly<Result, Machine extends StateMachine<Result>> imple
       heldUp: () => this.processor.heldUp,
       isBootstrapping: () => this.snapshots.isBootstrapping,
     });
-    this.processor = new Processor<Result>({
+    this.processor = new ApplyProcessor<Result>({
       environment: parts.environment,
       options: parts.options.processor,
       log: parts.log,
@@ -105,7 +105,7 @@ export class ReplicaAssembly<Result, Machine extends StateMachine<Result>> imple
       watermarks: this.watermarks,
       metrics: this.metrics,
       events: {
-        awaitRoom: () => parts.host.awaitRoom(),
+        awaitCapacity: () => parts.host.awaitCapacity(),
         onConfChange: (entry) => this.group.applyConfChange(entry),
         onApplied: (appliedLsn, topics) => this.events.onApplied(appliedLsn, topics),
         onResult: (entry, result) => this.events.onResult(entry, result),

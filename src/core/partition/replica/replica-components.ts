@@ -1,6 +1,6 @@
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
-import type { Processor } from '../apply/processor.js';
+import type { ApplyProcessor } from '../apply/processor.js';
 import type { LogTrimming } from '../archive/log-trimming.js';
 import type { PartitionMetrics } from '../common/metrics.js';
 import type { ReplicaObserver } from '../common/observer.js';
@@ -23,7 +23,7 @@ export interface ReplicaComponents<Result, Machine extends StateMachine<Result>>
   readonly group: ReplicaGroup;
   readonly proposals: ReplicaProposals<Result>;
   readonly reads: ReplicaReads;
-  readonly processor: Processor<Result>;
+  readonly processor: ApplyProcessor<Result>;
   readonly segments: ReplicaSegments;
   readonly snapshots: ReplicaSnapshots<Result, Machine>;
   readonly trimming: LogTrimming;

@@ -164,7 +164,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       agreement: this.#agreement,
       metrics,
       compareMs: options.archiving.compareMs,
-      isSnapshotUnderWay: () => this.#archiver.underWay !== undefined,
+      isSnapshotInProgress: () => this.#archiver.inProgress !== undefined,
       proposeCheckpoint: () => replica.propose(encodePartitionCommand({ type: 'checkpoint' })).lsn,
     });
     const leader = (): ReplicaId | undefined => {
@@ -261,7 +261,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       archivedLsn: archivedLsn === 0 ? undefined : archivedLsn,
       groupTrimPoint: trimPoint,
       archivedManifest: manifest,
-      snapshot: this.#archiver.underWay,
+      snapshot: this.#archiver.inProgress,
       snapshotFailure: this.#archiver.lastFailure,
       bootstrap: this.#bootstrap.status,
       unarchived: this.#unarchived,
@@ -280,7 +280,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   /** Whether a snapshot is being taken, fetched or installed. */
   get isBusy(): boolean {
-    return this.isBootstrapping || this.#archiver.underWay !== undefined;
+    return this.isBootstrapping || this.#archiver.inProgress !== undefined;
   }
 
   get unarchivedBytes(): number {
@@ -393,11 +393,11 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#age.onCheckpoint(lsn);
     this.#comparison.onCheckpoint();
     if (!this.#checkpoints.awaits(lsn, term)) return;
-    this.#answerCheckpoint(lsn, term).catch((error: unknown) => this.#replica.fail(error));
+    this.#resolveCheckpoint(lsn, term).catch((error: unknown) => this.#replica.fail(error));
   }
 
   /** Resolves the proposal with a view of the store as of this call, even if more is applied before it is ready. */
-  async #answerCheckpoint(lsn: Lsn, term: Term): Promise<void> {
+  async #resolveCheckpoint(lsn: Lsn, term: Term): Promise<void> {
     const confState = this.#replica.confStateAt(lsn);
     try {
       const state = await this.#replica.store.snapshot();
@@ -505,7 +505,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     await this.#proposeCommand({ type: 'archive', ...archive }, this.#archives);
   }
 
-  async #proposeCommand<Answer>(command: PartitionCommand, pending: PendingProposals<Answer>): Promise<Answer> {
+  async #proposeCommand<Value>(command: PartitionCommand, pending: PendingProposals<Value>): Promise<Value> {
     const bytes = encodePartitionCommand(command);
     pending.admit(bytes.length);
     const { lsn, term } = this.#replica.propose(bytes);

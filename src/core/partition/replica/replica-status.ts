@@ -2,7 +2,7 @@
 import type { StateMachine } from '../../../lib/base/state-machine.js';
 import { holdsText } from '../common/trim-holds.js';
 import type { ReplicaStatus } from '../common/types.js';
-import { statusOf } from '../common/watermarks.js';
+import { lsnStatusOf } from '../common/watermarks.js';
 import type { ReplicaGroup } from '../consensus/replica-group.js';
 import type { ReplicaComponents } from './replica-components.js';
 
@@ -28,7 +28,7 @@ export function replicaStatus<Result, Machine extends StateMachine<Result>>(
     leader: leadership.leader,
     term: leadership.term,
     firstLsn: parts.log.firstLsn,
-    ...statusOf(watermarks),
+    ...lsnStatusOf(watermarks),
     ...snapshots.status,
     trimPoint: parts.log.durableTrimPoint,
     trimMode: parts.options.trimMode,

@@ -226,7 +226,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.#components.group.transferLeader(to);
   }
 
-  /** See {@link LeadershipTransfer.run}. */
+  /** See {@link GracefulTransfer.run}. */
   handOver(to: ReplicaId, options: TransferOptions): Promise<void> {
     return this.#components.group.handOver(to, options);
   }

@@ -4,7 +4,7 @@ import type { ConfState, LogStart, RaftStatus } from '../../raft/types.js';
 import type { StateStore } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
 import type { ReplicaObserver } from '../common/observer.js';
-import type { Processor } from '../apply/processor.js';
+import type { ApplyProcessor } from '../apply/processor.js';
 import type { ReplicaGroup } from '../consensus/replica-group.js';
 import type { ReplicaProposals } from './replica-proposals.js';
 import type { WatermarkValues } from '../common/watermarks.js';
@@ -18,7 +18,7 @@ export interface SnapshotHostParts {
   readonly watermarks: WatermarkValues;
   readonly group: ReplicaGroup;
   readonly proposals: Pick<ReplicaProposals<unknown>, 'proposeOwn'>;
-  readonly processor: Pick<Processor<unknown>, 'appliedBytes' | 'lastStore' | 'replaceStore'>;
+  readonly processor: Pick<ApplyProcessor<unknown>, 'appliedBytes' | 'lastStore' | 'replaceStore'>;
   readonly isStopped: () => boolean;
   readonly awaitLinearizable: (signal: AbortSignal) => Promise<void>;
   /** Called when the archived LSN or the trim point may have advanced. */

@@ -22,8 +22,8 @@ const version = 1;
 const kinds: Readonly<Record<ChunkKind, number>> = { records: 1, index: 2 };
 export const chunkHeaderBytes = 8;
 
-export const recordsEntryBytes = (valueBytes: number): number => 12 + valueBytes;
-export const indexEntryBytes = (key: Uint8Array, value: Uint8Array): number => 6 + key.length + value.length;
+export const chunkRecordsEntryBytes = (valueBytes: number): number => 12 + valueBytes;
+export const chunkIndexEntryBytes = (key: Uint8Array, value: Uint8Array): number => 6 + key.length + value.length;
 
 const firstCapacity = 64 * 1024;
 
@@ -50,7 +50,7 @@ export class ChunkBuilder {
 
   addRecords({ lsn, value }: RecordsEntry): void {
     assert(this.kind === 'records', () => 'records are added to a chunk of index entries');
-    const at = this.#grow(recordsEntryBytes(value.length));
+    const at = this.#grow(chunkRecordsEntryBytes(value.length));
     writeUint64(this.#content, at, lsn);
     writeUint32(this.#content, at + 8, value.length);
     this.#content.set(value, at + 12);
@@ -59,7 +59,7 @@ export class ChunkBuilder {
 
   addIndex({ key, value }: IndexEntry): void {
     assert(this.kind === 'index', () => 'index entries are added to a chunk of records');
-    const at = this.#grow(indexEntryBytes(key, value));
+    const at = this.#grow(chunkIndexEntryBytes(key, value));
     writeIndexEntry(this.#content, at, key, value);
     this.entries += 1;
   }

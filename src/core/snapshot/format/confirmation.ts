@@ -9,7 +9,7 @@
 import { createHash } from 'node:crypto';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { corrupt } from '../common/failures.js';
-import { Fields } from './fields.js';
+import { JsonFieldReader } from './fields.js';
 import { manifestChecksum } from './manifest.js';
 import type { Manifest } from '../common/types.js';
 
@@ -41,7 +41,7 @@ export function encodeConfirmation(confirmation: Confirmation): Uint8Array {
  * @throws LogboomError SNAPSHOT_CORRUPT, SNAPSHOT_VERSION_UNSUPPORTED
  */
 export function requireConfirmation(object: string, bytes: Uint8Array, expected: Confirmation): void {
-  const fields = Fields.parse(object, bytes);
+  const fields = JsonFieldReader.parse(object, bytes);
   fields.version('formatVersion', formatVersion);
   const found = {
     clusterId: fields.text('clusterId', /^.{1,128}$/),

@@ -3,7 +3,7 @@ import { forEachInSteps, type Steps } from '../../../lib/async/steps.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { corrupt } from '../common/failures.js';
 
-export class Fields {
+export class JsonFieldReader {
   readonly #object: string;
   readonly #path: string;
   readonly #values: Readonly<Record<string, unknown>>;
@@ -20,21 +20,21 @@ export class Fields {
    * @param object the object's name, for errors
    * @throws LogboomError SNAPSHOT_CORRUPT
    */
-  static parse(object: string, bytes: Uint8Array): Fields {
+  static parse(object: string, bytes: Uint8Array): JsonFieldReader {
     let value: unknown;
     try {
       value = JSON.parse(new TextDecoder('utf-8', { fatal: true }).decode(bytes));
     } catch (error) {
       throw corrupt(object, 'is damaged: it is not JSON', error);
     }
-    return Fields.#of(object, '', value);
+    return JsonFieldReader.#of(object, '', value);
   }
 
-  static #of(object: string, path: string, value: unknown): Fields {
+  static #of(object: string, path: string, value: unknown): JsonFieldReader {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) {
       throw corrupt(object, `is damaged: ${path === '' ? 'it' : path} is not a JSON object`);
     }
-    return new Fields(object, path, value as Record<string, unknown>);
+    return new JsonFieldReader(object, path, value as Record<string, unknown>);
   }
 
   /** Returns the version, from `oldest` to `supported`. Read it first, because a newer format may have other fields. */
@@ -85,16 +85,16 @@ export class Fields {
     return value as readonly number[];
   }
 
-  object(name: string): Fields {
-    return Fields.#of(this.#object, this.#pathOf(name), this.#take(name));
+  object(name: string): JsonFieldReader {
+    return JsonFieldReader.#of(this.#object, this.#pathOf(name), this.#take(name));
   }
 
-  *list<Item>(name: string, parse: (item: Fields) => Item): Steps<readonly Item[]> {
+  *list<Item>(name: string, parse: (item: JsonFieldReader) => Item): Steps<readonly Item[]> {
     const value = this.#take(name);
     if (!Array.isArray(value)) throw this.invalid(name, 'not a list');
     const items: Item[] = [];
     yield* forEachInSteps(value, (item) => {
-      const fields = Fields.#of(this.#object, `${this.#pathOf(name)}[${items.length}]`, item);
+      const fields = JsonFieldReader.#of(this.#object, `${this.#pathOf(name)}[${items.length}]`, item);
       items.push(parse(fields));
       fields.end();
     });

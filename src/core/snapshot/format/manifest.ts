@@ -9,8 +9,8 @@ import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm, type ReplicaId } f
 import type { ConfState } from '../../raft/types.js';
 import { formatStateHash, type StateHash } from '../../state-store/index.js';
 import { corrupt } from '../common/failures.js';
-import { Fields } from './fields.js';
-import { hashOfChunkName, parseSegmentName, segmentPattern } from './names.js';
+import { JsonFieldReader } from './fields.js';
+import { hashOfChunkName, parseSegmentObjectName, segmentPattern } from './names.js';
 import type { IndexChunk, Manifest, ManifestChunk, ManifestSegment, RecordsChunk } from '../common/types.js';
 
 /** Only a manifest with segments has the newer version. A build that does not know it then collects no garbage. */
@@ -25,13 +25,13 @@ const chunkNamePattern = /^[0-9a-f]{64}-[0-9a-f]{16}$/;
 const clusterIdPattern = /^[A-Za-z0-9._-]{1,128}$/;
 const anyText = /^[^\p{Cc}]{1,200}$/u;
 
-export const encodeManifest = (manifest: Manifest): Uint8Array => atOnce(encodingOf(manifest));
+export const encodeManifest = (manifest: Manifest): Uint8Array => atOnce(encodeManifestInSteps(manifest));
 
 /**
  * Encodes in steps. A manifest of 100,000 segments takes half a second, and a leader that blocked for so long would
  * seem dead to its followers.
  */
-export function* encodingOf(manifest: Manifest): Steps<Uint8Array> {
+export function* encodeManifestInSteps(manifest: Manifest): Steps<Uint8Array> {
   const { chunks, segments } = manifest;
   const lines = [
     ...Object.entries(headerOf(manifest)).map(
@@ -111,11 +111,12 @@ function plainChunk(chunk: ManifestChunk): object {
  * @param object where it was read, for errors
  * @throws LogboomError SNAPSHOT_CORRUPT, SNAPSHOT_VERSION_UNSUPPORTED
  */
-export const parseManifest = (object: string, bytes: Uint8Array): Manifest => atOnce(parsingOf(object, bytes));
+export const parseManifest = (object: string, bytes: Uint8Array): Manifest =>
+  atOnce(parseManifestInSteps(object, bytes));
 
 /** @throws as `parseManifest` does */
-export function* parsingOf(object: string, bytes: Uint8Array): Steps<Manifest> {
-  const fields = Fields.parse(object, bytes);
+export function* parseManifestInSteps(object: string, bytes: Uint8Array): Steps<Manifest> {
+  const fields = JsonFieldReader.parse(object, bytes);
   const version = fields.version('formatVersion', versions.withSegments, versions.withoutSegments);
   const manifest: Manifest = {
     clusterId: fields.text('clusterId', clusterIdPattern),
@@ -142,7 +143,7 @@ export function* parsingOf(object: string, bytes: Uint8Array): Steps<Manifest> {
   return manifest;
 }
 
-function parseConfiguration(fields: Fields): ConfState {
+function parseConfiguration(fields: JsonFieldReader): ConfState {
   const replicas = (name: string): readonly ReplicaId[] => fields.ids(name).map(asReplicaId);
   const configuration = {
     voters: replicas('voters'),
@@ -159,7 +160,7 @@ export function parseStateHash(hex: string): StateHash {
   return { high: Number.parseInt(hex.slice(0, 8), 16), low: Number.parseInt(hex.slice(8), 16) };
 }
 
-function parseChunk(fields: Fields): ManifestChunk {
+function parseChunk(fields: JsonFieldReader): ManifestChunk {
   const kind = fields.text('kind', /^(?:records|index)$/);
   const facts = {
     name: fields.text('name', chunkNamePattern),
@@ -175,9 +176,9 @@ function parseChunk(fields: Fields): ManifestChunk {
   return { kind: 'index', ...facts, firstKeyHex, lastKeyHex: fields.text('lastKey', keyHex) };
 }
 
-function parseSegment(fields: Fields): ManifestSegment {
+function parseSegment(fields: JsonFieldReader): ManifestSegment {
   const name = fields.text('name', segmentPattern);
-  const parsed = parseSegmentName(name);
+  const parsed = parseSegmentObjectName(name);
   assert(parsed !== undefined, () => `${name} is no segment's name`);
   const segment = { id: parsed.id, sha256: parsed.sha256, fileBytes: fields.integer('bytes', 1), name };
   if (!fields.has('place')) return segment;

@@ -77,12 +77,12 @@ export function hashOfChunkName(name: string): string | undefined {
 /** The common name prefix of all objects that hold one segment. */
 export const segmentPrefix = ({ id, sha256 }: Pick<SegmentRef, 'id' | 'sha256'>): string => `${id}-${sha256}-`;
 
-export function segmentName(segment: SegmentRef, snapshotLsn: Lsn, random: Random): string {
+export function segmentObjectName(segment: SegmentRef, snapshotLsn: Lsn, random: Random): string {
   return `${segmentPrefix(segment)}${snapshotLsn}-${randomHex(random, 2)}`;
 }
 
 /** Returns undefined if `name` is not a segment's name. */
-export function parseSegmentName(name: string): { id: number; sha256: string; snapshotLsn: number } | undefined {
+export function parseSegmentObjectName(name: string): { id: number; sha256: string; snapshotLsn: number } | undefined {
   const [, id, sha256, snapshotLsn] = segmentPattern.exec(name) ?? [];
   return sha256 === undefined ? undefined : { id: Number(id), sha256, snapshotLsn: Number(snapshotLsn) };
 }

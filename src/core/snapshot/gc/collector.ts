@@ -84,7 +84,7 @@ export interface CollectionOptions extends ObjectOptions {
   /** The name of the group's archived manifest. */
   readonly archived?: string;
   /** Scan without deleting. The observations count for later runs with the same memory. */
-  readonly onlyLooks?: boolean;
+  readonly isScanOnly?: boolean;
 }
 
 export interface CollectionReport {
@@ -109,13 +109,13 @@ export async function collectGarbage(
   options: CollectionOptions,
 ): Promise<CollectionReport> {
   const graceMs = Math.max(options.graceMs, archive.tools.graceMs);
-  const { onlyLooks = false } = options;
+  const { isScanOnly = false } = options;
   const { clock } = archive.tools;
   const run = new CollectionRun(archive, memory.named, options.signal);
   /** Records an observation, and returns the names that may be deleted. */
   const observe = (since: UselessSince, useless: ReadonlySet<string>, beganMs: number): string[] => {
     since.observe(useless, { beganMs, endedMs: clock.monotonicMs(), gapMsMax: graceMs / 2 });
-    return onlyLooks ? [] : since.forAtLeast(graceMs);
+    return isScanOnly ? [] : since.forAtLeast(graceMs);
   };
 
   // List chunks before manifests. A chunk uploaded later is not seen, and a chunk whose manifest is stored between the
@@ -201,14 +201,14 @@ class CollectionRun {
   /** Leaves out the segments that wait for their first confirmed snapshot, and those that may be an only copy. */
   collectable(there: ReadonlyMap<string, number>, hasArchived: boolean): string[] {
     const confirmedLsn = newestLsn(this.#confirmed);
-    const lacking = new Set<number | undefined>();
+    const missing = new Set<number | undefined>();
     for (const [name, bytes] of this.#named.chunks)
-      if (bytes === undefined || there.get(name) !== bytes) lacking.add(segmentOf(name)?.id);
+      if (bytes === undefined || there.get(name) !== bytes) missing.add(segmentOf(name)?.id);
     return [...there.keys()].filter((name) => {
       if (this.#named.chunks.has(name)) return false;
       if (!name.startsWith(segmentsFolder)) return true;
       const { id, snapshotLsn = Infinity } = segmentOf(name) ?? {};
-      return hasArchived && snapshotLsn <= confirmedLsn && !lacking.has(id);
+      return hasArchived && snapshotLsn <= confirmedLsn && !missing.has(id);
     });
   }
 

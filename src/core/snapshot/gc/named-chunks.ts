@@ -1,5 +1,5 @@
 import type { Manifest } from '../common/types.js';
-import { parseSegmentName } from '../format/names.js';
+import { parseSegmentObjectName } from '../format/names.js';
 
 export const segmentsFolder = 'segments/';
 
@@ -18,8 +18,8 @@ export function* referencesOf({
 }
 
 /** @param name as `referencesOf` gives it */
-export const segmentOf = (name: string): ReturnType<typeof parseSegmentName> =>
-  name.startsWith(segmentsFolder) ? parseSegmentName(name.slice(segmentsFolder.length)) : undefined;
+export const segmentOf = (name: string): ReturnType<typeof parseSegmentObjectName> =>
+  name.startsWith(segmentsFolder) ? parseSegmentObjectName(name.slice(segmentsFolder.length)) : undefined;
 
 /** The union of the chunks and segments that some manifests reference. Caching the manifests themselves would take gigabytes. */
 export class NamedChunks {

@@ -55,8 +55,8 @@ export class SpareObjects {
   ): AsyncGenerator<SparedSegment & { readonly isSound: boolean }> {
     const { clock } = archive.tools;
     const untilMs = clock.monotonicMs() + checkMsMax;
-    const hadTurn = ({ id }: SparedSegment): number => Number(id <= this.#checkedId);
-    for (const segment of spared.toSorted((one, other) => hadTurn(one) - hadTurn(other) || one.id - other.id)) {
+    const wasChecked = ({ id }: SparedSegment): number => Number(id <= this.#checkedId);
+    for (const segment of spared.toSorted((one, other) => wasChecked(one) - wasChecked(other) || one.id - other.id)) {
       if (clock.monotonicMs() >= untilMs) return;
       this.#checkedId = segment.id;
       yield { ...segment, isSound: await isAnySound(archive, segment.named, signal) };

@@ -24,7 +24,7 @@ import type { Lsn } from '../../../lib/base/ids.js';
 import type { ObjectOptions, UnfinishedUpload } from '../../object-store/types.js';
 import { onObject } from '../common/failures.js';
 import type { Manifest } from '../common/types.js';
-import { parseManifestName, parseSegmentName } from '../format/names.js';
+import { parseManifestName, parseSegmentObjectName } from '../format/names.js';
 import type { ArchivedObjects } from '../read/archived-objects.js';
 
 const deletionObjects = 1000;
@@ -99,7 +99,7 @@ async function findGarbage(
     if (lsn >= keptLsn) keep(await archive.read(name, options).catch(unlessGoneOrDamaged));
   const isOld = (name: string): boolean => (parseManifestName(name)?.lsn ?? Infinity) < keptLsn;
   const isRetired = (name: string): boolean => {
-    const parsed = parseSegmentName(name);
+    const parsed = parseSegmentObjectName(name);
     return parsed !== undefined && parsed.snapshotLsn <= keptLsn && !segmentIds.has(parsed.id);
   };
   const below = (prefix: string, names: readonly string[]): string[] => names.map((name) => `${prefix}${name}`);

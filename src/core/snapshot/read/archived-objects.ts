@@ -7,7 +7,7 @@ import type { ChunkSource } from './chunk-source.js';
 import { confirmationBytesMax, confirmationOf, requireConfirmation } from '../format/confirmation.js';
 import { corrupt, onObject } from '../common/failures.js';
 import { listAll } from '../common/listing.js';
-import { manifestBytesMax, parsingOf } from '../format/manifest.js';
+import { manifestBytesMax, parseManifestInSteps } from '../format/manifest.js';
 import {
   manifestPrefix,
   parseManifestName,
@@ -220,7 +220,7 @@ export class ArchivedObjects implements ChunkSource {
     }
     const { store } = this.tools;
     const bytes = await onObject(store, object, () => store.get(object, { ...options, bytesMax: manifestBytesMax }));
-    const manifest = await inTurns(this.tools.clock, parsingOf(object, bytes));
+    const manifest = await inTurns(this.tools.clock, parseManifestInSteps(object, bytes));
     if (manifest.clusterId !== this.clusterId || manifest.partitionId !== this.partitionId) {
       const owner = `partition ${manifest.partitionId} of cluster ${manifest.clusterId}`;
       throw corrupt(object, `belongs to ${owner}`);

@@ -17,7 +17,7 @@ import { fetchChunk } from './chunk-source.js';
 import { onObject } from '../common/failures.js';
 import { readAhead } from '../common/in-flight.js';
 import { indexChunksOf, snapshotBytes } from '../format/manifest.js';
-import { parseSegmentName } from '../format/names.js';
+import { parseSegmentObjectName } from '../format/names.js';
 import type { Manifest, ManifestChunk, ManifestEntry, ManifestSegment, SnapshotProgress } from '../common/types.js';
 
 export interface VerifiedSnapshot extends ManifestEntry {
@@ -197,14 +197,14 @@ class Verification {
   async #verify(manifest: Manifest, problems: string[]): Promise<void> {
     const digest = createHash('sha256');
     const toRead = manifest.chunks.filter(({ kind, name }) => kind === 'index' || !this.#read.has(name));
-    const pieces = readAhead(
+    const contents = readAhead(
       toRead,
       ({ bytes }) => bytes,
       this.#archive.tools.sizes,
       (chunk) => this.#contentOf(chunk),
       () => this.#abort.abort(),
     );
-    for await (const { item, result } of pieces) {
+    for await (const { item, result } of contents) {
       this.#abort.signal.throwIfAborted();
       if (item.kind === 'index' && result !== undefined) digest.update(result.subarray(chunkHeaderBytes));
       this.#progress(item.bytes);
@@ -320,7 +320,7 @@ async function remoteObjectsNow(archive: ArchivedObjects, options: ObjectOptions
 async function isStillDamaged(archive: ArchivedObjects, object: string, options: ObjectOptions): Promise<boolean> {
   const { segments: prefix } = archive.prefixes;
   const name = object.slice(prefix.length);
-  const segment = object.startsWith(prefix) ? parseSegmentName(name) : undefined;
+  const segment = object.startsWith(prefix) ? parseSegmentObjectName(name) : undefined;
   if (segment === undefined) return true;
   const fileBytes = (await archive.sizesBelow(object, options)).get('');
   // A node may be about to store a missing one again.

@@ -3,7 +3,7 @@ import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { type Disk, isDiskError, replaceFile } from '../../../lib/base/ports/disk.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
-import { Fields } from '../format/fields.js';
+import { JsonFieldReader } from '../format/fields.js';
 
 /** Format 1 has no LSN. */
 const formatVersion = 2;
@@ -63,7 +63,7 @@ export function encodeProgress(progress: RestoreProgress, crc32: Crc32): Uint8Ar
 
 /** @throws LogboomError */
 export function parseProgress(bytes: Uint8Array, crc32: Crc32): RestoreProgress {
-  const fields = Fields.parse(fileName, bytes);
+  const fields = JsonFieldReader.parse(fileName, bytes);
   const version = fields.version('formatVersion', formatVersion, 1);
   const manifestSha256 = fields.text('manifestSha256', /^[0-9a-f]{64}$/);
   const ofSnapshot = version === 1 ? {} : { lsn: asLsn(fields.integer('lsn', 0)) };

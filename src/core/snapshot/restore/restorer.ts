@@ -17,7 +17,7 @@ import {
   type StateStoreSizes,
 } from '../../state-store/index.js';
 import { Bandwidth } from '../common/bandwidth.js';
-import { indexEntryBytes, writeIndexEntry } from '../format/chunk.js';
+import { chunkIndexEntryBytes, writeIndexEntry } from '../format/chunk.js';
 import { hexOf, indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
 import { fetchChunk, type ChunkSource } from '../read/chunk-source.js';
 import { corrupt } from '../common/failures.js';
@@ -270,7 +270,7 @@ class Restore {
     for await (const { item: chunk, result: content } of this.#fetch(chunks)) {
       const object = this.#objectOf(chunk);
       const entries = indexEntriesOf(object, chunk, content);
-      for (const group of groups(entries, ({ key, value }) => indexEntryBytes(key, value)))
+      for (const group of groups(entries, ({ key, value }) => chunkIndexEntryBytes(key, value)))
         await target.putIndex(group);
       this.#progress = { ...this.#progress, indexChunksDone: this.#progress.indexChunksDone + 1 };
       await this.#imported(target, chunk);
@@ -402,11 +402,11 @@ function* groups<Entry>(entries: readonly Entry[], bytesOf: (entry: Entry) => nu
 
 /** Encodes entries as an index chunk does. */
 function encodePage(page: readonly IndexEntry[]): Uint8Array {
-  const bytes = Buffer.allocUnsafe(page.reduce((sum, { key, value }) => sum + indexEntryBytes(key, value), 0));
+  const bytes = Buffer.allocUnsafe(page.reduce((sum, { key, value }) => sum + chunkIndexEntryBytes(key, value), 0));
   let at = 0;
   for (const { key, value } of page) {
     writeIndexEntry(bytes, at, key, value);
-    at += indexEntryBytes(key, value);
+    at += chunkIndexEntryBytes(key, value);
   }
   return bytes;
 }

@@ -1,6 +1,6 @@
 /** Decides which records chunks of an earlier snapshot to reuse, and which LSN ranges to read from the store. */
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
-import { recordsEntryBytes } from '../format/chunk.js';
+import { chunkRecordsEntryBytes } from '../format/chunk.js';
 import type { RecordsChunk } from '../common/types.js';
 
 /** Number and size of the values that live index entries point to. */
@@ -50,7 +50,7 @@ export class RecordsPlan {
     const live = this.#live[this.#elementOf(lsn)];
     if (live === undefined) return;
     live.entries += 1;
-    live.bytes += recordsEntryBytes(valueBytes);
+    live.bytes += chunkRecordsEntryBytes(valueBytes);
   }
 
   /** @param isOnlyLive a chunk is reused only if all of its values are live */

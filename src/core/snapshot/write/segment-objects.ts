@@ -5,7 +5,7 @@ import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { NamedSegment } from '../../../lib/base/state-machine.js';
 import { corrupt, onObject } from '../common/failures.js';
 import type { Manifest, ManifestSegment } from '../common/types.js';
-import { newestLsn, parseSegmentName, segmentPrefix } from '../format/names.js';
+import { newestLsn, parseSegmentObjectName, segmentPrefix } from '../format/names.js';
 import { isUnusable, type ArchivedObjects } from '../read/archived-objects.js';
 
 /** The maximum number of confirmed manifests that are tried until one can be read. */
@@ -86,7 +86,7 @@ export async function findObjects(
   const pending = new Map<string, string>();
   const copied = new Set<number>();
   const sort = (name: string): void => {
-    const parsed = parseSegmentName(name);
+    const parsed = parseSegmentObjectName(name);
     if (parsed !== undefined) copied.add(parsed.id);
     if (parsed === undefined || parsed.snapshotLsn <= confirmedLsn) return;
     if (checked.has(name) || !pending.has(segmentPrefix(parsed))) pending.set(segmentPrefix(parsed), name);
@@ -112,7 +112,7 @@ export async function findObjects(
  * Whether the segment was evicted and has not been downloaded again, which can take days after its stream's limits are
  * removed.
  */
-export function isAway(segment: SegmentRef, found: FoundObject, sources: SegmentSources): boolean {
+export function isEvicted(segment: SegmentRef, found: FoundObject, sources: SegmentSources): boolean {
   const { hasFile, remoteLsn = 0, isFirst = false } = sources;
   const isRestored = isFirst && segment.id <= remoteLsn;
   return (found.wasRemote || isRestored) && hasFile?.(segment) === false;
@@ -140,9 +140,9 @@ export async function keepSegment(
   signal: AbortSignal,
 ): Promise<'found' | 'uploaded' | 'missing'> {
   const { loadSegment, hasFile, remoteLsn = 0, isFirst = false } = sources;
-  const wasGivenUp = (sealed.tieredLsn ?? Infinity) <= remoteLsn || isAway(segment, found, sources);
+  const wasEvicted = (sealed.tieredLsn ?? Infinity) <= remoteLsn || isEvicted(segment, found, sources);
   // An earlier snapshot has already asked the replicas for this segment, and thousands of segments may be missing.
-  const isHopeless = wasGivenUp && found.wasMissing && !found.hasCopy && hasFile?.(segment) !== true;
+  const isHopeless = wasEvicted && found.wasMissing && !found.hasCopy && hasFile?.(segment) !== true;
   if (loadSegment === undefined || isHopeless) return 'missing';
   await admit();
   if (found.state === 'unchecked' && (await archive.isSound(segment, signal))) return 'found';
@@ -150,7 +150,7 @@ export async function keepSegment(
   try {
     bytes = await loadSegment(segment, signal);
   } catch (error) {
-    if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE') || !(wasGivenUp || found.wasMissing)) throw error;
+    if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE') || !(wasEvicted || found.wasMissing)) throw error;
     if (found.wasMissing || found.wasHere) return 'missing';
     // A cluster may be restored from one repository and started with another, which then lacks the objects that the
     // restore has copied.

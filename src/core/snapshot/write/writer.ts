@@ -11,18 +11,24 @@ import type { ObjectOptions } from '../../object-store/types.js';
 import { equalStateHashes, type StateSnapshot } from '../../state-store/index.js';
 import { isUnusable, type ArchivedObjects } from '../read/archived-objects.js';
 import { Bandwidth } from '../common/bandwidth.js';
-import { ChunkBuilder, chunkHeaderBytes, indexEntryBytes, recordsEntryBytes } from '../format/chunk.js';
+import { ChunkBuilder, chunkHeaderBytes, chunkIndexEntryBytes, chunkRecordsEntryBytes } from '../format/chunk.js';
 import { onObject } from '../common/failures.js';
 import type { FreshChunks } from './fresh-chunks.js';
 import { TasksInFlight } from '../common/in-flight.js';
 import { KeyCuts } from './key-cuts.js';
 import { listAll } from '../common/listing.js';
 import { isLiveEntry, isLiveRecord, isOfMachine } from '../common/liveness.js';
-import { contentHashOf, encodingOf, fileBytesOf, recordsChunksOf, snapshotBytes } from '../format/manifest.js';
-import { chunkName, manifestName, segmentName } from '../format/names.js';
-import { Pace } from './pace.js';
+import {
+  contentHashOf,
+  encodeManifestInSteps,
+  fileBytesOf,
+  recordsChunksOf,
+  snapshotBytes,
+} from '../format/manifest.js';
+import { chunkName, manifestName, segmentObjectName } from '../format/names.js';
+import { StepThrottle } from './step-throttle.js';
 import { RecordsPlan, type RecordsStep } from './records-plan.js';
-import { findObjects, isAway, keepSegment, type SegmentSources } from './segment-objects.js';
+import { findObjects, isEvicted, keepSegment, type SegmentSources } from './segment-objects.js';
 import { indexPages } from '../common/state-pages.js';
 import type {
   IndexChunk,
@@ -73,7 +79,7 @@ export class SnapshotWriter {
   readonly #parts: WriteSnapshotParts;
   readonly #fresh: FreshChunks;
   readonly #bandwidth: Bandwidth;
-  readonly #pace: Pace;
+  readonly #throttle: StepThrottle;
   readonly #abort = new AbortController();
   readonly #tasks: TasksInFlight;
   /** The deadline is a monotonic time. It moves earlier when a chunk from an earlier attempt is reused. */
@@ -101,7 +107,7 @@ export class SnapshotWriter {
     // The writer is not throttled in the last quarter of a grace period before the deadline. Reusing chunks of an
     // earlier attempt may leave only that much time.
     const hasTime = (): boolean => clock.monotonicMs() + graceMs / 4 < this.#deadlineMs;
-    this.#pace = new Pace(clock, () => (hasTime() ? (parts.share?.() ?? 1) : 1));
+    this.#throttle = new StepThrottle(clock, () => (hasTime() ? (parts.share?.() ?? 1) : 1));
     const { state, facts } = parts;
     assert(
       state.appliedLsn === facts.lsn && equalStateHashes(state.stateHash, facts.stateHash),
@@ -217,13 +223,13 @@ export class SnapshotWriter {
         }
         if (builder.entries === 0) firstKeyHex = hexOf(key);
         builder.addIndex(entry);
-        if (!cuts.endsBehind(key, indexEntryBytes(key, value), builder.bytes)) continue;
+        if (!cuts.endsBehind(key, chunkIndexEntryBytes(key, value), builder.bytes)) continue;
         lastKeyHex = hexOf(key);
         await end();
       }
       const last = page.findLast(isLive);
       if (last !== undefined) lastKeyHex = hexOf(last.key);
-      await this.#pace.rest(this.#abort.signal);
+      await this.#throttle.pause(this.#abort.signal);
     }
     await end();
     return digest.digest('hex');
@@ -239,11 +245,11 @@ export class SnapshotWriter {
     for (const [at, sealed] of this.#sealed.sort((one, other) => one.id - other.id).entries()) {
       const { id, sha256, fileBytes, tieredLsn = Infinity } = sealed;
       const found = find(sealed);
-      const name = found.name ?? segmentName(sealed, facts.lsn, this.#archive.tools.random);
+      const name = found.name ?? segmentObjectName(sealed, facts.lsn, this.#archive.tools.random);
       const isRemote =
         loadSegment === undefined
           ? tieredLsn <= remoteLsn
-          : tieredLsn !== Infinity || isAway(sealed, found, this.#parts);
+          : tieredLsn !== Infinity || isEvicted(sealed, found, this.#parts);
       const segment: ManifestSegment = { id, sha256, fileBytes, name, ...(isRemote && { place: 'remote' }) };
       segments.push(segment);
       if (at % pageEntries === pageEntries - 1) await sleep(this.#archive.tools.clock, 0);
@@ -253,7 +259,7 @@ export class SnapshotWriter {
         continue;
       }
       const admit = async (): Promise<void> => {
-        this.#pace.waited(await this.#bandwidth.admit(fileBytes, signal));
+        this.#throttle.waited(await this.#bandwidth.admit(fileBytes, signal));
         signal.throwIfAborted();
         this.#requireTime();
       };
@@ -292,7 +298,7 @@ export class SnapshotWriter {
       const page = await state.scanRecords({ from: start, to, limit: pageEntries, maxBytes: pageBytes });
       for (const entry of page) {
         if (!isLiveRecord(state, view, entry)) continue;
-        if (builder.bytes + recordsEntryBytes(entry.value.length) > recordsChunkBytes) await end();
+        if (builder.bytes + chunkRecordsEntryBytes(entry.value.length) > recordsChunkBytes) await end();
         if (builder.entries === 0) firstLsn = entry.lsn;
         lastLsn = entry.lsn;
         builder.addRecords(entry);
@@ -301,7 +307,7 @@ export class SnapshotWriter {
       const last = page.at(-1);
       if (last === undefined) break;
       start = asLsn(last.lsn + 1);
-      await this.#pace.rest(this.#abort.signal);
+      await this.#throttle.pause(this.#abort.signal);
     }
     await end();
     if (written === live.entries) return;
@@ -323,10 +329,10 @@ export class SnapshotWriter {
 
   async #start(bytes: number, task: () => Promise<void>): Promise<void> {
     await this.#tasks.start(bytes, task);
-    if (!this.#pace.givesWay) return;
+    if (!this.#throttle.isThrottling) return;
     // While throttled, store objects one at a time, so that the time for each counts toward a step.
     await this.#tasks.finish();
-    await this.#pace.rest(this.#abort.signal);
+    await this.#throttle.pause(this.#abort.signal);
   }
 
   async #store(at: number, content: Uint8Array, entries: number, range: Range): Promise<void> {
@@ -357,7 +363,7 @@ export class SnapshotWriter {
     const { tools, prefixes } = this.#archive;
     const { signal } = this.#abort;
     const object = await tools.compressor.compress(Codec.zstd, content);
-    this.#pace.waited(await this.#bandwidth.admit(object.length, signal));
+    this.#throttle.waited(await this.#bandwidth.admit(object.length, signal));
     signal.throwIfAborted();
     this.#requireTime();
     const chunk = {
@@ -396,7 +402,7 @@ export class SnapshotWriter {
       if (isLogboomError(error, 'SNAPSHOT_CORRUPT')) this.#fresh.forget();
       throw error;
     }
-    const bytes = await inTurns(tools.clock, encodingOf(manifest));
+    const bytes = await inTurns(tools.clock, encodeManifestInSteps(manifest));
     this.#abort.signal.throwIfAborted();
     this.#requireTime();
     await this.#put(object, bytes);

@@ -5,10 +5,10 @@ import { expandRuns } from '../../../../cluster-sim/simulated-compressor.js';
 import { asLsn, asReplicaId } from '../../../../src/lib/base/ids.js';
 import { DiskError, type Disk } from '../../../../src/lib/base/ports/disk.js';
 import {
-  decodeOpenAnswer,
+  decodeOpenResponse,
   decodePeerRequest,
   encodePeerRequest,
-  type OpenAnswer,
+  type OpenResponse,
   type PeerRequest,
 } from '../../../../src/core/partition/install/peer-messages.js';
 import {
@@ -39,8 +39,8 @@ function alone(seed: number, body: (group: TestGroup, parts: Parts) => Promise<v
   });
 }
 
-const offerOf = async (leader: TestNode, from?: number): Promise<OpenAnswer> =>
-  decodeOpenAnswer(await leader.answer(1, encodePeerRequest({ type: 'open', minLsn: asLsn(1) }), from));
+const offerOf = async (leader: TestNode, from?: number): Promise<OpenResponse> =>
+  decodeOpenResponse(await leader.answer(1, encodePeerRequest({ type: 'open', minLsn: asLsn(1) }), from));
 
 async function readyId(group: TestGroup, leader: TestNode, from?: number): Promise<string> {
   for (;;) {
@@ -360,7 +360,7 @@ describe('what is streamed', () => {
 
   it('is let go of when nobody asks for it any more', () =>
     alone(26, async (group, { leader, away }) => {
-      const offered = (): Promise<OpenAnswer> => offerOf(leader);
+      const offered = (): Promise<OpenResponse> => offerOf(leader);
       const ready = (): Promise<string> => readyId(group, leader);
       const id = await ready();
       const manifest = encodePeerRequest({ type: 'manifest', id, offset: 0 });

@@ -1,6 +1,6 @@
 import { crc32 } from 'node:zlib';
 import { expect, test } from 'vitest';
-import { readRows, writeRows } from '../../../../src/core/partition/manager/replica-file.js';
+import { readReplicaRows, writeReplicaRows } from '../../../../src/core/partition/manager/replica-file.js';
 import { TestHost } from '../../snapshot/support.js';
 
 test('rows that a start has read survive a power loss, also when their writer was killed before it synced', async () => {
@@ -10,9 +10,9 @@ test('rows that a start has read survive a power loss, also when their writer wa
   for (let seed = 1; seed <= 10; seed++) {
     const host = new TestHost(seed);
     const dying = { ...host.disk, syncDirectory: () => Promise.reject(new Error('killed')) };
-    await expect(writeRows({ disk: dying, crc32, path }, 'removed', rows)).rejects.toThrow('killed');
-    expect(await readRows({ disk: host.disk, crc32, path }, 'removed')).toEqual(rows);
+    await expect(writeReplicaRows({ disk: dying, crc32, path }, 'removed', rows)).rejects.toThrow('killed');
+    expect(await readReplicaRows({ disk: host.disk, crc32, path }, 'removed')).toEqual(rows);
     host.restart();
-    expect(await readRows({ disk: host.disk, crc32, path }, 'removed'), `seed ${seed}`).toEqual(rows);
+    expect(await readReplicaRows({ disk: host.disk, crc32, path }, 'removed'), `seed ${seed}`).toEqual(rows);
   }
 });

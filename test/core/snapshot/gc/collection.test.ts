@@ -221,7 +221,7 @@ describe('collection', () => {
     const before = store.names('');
     const memory = new CollectionMemory();
     for (let run = 0; run < 6; run++) {
-      const report = await archive.collect(memory, { keep: 1, graceMs, onlyLooks: true });
+      const report = await archive.collect(memory, { keep: 1, graceMs, isScanOnly: true });
       expect(report).toMatchObject({ deletedManifests: [], deletedChunks: 0 });
       clock.aheadMs += graceMs / 4;
     }
@@ -441,7 +441,7 @@ describe('two that write at the same time', () => {
         while (running > 2) {
           await sleep(draw(200));
           const report = await archive
-            .collect(memory, { keep, graceMs, onlyLooks: draw(3) === 0 })
+            .collect(memory, { keep, graceMs, isScanOnly: draw(3) === 0 })
             .catch(() => undefined);
           deleted += report?.deletedChunks ?? 0;
         }

@@ -5,7 +5,7 @@ import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { ArchivedNames } from '../../../../src/core/partition/archive/archived-names.js';
 import { encodeManifest, parseManifest } from '../../../../src/core/snapshot/format/manifest.js';
-import { segmentName } from '../../../../src/core/snapshot/format/names.js';
+import { segmentObjectName } from '../../../../src/core/snapshot/format/names.js';
 import { decodeSegmentValue, encodeSegmentValue } from '../../../../src/core/streams/format/segment-values.js';
 import { SegmentTable } from '../../../../src/core/streams/state/segment-table.js';
 import { asLsn } from '../../../../src/lib/base/ids.js';
@@ -37,7 +37,11 @@ test('a segment takes less than 1 KiB, and nothing once it is retired', async ()
     table.set(model.streamId, segments);
     table.publishLoaded();
     const [lsn, random] = [asLsn(2 * count), seededRandom(1)];
-    const named = segments.map((one) => ({ ...one, name: segmentName(one, lsn, random), place: 'remote' as const }));
+    const named = segments.map((one) => ({
+      ...one,
+      name: segmentObjectName(one, lsn, random),
+      place: 'remote' as const,
+    }));
     names.note('full', parseManifest('full', encodeManifest({ ...manifest, lsn, segments: named })));
   };
 

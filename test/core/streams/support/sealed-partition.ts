@@ -6,7 +6,7 @@ import type {
   SegmentRef,
   TailBatch,
 } from '../../../../src/lib/base/ports/segment-codec.js';
-import { loadPiece } from '../../../../src/core/sealing/piece.js';
+import { loadSegmentRange } from '../../../../src/core/sealing/segment-loader.js';
 import {
   asSent,
   expectResult,
@@ -90,7 +90,7 @@ export class SealedPartition extends TestPartition {
     };
     const draft = { add: (added: TailBatch[]) => batches.push(...added) };
     const parts = { replica: { reader: this.store }, environment: tools };
-    const { facts } = await loadPiece(parts as never, bounds, draft as never, new AbortController().signal);
+    const { facts } = await loadSegmentRange(parts as never, bounds, draft as never, new AbortController().signal);
     this.files.set(id, batches);
     const file = { id, sha256: id.toString(16).padStart(64, '0'), fileBytes: 1 };
     return {

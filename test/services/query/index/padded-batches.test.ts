@@ -1,6 +1,6 @@
 /** A zstd frame may have any number of empty blocks, so a payload can be far larger than its records. A build holds the payloads too. */
 import { beforeAll, expect, it } from 'vitest';
-import { loadPiece as loadSealed } from '../../../../src/core/sealing/piece.js';
+import { loadSegmentRange as loadSealed } from '../../../../src/core/sealing/segment-loader.js';
 import { appendCommand } from '../../../../src/core/streams/index.js';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { storedZstdFrame, zstdContentBytes } from '../../../../src/lib/zstd/frame.js';

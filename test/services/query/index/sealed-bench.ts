@@ -1,6 +1,6 @@
 /** A replica in memory whose stream `web` is sealed into real files, with an indexer and a searcher on it. */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { addErased, loadPiece } from '../../../../src/core/sealing/piece.js';
+import { addErased, loadSegmentRange } from '../../../../src/core/sealing/segment-loader.js';
 import type { SealingOptions } from '../../../../src/core/sealing/types.js';
 import { SegmentFiles } from '../../../../src/core/partition/segments/segment-files.js';
 import { SegmentCache, SegmentReads } from '../../../../src/core/partition/segments/segment-reads.js';
@@ -176,7 +176,7 @@ export class SealedBench {
     const draft = codec.draft({ topic: 'web', blockBytes: how === 'plain' ? undefined : blockBytes });
     const range = { streamId: stream.id, fromSeq: this.sealed.at(-1)?.toSeq ?? stream.firstSeq, toSeq: stream.nextSeq };
     const bounds = { ...range, weightMax: Infinity, batchesMax, spanMsMax: Infinity };
-    const { facts } = await loadPiece(
+    const { facts } = await loadSegmentRange(
       { replica: { reader: partition.store }, environment: batchTools } as never,
       { ...bounds, marks: stream.erasures.marks },
       draft,

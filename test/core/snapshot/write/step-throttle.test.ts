@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { Pace } from '../../../../src/core/snapshot/write/pace.js';
+import { StepThrottle } from '../../../../src/core/snapshot/write/step-throttle.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { filled, TestRepository, type StoredPartition } from '../support.js';
 import type { PartitionArchive, WriteSnapshotParts } from '../../../../src/core/snapshot/index.js';
@@ -15,9 +15,9 @@ async function settled(promise: Promise<void>): Promise<() => boolean> {
 
 test('rests so long that its steps take their share of the time', async () => {
   const clock = new ManualClock();
-  const pace = new Pace(clock, () => 1 / 4);
+  const pace = new StepThrottle(clock, () => 1 / 4);
   clock.nowMs += 20;
-  const isOver = await settled(pace.rest(never));
+  const isOver = await settled(pace.pause(never));
   await clock.advance(59);
   expect(isOver()).toBe(false);
   await clock.advance(1);
@@ -26,27 +26,27 @@ test('rests so long that its steps take their share of the time', async () => {
 
 test('does not count what was waiting already', async () => {
   const clock = new ManualClock();
-  const pace = new Pace(clock, () => 1 / 4);
+  const pace = new StepThrottle(clock, () => 1 / 4);
   clock.nowMs += 1020;
   pace.waited(1000);
-  const isOver = await settled(pace.rest(never));
+  const isOver = await settled(pace.pause(never));
   await clock.advance(60);
   expect(isOver()).toBe(true);
   clock.nowMs += 20;
-  const isNextOver = await settled(pace.rest(never));
+  const isNextOver = await settled(pace.pause(never));
   await clock.advance(59);
   expect(isNextOver()).toBe(false);
 });
 
 test('puts rests that are too short for a timer together', async () => {
   const clock = new ManualClock();
-  const pace = new Pace(clock, () => 1 / 4);
+  const pace = new StepThrottle(clock, () => 1 / 4);
   for (const workedMs of [0.1, 0.2]) {
     clock.nowMs += workedMs;
-    expect((await settled(pace.rest(never)))()).toBe(true);
+    expect((await settled(pace.pause(never)))()).toBe(true);
   }
   clock.nowMs += 0.2;
-  const isOver = await settled(pace.rest(never));
+  const isOver = await settled(pace.pause(never));
   await clock.advance(1.4);
   expect(isOver()).toBe(false);
   await clock.advance(0.2);
@@ -66,18 +66,18 @@ test('a rest that ends a fraction of a moment early is over', async () => {
       return { cancel: () => {} };
     },
   };
-  const pace = new Pace(clock, () => 1 / 8);
+  const pace = new StepThrottle(clock, () => 1 / 8);
   nowMs += 10;
-  await pace.rest(never);
+  await pace.pause(never);
   expect(timers).toBe(1);
 });
 
 test('ends its rest when there is nothing to give way to any more, or when it is aborted', async () => {
   const clock = new ManualClock();
   let share = 1 / 1000;
-  const pace = new Pace(clock, () => share);
+  const pace = new StepThrottle(clock, () => share);
   clock.nowMs += 1000;
-  const isOver = await settled(pace.rest(never));
+  const isOver = await settled(pace.pause(never));
   await clock.advance(100);
   expect(isOver()).toBe(false);
   share = 1;
@@ -87,7 +87,7 @@ test('ends its rest when there is nothing to give way to any more, or when it is
   share = 1 / 1000;
   clock.nowMs += 1000;
   const abort = new AbortController();
-  const isEnded = await settled(pace.rest(abort.signal));
+  const isEnded = await settled(pace.pause(abort.signal));
   expect(isEnded()).toBe(false);
   abort.abort();
   await clock.advance(0);

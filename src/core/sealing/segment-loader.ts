@@ -15,14 +15,14 @@ import { erasedContent, readTailBatches, scanStoredBatches } from '../streams/in
 import type { BatchEntry, BatchTools, ErasureMark, SealedSegment } from '../streams/index.js';
 import type { ReplicaSealingParts } from './types.js';
 
-export type PieceFacts = Omit<SealedSegment, keyof SegmentRef | 'sealLsn' | 'generation' | 'search'>;
+export type RangeDescriptor = Omit<SealedSegment, keyof SegmentRef | 'sealLsn' | 'generation' | 'search'>;
 
-export interface Piece {
-  readonly facts: PieceFacts;
+export interface LoadedRange {
+  readonly facts: RangeDescriptor;
   readonly weight: number;
 }
 
-export interface PieceBounds {
+export interface LoadBounds {
   readonly streamId: number;
   readonly fromSeq: number;
   readonly toSeq: number;
@@ -45,7 +45,7 @@ const load = { bytes: 2 ** 19, batches: 1024 };
  */
 export async function* storedBatches(
   reader: StateReader,
-  { streamId, fromSeq, toSeq }: Pick<PieceBounds, 'streamId' | 'fromSeq' | 'toSeq'>,
+  { streamId, fromSeq, toSeq }: Pick<LoadBounds, 'streamId' | 'fromSeq' | 'toSeq'>,
   signal: AbortSignal,
 ): AsyncIterable<{ readonly entries: readonly BatchEntry[]; readonly batches: readonly TailBatch[] }> {
   for (let seq = fromSeq; seq < toSeq;) {
@@ -92,12 +92,12 @@ export async function addErased(
 }
 
 /** @throws LogboomError as `storedBatches` */
-export async function loadPiece(
+export async function loadSegmentRange(
   { replica: { reader }, environment }: ReplicaSealingParts,
-  bounds: PieceBounds,
+  bounds: LoadBounds,
   draft: SegmentDraft,
   signal: AbortSignal,
-): Promise<Piece> {
+): Promise<LoadedRange> {
   let [first, last]: (BatchEntry | undefined)[] = [];
   let [weight, batchCount, loadedBytes, appendTimeMsMax] = [0, 0, 0, 0];
   for await (const { entries, batches } of storedBatches(reader, bounds, signal)) {

@@ -5,19 +5,19 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Disk } from '../../lib/base/ports/disk.js';
 
-export interface RoomOptions {
+export interface SpaceOptions {
   /** The number of bytes that must remain free after a new file is written. */
   readonly reserveBytes: number;
   /** The disk is short of space if fewer bytes are free. See `isShort`. */
   readonly shortBelowBytes: number;
 }
 
-export class DiskRoom {
+export class SealingSpace {
   readonly #freeBytes: () => Promise<number>;
-  readonly #options: RoomOptions;
+  readonly #options: SpaceOptions;
 
   /** @param directory any directory on the file system that holds the segments */
-  constructor(disk: Pick<Disk, 'freeBytes'>, directory: string, options: RoomOptions) {
+  constructor(disk: Pick<Disk, 'freeBytes'>, directory: string, options: SpaceOptions) {
     this.#freeBytes = () => disk.freeBytes(directory);
     this.#options = options;
   }

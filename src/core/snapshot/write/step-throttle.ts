@@ -1,12 +1,12 @@
 import { type Clock, sleep } from '../../../lib/base/ports/clock.js';
 
 /** A pause is recomputed this often, because the competing load may have ended. */
-const lookEveryMs = 100;
+const recomputeEveryMs = 100;
 /** The resolution of timers. */
-const restMsMin = 1;
+const pauseMsMin = 1;
 
 /** Throttles work by pausing after each step, so that the steps take at most a given fraction of the time. */
-export class Pace {
+export class StepThrottle {
   readonly #clock: Clock;
   readonly #share: () => number;
   #stepSinceMs: number;
@@ -20,7 +20,7 @@ export class Pace {
   }
 
   /** Whether the work is currently throttled. */
-  get givesWay(): boolean {
+  get isThrottling(): boolean {
     return this.#share() < 1;
   }
 
@@ -30,15 +30,15 @@ export class Pace {
   }
 
   /** Ends a step, and resolves when the next one may begin, or when `signal` aborts. */
-  async rest(signal: AbortSignal): Promise<void> {
+  async pause(signal: AbortSignal): Promise<void> {
     const startedMs = this.#clock.monotonicMs();
     const workedMs = Math.max(0, startedMs - this.#stepSinceMs - this.#waitedMs);
     const leftMs = (): number => workedMs * (1 / this.#share() - 1) - (this.#clock.monotonicMs() - startedMs);
     let leftNowMs = leftMs();
     // A pause that is too short for a timer is carried over into the next step.
-    if (leftNowMs > 0 && leftNowMs < restMsMin) return;
-    for (; leftNowMs >= restMsMin && !signal.aborted; leftNowMs = leftMs()) {
-      await sleep(this.#clock, Math.min(leftNowMs, lookEveryMs), signal);
+    if (leftNowMs > 0 && leftNowMs < pauseMsMin) return;
+    for (; leftNowMs >= pauseMsMin && !signal.aborted; leftNowMs = leftMs()) {
+      await sleep(this.#clock, Math.min(leftNowMs, recomputeEveryMs), signal);
     }
     this.#stepSinceMs = this.#clock.monotonicMs();
     this.#waitedMs = 0;

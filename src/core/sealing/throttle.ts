@@ -10,11 +10,11 @@ const busyShare = 1 / 4;
 /** Pauses are capped, because a segment may have taken long only by waiting, without causing any load. */
 const pauseMsMax = 10_000;
 
-export class SealingPace {
+export class SealingThrottle {
   readonly #clock: Clock;
   readonly #throttle: SnapshotThrottle;
-  readonly #turn = new Semaphore(1);
-  #lastTurn = { endedMs: 0, tookMs: 0 };
+  readonly #permit = new Semaphore(1);
+  #lastRun = { endedMs: 0, tookMs: 0 };
 
   constructor(clock: Clock) {
     this.#clock = clock;
@@ -30,16 +30,16 @@ export class SealingPace {
    * Waits for the node's one permit, and returns a function that releases it.
    * @throws the signal's reason
    */
-  async takeTurn(signal: AbortSignal): Promise<() => void> {
+  async acquire(signal: AbortSignal): Promise<() => void> {
     const clock = this.#clock;
-    const release = await this.#turn.acquire(1, signal);
-    const { endedMs, tookMs } = this.#lastTurn;
+    const release = await this.#permit.acquire(1, signal);
+    const { endedMs, tookMs } = this.#lastRun;
     const pauseMs = endedMs + Math.min(pauseMsMax, tookMs * (1 / this.#throttle.share - 1)) - clock.monotonicMs();
     if (pauseMs > 0) await sleep(clock, pauseMs, signal);
     const startedMs = clock.monotonicMs();
     return () => {
       const nowMs = clock.monotonicMs();
-      this.#lastTurn = { endedMs: nowMs, tookMs: nowMs - startedMs };
+      this.#lastRun = { endedMs: nowMs, tookMs: nowMs - startedMs };
       release();
     };
   }

@@ -13,8 +13,8 @@ import { SegmentUnreadable } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { decodeSegmentValue, type SealedSegment } from '../streams/index.js';
 import { requireOwnBatches } from './copy-check.js';
-import { loadPiece } from './piece.js';
-import { Returning } from './returning.js';
+import { loadSegmentRange } from './segment-loader.js';
+import { DownloadQueue } from './download-queue.js';
 import type { Tiers } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 
@@ -29,16 +29,16 @@ export interface MissingSegment {
 const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
 
-export class Keeper {
-  readonly returning = new Returning();
+export class FileReconciler {
+  readonly downloads = new DownloadQueue();
   /** The reason why downloads are paused; empty if they are not. */
-  returnProblem = '';
+  downloadProblem = '';
   readonly #parts: ReplicaSealingParts;
   readonly #tiers: Tiers;
   /** The key is the segment id. */
   readonly #missing = new Map<number, MissingSegment>();
   readonly #logRate = new LogRate(logEveryMs);
-  #returnAtMs = 0;
+  #downloadAtMs = 0;
 
   constructor(parts: ReplicaSealingParts, tiers: Tiers) {
     this.#parts = parts;
@@ -65,7 +65,7 @@ export class Keeper {
   /** Notes the files that are missing, and deletes those that are not needed. @throws LogboomError while the replica cannot be read; DiskError */
   async sweep(): Promise<void> {
     const { replica } = this.#parts;
-    this.#takeNews();
+    this.#applyChanges();
     await replica.segments.files.sweep(() => {
       const { segments } = replica.machine;
       const { applied: appliedLsn, persisted: persistedLsn } = replica.lsns;
@@ -77,11 +77,11 @@ export class Keeper {
    * Fetches the missing files, which may take hours. Calls must not overlap.
    * @throws LogboomError while the replica cannot be read
    */
-  async getMissing(): Promise<void> {
+  async fetchMissing(): Promise<void> {
     const { environment, signal } = this.#parts;
     for (const missing of this.missing) {
       if (signal.aborted) return;
-      if (missing.retryAtMs <= environment.clock.monotonicMs()) await this.#get(missing);
+      if (missing.retryAtMs <= environment.clock.monotonicMs()) await this.#fetch(missing);
     }
   }
 
@@ -89,58 +89,58 @@ export class Keeper {
    * Works through the download queue, which may take days. Calls must not overlap.
    * @throws LogboomError while the replica cannot be read; DiskError
    */
-  async bringBack(): Promise<void> {
-    const { environment, options, room, remoteReads, signal } = this.#parts;
-    if (environment.clock.monotonicMs() < this.#returnAtMs) return;
-    this.returnProblem = '';
+  async download(): Promise<void> {
+    const { environment, options, space, remoteReads, signal } = this.#parts;
+    if (environment.clock.monotonicMs() < this.#downloadAtMs) return;
+    this.downloadProblem = '';
     // Queued segments may have fallen outside the local limits again while downloads were paused.
-    for (const segment of this.returning.values()) if (!this.#isNeeded(segment)) this.returning.delete(segment);
-    for (const segment of this.returning.values()) {
+    for (const segment of this.downloads.values()) if (!this.#isNeeded(segment)) this.downloads.delete(segment);
+    for (const segment of this.downloads.values()) {
       if (signal.aborted) return;
       // These segments can be read from the repository, so they must not take the space that appends need.
-      if (this.#isNeeded(segment) && (await room.isShort())) {
-        this.returnProblem = 'the disk is nearly full; enlarge it, or lower the local limits of a topic';
+      if (this.#isNeeded(segment) && (await space.isShort())) {
+        this.downloadProblem = 'the disk is nearly full; enlarge it, or lower the local limits of a topic';
       } else {
-        const problem = await this.#tryToGet(segment, remoteReads);
-        const isDelayed = problem !== undefined && (await this.#isRepositoryAway(segment));
-        this.returning.delete(segment);
+        const problem = await this.#tryToFetch(segment, remoteReads);
+        const isDelayed = problem !== undefined && (await this.#isRepositoryUnavailable(segment));
+        this.downloads.delete(segment);
         if (problem === undefined) continue;
         if (isDelayed) {
           // An outage is not damage. The segment goes to the back of the queue, because a peer may have the others.
-          this.returning.add(this.#isNeeded(segment) ? [segment] : []);
-          this.returnProblem = problem;
+          this.downloads.add(this.#isNeeded(segment) ? [segment] : []);
+          this.downloadProblem = problem;
         } else this.#noteFailure(segment, 0, problem);
       }
-      this.#returnAtMs = environment.clock.monotonicMs() + retryIntervalsMax * options.intervalMs;
+      this.#downloadAtMs = environment.clock.monotonicMs() + retryIntervalsMax * options.intervalMs;
       return;
     }
   }
 
-  #takeNews(): void {
+  #applyChanges(): void {
     const { machine, segments } = this.#parts.replica;
     const { files } = segments;
     const { isReloaded, sealed, retired } = machine.segments.takeNews();
     if (isReloaded) {
       files.doubtAll();
       this.#tiers.forget();
-      this.returning.clear();
+      this.downloads.clear();
     }
     for (const segment of retired) {
       files.doubt(segment);
-      this.returning.delete(segment);
+      this.downloads.delete(segment);
     }
     // A rewritten segment lies among older ones, which eviction may have passed already.
     for (const segment of sealed) if (segment.generation > 0) this.#tiers.noteStored(segment);
     const damaged = files.damaged.flatMap(({ segment }) => machine.segments.byId(segment.id) ?? []);
-    const returned = this.#tiers.look();
-    const returning: SealedSegment[] = [];
-    for (const segment of [...(isReloaded ? machine.segments.all() : sealed), ...returned, ...damaged]) {
+    const localAgain = this.#tiers.applyLimits();
+    const downloads: SealedSegment[] = [];
+    for (const segment of [...(isReloaded ? machine.segments.all() : sealed), ...localAgain, ...damaged]) {
       if (this.#missing.has(segment.id) || !this.#isNeeded(segment)) continue;
       const isReleased = segment.toSeq <= machine.clearing.storedFrom(segment.streamId);
-      if (isReleased && segments.remote.holds(segment) && !files.takesSpace(segment)) returning.push(segment);
+      if (isReleased && segments.remote.holds(segment) && !files.takesSpace(segment)) downloads.push(segment);
       else this.#missing.set(segment.id, { segment, failures: 0, retryAtMs: 0, problem: '' });
     }
-    this.returning.add(returning);
+    this.downloads.add(downloads);
     for (const [id, { segment }] of this.#missing) if (!this.#isNeeded(segment)) this.#missing.delete(id);
   }
 
@@ -150,17 +150,17 @@ export class Keeper {
     return isLive && !this.#tiers.isRemote(segment) && !segments.files.has(segment);
   }
 
-  async #get({ segment, failures }: MissingSegment): Promise<void> {
-    const problem = await this.#tryToGet(segment, this.#parts.fetches);
+  async #fetch({ segment, failures }: MissingSegment): Promise<void> {
+    const problem = await this.#tryToFetch(segment, this.#parts.fetches);
     if (problem !== undefined) this.#noteFailure(segment, failures, problem);
   }
 
   /** Returns the error message if the attempt failed. */
-  async #tryToGet(segment: SealedSegment, turns: Semaphore): Promise<string | undefined> {
+  async #tryToFetch(segment: SealedSegment, permits: Semaphore): Promise<string | undefined> {
     const { signal } = this.#parts;
     if (!this.#isNeeded(segment)) return undefined;
     try {
-      await this.#store(segment, () => this.#fetchOrRebuild(segment), turns, signal);
+      await this.#store(segment, () => this.#fetchOrRebuild(segment), permits, signal);
       this.#missing.delete(segment.id);
       return undefined;
     } catch (error) {
@@ -185,7 +185,7 @@ export class Keeper {
   }
 
   /** Returns true if the repository cannot currently report whether it has the segment. */
-  async #isRepositoryAway(segment: SealedSegment): Promise<boolean> {
+  async #isRepositoryUnavailable(segment: SealedSegment): Promise<boolean> {
     const { replica, signal } = this.#parts;
     try {
       await replica.segments.remote.isKept(segment, signal);
@@ -203,15 +203,15 @@ export class Keeper {
   async #store(
     segment: SealedSegment,
     bytesOf: () => Promise<Uint8Array>,
-    turns: Semaphore,
+    permits: Semaphore,
     waiting: AbortSignal,
   ): Promise<void> {
-    const { replica, room, metrics, signal } = this.#parts;
+    const { replica, space, metrics, signal } = this.#parts;
     const { files, codec } = replica.segments;
     if (files.has(segment)) return;
-    const release = await turns.acquire(1, waiting);
+    const release = await permits.acquire(1, waiting);
     try {
-      await room.require(segment.fileBytes);
+      await space.require(segment.fileBytes);
       const check = async (path: string): Promise<void> =>
         requireOwnBatches(this.#parts, segment, await codec.table(path, signal));
       const isRepair = files.problemOf(segment) !== undefined;
@@ -251,7 +251,7 @@ export class Keeper {
     if (stream === undefined || machine.clearing.storedFrom(stream.id) > segment.fromSeq) return undefined;
     const draft = segments.codec.draft({ topic: topicOfStream(stream.name), blockBytes: segment.search?.blockBytes });
     const marks = stream.erasures.marks.filter(({ lsn }) => lsn < segment.id);
-    await loadPiece(
+    await loadSegmentRange(
       this.#parts,
       { ...segment, weightMax: Infinity, batchesMax: Infinity, spanMsMax: Infinity, marks },
       draft,

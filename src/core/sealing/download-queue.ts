@@ -5,7 +5,7 @@
 import { assert } from '../../lib/base/assert.js';
 import type { SealedSegment } from '../streams/index.js';
 
-export class Returning {
+export class DownloadQueue {
   /** The queued segments by id, in download order. */
   readonly #segments = new Map<number, SealedSegment>();
   /** The queued file bytes of each stream id. */
