@@ -10,7 +10,7 @@ import { checkPipelines } from '../../src/server/pipelines/central.js';
 import { NodeServer } from '../../src/node/node-server.js';
 import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/server/cluster/common/partition-options.js';
-import { inProcessSegmentCodec } from '../../src/services/query/sealed/in-process-codec.js';
+import { inProcessSegmentCodec } from './in-process-codec.js';
 import { simulatedSearch } from '../erasure/simulated-search.js';
 import { exportsLocation } from '../exports/export-world.js';
 import { clientAddressOf, grpcClientsOf } from '../network/grpc.js';

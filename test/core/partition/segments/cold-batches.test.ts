@@ -8,7 +8,7 @@ import { Codec, type Compressor } from '../../../../src/lib/base/ports/compresso
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import type { PlacedSegment } from '../../../../src/lib/base/ports/segment-codec.js';
 import { nodeDisk } from '../../../../src/lib/platform/node-disk.js';
-import { inProcessSegmentCodec } from '../../../../src/services/query/sealed/in-process-codec.js';
+import { inProcessSegmentCodec } from '../../../../cluster-sim/nodes/in-process-codec.js';
 import { encodePlain } from '../../../../src/services/query/sealed/plain-file.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { ColdBench } from './cold-bench.js';

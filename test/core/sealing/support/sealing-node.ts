@@ -14,7 +14,7 @@ import { asPartitionId, asReplicaId } from '../../../../src/lib/base/ids.js';
 import type { Compressor } from '../../../../src/lib/base/ports/compressor.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
-import { inProcessSegmentCodec } from '../../../../src/services/query/sealed/in-process-codec.js';
+import { inProcessSegmentCodec } from '../../../../cluster-sim/nodes/in-process-codec.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { crc } from '../../streams/support/records.js';
 import { SealedPartition } from '../../streams/support/sealed-partition.js';

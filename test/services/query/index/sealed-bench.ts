@@ -25,7 +25,7 @@ import type {
 import { Indexer } from '../../../../src/services/query/index/indexer.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
 import { scanTasks } from '../../../../src/services/query/scan/tasks.js';
-import { inProcessSegmentCodec } from '../../../../src/services/query/sealed/in-process-codec.js';
+import { inProcessSegmentCodec } from '../../../../cluster-sim/nodes/in-process-codec.js';
 import { Searcher } from '../../../../src/services/query/shard/searcher.js';
 import { TestPartition } from '../../../core/streams/support/partition.js';
 import { testCompressor } from '../../../core/streams/support/records.js';

@@ -3,7 +3,7 @@ import { Codec, type Compressor } from '../../../../src/lib/base/ports/compresso
 import { headerAt, type BuiltSegment, type SegmentCodec } from '../../../../src/lib/base/ports/segment-codec.js';
 import { storedZstdFrame } from '../../../../src/lib/zstd/frame.js';
 import { compressZstd, decompressZstd } from '../../../../src/lib/zstd/sync.js';
-import { inProcessSegmentCodec } from '../../../../src/services/query/sealed/in-process-codec.js';
+import { inProcessSegmentCodec } from '../../../../cluster-sim/nodes/in-process-codec.js';
 import type { BatchFacts, StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
 import { batchOf, contentOf, field, numberField, storedOf } from '../segment/support.js';
 

@@ -1,22 +1,22 @@
 /** The codec of sealed segments on the caller's thread and over ports, for the simulator and for tests. It keeps nothing between calls. */
-import { asBuffer } from '../../../lib/base/byte-buffer.js';
-import { CompressionError, type Codec, type Compressor } from '../../../lib/base/ports/compressor.js';
-import { LogboomError } from '../../../lib/base/errors.js';
-import { isDiskError, type Disk } from '../../../lib/base/ports/disk.js';
+import { asBuffer } from '../../src/lib/base/byte-buffer.js';
+import { CompressionError, type Codec, type Compressor } from '../../src/lib/base/ports/compressor.js';
+import { LogboomError } from '../../src/lib/base/errors.js';
+import { isDiskError, type Disk } from '../../src/lib/base/ports/disk.js';
 import {
   pathOfSource,
   type SegmentCodec,
   type SegmentDraft,
   type SegmentLayout,
   type SegmentSource,
-} from '../../../lib/base/ports/segment-codec.js';
-import type { StoredBatch } from '../segment/batch-facts.js';
-import { bytesInMemory, PartFile } from '../segment/part-file.js';
-import { unreadable } from '../segment/part.js';
-import { buildSealed, damagedBatch, type SealedBatch } from './build.js';
-import { fetchedBytes } from './fetched-bytes.js';
-import { PlainDecoder } from './plain-file.js';
-import { openSealed, recordSetsOf, spansOf, tableOf } from './sealed-file.js';
+} from '../../src/lib/base/ports/segment-codec.js';
+import type { StoredBatch } from '../../src/services/query/segment/batch-facts.js';
+import { bytesInMemory, PartFile } from '../../src/services/query/segment/part-file.js';
+import { unreadable } from '../../src/services/query/segment/part.js';
+import { buildSealed, damagedBatch, type SealedBatch } from '../../src/services/query/sealed/build.js';
+import { fetchedBytes } from '../../src/services/query/sealed/fetched-bytes.js';
+import { PlainDecoder } from '../../src/services/query/sealed/plain-file.js';
+import { openSealed, recordSetsOf, spansOf, tableOf } from '../../src/services/query/sealed/sealed-file.js';
 
 interface Parts {
   readonly disk: Pick<Disk, 'readFile'>;
