@@ -14,7 +14,7 @@ import type { StoredBatch } from '../../src/services/query/segment/batch-facts.j
 import { bytesInMemory, PartFile } from '../../src/services/query/segment/part-file.js';
 import { unreadable } from '../../src/services/query/segment/part.js';
 import { buildSealed, damagedBatch, type SealedBatch } from '../../src/services/query/sealed/build.js';
-import { fetchedBytes } from '../../src/services/query/sealed/fetched-bytes.js';
+import { FetchedBytes } from '../../src/services/query/segment/fetched-bytes.js';
 import { PlainDecoder } from '../../src/services/query/sealed/plain-file.js';
 import { openSealed, recordSetsOf, spansOf, tableOf } from '../../src/services/query/sealed/sealed-file.js';
 
@@ -26,7 +26,7 @@ interface Parts {
 
 export function inProcessSegmentCodec({ disk, compressor }: Parts): SegmentCodec {
   const open = async (source: SegmentSource, signal: AbortSignal | undefined): Promise<PartFile> => {
-    if (typeof source !== 'string') return new PartFile(fetchedBytes(source));
+    if (typeof source !== 'string') return new PartFile(new FetchedBytes(source));
     const bytes = await disk.readFile(source).catch((error: unknown) => {
       if (!isDiskError(error)) throw error;
       if (error.code === 'ENOENT' || error.code === 'EIO') throw unreadable(error.message);

@@ -8,6 +8,7 @@ import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/prot
 import type { SegmentIndex } from '../query/common/segments.js';
 import { isInRepository } from '../query/fan-out/open-shard.js';
 import { invalidField } from '../query/fan-out/requests.js';
+import { loadBytes } from '../query/shard/shard-walk.js';
 import type {
   StatementDescription,
   RowEncoding,
@@ -17,7 +18,7 @@ import type {
   SqlEvent,
   Statement,
 } from './common/sql.js';
-import { loadBytes, LocalShards } from './feed/local-shards.js';
+import { LocalShards } from './feed/local-shards.js';
 import type { TableParts } from './feed/tables.js';
 import { Statements } from './statements.js';
 

@@ -12,6 +12,7 @@ export interface SegmentRef {
 
 /** A sealed file, with its place in the log and in its stream. */
 export interface PlacedSegment extends SegmentRef {
+  readonly streamId: number;
   /** Of the entry that sealed it; 0 in that entry itself. */
   readonly sealLsn: number;
   readonly fromSeq: number;
@@ -168,18 +169,42 @@ export type SegmentSource = string | FetchedFile;
 
 export const pathOfSource = (source: SegmentSource): string => (typeof source === 'string' ? source : source.path);
 
-/** The call must be made again, with this range among those that were fetched. */
-export class RangeNeeded extends Error {
-  override readonly name = 'RangeNeeded';
-  readonly range: ByteRange;
+/** The ranges that a worker needs and that its `FetchedFile` does not have. */
+export interface MissingRanges {
+  readonly ranges: readonly ByteRange[];
+  /** Whether the ranges hold metadata, such as the directory, the summary or filters, rather than columns or text. */
+  readonly isIndex: boolean;
+}
 
-  constructor(range: ByteRange) {
-    super(`the ${range.length} bytes at ${range.offset} were not fetched`);
-    this.range = range;
+/** The caller must fetch the missing ranges and repeat the call. */
+export class RangesNeeded extends Error {
+  override readonly name = 'RangesNeeded';
+  readonly missing: MissingRanges;
+
+  constructor(missing: MissingRanges) {
+    super('ranges of the segment have not been fetched');
+    this.missing = missing;
   }
 }
 
-/** The methods that read a file throw {@link SegmentUnreadable}, {@link RangeNeeded}, LogboomError WORKER_FAILED, and the signal's reason. */
+/**
+ * Adds ranges to those already fetched. Their contents are copied, because a view would take its whole buffer along to a worker.
+ * Content that is too short is padded, and then fails its checksum.
+ */
+export const withRanges = (
+  fetched: readonly FetchedRange[],
+  added: readonly ByteRange[],
+  contents: readonly Uint8Array[],
+): FetchedRange[] =>
+  fetched.concat(
+    added.map(({ offset, length }, at) => {
+      const bytes = new Uint8Array(length);
+      bytes.set((contents[at] as Uint8Array).subarray(0, length));
+      return { offset, bytes };
+    }),
+  );
+
+/** The methods that read a file throw {@link SegmentUnreadable}, {@link RangesNeeded}, LogboomError WORKER_FAILED, and the signal's reason. */
 export interface SegmentCodec {
   draft(layout: SegmentLayout): SegmentDraft;
   table(source: SegmentSource, signal?: AbortSignal): Promise<BatchTable>;

@@ -1,6 +1,6 @@
 /** What the bounds of a segment or a block say about a search. */
 import type { Span } from './segments.js';
-import type { SeqRange, TimeRange } from './records.js';
+import type { Batch, SeqRange, TimeRange } from './records.js';
 
 type Times = Pick<Span, 'minNanos' | 'maxNanos'>;
 
@@ -25,3 +25,19 @@ export const bothSpans = (a: Span, b: Span): Span => ({
   minNanos: a.minNanos < b.minNanos ? a.minNanos : b.minNanos,
   maxNanos: a.maxNanos > b.maxNanos ? a.maxNanos : b.maxNanos,
 });
+
+/** Returns the range of one or more consecutive batches. */
+export function rangeOfBatches(batches: readonly Batch[]): SeqRange {
+  const last = batches.at(-1) as Batch;
+  return { fromSeq: (batches[0] as Batch).firstSeq, toSeq: last.firstSeq + last.recordCount };
+}
+
+/** Sorts ranges that do not overlap, and joins those that have fewer than `gapMin` records between them. */
+export function joinSeqRanges(ranges: readonly SeqRange[], gapMin = 1): SeqRange[] {
+  const joined: SeqRange[] = [];
+  for (const { fromSeq, toSeq } of ranges.toSorted((a, b) => a.fromSeq - b.fromSeq)) {
+    const before = fromSeq - (joined.at(-1)?.toSeq ?? -Infinity) < gapMin ? joined.pop() : undefined;
+    joined.push({ fromSeq: before?.fromSeq ?? fromSeq, toSeq });
+  }
+  return joined;
+}

@@ -1,13 +1,20 @@
 /** The blocks of an open segment, and which of them a search needs. */
-import { BlockRows } from '../columns/block-rows.js';
+import type { RangesNeeded } from '../../../lib/base/ports/segment-codec.js';
+import { BlockRows, TextMissing } from '../columns/block-rows.js';
 import type { Period } from '../columns/period.js';
 import type { QueryPipeline, SeqRange } from '../common/records.js';
 import { BlockFilters } from '../segment/block-filters.js';
 import type { Block, Group } from '../segment/directory.js';
-import { bytesLacking, unlessLacking } from '../segment/fetched-bytes.js';
+import { catchMissing, readFailureOf, type ReadFailure } from '../segment/fetched-bytes.js';
 import { GroupReader } from '../segment/group-reader.js';
 import { unreadable } from '../segment/part.js';
 import type { SegmentFile } from '../segment/segment-file.js';
+
+export type ScanFailure = ReadFailure | { readonly type: 'textless' };
+
+/** @throws the error itself, if it is of another kind */
+export const scanFailureOf = (error: unknown): ScanFailure =>
+  error instanceof TextMissing ? { type: 'textless' } : readFailureOf(error);
 
 /** For blocks in any order. A search seldom comes back to a group after so many others. */
 const openGroupsMax = 4;
@@ -40,24 +47,24 @@ export class SegmentBlocks {
     return block;
   }
 
-  /** The numbers of those that neither their bounds nor their filters rule out. @throws bytesLacking, after it has looked at all */
+  /** The numbers of those that neither their bounds nor their filters rule out. @throws RangesNeeded, after it has looked at all */
   select(pipeline: QueryPipeline, range: SeqRange, period: Period): number[] {
     const filters = new BlockFilters(this.#file);
     const numbers: number[] = [];
-    let isLacking = false;
+    let needed: RangesNeeded | undefined;
     for (const [number, block] of this.all.entries()) {
       if (block.toSeq <= range.fromSeq || block.fromSeq >= range.toSeq || !period.touches(block.minMs, block.maxMs))
         continue;
-      const isDecided = unlessLacking(() => {
+      const error = catchMissing(() => {
         const mayMatch = pipeline.mayMatch({
           mayMeet: (requirements) => filters.mayMeet(block, requirements),
           mayHaveAttribute: (name) => this.#readerOf(number).mayHaveAttribute(name),
         });
         if (mayMatch) numbers.push(number);
       });
-      isLacking ||= !isDecided;
+      needed ??= error;
     }
-    if (isLacking) throw bytesLacking;
+    if (needed !== undefined) throw needed;
     return numbers;
   }
 

@@ -6,55 +6,86 @@ import type { SeqRange, TimeRange } from '../common/records.js';
 import { recordsIn } from '../common/spans.js';
 import { readTable } from '../segment/batch-table.js';
 import { groupRowsMax, type GroupPart } from '../segment/directory.js';
-import { bytesLacking, FetchedBytes, unlessLacking } from '../segment/fetched-bytes.js';
-import type { Fetched, Lack, Unread } from '../segment/fetched-bytes.js';
-import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
+import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
+import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from './compiled.js';
 import { attributesOf } from './row-attributes.js';
 import type { Lines, RowColumns, WantedColumns } from './row-columns.js';
-import { SegmentBlocks } from './segment-blocks.js';
+import { scanFailureOf, SegmentBlocks, type ScanFailure } from './segment-blocks.js';
 import type { SegmentWork } from './segment-search.js';
 
-export interface RowsInput extends SegmentWork {
+export interface BlocksInput extends SegmentWork {
   readonly query: string;
   readonly topic: string;
   /** Within the segment. */
   readonly range: SeqRange;
   readonly time: TimeRange;
+  /** For a segment in the repository. */
+  readonly fetched?: FetchedFile | undefined;
+}
+
+export interface RowsInput extends BlocksInput {
   readonly wanted: WantedColumns;
   /** After this time, the task ends with the block that it is at. */
   readonly budgetMs: number;
-  /** For a segment in the repository. */
-  readonly fetched?: Fetched | undefined;
 }
 
-export type RowsOutput =
-  | {
-      readonly type: 'read';
-      readonly rows: readonly RowColumns[];
-      readonly left: readonly number[];
-      /** What some of those blocks need. */
-      readonly lack: Lack | undefined;
-    }
-  | { readonly type: 'textless' }
-  | Unread;
+interface BlocksRead {
+  readonly type: 'read';
+  /** The numbers of the blocks that remain for another task. */
+  readonly left: readonly number[];
+  readonly missing: MissingRanges | undefined;
+}
+
+export type RowsOutput = (BlocksRead & { readonly rows: readonly RowColumns[] }) | ScanFailure;
 
 /** From this share of a block's text on, it is cheaper to pass all of it on compressed than to pass on the lines alone. */
 const wholeTextShare = 1 / 4;
 
 const chosenRoom = new Uint16Array(groupRowsMax);
 
-export function readRows(input: RowsInput): RowsOutput {
+/** Calls `visit` for each block that has rows which may match the query, until `budgetMs` has passed. */
+export function visitBlocks(
+  input: BlocksInput,
+  budgetMs: number,
+  visit: (rows: BlockRows, file: SegmentFile) => void,
+): BlocksRead | ScanFailure {
+  const { query, topic, range, time } = input;
   const fetched = input.fetched && new FetchedBytes(input.fetched);
+  const read = (file: SegmentFile): BlocksRead => {
+    const untilMs = performance.now() + budgetMs;
+    const { columns } = columnQueriesOf(query)[0] as ColumnQuery;
+    const period = new Period(time);
+    const blocks = new SegmentBlocks(file, topic);
+    const numbers = input.blocks ?? blocks.select(pipelineOf(query), range, period);
+    fetched?.leaveIndex();
+    const readBlock = (number: number): void => {
+      const rows = blocks.rowsOf(number);
+      columns.select(rows, range, period);
+      columns.filterLines(rows);
+      if (rows.runs.length > 0) visit(rows, file);
+    };
+    const left = numbers.filter(
+      (number, at) => (at > 0 && performance.now() >= untilMs) || catchMissing(() => readBlock(number)) !== undefined,
+    );
+    blocks.close();
+    return { type: 'read', left, missing: fetched?.needed?.missing };
+  };
   try {
-    return withSegmentFile(input.segment, (file) => new RowsReader(file, input).read(fetched), fetched);
+    return withSegmentFile(input.segment, read, fetched);
   } catch (error) {
-    if (fetched !== undefined && error === bytesLacking) return { type: 'lacking', lack: fetched.lack };
-    if (error instanceof TextMissing) return { type: 'textless' };
-    if (error instanceof SegmentUnreadable) return { type: 'unreadable' };
-    throw error;
+    return scanFailureOf(error);
   }
+}
+
+export function readRows(input: RowsInput): RowsOutput {
+  const rows: RowColumns[] = [];
+  let reader: RowsReader | undefined;
+  const output = visitBlocks(input, input.budgetMs, (block, file) =>
+    rows.push((reader ??= new RowsReader(file, input)).columnsOf(block)),
+  );
+  return output.type === 'read' ? { ...output, rows } : output;
 }
 
 class RowsReader {
@@ -68,30 +99,7 @@ class RowsReader {
     this.#input = input;
   }
 
-  read(fetched: FetchedBytes | undefined): RowsOutput {
-    const { query, topic, range, time, budgetMs } = this.#input;
-    const untilMs = performance.now() + budgetMs;
-    const { columns } = columnQueriesOf(query)[0] as ColumnQuery;
-    const period = new Period(time);
-    const blocks = new SegmentBlocks(this.#file, topic);
-    const numbers = this.#input.blocks ?? blocks.select(pipelineOf(query), range, period);
-    fetched?.leaveIndex();
-    const found: RowColumns[] = [];
-    const readBlock = (number: number): void => {
-      const rows = blocks.rowsOf(number);
-      columns.select(rows, range, period);
-      columns.filterLines(rows);
-      if (rows.runs.length > 0) found.push(this.#columnsOf(rows));
-    };
-    const left = numbers.filter(
-      (number, at) => (at > 0 && performance.now() >= untilMs) || !unlessLacking(() => readBlock(number)),
-    );
-    blocks.close();
-    const lack = fetched !== undefined && fetched.lackingBytes > 0 ? fetched.lack : undefined;
-    return { type: 'read', rows: found, left, lack };
-  }
-
-  #columnsOf(rows: BlockRows): RowColumns {
+  columnsOf(rows: BlockRows): RowColumns {
     const { wanted, range } = this.#input;
     const { group } = rows;
     const parts: GroupPart[] = wanted.time ? ['seqs', 'times', 'nanos'] : ['seqs'];

@@ -1,5 +1,5 @@
 /** Searches segments block by block, for as long as a task may take. */
-import { TextMissing, unsure, type BlockRows } from '../columns/block-rows.js';
+import { unsure, type BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { Period } from '../columns/period.js';
 import type { SeqRange, SourceCount, TimeRange } from '../common/records.js';
@@ -7,15 +7,15 @@ import { usedRangeOf, type Segment, type Span } from '../common/segments.js';
 import { noWork, type HitKey, type HitsSearch, type Work } from '../common/shard-search.js';
 import { bothSpans, overlap, recordsIn, touches } from '../common/spans.js';
 import { spanOf } from '../segment/directory.js';
-import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
-import { bytesLacking, FetchedBytes, unlessLacking, type Fetched, type Lack } from '../segment/fetched-bytes.js';
+import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
+import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { readSummary } from '../segment/summary.js';
 import { addHits, narrowToPage } from './block-hits.js';
 import { goalOf, type Collector, type Goal, type Subject } from './goal.js';
 import { firstKey, HitPage, isBehind, keyOrder } from './hit-page.js';
 import { packHits, type PackedHits } from './packing.js';
-import { SegmentBlocks } from './segment-blocks.js';
+import { scanFailureOf, SegmentBlocks, type ScanFailure } from './segment-blocks.js';
 
 export interface SegmentWork {
   readonly segment: Segment;
@@ -31,7 +31,7 @@ export interface SegmentsInput extends Subject {
   /** After this time, the task ends with the block that it is at. */
   readonly budgetMs: number;
   /** For a segment in the repository, which is then the only work. */
-  readonly fetched?: Fetched | undefined;
+  readonly fetched?: FetchedFile | undefined;
 }
 
 /** Blocks that are left of a segment. */
@@ -48,7 +48,7 @@ export type SegmentsOutput =
       /** Of the last of them. */
       readonly left: readonly LeftBlocks[];
       /** What some of those need. */
-      readonly lack: Lack | undefined;
+      readonly missing: MissingRanges | undefined;
       readonly hits: PackedHits;
       /** As in HitPage. */
       readonly restFromSeq: number;
@@ -57,13 +57,11 @@ export type SegmentsOutput =
       /** No record outside of it matters. */
       readonly time: TimeRange;
     }
-  /** Nothing of the task counts. */
-  | { readonly type: 'unreadable'; readonly at: number }
-  | { readonly type: 'textless'; readonly at: number }
-  | { readonly type: 'lacking'; readonly lack: Lack };
+  /** The work at index `at` has failed, and the results of the whole task are discarded. */
+  | (ScanFailure & { readonly at: number });
 
 /** The first blocks mostly fill a page, so its search asks for so much at first, and then for as much as it has. */
-const pageLackBytesMin = 256 * 2 ** 10;
+const pageFetchBytesMin = 256 * 2 ** 10;
 
 export function searchSegments(input: SegmentsInput): SegmentsOutput {
   const fetched = input.fetched && new FetchedBytes(input.fetched);
@@ -75,15 +73,11 @@ export function searchSegments(input: SegmentsInput): SegmentsOutput {
     try {
       left = search.search(work);
     } catch (error) {
-      if (fetched !== undefined && error === bytesLacking) return { type: 'lacking', lack: fetched.lack };
-      if (error instanceof TextMissing) return { type: 'textless', at: begun };
-      if (error instanceof SegmentUnreadable) return { type: 'unreadable', at: begun };
-      throw error;
+      return { ...scanFailureOf(error), at: begun };
     }
     begun += 1;
   }
-  const lack = fetched !== undefined && fetched.lackingBytes > 0 ? fetched.lack : undefined;
-  return { type: 'searched', begun, left, lack, ...search.finish() };
+  return { type: 'searched', begun, left, missing: fetched?.needed?.missing, ...search.finish() };
 }
 
 class SegmentSearch {
@@ -173,18 +167,18 @@ class SegmentSearch {
     const left: number[] = [];
     for (const [at, number] of numbers.entries()) {
       if (this.#hits !== undefined && !this.#isWanted(spanOf(blocks.at(number)))) this.#work.blocksSkipped += 1;
-      else if (at > 0 && (this.isLate || this.#lacksEnough)) left.push(number);
-      else if (!unlessLacking(() => this.#searchBlock(blocks.rowsOf(number)))) left.push(number);
+      else if (at > 0 && (this.isLate || this.#hasEnoughToFetch)) left.push(number);
+      else if (catchMissing(() => this.#searchBlock(blocks.rowsOf(number))) !== undefined) left.push(number);
     }
     // A collector cannot take back a part of a block.
-    if (this.#halfCollected > 0) throw bytesLacking;
+    if (this.#halfCollected > 0 && this.#fetched?.needed !== undefined) throw this.#fetched.needed;
     return this.#leave(blocks, left);
   }
 
-  get #lacksEnough(): boolean {
+  get #hasEnoughToFetch(): boolean {
     const fetched = this.#fetched;
     if (fetched === undefined || this.#hits === undefined) return false;
-    return fetched.lackingBytes > Math.max(pageLackBytesMin, fetched.fetchedBytes);
+    return fetched.missingBytes > Math.max(pageFetchBytesMin, fetched.fetchedBytes);
   }
 
   /** For a page, the most promising come first. */

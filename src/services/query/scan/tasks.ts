@@ -6,9 +6,9 @@ import type { Query } from '../common/syntax.js';
 import { filterBatches, scanBatches } from './batch-scan.js';
 import type { FilterInput, FilterOutput, ScanInput, ScanOutput } from './batch-scan.js';
 import { leafPipelinesOf, pipelineOf, queryOf } from './compiled.js';
-import { readRows, type RowsInput, type RowsOutput } from './segment-rows.js';
+import { readRows, type BlocksInput, type RowsInput, type RowsOutput } from './segment-rows.js';
 import { searchSegments, type SegmentsInput, type SegmentsOutput } from './segment-search.js';
-import { selectSeqs, type SeqsInput, type SeqsOutput } from './seq-selection.js';
+import { selectSeqs, type SeqsOutput } from './seq-selection.js';
 import { mergeSources } from './source-counts.js';
 
 interface QueryPlan {
@@ -41,7 +41,7 @@ export const searchSegmentsTask: Task<SegmentsInput, SegmentsOutput> = {
 };
 
 /** For SQL. */
-export const selectSeqsTask: Task<SeqsInput, SeqsOutput> = { name: 'select-seqs', run: selectSeqs };
+export const selectSeqsTask: Task<BlocksInput, SeqsOutput> = { name: 'select-seqs', run: selectSeqs };
 export const readRowsTask: Task<RowsInput, RowsOutput> = { name: 'read-rows', run: readRows };
 
 export const scanTask: Task<ScanInput, ScanOutput> = {

@@ -10,6 +10,7 @@ import {
   type PayloadsWanted,
   type SegmentSource,
 } from '../../../lib/base/ports/segment-codec.js';
+import { SequentialReaders, type SequentialReader, type Visit } from '../../../lib/base/sequential-readers.js';
 import type { PackedPayloads, Stretch } from './payloads.js';
 
 export type LoadPayloads = (
@@ -36,14 +37,8 @@ interface Ready {
   readonly bounds: Uint32Array;
 }
 
-interface Reader {
-  readonly path: string;
+interface Prefetch {
   readonly isCompact: boolean;
-  /** The lowest and the highest index of its last call. */
-  low: number;
-  high: number;
-  /** Undefined until its second call. */
-  step: 1 | -1 | undefined;
   calls: number;
   readBytes: number;
   ready: Ready[];
@@ -54,7 +49,9 @@ interface Reader {
   usedMs: number;
 }
 
-/** The lines around a record take three calls, and nothing follows them. */
+type Reader = SequentialReader & Prefetch;
+
+/** Prefetching starts with this call in one direction. Reading the context of a record takes at most two in one direction. */
 const callsMin = 3;
 /** A stretch has at most so many times what its reader has read, so that little is wasted on one that stops. */
 const growth = 4;
@@ -66,8 +63,7 @@ export class ReadAhead {
   bytes = 0;
   readonly #load: LoadPayloads;
   readonly #bounds: AheadBounds;
-  /** The one that called last comes last. */
-  readonly #readers = new Set<Reader>();
+  readonly #readers = new SequentialReaders<Prefetch>(1);
   #sweep: NodeJS.Timeout | undefined;
 
   constructor(load: LoadPayloads, bounds: AheadBounds) {
@@ -105,34 +101,27 @@ export class ReadAhead {
     const low = indexes.reduce((a, b) => Math.min(a, b), Infinity);
     const high = indexes.reduce((a, b) => Math.max(a, b), -Infinity);
     if (high - low + 1 !== indexes.length) return undefined;
-    // A page that was full has left some of its batches, and asks for them again.
-    const goesOn = (last: Reader, step: 1 | -1): boolean =>
-      (last.step ?? step) === step &&
-      (step === 1 ? low >= last.low && low <= last.high + 1 : high <= last.high && high >= last.low - 1);
-    const reader = [...this.#readers].findLast(
-      (last) => last.path === path && last.isCompact === isCompact && (goesOn(last, 1) || goesOn(last, -1)),
-    ) ?? { path, isCompact, low, high, step: undefined, ...beginning() };
-    if (low !== reader.low || high !== reader.high) reader.step ??= goesOn(reader, 1) ? 1 : -1;
-    Object.assign(reader, { low, high, calls: reader.calls + 1, usedMs: performance.now() });
-    this.#readers.delete(reader);
-    this.#readers.add(reader);
+    const { reader } = this.#readers.record(keyOf(path, isCompact), low, high, newPrefetch(isCompact));
+    reader.calls += 1;
+    reader.usedMs = performance.now();
     this.#evict();
     return reader;
   }
 
   #goAhead(reader: Reader, source: SegmentSource, next?: string): void {
     const { isCompact, step, ready } = reader;
-    if (step === undefined || reader.calls < callsMin || !this.#readers.has(reader)) return;
-    const [from, to] = step === 1 ? [reader.low, reader.high + 1] : [-reader.high, 1 - reader.low];
+    if (step === undefined || reader.calls < callsMin || !this.#readers.all.has(reader)) return;
+    const { low, high } = reader.visits[0] as Visit;
+    const [from, to] = step === 1 ? [low, high + 1] : [-high, 1 - low];
     while (ready[0] !== undefined && ready[0].to <= from) this.bytes -= ready.shift()?.bytes.length ?? 0;
     if (reader.loading !== undefined || reader.isExhausted || (ready.at(-1)?.from ?? -Infinity) > to) return;
     const first = Math.max(to, ready.at(-1)?.to ?? to);
-    const sharing = [...this.#readers].filter((each) => each.calls >= callsMin && !each.isExhausted).length;
+    const sharing = [...this.#readers.all].filter((each) => each.calls >= callsMin && !each.isExhausted).length;
     const share = this.#bounds.bytes / stretchesPerReader / sharing;
     const stretch = { first: step * first, step, bytes: Math.min(stretchBytesMax, share, growth * reader.readBytes) };
     const keep = ({ bytes, bounds, endsFile }: PackedPayloads): void => {
       reader.isExhausted = bounds.length === 1;
-      if (reader.isExhausted || !this.#readers.has(reader)) return;
+      if (reader.isExhausted || !this.#readers.all.has(reader)) return;
       ready.push({ from: first, to: first + bounds.length - 1, bytes: asBuffer(bytes), bounds });
       this.bytes += bytes.length;
       this.#evict();
@@ -146,18 +135,9 @@ export class ReadAhead {
 
   /** Opening a file and decompressing its blocks takes as long as several pages do, and the reader would wait for all of that. */
   #goOnIn(path: string, { isCompact, step, calls, readBytes }: Reader): void {
-    const reader = {
-      ...beginning(),
-      path,
-      isCompact,
-      low: 0,
-      high: -1,
-      step,
-      calls,
-      readBytes,
-      usedMs: performance.now(),
-    };
-    this.#readers.add(reader);
+    const visits = [{ low: 0, high: -1, ordinal: 0, reads: 0 }];
+    const reader = { ...newPrefetch(isCompact), key: keyOf(path, isCompact), step, visits, calls, readBytes };
+    this.#readers.all.add(reader);
     this.#evict();
     this.#goAhead(reader, path);
   }
@@ -165,12 +145,12 @@ export class ReadAhead {
   #evict(): void {
     const { bytes, readers, idleMs } = this.#bounds;
     const nowMs = performance.now();
-    for (const reader of this.#readers) {
-      if (this.bytes <= bytes && this.#readers.size <= readers && nowMs - reader.usedMs < idleMs) break;
-      this.#readers.delete(reader);
+    for (const reader of this.#readers.all) {
+      if (this.bytes <= bytes && this.#readers.all.size <= readers && nowMs - reader.usedMs < idleMs) break;
+      this.#readers.all.delete(reader);
       for (const stretch of reader.ready.splice(0)) this.bytes -= stretch.bytes.length;
     }
-    if (this.#readers.size === 0 || this.#sweep !== undefined) return;
+    if (this.#readers.all.size === 0 || this.#sweep !== undefined) return;
     this.#sweep = setTimeout(() => {
       this.#sweep = undefined;
       this.#evict();
@@ -178,13 +158,16 @@ export class ReadAhead {
   }
 }
 
-const beginning = (): Omit<Reader, 'path' | 'isCompact' | 'low' | 'high' | 'step'> => ({
+const keyOf = (path: string, isCompact: boolean): string => (isCompact ? `compact:${path}` : path);
+
+const newPrefetch = (isCompact: boolean): Prefetch => ({
+  isCompact,
   calls: 0,
   readBytes: 0,
   ready: [],
   loading: undefined,
   isExhausted: false,
-  usedMs: 0,
+  usedMs: performance.now(),
 });
 
 function payloadAt({ step = 1, ready }: Reader, index: number): Buffer | undefined {

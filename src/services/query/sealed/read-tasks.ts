@@ -1,16 +1,9 @@
 /** Reads sealed files in a worker thread. */
-import {
-  RangeNeeded,
-  SegmentUnreadable,
-  type BatchTable,
-  type ByteRange,
-  type PayloadsWanted,
-  type SegmentSource,
-} from '../../../lib/base/ports/segment-codec.js';
+import type { BatchTable, PayloadsWanted, SegmentSource } from '../../../lib/base/ports/segment-codec.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { PartFile } from '../segment/part-file.js';
 import { withFileBytes } from '../segment/segment-file.js';
-import { fetchedBytes } from './fetched-bytes.js';
+import { FetchedBytes, readFailureOf, type ReadFailure } from '../segment/fetched-bytes.js';
 import { FileCache } from './file-cache.js';
 import { indexesOf, payloadsOf, type PackedPayloads, type Stretch } from './payloads.js';
 import { spansOf, tableOf } from './sealed-file.js';
@@ -19,17 +12,14 @@ const mib = 2 ** 20;
 /** A whole segment of usual lines has 4 MiB of columns, and 24 MiB of text. */
 const cache = new FileCache({ columnBytes: 64 * mib, textBytes: 64 * mib, idleMs: 1000, forgetMs: 60_000 });
 
-/** An error would lose its class on the way to the main thread. */
-export type Read<Value> = { readonly value: Value } | { readonly damage: string } | { readonly needed: ByteRange };
+export type Read<Value> = { readonly value: Value } | ReadFailure;
 
 function reading<Value>(source: SegmentSource, read: (file: PartFile, path: string) => Value): Read<Value> {
   try {
-    if (typeof source !== 'string') return { value: read(new PartFile(fetchedBytes(source)), source.path) };
+    if (typeof source !== 'string') return { value: read(new PartFile(new FetchedBytes(source)), source.path) };
     return { value: withFileBytes(source, (bytes) => read(new PartFile(bytes), source)) };
   } catch (error) {
-    if (error instanceof SegmentUnreadable) return { damage: error.message };
-    if (error instanceof RangeNeeded) return { needed: error.range };
-    throw error;
+    return readFailureOf(error);
   }
 }
 

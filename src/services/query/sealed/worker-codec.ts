@@ -1,7 +1,7 @@
 /** The codec of sealed segments for a node. Worker threads do all its work. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import {
-  RangeNeeded,
+  RangesNeeded,
   SegmentUnreadable,
   type BuiltSegment,
   type SegmentCodec,
@@ -41,9 +41,8 @@ export function workerSegmentCodec({ builders, readers }: CodecWorkers): Segment
 }
 
 function valueOf<Value>(read: reads.Read<Value>): Value {
-  if ('damage' in read) throw new SegmentUnreadable(read.damage);
-  if ('needed' in read) throw new RangeNeeded(read.needed);
-  return read.value;
+  if ('value' in read) return read.value;
+  throw read.type === 'missing' ? new RangesNeeded(read.missing) : new SegmentUnreadable(read.problem);
 }
 
 function draftOf(layout: SegmentLayout, builders: Workers): SegmentDraft {

@@ -2,28 +2,30 @@
  * A segment in the repository, as a worker sees it. A worker never waits for the network: it reads the ranges that its task was
  * given, and tells which others it lacks.
  */
-import type { ByteRange } from '../../../lib/base/ports/segment-codec.js';
+import {
+  RangesNeeded,
+  SegmentUnreadable,
+  type ByteRange,
+  type FetchedFile,
+  type FetchedRange,
+  type MissingRanges,
+} from '../../../lib/base/ports/segment-codec.js';
 import type { Segment } from '../common/segments.js';
 import { stripeCount } from '../filter/bloom.js';
 import { groupRowsMax } from './directory.js';
 import type { FileBytes } from './part-file.js';
 
-export interface Fetched {
-  readonly fileBytes: number;
-  readonly ranges: readonly { readonly offset: number; readonly bytes: ArrayBuffer }[];
+/** A task returns this instead of throwing, because an error loses its class on the way to the main thread. */
+export type ReadFailure =
+  | { readonly type: 'missing'; readonly missing: MissingRanges }
+  | { readonly type: 'unreadable'; readonly problem: string };
+
+/** @throws the error itself, if it is of another kind */
+export function readFailureOf(error: unknown): ReadFailure {
+  if (error instanceof RangesNeeded) return { type: 'missing', missing: error.missing };
+  if (error instanceof SegmentUnreadable) return { type: 'unreadable', problem: error.message };
+  throw error;
 }
-
-export interface Lack {
-  readonly ranges: readonly ByteRange[];
-  /** They are of the directory, the summary or the filters. */
-  readonly isIndex: boolean;
-}
-
-/** The output of a task that has no result. With `lacking`, it is to be run again with those ranges. */
-export type Unread = { readonly type: 'lacking'; readonly lack: Lack } | { readonly type: 'unreadable' };
-
-/** Each block of a segment may throw it, so there is only one, which needs no stack. */
-export const bytesLacking = new Error('a range of the segment has not been fetched');
 
 /** What a directory takes, mostly a little more. A guess that is too low costs one more request. */
 const directoryBytes = { fixed: 256, stripe: 13, group: 96, block: 44 };
@@ -32,32 +34,24 @@ const groupBlocks = 12;
 export class FetchedBytes implements FileBytes {
   readonly size: number;
   readonly fetchedBytes: number;
-  readonly #fetched: Fetched['ranges'];
-  /** By offset. */
-  readonly #lacking = new Map<number, ByteRange>();
-  #lackingBytes = 0;
-  #isIndex = true;
+  missingBytes = 0;
+  /** Every block of a segment may throw this error, so it is created once, and lists all ranges found missing so far. */
+  needed: RangesNeeded | undefined;
+  readonly #fetched: readonly FetchedRange[];
+  readonly #missing = { ranges: [] as ByteRange[], isIndex: true };
 
-  constructor({ fileBytes, ranges }: Fetched) {
-    this.size = fileBytes;
+  constructor({ size, ranges }: FetchedFile) {
+    this.size = size;
     this.#fetched = ranges;
-    this.fetchedBytes = ranges.reduce((sum, { bytes }) => sum + bytes.byteLength, 0);
-  }
-
-  get lack(): Lack {
-    return { ranges: [...this.#lacking.values()], isIndex: this.#isIndex };
-  }
-
-  get lackingBytes(): number {
-    return this.#lackingBytes;
+    this.fetchedBytes = ranges.reduce((sum, { bytes }) => sum + bytes.length, 0);
   }
 
   /** What is read from now on are columns and text. */
   leaveIndex(): void {
-    this.#isIndex = false;
+    this.#missing.isIndex = false;
   }
 
-  /** The trailer and the directory come with one request. @throws bytesLacking */
+  /** The trailer and the directory come with one request. @throws RangesNeeded */
   requireEnd({ blockCount, fromSeq, toSeq }: Segment): void {
     const { fixed, stripe, group, block } = directoryBytes;
     const groups = Math.ceil(blockCount / groupBlocks + (toSeq - fromSeq) / groupRowsMax);
@@ -65,40 +59,38 @@ export class FetchedBytes implements FileBytes {
     this.require([{ offset: this.size - length, length }]);
   }
 
-  /** @throws bytesLacking */
+  /** @throws RangesNeeded */
   require(ranges: readonly ByteRange[]): void {
     const absent = ranges.filter((range) => range.length > 0 && this.#holding(range) === undefined);
     for (const { offset, length } of absent) {
-      if (this.#lacking.has(offset)) continue;
-      this.#lacking.set(offset, { offset, length });
-      this.#lackingBytes += length;
+      if (this.#missing.ranges.some((known) => known.offset === offset)) continue;
+      this.#missing.ranges.push({ offset, length });
+      this.missingBytes += length;
     }
-    if (absent.length > 0) throw bytesLacking;
+    if (absent.length > 0) throw (this.needed ??= new RangesNeeded(this.#missing));
   }
 
-  /** @throws bytesLacking */
+  /** @throws RangesNeeded */
   read(target: Buffer, offset: number): number {
     const range = { offset, length: target.length };
     const holding = this.#holding(range);
     if (holding === undefined) this.require([range]);
-    else target.set(new Uint8Array(holding.bytes, offset - holding.offset, target.length));
+    else target.set(holding.bytes.subarray(offset - holding.offset, offset - holding.offset + target.length));
     return target.length;
   }
 
-  #holding({ offset, length }: ByteRange): Fetched['ranges'][number] | undefined {
-    return this.#fetched.find(
-      (each) => each.offset <= offset && offset + length <= each.offset + each.bytes.byteLength,
-    );
+  #holding({ offset, length }: ByteRange): FetchedRange | undefined {
+    return this.#fetched.find((each) => each.offset <= offset && offset + length <= each.offset + each.bytes.length);
   }
 }
 
-/** False if `step` lacks bytes. The caller goes on with other blocks, so that one round fetches what all of them lack. */
-export function unlessLacking(step: () => void): boolean {
+/** Returns the error if `step` needs more ranges. The caller continues with other blocks, so that one round fetches for all of them. */
+export function catchMissing(step: () => void): RangesNeeded | undefined {
   try {
     step();
-    return true;
+    return undefined;
   } catch (error) {
-    if (error !== bytesLacking) throw error;
-    return false;
+    if (error instanceof RangesNeeded) return error;
+    throw error;
   }
 }

@@ -30,7 +30,7 @@ export function withFileBytes<Result>(path: string, use: (bytes: FileBytes) => R
  * Opens a file for a search.
  *
  * @param fetched is read in place of the disk
- * @throws as `withFileBytes`; bytesLacking
+ * @throws as `withFileBytes`; RangesNeeded
  */
 export function withSegmentFile<Result>(
   segment: Segment,

@@ -1,10 +1,9 @@
 /** One pass over a range of a local shard. The main thread chooses, and loads batches; workers read segments and records. */
 import { assert } from '../../../lib/base/assert.js';
-import { orAborted } from '../../../lib/async/abort.js';
 import { firstIndexWhere, isUnreadable } from '../../../core/streams/index.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
+import type { ColdUsage, FetchedFile } from '../../../lib/base/ports/segment-codec.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
@@ -12,19 +11,18 @@ import type { Batch, SeqRange, TimeRange } from '../common/records.js';
 import type { Segment, SegmentIndex } from '../common/segments.js';
 import { isRemoteAt, noWork, remoteWorkOf } from '../common/shard-search.js';
 import type { HitKey, LocalShard, ShardResult, ShardSearch, ShardSearchOptions, Work } from '../common/shard-search.js';
-import { overlap, overlaps, recordsIn, touches } from '../common/spans.js';
+import { joinSeqRanges, overlap, overlaps, rangeOfBatches, recordsIn, touches } from '../common/spans.js';
 import type { ScanOutput } from '../scan/batch-scan.js';
 import type { Subject } from '../scan/goal.js';
 import { firstKey, HitPage, isBehind, keyOrder } from '../scan/hit-page.js';
 import { packBatches, unpackHits } from '../scan/packing.js';
 import type { LeftBlocks, SegmentsOutput } from '../scan/segment-search.js';
-import type { Fetched, Lack } from '../segment/fetched-bytes.js';
 import { Failures } from './failures.js';
 import { Frontier } from './frontier.js';
 import { partialsOf, type Partials } from './partials.js';
 import { batchesPart, partsOf, type BatchesPart, type Part, type SegmentPart } from './parts.js';
 import { scanTask, searchSegmentsTask } from './pool-tasks.js';
-import { archivedFileOf, SegmentReading } from './segment-reading.js';
+import { archivedFileOf, loadFirstBatches, readSegment, type ShardWalk } from './shard-walk.js';
 
 export interface SearcherOptions {
   readonly workers: Workers;
@@ -34,7 +32,6 @@ export interface SearcherOptions {
 }
 
 const mib = 2 ** 20;
-const loadBytes = mib;
 /** Uncompressed bytes of a task. Within these bounds it is sized to take `taskMs`, since other queries wait behind it. */
 const taskBytes = { min: mib / 16, first: 2 * mib, max: 16 * mib };
 const taskMs = 30;
@@ -61,6 +58,7 @@ export class SegmentFailed extends Error {
 export class Search {
   readonly #options: SearcherOptions;
   readonly #shard: LocalShard;
+  readonly #walk: ShardWalk;
   readonly #subject: Subject;
   /** Aborts with the caller's signal and with the first failure. */
   readonly #stop: AbortController;
@@ -102,6 +100,7 @@ export class Search {
     const { series, resultBytes } = options.configuration.query;
     this.#options = options;
     this.#shard = shard;
+    this.#walk = { shard, index: options.index, signal: stop.signal, usage: this.#usage, onRemote: caller.onRemote };
     this.#subject = { search, topic: topicOfStream(name), shard: shardIndexOf(name), limits: { series, resultBytes } };
     this.#stop = stop;
     this.#caller = caller;
@@ -142,7 +141,7 @@ export class Search {
       restFromSeq,
       partial,
       work: this.#workSoFar,
-      trimmed: joined(this.#trimmed),
+      trimmed: joinSeqRanges(this.#trimmed),
       gaps,
     };
   }
@@ -287,7 +286,7 @@ export class Search {
     const output = await this.#runTask(parts, undefined);
     this.#segmentJobs -= 1;
     this.#effort += 1;
-    assert(output.type !== 'lacking', () => 'a local file lacks bytes');
+    assert(output.type !== 'missing', () => 'a local file lacks bytes');
     if (output.type !== 'searched') return this.#replace(parts, output.at, output.type);
 
     const begun = parts.slice(0, output.begun);
@@ -298,29 +297,24 @@ export class Search {
 
   /** The blocks that a task leaves stay with this job, which has their ranges. */
   async #searchRemote(whole: SegmentPart): Promise<void> {
-    const { signal } = this.#stop;
-    const parts = { ...this.#caller, shard: this.#shard, index: this.#options.index, signal, usage: this.#usage };
-    const reading = new SegmentReading(parts, whole.segment, true);
     let part = whole;
+    const outputs = readSegment<Searched>(this.#walk, whole.segment, (fetched) => this.#runTask([part], fetched), true);
     try {
-      for (let lack: Lack | undefined; this.#mayImprovePage(part);) {
-        const output: SegmentsOutput | undefined = await reading.run((fetched) => this.#runTask([part], fetched), lack);
-        if (output?.type !== 'searched') return this.#scanInstead(part, 'unreadable');
+      for await (const output of outputs) {
         const left = leftParts(part, output.left);
         await this.#take(output, [part], left);
         if (left[0] === undefined) return;
-        [part, lack] = [left[0], output.lack];
+        part = left[0];
+        if (!this.#mayImprovePage(part)) return this.#frontier.add([part]);
       }
-      this.#frontier.add([part]);
+      this.#scanInstead(part, 'unreadable');
     } catch (error) {
       if (!isUnreadable(error)) throw error;
       this.#fail(part, error);
-    } finally {
-      reading.close();
     }
   }
 
-  #runTask(parts: readonly SegmentPart[], fetched: Fetched | undefined): Promise<SegmentsOutput> {
+  #runTask(parts: readonly SegmentPart[], fetched: FetchedFile | undefined): Promise<SegmentsOutput> {
     const works = parts.map(({ segment, blocks }) => ({ segment, blocks }));
     const input = { ...this.#subject, works, fetched, range: this.#range, bound: this.#page?.bound, budgetMs: taskMs };
     return this.#options.workers.run(searchSegmentsTask, input, [], this.#stop.signal);
@@ -361,16 +355,15 @@ export class Search {
   }
 
   async #scan(part: BatchesPart, isRemote: boolean): Promise<void> {
-    const { signal } = this.#stop;
     let batches: Batch[];
     try {
       if (isRemote) this.#caller.onRemote?.();
-      batches = await orAborted(this.#shard.load(part, loadBytes, { signal, usage: this.#usage }), signal);
+      batches = await loadFirstBatches(this.#walk, part);
     } catch (error) {
       return this.#goOnWithout(part, error);
     }
     this.#work.blocksScanned += part.blockCount;
-    const loaded = overlap(part, rangeOf(batches));
+    const loaded = overlap(part, rangeOfBatches(batches));
     this.#frontier.add([batchesPart({ fromSeq: loaded.toSeq, toSeq: part.toSeq }, { ...part, blockCount: 0 })]);
     this.#startJobs();
 
@@ -395,7 +388,7 @@ export class Search {
   }
 
   async #scanBatches(batches: readonly Batch[], part: BatchesPart): Promise<void> {
-    const range = overlap(part, rangeOf(batches));
+    const range = overlap(part, rangeOfBatches(batches));
     const packed = packBatches(batches);
     const { hits, restFromSeq, partial, elapsedMs } = await this.#options.workers.run(
       scanTask,
@@ -457,11 +450,6 @@ function leftParts(part: SegmentPart, left: readonly LeftBlocks[]): SegmentPart[
   });
 }
 
-function rangeOf(batches: readonly Batch[]): SeqRange {
-  const last = batches.at(-1) as Batch;
-  return { fromSeq: (batches[0] as Batch).firstSeq, toSeq: last.firstSeq + last.recordCount };
-}
-
 /** Removes as few batches from one end as reach so many uncompressed bytes. */
 function takeBatches(batches: Batch[], bytesMax: number, fromEnd: boolean): Batch[] {
   let count = 0;
@@ -469,13 +457,4 @@ function takeBatches(batches: Batch[], bytesMax: number, fromEnd: boolean): Batc
     bytes += batches.at(fromEnd ? -1 - count : count)?.uncompressedBytes ?? 0;
   }
   return batches.splice(fromEnd ? -count : 0, count);
-}
-
-function joined(ranges: readonly SeqRange[]): SeqRange[] {
-  const result: SeqRange[] = [];
-  for (const range of [...ranges].sort((a, b) => a.fromSeq - b.fromSeq)) {
-    const before = result.at(-1)?.toSeq === range.fromSeq ? result.pop() : undefined;
-    result.push({ fromSeq: (before ?? range).fromSeq, toSeq: range.toSeq });
-  }
-  return result;
 }

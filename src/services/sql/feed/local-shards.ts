@@ -1,5 +1,4 @@
 /** SelectShardRanges and LoadShardRange on this node's replicas. */
-import { orAborted } from '../../../lib/async/abort.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
@@ -15,15 +14,13 @@ import type { SegmentIndex } from '../../query/common/segments.js';
 import { openShard } from '../../query/fan-out/open-shard.js';
 import { timeOf } from '../../query/fan-out/requests.js';
 import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
-import { overlap, recordsIn, touches } from '../../query/common/spans.js';
-import { partsAt, type SegmentPart } from '../../query/shard/parts.js';
+import { joinSeqRanges, overlap, rangeOfBatches, recordsIn, touches } from '../../query/common/spans.js';
+import type { SegmentPart } from '../../query/shard/parts.js';
 import { selectSeqsTask } from '../../query/shard/pool-tasks.js';
-import { SegmentReading } from '../../query/shard/segment-reading.js';
+import { loadFirstBatches, partsInOrder, readSegment } from '../../query/shard/shard-walk.js';
 import { encodeBatches } from '../common/batches.js';
 import { SegmentFeed } from './segment-feed.js';
 
-/** Stored bytes of one load. */
-export const loadBytes = 2 ** 20;
 /** Of one call, so that the first rows come soon. */
 const selectedSegmentsMax = 4;
 
@@ -48,12 +45,11 @@ export class LocalShards {
   ): Promise<SelectShardRangesResponse> {
     const pinned = pinnedShardOf(request);
     const time = timeOf(request);
-    const shard = await openShard(this.#parts, pinned, signal);
+    const walk = { shard: await openShard(this.#parts, pinned, signal), index: this.#index, signal, usage };
     const ranges: SeqRange[] = [];
     let nextSeq = request.fromSeq;
     const selected: SegmentPart[] = [];
-    const segments = await orAborted(this.#index.segmentsOf(shard.stream()), signal);
-    for (const part of partsAt(request, segments, time)) {
+    for (const part of await partsInOrder(walk, request, time)) {
       if (selected.length === selectedSegmentsMax) break;
       const range = { fromSeq: part.fromSeq, toSeq: (nextSeq = part.toSeq) };
       if (!touches(part, time)) continue;
@@ -63,27 +59,25 @@ export class LocalShards {
     const found = await inParallel(selected, { width: selectedSegmentsMax, signal }, async (part, stop) => {
       const { segment, fromSeq, toSeq } = part;
       const input = { query: request.query, topic: pinned.topic, segment, range: { fromSeq, toSeq }, time };
-      const reading = new SegmentReading({ shard, index: this.#index, signal: stop, usage }, segment);
-      const output = await reading
-        .run((fetched) => this.#parts.workers.run(selectSeqsTask, { ...input, fetched }, [], stop))
-        .finally(() => reading.close());
-      return output?.ranges ?? [input.range];
+      const outputs = readSegment({ ...walk, signal: stop }, segment, (fetched) =>
+        this.#parts.workers.run(selectSeqsTask, { ...input, fetched }, [], stop),
+      );
+      for await (const output of outputs) return output.ranges;
+      return [input.range];
     });
-    return { ranges: joined([...ranges, ...found.flat()]), nextSeq };
+    return { ranges: joinSeqRanges([...ranges, ...found.flat()]), nextSeq };
   }
 
   async load(request: LoadShardRangeRequest, signal: AbortSignal, usage?: ColdUsage): Promise<LoadShardRangeResponse> {
     const shard = await openShard(this.#parts, pinnedShardOf(request), signal);
+    const walk = { shard, index: this.#index, signal, usage };
     for (;;) {
       const { toSeq } = request;
       const fromSeq = Math.min(toSeq, Math.max(request.fromSeq, shard.stream().firstSeq));
       const range = { fromSeq, toSeq };
       try {
-        const batches =
-          recordsIn(range) === 0 ? [] : await orAborted(shard.load(range, loadBytes, { signal, usage }), signal);
-        const last = batches.at(-1);
-        const loaded =
-          last === undefined ? range : overlap(range, { fromSeq, toSeq: last.firstSeq + last.recordCount });
+        const batches = recordsIn(range) === 0 ? [] : await loadFirstBatches(walk, range);
+        const loaded = batches.length === 0 ? range : overlap(range, rangeOfBatches(batches));
         const uncompressedBytes = batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
         return { ...loaded, batches: encodeBatches(batches), uncompressedBytes };
       } catch (error) {
@@ -91,13 +85,4 @@ export class LocalShards {
       }
     }
   }
-}
-
-function joined(ranges: readonly SeqRange[]): SeqRange[] {
-  const result: SeqRange[] = [];
-  for (const { fromSeq, toSeq } of ranges.toSorted((a, b) => a.fromSeq - b.fromSeq)) {
-    const before = result.at(-1)?.toSeq === fromSeq ? result.pop() : undefined;
-    result.push({ fromSeq: before?.fromSeq ?? fromSeq, toSeq });
-  }
-  return result;
 }

@@ -1,5 +1,4 @@
 /** Reads the rows of one statement from the segments of this node's replicas, in the query pool. */
-import { orAborted } from '../../../lib/async/abort.js';
 import { Share } from '../../../lib/async/fair-queue.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
@@ -11,11 +10,9 @@ import { recordsIn, touches } from '../../query/common/spans.js';
 import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
 import type { PinnedShard } from '../../query/fan-out/shards.js';
 import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
-import type { RowsOutput } from '../../query/scan/segment-rows.js';
-import type { Fetched, Lack } from '../../query/segment/fetched-bytes.js';
-import { partsAt } from '../../query/shard/parts.js';
+import type { Part } from '../../query/shard/parts.js';
 import { readRowsTask } from '../../query/shard/pool-tasks.js';
-import { SegmentReading } from '../../query/shard/segment-reading.js';
+import { partsInOrder, readSegment, type ShardWalk } from '../../query/shard/shard-walk.js';
 import type { Filter } from '../common/messages.js';
 
 export interface Stretch extends SeqRange {
@@ -74,13 +71,14 @@ export class SegmentFeed {
     const ahead: Promise<Stretch>[] = [];
     try {
       const local = await openShard(this.#parts, wish.shard, this.#signal);
-      const plan = planOf(range, await orAborted(this.#index.segmentsOf(local.stream()), this.#signal), wish);
+      const walk = { shard: local, index: this.#index, signal: this.#signal, usage: this.#usage };
+      const plan = planOf(await partsInOrder(walk, range, wish.filter.time), wish);
       let next = plan.next();
       for (let taken = 0; ahead.length > 0 || next.done !== true; taken += 1) {
         // A LIMIT may need only the first stretches, so more are read ahead as more have been taken.
         for (; next.done !== true && ahead.length <= taken; next = plan.next()) {
           if (ahead.length > 0 && this.#ahead > this.#aheadMaxFor(next.value, local)) break;
-          const early = this.#read(next.value, local, wish);
+          const early = this.#read(next.value, walk, wish);
           // Its failure counts only if it is asked for.
           early.catch(() => {});
           ahead.push(early);
@@ -101,7 +99,7 @@ export class SegmentFeed {
 
   async #read(
     { segment, isOfOtherTime, ...range }: Planned,
-    local: LocalShard,
+    walk: ShardWalk,
     { shard, filter, wanted }: Wish,
   ): Promise<Stretch> {
     if (isOfOtherTime === true) return { ...range, rows: [] };
@@ -110,25 +108,19 @@ export class SegmentFeed {
     if ((wanted.line && !segment.hasText) || !(await this.#isRetained(shard, range))) return range;
     const { query, time } = filter;
     const input = { query, time, wanted, topic: shard.topic, segment, range, budgetMs: taskMs };
-    const signal = this.#signal;
-    const reading = new SegmentReading({ shard: local, index: this.#index, signal, usage: this.#usage }, segment);
     let rows: RowColumns[] = [];
-    let [blocks, lack]: [(readonly number[])?, (Lack | undefined)?] = [];
-    const task = (fetched: Fetched | undefined): Promise<RowsOutput> =>
-      this.#parts.workers.run(readRowsTask, { ...input, blocks, fetched }, [], signal, this.#share);
-    try {
-      while (blocks?.length !== 0) {
-        const output: RowsOutput | undefined = await reading.run(task, lack);
-        if (output?.type !== 'read') return range;
-        rows = rows.concat(output.rows);
-        const { sent, decoded } = bytesOf(rows);
-        if (sent > stretchBytesMax.sent || decoded > stretchBytesMax.decoded) return range;
-        [blocks, lack] = [output.left, output.lack];
-      }
-    } finally {
-      reading.close();
+    let blocks: readonly number[] | undefined;
+    const outputs = readSegment(walk, segment, (fetched) =>
+      this.#parts.workers.run(readRowsTask, { ...input, blocks, fetched }, [], this.#signal, this.#share),
+    );
+    for await (const output of outputs) {
+      rows = rows.concat(output.rows);
+      const { sent, decoded } = bytesOf(rows);
+      if (sent > stretchBytesMax.sent || decoded > stretchBytesMax.decoded) break;
+      blocks = output.left;
+      if (blocks.length === 0) return { ...range, rows };
     }
-    return { ...range, rows };
+    return range;
   }
 
   async #isRetained(shard: PinnedShard, { fromSeq }: SeqRange): Promise<boolean> {
@@ -137,14 +129,10 @@ export class SegmentFeed {
   }
 }
 
-function* planOf(
-  range: SeqRange,
-  segments: readonly Segment[],
-  { filter, wanted, mayEndEarly }: Wish,
-): Generator<Planned, void, void> {
+function* planOf(parts: Iterable<Part>, { filter, wanted, mayEndEarly }: Wish): Generator<Planned, void, void> {
   // The first lines of a segment are spread over all of its blocks, but they are in few batches.
   let needsFirstLines = mayEndEarly && wanted.line && filter.query === '{}';
-  for (const part of partsAt(range, segments, filter.time)) {
+  for (const part of parts) {
     const { fromSeq, toSeq } = part;
     const isOfTime = touches(part, filter.time);
     if (!isOfTime) yield { fromSeq, toSeq, isOfOtherTime: true };

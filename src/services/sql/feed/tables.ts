@@ -12,7 +12,7 @@ import { holdsShard } from '../../query/fan-out/open-shard.js';
 import { listShards, readRight } from '../../query/fan-out/shard-listing.js';
 import { boundsOf, streamFieldsOf } from '../../query/fan-out/shard-messages.js';
 import { gapOf, isUnreachable, shardOf, type PinnedShard, type ShardName } from '../../query/fan-out/shards.js';
-import { overlap, recordsIn } from '../../query/common/spans.js';
+import { overlap, rangeOfBatches, recordsIn } from '../../query/common/spans.js';
 import { encodeBatches } from '../common/batches.js';
 import type { Filter, Page, ScanRequest } from '../common/messages.js';
 import type { TableName } from '../common/sql.js';
@@ -127,9 +127,8 @@ export class Tables {
       const name = shardOf(shardName(archive.topic, shard.shard));
       const onGap = (gap: SeqRange, cause: LogboomError): void => void this.#lose(name, gap, cause);
       for await (const batches of shard.batches(filter.time, { seqs: range, onGap })) {
-        const [first, last] = [batches[0], batches.at(-1)];
-        if (first === undefined || last === undefined) continue;
-        const held = overlap(range, { fromSeq: first.firstSeq, toSeq: last.firstSeq + last.recordCount });
+        if (batches.length === 0) continue;
+        const held = overlap(range, rangeOfBatches(batches));
         const uncompressedBytes = batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
         if (recordsIn(held) > 0)
           yield { ...held, shard: shard.shard, batches: encodeBatches(batches), uncompressedBytes };

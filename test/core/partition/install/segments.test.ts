@@ -135,7 +135,7 @@ describe('a group with sealed segments', () => {
       4,
       archived(objects),
       async (group, { replica }) => {
-        const segment = { ...(await seal(group, 1))[0]!, sealLsn: 0, fromSeq: 0, toSeq: 1 };
+        const segment = { ...(await seal(group, 1))[0]!, streamId: 1, sealLsn: 0, fromSeq: 0, toSeq: 1 };
         await replica.snapshot();
         const [name] = namesOf(objects) as [string];
         const isKept = (): Promise<boolean> => replica.segments.remote.isKept(segment, signal);
@@ -153,7 +153,7 @@ describe('a group with sealed segments', () => {
   test('purges the object of a retired segment that a slow repair has stored again', () => {
     const objects = sharedObjects();
     return three(4, archived(objects), async (group, { replica, running: manager }) => {
-      const segment = { ...(await seal(group, 1))[0]!, sealLsn: 0, fromSeq: 0, toSeq: 1 };
+      const segment = { ...(await seal(group, 1))[0]!, streamId: 1, sealLsn: 0, fromSeq: 0, toSeq: 1 };
       await replica.snapshot();
       damage(objects, namesOf(objects)[0]!);
       let arrivesAtMs = 0;

@@ -64,6 +64,12 @@ test.each([1, -1])('a reader that goes on with step %i finds each next object as
   expect(bench.inFlightMax).toBeGreaterThan(2);
 });
 
+test('a reader that returns to its last segments fetches nothing behind its start', async () => {
+  const { bench, read } = await open(12);
+  for (const at of [4, 5, 6, 5, 4, 7, 8, 9, 10, 11]) await read(at);
+  expect(bench.requests.map(({ id }) => id - 1).sort((a, b) => a - b)).toEqual([4, 5, 6, 7, 8, 9, 10, 11]);
+});
+
 test('a look at a few batches fetches nothing ahead', async () => {
   const { bench, read } = await open(3);
   for (const index of [3, 2, 4]) await read(1, index);

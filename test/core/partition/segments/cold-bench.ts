@@ -70,7 +70,7 @@ export class ColdBench {
         : content;
     this.objects.set(id, bytes);
     const sha256 = createHash('sha256').update(bytes).digest('hex');
-    return { id, sha256, fileBytes: bytes.length, sealLsn: id, fromSeq: 0, toSeq: 1 };
+    return { id, sha256, fileBytes: bytes.length, streamId: 1, sealLsn: id, fromSeq: id - 1, toSeq: id };
   }
 
   /** Answers how many requests it took. @throws if the bytes are wrong */
