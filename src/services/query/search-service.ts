@@ -1,4 +1,4 @@
-/** Puts search together. */
+/** Assembles the search service. */
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import type { PurgeProgress } from '../../lib/base/ports/purge.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';

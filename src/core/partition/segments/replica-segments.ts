@@ -17,13 +17,13 @@ export interface ReplicaSegmentsParts {
   readonly replicaId: ReplicaId;
   readonly files: SegmentFiles;
   readonly batchTools: Pick<Environment, 'compressor' | 'crc32'>;
-  /** Undefined on a node that seals nothing and reads no segment. */
+  /** The cache is undefined on a node that seals nothing and reads no segment. */
   readonly cache: SegmentCache | undefined;
   readonly coldCache: ColdCache;
   readonly ask: ReplicaTransport['ask'];
   /** The group's other members, the leader first. */
   readonly peers: () => readonly ReplicaId[];
-  /** The file's bytes, unchecked. Undefined if no repository is configured. */
+  /** Fetches the file without checking it. The function is undefined if no repository is configured. */
   readonly fromRepository: ((segment: SegmentRef, signal: AbortSignal) => Promise<Uint8Array>) | undefined;
   readonly remote: () => RemoteSegments;
 }
@@ -36,9 +36,9 @@ const timeoutsMs = { range: 30_000, copy: 120_000 };
 export class ReplicaSegments {
   readonly files: SegmentFiles;
   readonly cold: ColdReads;
-  /** For readers that must erase records of a batch. */
+  /** Readers use these to erase marked records from a batch. */
   readonly batchTools: ReplicaSegmentsParts['batchTools'];
-  /** Set by whoever understands the state machine's descriptors. */
+  /** A higher layer sets this handler, because this layer cannot decode the state machine's descriptors. */
   onCopy: CopyHandler | undefined;
   readonly #parts: ReplicaSegmentsParts;
   #reads: SegmentReads | undefined;
@@ -66,10 +66,10 @@ export class ReplicaSegments {
   }
 
   /**
-   * A sound copy of the file, from another replica or else from the repository.
+   * Fetches a verified copy of the file, from another replica or else from the repository.
    *
    * @param holder is asked first, even if this replica does not know it as a member yet
-   * @throws LogboomError SEGMENT_UNAVAILABLE, which says what each of them answered; the signal's reason
+   * @throws LogboomError SEGMENT_UNAVAILABLE, which lists the failure of each source; the signal's reason
    */
   async fetch(segment: SegmentRef, signal: AbortSignal, holder?: ReplicaId): Promise<Uint8Array> {
     const { partitionId, peers, fromRepository } = this.#parts;
@@ -99,7 +99,10 @@ export class ReplicaSegments {
     );
   }
 
-  /** This replica's own file, or another copy if that is missing or damaged. @throws LogboomError as `fetch` does */
+  /**
+   * Returns this replica's own file, or another copy if that is missing or damaged. @throws LogboomError as `fetch`
+   * does
+   */
   async load(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
     return (await this.files.readChecked(segment)) ?? this.fetch(segment, signal);
   }

@@ -1,5 +1,6 @@
 /**
- * The files of one replica's sealed segments. They lie beside its state store, so that a snapshot can replace the store and keep them.
+ * The files of one replica's sealed segments. The files lie beside the state store, so that a snapshot can replace the
+ * store and keep them.
  *
  * Invariant: a file that has its final name is whole and was checked, and `has` is true only once that name is durable.
  */
@@ -15,7 +16,7 @@ const nameOf = ({ id, sha256 }: SegmentRef): string => `${id}-${sha256.slice(0, 
 const namePattern = /^(\d+)-[0-9a-f]{16}\.seg$/;
 const partSuffix = '.part';
 
-/** What the replica's state says of the files, at one applied LSN. */
+/** The files that the replica's state refers to at one applied LSN. */
 export interface SegmentClaims {
   readonly appliedLsn: number;
   readonly persistedLsn: number;
@@ -32,9 +33,12 @@ export class SegmentFiles {
   readonly directory: string;
   readonly #environment: Pick<Environment, 'disk' | 'sha256' | 'logger'>;
   readonly #names = new Set<string>();
-  /** By name. They stay until a sound copy replaces them, because most of a damaged file can still be read. */
+  /**
+   * The damaged files, by name. Each stays until an intact copy replaces it, because most of a damaged file can still
+   * be read.
+   */
   readonly #damaged = new Map<string, SegmentDamage>();
-  /** Files that the state may not name, each with the applied LSN at which it was found not to. */
+  /** The candidates for deletion, each with the applied LSN at which the state was first found not to refer to it. */
   readonly #doubted = new Map<string, number | undefined>();
   readonly #storing = new Map<string, Promise<void>>();
   readonly #removals = new Map<string, Promise<void>>();
@@ -73,12 +77,15 @@ export class SegmentFiles {
     return this.#names.has(name) && !this.#damaged.has(name);
   }
 
-  /** Whether a file of that name may be here, sound or not. */
+  /** Whether the file may be on disk, damaged or not. */
   takesSpace(segment: SegmentRef): boolean {
     return this.#names.has(nameOf(segment));
   }
 
-  /** Deletes a file that the repository keeps. `has` is false at once, so a reader that misses it notes no damage. @throws DiskError */
+  /**
+   * Deletes a file that the repository keeps. `has` is false at once, so a reader that misses it reports no damage.
+   * @throws DiskError
+   */
   async giveUp(segment: SegmentRef): Promise<void> {
     const name = nameOf(segment);
     const removal = this.#remove(name);
@@ -94,12 +101,11 @@ export class SegmentFiles {
     }
   }
 
-  /** Those that were here, and were found damaged or gone. */
+  /** The files that were stored here and were later found damaged or missing. */
   get damaged(): readonly SegmentDamage[] {
     return [...this.#damaged.values()];
   }
 
-  /** What is known to be wrong with the file. */
   problemOf(segment: SegmentRef): string | undefined {
     return this.#damaged.get(nameOf(segment))?.problem;
   }
@@ -115,7 +121,10 @@ export class SegmentFiles {
     return bytes.length === segment.fileBytes && (await this.#environment.sha256(bytes)) === segment.sha256;
   }
 
-  /** The whole file, checked against its hash. Undefined if it is not here or not sound, which is noted. */
+  /**
+   * Reads the whole file and checks its hash. Returns undefined if the file is missing or damaged, and records the
+   * damage.
+   */
   async readChecked(segment: SegmentRef): Promise<Uint8Array | undefined> {
     const bytes = await this.read(segment, 0, segment.fileBytes + 1);
     if (bytes === undefined || (await this.matches(segment, bytes))) return bytes;
@@ -123,12 +132,15 @@ export class SegmentFiles {
     return undefined;
   }
 
-  /** At most so many bytes, unchecked. Undefined as for `readChecked`. */
+  /** Reads up to `length` bytes without checking them. Returns undefined if the file is missing or known to be damaged. */
   async read(segment: SegmentRef, offset: number, length: number): Promise<Uint8Array | undefined> {
     return this.has(segment) ? this.#read(segment, offset, length) : undefined;
   }
 
-  /** A file that counts as damaged or gone, if it is sound after all: the error has passed, or somebody has put it back. */
+  /**
+   * Rereads a file that counts as damaged or missing, and returns it if it is intact: the error was transient, or the
+   * file was restored.
+   */
   async readAgain(segment: SegmentRef): Promise<Uint8Array | undefined> {
     const bytes = await this.#read(segment, 0, segment.fileBytes + 1).catch(() => undefined);
     return bytes !== undefined && (await this.matches(segment, bytes)) ? bytes : undefined;
@@ -154,7 +166,8 @@ export class SegmentFiles {
   /**
    * Makes sure that the file is here. Concurrent calls for one segment share the work of the first.
    *
-   * @param source `bytes` must have been checked against the hash. `check` may look at the synced file before it gets its name
+   * @param source `bytes` must have been checked against the hash. `check` may inspect the synced file before it gets
+   *   its name
    * @throws LogboomError DISK_FULL; DiskError; as `source`; the signal's reason
    */
   async store(
@@ -177,14 +190,14 @@ export class SegmentFiles {
     await Promise.allSettled(this.#storing.values());
   }
 
-  /** Keeps the files that the state named at `lsn`, for a snapshot of it. Answers what lets them go. */
+  /** Keeps the files that the state referred to at `lsn`, for a snapshot. Returns the function that releases them. */
   pin(lsn: number): () => void {
     const pin = { lsn };
     this.#pins.add(pin);
     return () => this.#pins.delete(pin);
   }
 
-  /** The state may not name the segment any more. */
+  /** Makes the file a candidate for deletion, because the state may no longer refer to it. */
   doubt(segment: SegmentRef): void {
     const name = nameOf(segment);
     if (this.#names.has(name) || this.#storing.has(name)) this.#doubted.set(name, undefined);
@@ -195,10 +208,10 @@ export class SegmentFiles {
   }
 
   /**
-   * Deletes the doubted files that the log has aborted or retired, once no crash can bring back a state that names them. A file
-   * whose entry is not applied yet stays: replay will need it, or the snapshot that is being installed.
+   * Deletes the candidates that the log has aborted or retired, once no crash can bring back a state that names them. A
+   * file whose entry is not applied yet stays: replay will need it, or the snapshot that is being installed.
    *
-   * @param claimsNow asked anew after each wait
+   * @param claimsNow is called again after each wait
    */
   async sweep(claimsNow: () => SegmentClaims): Promise<void> {
     for (const name of [...this.#doubted.keys()]) {
@@ -211,20 +224,20 @@ export class SegmentFiles {
     }
   }
 
-  /** Deletes the files that an unfinished import has brought, to make room. @param lastLsn of the replica's log */
+  /** Frees space by deleting the files of an unfinished import. @param lastLsn the last LSN of the replica's log */
   async discardAbove(lastLsn: number): Promise<void> {
     for (const name of [...this.#names]) {
       if (Number(namePattern.exec(name)?.[1]) > lastLsn) await this.#remove(name);
     }
   }
 
-  /** Of the files that are here, are being written, or are being deleted. */
+  /** Returns the ids of the files that are here, are being written, or are being deleted. */
   ids(): number[] {
     const names = [this.#names, this.#storing.keys(), this.#doubted.keys(), this.#removals.keys()];
     return names.flatMap((some) => Array.from(some, (name) => Number.parseInt(name, 10)));
   }
 
-  /** Deletes what failed writes have left, and makes all deletions durable. @throws DiskError */
+  /** Deletes the temporary files of failed writes, and makes all deletions durable. @throws DiskError */
   async dropUnfinished(): Promise<void> {
     const { disk } = this.#environment;
     for (const part of (await this.#list()).filter((name) => name.endsWith(partSuffix))) {
@@ -237,7 +250,7 @@ export class SegmentFiles {
     if (await disk.exists(this.directory)) await disk.syncDirectory(this.directory);
   }
 
-  /** Notes the files that somebody else has deleted. */
+  /** Records the files that were deleted from outside as damaged. */
   async noteMissing(segments: Iterable<SegmentRef>): Promise<void> {
     const known = [...segments].filter((segment) => this.has(segment));
     const listed = new Set(await this.#list());

@@ -1,6 +1,6 @@
 /**
- * Reads the batches of a replica's segments through the codec: from its file, or else from the repository. It turns what is wrong with
- * a file into a repair.
+ * Reads the batches of a replica's segments through the codec, from the local file or else from the repository. An
+ * unreadable file is recorded as damaged, which triggers its repair.
  */
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
@@ -24,7 +24,7 @@ const mib = 2 ** 20;
 const cacheBytes = { tables: 24 * mib, spans: 8 * mib };
 const tableBytes = { batch: 53, producer: 200 };
 
-/** The codec, and what was decoded lately, for all replicas of a node. */
+/** The codec and the recently decoded metadata, which all replicas of a node share. */
 export class SegmentCache {
   readonly codec: SegmentCodec;
   readonly tables: Shared<BatchTable>;
@@ -114,7 +114,7 @@ export class SegmentReads implements SegmentReader {
     decode: (source: SegmentSource) => Promise<Value>,
     signal: AbortSignal | undefined,
   ): Promise<Value> {
-    // The two ways have keys of their own, so that neither gets the other's failure or waits for it.
+    // Local and remote reads have separate keys, so that neither gets the other's failure or waits for it.
     const remoteKey = `remote:${this.#files.pathOf(segment)}`;
     const value = this.#read(segment, {
       local: (path) => known(path, () => decode(path)),
@@ -131,7 +131,7 @@ export class SegmentReads implements SegmentReader {
         return await ways.local(path);
       } catch (error) {
         if (!(error instanceof SegmentUnreadable)) throw error;
-        // A file that was given up meanwhile is no damage, and `noteDamage` knows that.
+        // `noteDamage` ignores a file that was deliberately deleted meanwhile.
         this.#files.noteDamage(segment, error.message);
         if (remote === undefined || !remote.cold.holds(segment)) throw this.#unreadable(segment, error);
         return ways.remote(remote.batches, remote.cold);

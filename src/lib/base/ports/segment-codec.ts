@@ -1,11 +1,11 @@
 /** Writes and reads the content of sealed segments, off the main thread. docs/formats/segments.md has the layout. */
 import type { Codec } from './compressor.js';
 
-/** Names one file for all time. */
+/** Identifies one immutable file permanently. */
 export interface SegmentRef {
-  /** The LSN of the entry that began it. */
+  /** The LSN of the entry that began the segment. */
   readonly id: number;
-  /** Of the whole file, in hex. */
+  /** The hash of the whole file, in hex. */
   readonly sha256: string;
   readonly fileBytes: number;
 }
@@ -13,25 +13,25 @@ export interface SegmentRef {
 /** A sealed file, with its place in the log and in its stream. */
 export interface PlacedSegment extends SegmentRef {
   readonly streamId: number;
-  /** Of the entry that sealed it; 0 in that entry itself. */
+  /** The LSN of the entry that sealed the segment. Within that entry itself, the value is 0. */
   readonly sealLsn: number;
   readonly fromSeq: number;
-  /** One above its last record. */
+  /** The seq after the segment's last record. */
   readonly toSeq: number;
 }
 
-/** All that is stored of a batch beside its payload. */
+/** The stored metadata of a batch. */
 export interface BatchHeader {
   readonly lsn: number;
   readonly firstSeq: number;
   readonly recordCount: number;
-  /** As it was stored: no time reset is applied to it. */
+  /** The append time as it was stored, without any time reset applied. */
   readonly appendTimeMs: number;
   readonly codec: Codec;
   readonly uncompressedBytes: number;
-  /** Of the RecordSet. */
+  /** The checksum of the RecordSet. */
   readonly contentCrc: number;
-  /** Of the payload as it was sent. Retention goes on counting these. */
+  /** The size of the payload as it was sent. Retention continues to count this size after sealing. */
   readonly storedBytes: number;
   readonly producer: (SegmentProducer & { readonly firstRecordNumber: number }) | undefined;
 }
@@ -39,7 +39,10 @@ export interface BatchHeader {
 export interface SegmentProducer {
   readonly id: string;
   readonly epoch: number;
-  /** Of the entry that created its state. It tells the producer from an earlier one with the same id. */
+  /**
+   * The LSN of the entry that created the producer's state, which distinguishes it from an earlier producer with the
+   * same id.
+   */
   readonly lsn: number;
 }
 
@@ -48,7 +51,7 @@ export interface TailBatch {
   readonly payload: Uint8Array;
 }
 
-/** Loading a batch, and each record's place in the columns, cost about as much as so many bytes of text do. */
+/** The cost of loading a batch and of a record's entries in the columns, expressed in bytes of text. */
 const weights = { batch: 256, record: 16 };
 
 export const weightOf = (batch: Pick<BatchHeader, 'uncompressedBytes' | 'recordCount'>): number =>
@@ -58,9 +61,9 @@ export const weightOf = (batch: Pick<BatchHeader, 'uncompressedBytes' | 'recordC
 export const loadWeightOf = (batch: Parameters<typeof weightOf>[0], payload: Uint8Array): number =>
   Math.max(weightOf(batch), payload.length);
 
-/** What a search needs to know of a file without opening it. */
+/** The metadata that a search needs without opening the file. */
 export interface SearchFacts {
-  /** Of the parts that are derived from the records. A build that derives them otherwise does not search them. */
+  /** The version of the parts that are derived from the records. A release with another version does not search them. */
   readonly version: number;
   readonly blockBytes: number;
   readonly blockCount: number;
@@ -72,21 +75,21 @@ export interface SearchFacts {
 
 export interface SegmentLayout {
   readonly topic: string;
-  /** Undefined asks for a plain file: the payloads as they are, and nothing to search by. */
+  /** Undefined requests a plain file, which holds the unchanged payloads and no searchable columns. */
   readonly blockBytes: number | undefined;
 }
 
 export interface BuiltSegment {
   readonly bytes: Uint8Array;
-  /** Undefined for a plain file, which the codec also makes of batches that do not suit columns. */
+  /** This is undefined for a plain file. The codec also writes one for batches that do not suit columns. */
   readonly search: SearchFacts | undefined;
 }
 
 export interface SegmentDraft {
-  /** The batches follow each other, across calls too. The draft copies what it needs of them. */
+  /** The batches must be consecutive, across calls too. The draft copies the data that it needs. */
   add(batches: readonly TailBatch[]): void;
   /**
-   * Builds the file, and checks that it gives every batch back. The same batches, layout and id give the same bytes.
+   * Builds the file, and checks that every batch can be read back. The same batches, layout and id give the same bytes.
    * A draft is finished once.
    *
    * @throws LogboomError DATA_CORRUPT, WORKER_FAILED; the signal's reason
@@ -96,16 +99,16 @@ export interface SegmentDraft {
 
 /** The headers of a segment's batches, as one array for each field. */
 export interface BatchTable {
-  /** One more than there are batches: the last is the end of the segment. */
+  /** The first seq of each batch, followed by the end of the segment. */
   readonly firstSeqs: Float64Array;
-  /** Likewise: the stored bytes of the segment's batches before each. */
+  /** The stored bytes that precede each batch in the segment, followed by the total. */
   readonly bytesBefore: Float64Array;
   readonly lsns: Float64Array;
   readonly appendTimesMs: Float64Array;
   readonly codecs: Uint8Array;
   readonly uncompressedBytes: Uint32Array;
   readonly contentCrcs: Uint32Array;
-  /** Into `producers`, from 1; 0 for a batch without one. */
+  /** Each batch's index into `producers`, counted from 1. A batch without a producer has 0. */
   readonly producerNumbers: Uint32Array;
   readonly firstRecordNumbers: Float64Array;
   readonly producers: readonly SegmentProducer[];
@@ -133,19 +136,22 @@ export function headerAt(table: BatchTable, index: number): BatchHeader {
 }
 
 export interface PayloadsWanted {
-  /** Of batches in the table; in any order. */
+  /** The indexes of batches in the table, in any order. */
   readonly indexes: readonly number[];
-  /** They go over a network, and are to be about as small as they were sent. Otherwise a zstd frame may hold its content as it is. */
+  /**
+   * Whether to compress the payloads to about their original size, for the network. Otherwise a zstd frame may be
+   * uncompressed.
+   */
   readonly isCompact: boolean;
 }
 
 export interface PayloadsRead extends PayloadsWanted {
-  /** Where the stream goes on. It may be read ahead for a reader that nears the end of this file, and need not be readable. */
+  /** The path of the stream's next file, for prefetching near the end of this one. The file need not be readable. */
   readonly next?: string | undefined;
 }
 
 export interface SegmentPayloadsWanted extends PayloadsWanted {
-  /** The segment of the stream that lies so many after this one, or before it, if readers need it. It may be read ahead. */
+  /** Returns the stream's segment at this signed distance, for prefetching, if readers would need it. */
   readonly neighbour?: (distance: number) => PlacedSegment | undefined;
   /** Counts the objects that are fetched for this reader. */
   readonly usage?: ColdUsage | undefined;
@@ -158,7 +164,7 @@ export interface FetchedRange {
 
 /** Some or all of a file, in memory. */
 export interface FetchedFile {
-  /** It is not opened. Its name begins as that of the file does, and the codec may keep what it has decoded under it. */
+  /** The codec uses this path as a cache key and never opens it. The name must begin like that of the real file. */
   readonly path: string;
   readonly size: number;
   readonly ranges: readonly FetchedRange[];
@@ -208,20 +214,26 @@ export const withRanges = (
 export interface SegmentCodec {
   draft(layout: SegmentLayout): SegmentDraft;
   table(source: SegmentSource, signal?: AbortSignal): Promise<BatchTable>;
-  /** Three numbers for each producer that has batches in the file: its LSN, its first record number there, and one above its last. */
+  /**
+   * Returns three numbers for each producer that has batches in the file: its LSN, its first record number there, and
+   * one above its last.
+   */
   producerSpans(source: SegmentSource, signal?: AbortSignal): Promise<Float64Array>;
-  /** Each is in its batch's codec and has the RecordSet that was sent, byte for byte. Its compressed bytes may be others. */
+  /**
+   * Each payload is in its batch's codec and holds the RecordSet that was sent, byte for byte. The compressed bytes may
+   * differ.
+   */
   payloads(source: SegmentSource, wanted: PayloadsRead, signal?: AbortSignal): Promise<Uint8Array[]>;
 }
 
-/** The file is gone, is another's, or is not as it was written. */
+/** The file is missing, damaged, or belongs to another segment. */
 export class SegmentUnreadable extends Error {
   override readonly name = 'SegmentUnreadable';
 }
 
 /**
- * The sealed segments of one replica, for those who read them, from its files or else from the repository. The reads throw
- * LogboomError SEGMENT_UNAVAILABLE, REPOSITORY_UNAVAILABLE and DATA_CORRUPT, each with the fact `segment`.
+ * Reads the sealed segments of one replica, from its files or else from the repository. The reads throw LogboomError
+ * SEGMENT_UNAVAILABLE, REPOSITORY_UNAVAILABLE and DATA_CORRUPT, each with the fact `segment`.
  */
 export interface SegmentReader {
   /** Whether a read would go to the repository now. */
@@ -236,12 +248,12 @@ export interface ByteRange {
   readonly length: number;
 }
 
-/** What reads of the repository have cost. They add to it. */
+/** The cost of reads from the repository. Each read adds to these counters. */
 export interface ColdUsage {
   requests: number;
-  /** Fetched from the repository, with the gaps between ranges that were joined. */
+  /** The bytes fetched from the repository, including the gaps between joined ranges. */
   bytes: number;
-  /** Found in the node's cache. */
+  /** The bytes found in the node's cache. */
   cachedBytes: number;
 }
 
@@ -253,21 +265,22 @@ export interface ColdReadOptions {
 }
 
 /**
- * The segments of which a replica has no file, through the node's cache and within its budget. The methods throw LogboomError
- * REPOSITORY_UNAVAILABLE, which is retryable; DATA_CORRUPT, with the facts `from_seq` and `to_seq`; and the signal's reason.
+ * Reads the segments of which a replica has no file, through the node's cache and within its budget. The methods throw
+ * LogboomError REPOSITORY_UNAVAILABLE, which is retryable; DATA_CORRUPT, with the facts `from_seq` and `to_seq`; and
+ * the signal's reason.
  */
 export interface ColdSegments {
   /** Whether the segment was put in the repository. */
   holds(segment: PlacedSegment): boolean;
   /**
-   * Fetches many at once, and neighbours in one request. Nothing is checked. The answers may share their memory with each other
-   * and with other callers, so they must not be changed or moved to another thread.
+   * Fetches ranges concurrently, and nearby ones in one request. Nothing is checked. The results may share their memory
+   * with each other and with other callers, so they must not be changed or moved to another thread.
    *
    * @param ranges within the file, in any order
    */
   ranges(segment: PlacedSegment, ranges: readonly ByteRange[], options: ColdReadOptions): Promise<Uint8Array[]>;
-  /** Takes memory for the ranges that a caller keeps. Resolves with the function that gives it back. */
+  /** Reserves memory for the ranges that a caller keeps, and resolves with the function that releases it. */
   reserve(bytes: number, signal: AbortSignal): Promise<() => void>;
-  /** For a caller that has found a checksum wrong. If it resolves, `ranges` gives sound bytes. */
+  /** A caller calls this after a checksum has failed. Once it resolves, `ranges` returns verified bytes. */
   mend(segment: PlacedSegment, signal: AbortSignal): Promise<void>;
 }

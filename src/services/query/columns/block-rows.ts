@@ -1,4 +1,4 @@
-/** The rows of one block, and how far a search has got with each. A thread searches one block at a time. */
+/** The rows of one block, each with its state in the search. A thread searches one block at a time. */
 import type { RecordView, SeqRange } from '../common/records.js';
 import { probedRoom } from '../filter/byte-probe.js';
 import { groupRowsMax, type Block, type GroupPart } from '../segment/directory.js';
@@ -8,7 +8,7 @@ import type { SegmentFile } from '../segment/segment-file.js';
 import type { Period } from './period.js';
 
 export const rejected = 0;
-/** By all that the columns were asked so far. */
+/** The row has passed all column filters so far. */
 export const passed = 1;
 /** The columns cannot decide, so the stages of the query are run on the record. */
 export const unsure = 2;
@@ -21,9 +21,9 @@ const sharedStates = new Int32Array(groupRowsMax);
 export class BlockRows {
   readonly group: GroupReader;
   readonly block: Block;
-  /** Those that may have a row which is not rejected. */
+  /** The runs that may still have a row which is not rejected. */
   runs: readonly Run[];
-  /** By row of the group; only those of `runs` are set. */
+  /** The state of each row of the group. Only the rows in `runs` are set. */
   readonly states = sharedStates;
   readonly #file: SegmentFile;
   readonly #firstRow: number;
@@ -44,7 +44,8 @@ export class BlockRows {
   }
 
   /**
-   * The values of all rows. They lie where literals are looked for, so a look into other bytes must come first.
+   * The values of all rows. The text is held in the literal finder's memory, so other bytes must be searched before it
+   * is read.
    *
    * @throws TextMissing
    */
@@ -54,17 +55,17 @@ export class BlockRows {
     return (this.#text ??= this.#file.readInto(this.block.text, probedRoom));
   }
 
-  /** Says that the text is about to be read, and these columns too. */
+  /** Announces that the text and these columns are about to be read, so that they are fetched together. */
   requireText(parts: readonly GroupPart[] = []): void {
     this.group.require(['lengths', ...parts], this.block.text);
   }
 
-  /** Where `text` begins in the group's `bounds`. */
+  /** The offset at which `text` begins in the group's `bounds`. */
   get textStart(): number {
     return this.group.bounds[this.#firstRow] as number;
   }
 
-  /** Lets the rows of the run pass that are in the range and the period. */
+  /** Marks the run's rows within the range and the period as passed, and rejects the others. */
   begin(run: Run, range: SeqRange, period: Period): void {
     const { states, group, block } = this;
     states.fill(passed, run.from, run.to);
@@ -85,7 +86,7 @@ export class BlockRows {
     }
   }
 
-  /** How many of all its rows are in the range. */
+  /** Counts the block's rows in the range, whatever their state. */
   countIn({ fromSeq, toSeq }: SeqRange): number {
     const { block } = this;
     if (block.fromSeq >= fromSeq && block.toSeq <= toSeq) return block.rowCount;
@@ -93,7 +94,7 @@ export class BlockRows {
     return seqs.reduce((count, seq) => count + Number(seq >= fromSeq && seq < toSeq), 0);
   }
 
-  /** Gives the rows of the run that have one state another. */
+  /** Moves the run's rows from state `before` to state `after`. */
   change({ from, to }: Run, before: number, after: number): void {
     const { states } = this;
     for (let row = from; row < to; row += 1) if (states[row] === before) states[row] = after;
@@ -105,7 +106,7 @@ export class BlockRows {
     return false;
   }
 
-  /** How many rows of the run have passed, and the bytes of their values. */
+  /** Returns the number of the run's rows that have passed, and the bytes of their values. */
   totalsOf(run: Run): { readonly records: number; readonly bytes: number } {
     const { states } = this;
     let records = 0;
@@ -118,13 +119,13 @@ export class BlockRows {
     return { records, bytes };
   }
 
-  /** It lasts until the next call of this or of `lineAt`. */
+  /** The view is valid until the next call of `recordAt` or `lineAt`. */
   recordAt(run: Run, row: number): RecordView {
     this.group.show(this.#view, run, row);
     return this.lineAt(row);
   }
 
-  /** Of the record, only the value is set. That spares the other columns. */
+  /** Returns a view with only the value set, which avoids decoding the other columns. */
   lineAt(row: number): RecordView {
     const view = this.#view;
     const { bounds } = this.group;

@@ -1,6 +1,6 @@
 /**
- * A log query on the columns of a block. It takes stages from the left as long as columns can stand for them, and leaves the rows
- * that it cannot decide to the query's own pipeline. So it changes no answer, and any query works.
+ * Evaluates a log query on the columns of a block. Stages are taken from the left for as long as columns can evaluate
+ * them, and undecided rows are left to the query's own pipeline. So results are unchanged, and any query works.
  */
 import type { SeqRange } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
@@ -16,11 +16,11 @@ import type { Period } from './period.js';
 const lineChangers: readonly Stage['type'][] = ['line-format', 'decolorize', 'unpack'];
 
 export class ColumnPipeline {
-  /** Behind the last stage. */
+  /** Resolves label names as they are after the last stage. */
   names: Names;
   readonly #compilation: Compilation;
   readonly #implied: ImpliedNames | undefined;
-  /** Each says whether a run's labels alone fail a matcher of the selector. */
+  /** Each function returns whether a run's labels alone fail one matcher of the selector. */
   readonly #rulesOut: readonly ((run: Run) => boolean)[];
   readonly #steps: Step[] = [];
   readonly #lineTests: readonly LineTest[];
@@ -41,7 +41,7 @@ export class ColumnPipeline {
       };
     });
     if (!stages.every((stage) => this.#add(stage))) this.#steps.push((rows, run) => rows.change(run, passed, unsure));
-    // A record must pass all filters, so those of the line can wait until the columns have left few rows.
+    // A record must pass all filters, so line filters can wait until the columns have left few rows.
     const changed = stages.findIndex(({ type }) => lineChangers.includes(type));
     this.#lineTests = stages
       .slice(0, changed < 0 ? undefined : changed)
@@ -49,18 +49,18 @@ export class ColumnPipeline {
       .filter((test) => !test.passesAll);
   }
 
-  /** For the filters behind `unwrap`. */
+  /** Compiles a filter that follows `unwrap`. */
   conditionOf(stage: Stage & { readonly type: 'label-filter' }): Step {
     return compileCondition(stage.filter, this.#placeOf(stage), this.names);
   }
 
-  /** Every name that a row of the run may have behind the last stage; undefined when they cannot be listed. */
+  /** Returns every name that a row of the run may have after the last stage, or undefined if they cannot be listed. */
   allNames(group: GroupReader, run: Run): string[] | undefined {
     const attributes = this.#hasParser ? undefined : group.attributeNames();
     return attributes && [...run.labels.keys(), ...attributes, ...(this.#implied?.namesBeside(attributes) ?? [])];
   }
 
-  /** All but the line filters. It reads no text. */
+  /** Applies everything except the line filters, without reading text. */
   select(rows: BlockRows, range: SeqRange, period: Period): void {
     rows.runs = rows.runs.filter((run) => {
       if (!period.touches(run.minMs, run.maxMs) || this.#rulesOut.some((rulesOut) => rulesOut(run))) return false;
@@ -79,7 +79,7 @@ export class ColumnPipeline {
     }
   }
 
-  /** False if columns cannot stand for the stage. */
+  /** Returns false if the stage cannot be evaluated on columns. */
   #add(stage: Stage): boolean {
     let names: Names | undefined;
     switch (stage.type) {

@@ -11,23 +11,23 @@ import { leaveUnknown } from './conditions.js';
 import { Intervals, type KeyedPeriod } from './intervals.js';
 import type { ColumnUnwrap } from './unwrap.js';
 
-/** The rows of a run that have the same labels behind the last stage are a class. */
+/** The rows of a run that have the same labels after the last stage are a class. */
 interface Classes {
-  /** By row. */
+  /** The class of each row. */
   readonly ids: Uint16Array;
   readonly seriesOf: (row: number) => Row;
 }
 
-/** By row. */
+/** These arrays hold a class id for each row. */
 const oneClass = new Uint16Array(groupRowsMax);
 const combinedIds = new Uint16Array(groupRowsMax);
 /** The first row of each class in an interval, and the values of their rows, class after class. */
 const firstRows = new Uint32Array(groupRowsMax);
 const gathered = new Float64Array(groupRowsMax);
-/** By class; all 0 between intervals. */
+/** These arrays are indexed by class, and are all zero between intervals. */
 const counts = new Uint32Array(2 ** 16);
 const sums = new Float64Array(2 ** 16);
-/** A query was refused, or has lacked a column, in the middle of an interval. */
+/** Whether a limit or a missing range interrupted an interval, leaving `counts` and `sums` nonzero. */
 let isDirty = false;
 
 export class ColumnSamples {
@@ -43,7 +43,7 @@ export class ColumnSamples {
     this.#intervals = new Intervals((nanos) => collector.intervalAt(nanos));
   }
 
-  /** Makes the rows unsure that it cannot add. @throws LogboomError QUERY_LIMIT_EXCEEDED */
+  /** Rows that cannot be added become `unsure`. @throws LogboomError QUERY_LIMIT_EXCEEDED */
   addRun(rows: BlockRows, run: Run): void {
     const { table, mayFail } = this.#collector;
     if (table.accumulator.ofAll === undefined) return rows.change(run, passed, unsure);
@@ -142,7 +142,7 @@ function leaveFailed(rows: BlockRows, run: Run, errors: Column): void {
     if (codes[row] !== noCode && states[row] === passed) states[row] = unsure;
 }
 
-/** The first row from `from` on that is not certain to be in the period. */
+/** Returns the first row from `from` on that is not certain to be in the period. */
 function nextOutside(times: Float64Array, from: number, to: number, { start, end }: KeyedPeriod): number {
   const startMs = start.ms;
   const endMs = end.ms;
@@ -163,7 +163,7 @@ function combine({ states }: BlockRows, { from, to }: Run, ids: Uint16Array, { c
   return combinedIds;
 }
 
-/** Fills `counts` and `firstRows`, and answers how many classes have rows. */
+/** Fills `counts` and `firstRows`, and returns how many classes have rows. */
 function count(states: Int32Array, from: number, to: number, ids: Uint16Array): number {
   const byClass = counts;
   let classCount = 0;
@@ -178,7 +178,7 @@ function sumBytes({ states, group: { bounds } }: BlockRows, from: number, to: nu
       (sums[ids[row] as number] as number) += (bounds[row + 1] as number) - (bounds[row] as number);
 }
 
-/** Afterwards `sums` has where the values of each class end in `gathered`. */
+/** Afterwards `sums` holds the offset in `gathered` at which each class's values end. */
 function gather(
   states: Int32Array,
   from: number,

@@ -18,7 +18,7 @@ type Verdict = (typeof verdicts)[keyof typeof verdicts];
 
 export function compileCondition(filter: LabelFilter, place: Place, names: Names): Step {
   let spareState = unsure;
-  /** Of the rows in state `open`, those for which the filter does not hold get the state `failed`. */
+  /** The step moves rows that fail the filter from state `open` to state `failed`. */
   const compile = (part: LabelFilter, open: number, failed: number): Step => {
     if (!('left' in part)) return compileComparison(part, compileVerdict(part, place), names, open, failed);
     const leftFailed = part.type === 'and' ? failed : ++spareState;
@@ -33,7 +33,7 @@ export function compileCondition(filter: LabelFilter, place: Place, names: Names
   return compile(filter, passed, rejected);
 }
 
-/** Makes the rows unsure for which the column is unknown. */
+/** Marks the rows whose value the column does not know as `unsure`. */
 export function leaveUnknown(rows: BlockRows, run: Run, column: ReturnType<Names>): void {
   if (column === undefined) return rows.change(run, passed, unsure);
   if (typeof column === 'string' || !column.hasUnknown) return;
@@ -43,7 +43,7 @@ export function leaveUnknown(rows: BlockRows, run: Run, column: ReturnType<Names
     if (codes[row] === unknownCode && states[row] === passed) states[row] = unsure;
 }
 
-/** The verdict on a text. Runs that follow each other mostly ask about the same one. */
+/** Compiles a test of one value. The last result is cached, because consecutive runs mostly have the same value. */
 export function compileVerdict(filter: Comparison, place: Place): (text: string) => Verdict {
   const holds = compileLabelFilter(place.text, { type: 'label-filter', filter, position: place.position }, place);
   let last: string | undefined;

@@ -1,4 +1,7 @@
-/** Finds the interval of a range aggregation that a time lies in. Each is worked out once, because that takes bigints. */
+/**
+ * Finds the interval of a range aggregation that a time lies in. Intervals are cached, because computing one takes
+ * bigints.
+ */
 import type { Interval } from '../metrics/windows.js';
 import { nanosOf } from '../segment/directory.js';
 import { Period } from './period.js';
@@ -14,7 +17,7 @@ export class KeyedPeriod extends Period {
 
 export class Intervals {
   readonly #intervalAt: (nanos: bigint) => Interval;
-  /** Ascending. */
+  /** The cached intervals, in ascending order. */
   readonly #known: KeyedPeriod[] = [];
 
   constructor(intervalAt: (nanos: bigint) => Interval) {

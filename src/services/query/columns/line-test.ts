@@ -1,4 +1,7 @@
-/** A line filter on a block. Its literals are looked for in all of the text at once, and only the rows that have one are tested. */
+/**
+ * Applies a line filter to a block. The whole text is searched for the filter's literals, and only rows that have one
+ * are tested.
+ */
 import type { Stage } from '../common/syntax.js';
 import { LiteralFinder } from '../filter/literal-finder.js';
 import { compileLineFilter } from '../pipeline/line-filter.js';
@@ -7,10 +10,10 @@ import type { CompiledStage, Place } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { rejected, type BlockRows } from './block-rows.js';
 
-/** Where the labels and the attributes of a block may have a literal. */
+/** The runs and shapes of a block whose labels or attributes may contain a literal. */
 interface FieldMarks {
   readonly runs: ReadonlySet<Run>;
-  /** By the code of a shape. */
+  /** A flag for each shape code. */
   readonly shapes: Uint8Array;
 }
 
@@ -18,7 +21,7 @@ export class LineTest {
   readonly #isNegated: boolean;
   readonly #looksAtFields: boolean;
   readonly #view = new StoredView();
-  /** Without its negation. */
+  /** The filter, compiled without its negation. */
   readonly #stage: CompiledStage;
   readonly #finder: LiteralFinder | undefined;
   readonly #shapeMarks = new WeakMap<GroupReader, Uint8Array>();
@@ -32,12 +35,12 @@ export class LineTest {
     this.#finder = finders?.sort((a, b) => b.length - a.length)[0];
   }
 
-  /** As `|= ""` does, which Grafana adds to its queries. */
+  /** Whether every line passes, as with the `|= ""` that Grafana adds to its queries. */
   get passesAll(): boolean {
     return !this.#isNegated && this.#stage.judge(() => undefined) === 'all';
   }
 
-  /** Before any test reads the block's text. */
+  /** This must be called before any test reads the block's text. */
   prepare(rows: BlockRows): void {
     const { group, runs } = rows;
     const finder = this.#finder;
@@ -75,7 +78,10 @@ export class LineTest {
   }
 }
 
-/** Says for ranges of the bytes, in their order, whether a literal may begin in one. */
+/**
+ * Returns a function that tests whether a literal may begin in a range of the bytes. Ranges must be tested in ascending
+ * order.
+ */
 function rangeFinder(finder: LiteralFinder, bytes: Buffer): (start: number, end: number) => boolean {
   if (!finder.open(bytes)) return () => true;
   let place = -1;

@@ -1,4 +1,7 @@
-/** Which column a name stands for behind a stage. It follows the views of pipeline/, and is unknown where it could differ. */
+/**
+ * Resolves a label name to its column after a stage. The rules mirror the views of pipeline/, and yield unknown where
+ * they could differ.
+ */
 import { labelName } from '../common/records.js';
 import { serviceLabel } from '../common/service-name.js';
 import type { Stage } from '../common/syntax.js';
@@ -8,7 +11,7 @@ import { errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel } from '..
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { firstCode, noCode, unknownCode, type Column, type Values } from '../segment/values.js';
 
-/** The column holds for the rows of the run that have passed the stages so far. */
+/** The column is valid for the rows of the run that have passed the stages so far. */
 export type Names = (group: GroupReader, run: Run, name: string) => Column;
 
 export function storedNames(implied: ImpliedNames | undefined): Names {
@@ -23,7 +26,7 @@ export function storedNames(implied: ImpliedNames | undefined): Names {
   };
 }
 
-/** Undefined for a stage that compares values. */
+/** Returns undefined for a stage that compares values. */
 export function namesAfterDrop(
   { type, labels }: Stage & { readonly type: 'drop' | 'keep' },
   before: Names,
@@ -40,11 +43,14 @@ export function namesAfterDrop(
 interface ParserPlace {
   readonly before: Names;
   readonly implied: ImpliedNames | undefined;
-  /** A stage before it may have removed an attribute, whose name the parser cannot take all the same. */
+  /** Whether an earlier stage may have removed an attribute. The parser still cannot use that attribute's name. */
   readonly isBehindDrop: boolean;
 }
 
-/** For the rows whose `__error__` of that parser is known. Undefined for a stage that reads lines in another way than a segment has. */
+/**
+ * The result applies to rows whose `__error__` for this parser is known. Returns undefined for a stage that parses
+ * lines differently from the segment's writer.
+ */
 export function namesAfterParser(
   stage: Stage & { readonly type: 'json' | 'logfmt' },
   { before, implied, isBehindDrop }: ParserPlace,
@@ -74,19 +80,22 @@ export function namesAfterParser(
   };
 }
 
-/** Of `key` and `["key"]`, as Grafana writes it; '' for any other JSON expression, and for a key that is no name. */
+/**
+ * Returns the key of `key`, or of `["key"]` as Grafana writes it. Returns '' for other expressions, and for a key that
+ * is no valid name.
+ */
 function topLevelKeyOf(expression: string): string {
   const [, bare, quoted] = /^(?:([a-zA-Z_]\w*)|\["([a-zA-Z_]\w*)"\])$/.exec(expression) ?? [];
   return bare ?? quoted ?? '';
 }
 
-/** No later value can take its place in any row. */
+/** Whether no later value can override the column in any row. */
 const isWhole = (column: Column): boolean => column === undefined || (typeof column === 'string' && column !== '');
 
-/** They last as long as the group does. */
+/** Joined columns are cached for as long as their group lives. */
 const joined = new WeakMap<Values, Map<Column, Values>>();
 
-/** In each row the first value that is not empty. */
+/** Returns a column with the first non-empty value of each row. */
 function firstOf(first: Column, second: Column): Column {
   if (typeof first !== 'object') return first === '' ? second : first;
   if (second === '') return first;

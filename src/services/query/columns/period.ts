@@ -1,4 +1,4 @@
-/** A range of time in the two numbers that a segment has for a time, so that no bigint is made for a row. */
+/** A time range in milliseconds and nanoseconds, as segments store times, so that no bigint is created per row. */
 import type { TimeRange } from '../common/records.js';
 
 export interface Instant {
@@ -20,19 +20,19 @@ export class Period {
     this.end = instantOf(endNanos);
   }
 
-  /** Negative before it, 0 in it, positive after it. */
+  /** Returns -1 for a time before the period, 0 within it, and 1 after it. */
   place(ms: number, nanos: number): number {
     const { start, end } = this;
     if (ms < start.ms || (ms === start.ms && nanos < start.nanos)) return -1;
     return ms > end.ms || (ms === end.ms && nanos >= end.nanos) ? 1 : 0;
   }
 
-  /** Whether all times from the one millisecond to the end of the other are in it. */
+  /** Whether the period contains all times from `minMs` to the end of `maxMs`. */
   holds(minMs: number, maxMs: number): boolean {
     return this.place(minMs, 0) === 0 && maxMs < this.end.ms;
   }
 
-  /** False only if none of them is. */
+  /** Returns false only if the period contains no time from `minMs` to the end of `maxMs`. */
   touches(minMs: number, maxMs: number): boolean {
     return maxMs >= this.start.ms && minMs <= this.end.ms;
   }

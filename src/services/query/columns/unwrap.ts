@@ -1,4 +1,4 @@
-/** `| unwrap name` on a column, with the filters behind it. */
+/** Evaluates `| unwrap name` and the filters after it on a column. */
 import type { Unwrap } from '../common/syntax.js';
 import { unwrapConversions } from '../metrics/samples.js';
 import { groupRowsMax } from '../segment/directory.js';
@@ -8,14 +8,14 @@ import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnPipeline } from './column-pipeline.js';
 import type { Step } from './conditions.js';
 
-/** By row. */
+/** The unwrapped number of each row. */
 const numbers = new Float64Array(groupRowsMax);
 
 export class ColumnUnwrap {
   readonly #unwrap: Unwrap;
   readonly #pipeline: ColumnPipeline;
   readonly #filters: readonly Step[];
-  /** By code; NaN until it is asked for. */
+  /** The number of each code, which is NaN until it is first needed. */
   readonly #known = new WeakMap<Values, Float64Array>();
 
   constructor(unwrap: Unwrap, pipeline: ColumnPipeline) {
@@ -24,7 +24,10 @@ export class ColumnUnwrap {
     this.#filters = unwrap.filters.map((stage) => pipeline.conditionOf(stage));
   }
 
-  /** The number of each row that passes, until the next call. A row whose value is no number becomes unsure. */
+  /**
+   * Returns the number of each passing row, valid until the next call. A row whose value is not a number becomes
+   * `unsure`.
+   */
   apply(rows: BlockRows, run: Run): Float64Array {
     const column = this.#pipeline.names(rows.group, run, this.#unwrap.name);
     if (typeof column === 'object') this.#convert(rows, run, column);

@@ -2,7 +2,7 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
 import { historyReader, indexAbove, readBatches, requireStreamById } from '../../../core/streams/index.js';
 import type { ArchivedFile, LocalShard } from './shard-search.js';
 
-/** The stream with this id, in whatever state the replica has: whoever needs the newest awaits that first. */
+/** Opens the stream in the replica's current state. A caller that needs the newest state must await it first. */
 export function localShard(replica: StreamsReplica, streamId: number): LocalShard {
   return {
     stream: () => requireStreamById(replica.machine, streamId),

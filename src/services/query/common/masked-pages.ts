@@ -1,6 +1,6 @@
 /**
- * Hits, reduced to what patterns need of them. A page is its length and its count of hits, four bytes each, and then JSON.
- * Pages follow each other, so the main thread joins and counts them without looking inside.
+ * Hits, reduced to the fields that pattern mining needs. A page is its length and its count of hits, four bytes each,
+ * and then JSON. Pages follow each other, so the main thread joins and counts them without looking inside.
  */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { limitExceeded } from './errors.js';
@@ -9,7 +9,7 @@ import { limitExceeded } from './errors.js';
 export interface Kind {
   readonly shape: string;
   readonly level: string;
-  /** The start of the oldest one, and its time. */
+  /** The beginning of the oldest such line, and its time. */
   example: string;
   exampleMs: number;
 }
@@ -19,11 +19,11 @@ export type LabelSet = readonly (readonly [name: string, value: string])[];
 export interface MaskedPage {
   readonly kinds: Kind[];
   readonly labelSets: LabelSet[];
-  /** These four have an item for each hit. The first two are indexes. */
+  /** These four arrays have an item for each hit. The first two are indexes. */
   readonly kindOf: number[];
   readonly labelSetOf: number[];
   readonly seqs: number[];
-  /** Since the origin of the search. */
+  /** The times, relative to the origin of the search. */
   readonly offsetsMs: number[];
 }
 

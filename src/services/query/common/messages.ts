@@ -1,17 +1,17 @@
-/** How hits are divided among messages. */
+/** Divides hits among messages. */
 import { ProtobufWriter } from '../../../lib/base/protobuf.js';
 
-/** Of the hits or series of one message, well below what gRPC clients accept by default. */
+/** The maximum bytes of hits or series in one message, well below the default limit of gRPC clients. */
 export const messageBytes = 2 ** 20;
 
-/** In every response that has hits. */
+/** The field number of the hits in every response that has them. */
 const hitsField = 2;
 
 interface Encoded {
   readonly bytes: Uint8Array;
 }
 
-/** Runs of up to `messageBytes`; a larger item is alone in its run. */
+/** Yields groups of up to `messageBytes`. A larger item forms a group of its own. */
 export function* inMessages<Item extends Encoded>(items: Iterable<Item>): Generator<Item[]> {
   let run: Item[] = [];
   let bytes = 0;
@@ -26,7 +26,7 @@ export function* inMessages<Item extends Encoded>(items: Iterable<Item>): Genera
   if (run.length > 0) yield run;
 }
 
-/** A response that has only these. Encoded messages that follow each other are one message with the fields of all. */
+/** Encodes a response that has only hits. Concatenated protobuf messages decode as one message with the fields of all. */
 export function encodeHits(hits: readonly Encoded[]): Uint8Array {
   const writer = new ProtobufWriter();
   for (const { bytes } of hits) writer.bytes(hitsField, bytes);

@@ -4,7 +4,7 @@ import type { Codec } from '../../../lib/base/ports/compressor.js';
 /** Names are those of LogQL (`labelName`). No value is empty: an empty one is the same as none. */
 export type Labels = ReadonlyMap<string, string>;
 
-/** Every record has it. A label or attribute of this name becomes `topic_extracted`. */
+/** Every record has this label. A label or attribute of this name becomes `topic_extracted`. */
 export const topicLabel = 'topic';
 
 /** LogQL's names have letters, digits and `_`, and begin with no digit. */
@@ -13,7 +13,10 @@ export function labelName(key: string): string {
   return /^[a-zA-Z_]/.test(name) ? name : `_${name}`;
 }
 
-/** Records that follow each other mostly share the object of their labels, and often that of their attributes. */
+/**
+ * Caches the last result, because consecutive records mostly share their labels object, and often their attributes
+ * object.
+ */
 export function rememberingLast<Result>(compute: (fields: Labels) => Result): (fields: Labels) => Result {
   let last: Labels = new Map();
   let result = compute(last);
@@ -34,33 +37,33 @@ export interface Batch {
   readonly payload: Uint8Array;
 }
 
-/** The record that a scan stands at. It is reused for the next one, and computes only what it is asked for. */
+/** The current record of a scan. The view is reused for the next record, and computes its fields on demand. */
 export interface RecordView {
   readonly seq: number;
   /** The record's value is `bytes[start, end)`. */
   readonly bytes: Buffer;
   readonly start: number;
   readonly end: number;
-  /** With `topic`. Within a batch, records of one label set share the object. */
+  /** The labels include `topic`. Within a batch, records of one label set share the object. */
   readonly labels: Labels;
   timeNanos(): bigint;
-  /** One whose name is also a label's has `_extracted` appended. */
+  /** An attribute that has the name of a label gets the suffix `_extracted`. */
   attributes(): Labels;
 }
 
-/** A record that has passed a pipeline. Valid until its RecordView moves on, or the pipeline runs again. */
+/** A record that has passed a pipeline. The entry is valid until its RecordView moves on, or the pipeline runs again. */
 export interface Entry {
   readonly record: RecordView;
-  /** The value, or what a stage made of it. */
+  /** Returns the record's value, or the line that a stage has replaced it with. */
   line(): Uint8Array;
   lineBytes(): number;
-  /** Of any kind; '' when there is none. */
+  /** Returns the label, attribute or parsed field of this name, or '' if there is none. */
   label(name: string): string;
-  /** All that the stages have left, by where they came from. A name occurs once. */
+  /** Returns the fields that remain after the stages, grouped by origin. Each name occurs once. */
   fields(): { readonly labels: Labels; readonly attributes: Labels; readonly parsed: Labels };
 }
 
-/** From `startNanos` up to, but without, `endNanos`. */
+/** The start is inclusive, and the end is exclusive. */
 export interface TimeRange {
   readonly startNanos: bigint;
   readonly endNanos: bigint;
@@ -68,17 +71,17 @@ export interface TimeRange {
 
 export const allTime: TimeRange = { startNanos: -(2n ** 63n), endNanos: 2n ** 63n };
 
-/** From `fromSeq` up to, but without, `toSeq`. */
+/** `fromSeq` is inclusive, and `toSeq` is exclusive. */
 export interface SeqRange {
   readonly fromSeq: number;
   readonly toSeq: number;
 }
 
-/** Records with one label set, counted. */
+/** The totals of the records with one label set. */
 export interface SourceCount {
   readonly labels: Labels;
   readonly records: number;
-  /** Of their values. */
+  /** The total size of the records' values. */
   readonly bytes: number;
   readonly minNanos: bigint;
   readonly maxNanos: bigint;
@@ -88,23 +91,29 @@ export interface SourceCount {
 export interface Literal {
   readonly bytes: Uint8Array;
   /**
-   * ASCII letters, which are lower case here, match in either case. So do, as in Unicode's case folding, U+212A for `k` and
-   * U+017F for `s`. It has no other letters that have a case.
+   * ASCII letters, which are lower case here, match in either case. So do, as in Unicode's case folding, U+212A for `k`
+   * and U+017F for `s`. The literal has no other letters that have a case.
    */
   readonly ignoresCase: boolean;
-  /** Where else it may be: in the decoded value; also in the values of labels and attributes; or also in their `name=value`. */
+  /**
+   * The literal may also occur in the decoded value; also in the values of labels and attributes; or also in their
+   * `name=value`.
+   */
   readonly reach?: 'decoded' | 'values' | 'pairs';
 }
 
-/** What every record that passes a pipeline has. Enough to rule records out, never to let them pass. */
+/** Conditions that every record which passes a pipeline meets. These can rule a record out, but never prove a match. */
 export interface Requirements {
-  /** One of each group. */
+  /** A record must contain one literal of each group. */
   readonly literals: readonly (readonly Literal[])[];
-  /** Each as a label or as an attribute, unless OTLP's scope has it: see `QueryPipeline.mayMatch`. */
+  /**
+   * A record must have each field as a label or as an attribute, unless OTLP's scope has it: see
+   * `QueryPipeline.mayMatch`.
+   */
   readonly fields: readonly { readonly name: string; readonly value: string }[];
 }
 
-/** What an index knows of some records. Each answers false only if that is certain. */
+/** An index's knowledge of some records. Each method returns false only if that is certain. */
 export interface IndexedRecords {
   mayMeet(requirements: Requirements): boolean;
   mayHaveAttribute(name: string): boolean;
@@ -113,10 +122,10 @@ export interface IndexedRecords {
 /** The selector and the stages of a log query, compiled. */
 export interface QueryPipeline {
   readonly requirements: Requirements;
-  /** False only if none of the records passes. */
+  /** Returns false only if none of the records passes. */
   mayMatch(records: IndexedRecords): boolean;
   /**
-   * What labels alone say of the records that have them: `none` passes, or `all` pass with their lines and labels unchanged and
+   * Judges records by their labels alone: `none` passes, or `all` pass with their lines and labels unchanged and
    * without an error.
    *
    * @param mayHaveAttribute whether one of the records may have an attribute of this name
@@ -125,7 +134,7 @@ export interface QueryPipeline {
   run(record: RecordView): Entry | undefined;
 }
 
-/** A Hit message (query.proto), with what it is ordered by within its shard. */
+/** An encoded Hit message (query.proto), with its sort key within the shard. */
 export interface EncodedHit {
   readonly timeNanos: bigint;
   readonly seq: number;

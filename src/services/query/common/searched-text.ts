@@ -1,4 +1,7 @@
-/** The texts of a record that `decoded` and `anywhere` look at. Filters, the index and the command line must agree on them. */
+/**
+ * The texts of a record that `decoded` and `anywhere` search. Filters, the index and the command line must agree on
+ * them.
+ */
 import { parseErrorKey } from '../../../lib/base/marks.js';
 import { decodeEscapes, type Decoded } from '../../../lib/parsers/common/escapes.js';
 import type { RecordView } from './records.js';
@@ -30,7 +33,10 @@ export type FieldKind = keyof typeof unsearched;
 
 export const isSearched = (kind: FieldKind, name: string): boolean => !unsearched[kind].has(name);
 
-/** Such a pattern is compared with `name=value`. Any other sees only values, or `host` would find every record that has one. */
+/**
+ * Whether the pattern is compared with `name=value`. Other patterns see only values, or `host` would match every record
+ * with that field.
+ */
 export const namesField = (pattern: string): boolean => /\w=/.test(pattern);
 
 function makeRoom(): (bytes: number) => Buffer {
@@ -41,7 +47,7 @@ function makeRoom(): (bytes: number) => Buffer {
 const decodingRooms = Array.from({ length: decodingsMax }, makeRoom);
 const fieldRoom = makeRoom();
 
-/** Whether `test` holds for a decoded form of the text. A form lasts only for the call of `test`. */
+/** Whether `test` holds for a decoded form of the text. A form is valid only during the call of `test`. */
 export function someDecoded(text: Text, test: (form: Decoded) => boolean): boolean {
   let form: Decoded | undefined;
   for (const room of decodingRooms) {
@@ -53,7 +59,7 @@ export function someDecoded(text: Text, test: (form: Decoded) => boolean): boole
   return false;
 }
 
-/** The value, or with a name `name=value`. It lasts until the next call. */
+/** Returns the value, or `name=value` if a name is given. The bytes are valid until the next call. */
 export function textOfField(value: string, name?: string): Text {
   const bytes = fieldRoom(3 * (value.length + (name?.length ?? 0)) + 1);
   const start = name === undefined ? 0 : write(bytes, write(bytes, 0, name), '=');

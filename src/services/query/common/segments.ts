@@ -1,14 +1,14 @@
-/** What the main thread knows of segments. */
+/** The metadata of segments that the main thread holds. */
 import type { StreamView } from '../../../core/streams/index.js';
 import type { SeqRange } from './records.js';
 
-/** Records, with the least and the greatest of their event times. */
+/** A range of records, with the least and the greatest of their event times. */
 export interface Span extends SeqRange {
   readonly minNanos: bigint;
   readonly maxNanos: bigint;
 }
 
-/** The records of whole batches in one file. Plain data: workers read the file. */
+/** Describes a file of whole batches. This is plain data, because only workers read the file. */
 export interface Segment extends Span {
   readonly path: string;
   readonly blockCount: number;
@@ -16,11 +16,14 @@ export interface Segment extends Span {
   readonly weight: number;
   /** A segment of compressed or encrypted values has only their columns, because a second copy would be as large as the first. */
   readonly hasText: boolean;
-  /** Only these of its records are searched in it, because sealed segments have the others. */
+  /** Only this range is searched in the file, because sealed segments cover the rest. */
   readonly used?: SeqRange;
-  /** Its file still has records that are erased, so only its times are of use, and its batches are scanned. */
+  /** Whether the file still contains erased records. Then only its time bounds are used, and its batches are scanned. */
   readonly isMarked?: boolean;
-  /** Only a sealed one has it. It counts them, and does not change when older ones are retired. */
+  /**
+   * The position of a sealed segment in its stream, which stays the same when older ones are retired. Derived segments
+   * have none.
+   */
   readonly ordinal?: number;
 }
 
@@ -31,11 +34,11 @@ export const segmentWeightOf = (blockBytes: number): number => 32 * Math.min(blo
 
 export interface SegmentIndex {
   /**
-   * Sealed and derived ones, ascending and without overlap of their used ranges.
-   * They need not cover the stream, and may begin below its `firstSeq` or end above its `nextSeq`.
-   * The file of one may be gone or damaged by the time that it is read: its batches are scanned then.
+   * Returns the sealed and derived segments in seq order. Their used ranges do not overlap, need not cover the stream,
+   * and may begin below its `firstSeq` or end above its `nextSeq`. If a file is gone or damaged by the time it is read,
+   * its batches are scanned.
    */
   segmentsOf(stream: StreamView): Promise<readonly Segment[]>;
-  /** The segment could not be read, and is to be built again or, if it is sealed, repaired. */
+  /** Reports an unreadable segment, so that it is rebuilt or, if it is sealed, repaired. */
   discard(segment: Segment): void;
 }

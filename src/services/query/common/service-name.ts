@@ -1,4 +1,4 @@
-/** `service_name`, which Loki gives every stream that comes without one. */
+/** Derives `service_name`, which Loki adds to every stream that has none. */
 import type { Labels } from './records.js';
 
 export const serviceLabel = 'service_name';

@@ -1,4 +1,4 @@
-/** Searching one shard: what the node that was asked wants from the node that has the replica. */
+/** The contract for searching one shard, between the node that received a query and the node that has the replica. */
 import type { ByteRange, ColdReadOptions, ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryStats } from '../../../lib/proto/generated/logboom/v1/query.js';
@@ -7,7 +7,7 @@ import type { Batch, EncodedHit, SeqRange, TimeRange } from './records.js';
 
 /** A sealed segment that the repository has. The methods are those of `ColdSegments`. */
 export interface ArchivedFile extends SeqRange {
-  /** Where it is or would be on the disk. */
+  /** The local path of the file, whether or not it exists. */
   readonly path: string;
   readonly fileBytes: number;
   /** Whether the replica has the file too. */
@@ -24,18 +24,18 @@ export interface LoadOptions {
 
 /** The records of a stream in a replica on this node. */
 export interface LocalShard {
-  /** As it is now. @throws LogboomError STREAM_NOT_FOUND */
+  /** Returns the stream's current state. @throws LogboomError STREAM_NOT_FOUND */
   stream(): StreamView;
   /**
-   * Whole batches, ascending, from the one that holds `fromSeq`: up to the one that holds `toSeq - 1`, or fewer that have about
-   * `storedBytesMax`; one at least.
+   * Loads whole batches, ascending, from the one that holds `fromSeq`: up to the one that holds `toSeq - 1`, or fewer
+   * that have about `storedBytesMax`; one at least.
    *
    * @throws LogboomError RECORD_TRIMMED, STREAM_NOT_FOUND, DATA_CORRUPT, SEGMENT_UNAVAILABLE, REPOSITORY_UNAVAILABLE
    */
   load(range: SeqRange, storedBytesMax: number, options?: LoadOptions): Promise<Batch[]>;
-  /** The file with this record, unless the replica's store still has its batches. */
+  /** Returns the repository's file with this record, unless the replica's store still has its batches. */
   archivedAt(seq: number): ArchivedFile | undefined;
-  /** Undefined for one that is retired. */
+  /** Returns undefined for a retired segment. */
   rangeOfSealed(id: number): SeqRange | undefined;
 }
 
@@ -49,19 +49,19 @@ export interface Steps {
   readonly count: number;
 }
 
-/** A place in the order of a shard's hits. `seq` may be -1 or 2^53 - 1: before or behind all hits of that time. */
+/** A position in the order of a shard's hits. `seq` may be -1 or 2^53 - 1: before or after all hits of that time. */
 export interface HitKey {
   readonly timeNanos: bigint;
   readonly seq: number;
 }
 
-/** The first hits in `direction`: `limit` of them, or as few as reach `bytesMax`. */
+/** Requests the first `limit` hits in `direction`, or fewer if they reach `bytesMax`. */
 export interface HitsSearch {
   readonly type: 'hits';
   readonly query: string;
   readonly time: TimeRange;
   readonly direction: Direction;
-  /** Only hits that come after this one in `direction`. */
+  /** Only hits after this key in `direction` are returned. */
   readonly after?: HitKey | undefined;
   /** Hits beyond this time in `direction` are left for a later page. */
   readonly untilNanos?: bigint | undefined;
@@ -69,16 +69,16 @@ export interface HitsSearch {
   readonly bytesMax: number;
 }
 
-/** The partial result of one range aggregation of a metric query. */
+/** Requests the partial result of one range aggregation of a metric query. */
 export interface SamplesSearch {
   readonly type: 'samples';
   readonly query: string;
-  /** Which of the query's range aggregations, from the left, from 0. */
+  /** The index of the range aggregation in the query, counted from the left. */
   readonly leaf: number;
   readonly steps: Steps;
 }
 
-/** As ListSourcesRequest. */
+/** The fields mean the same as in ListSourcesRequest. */
 export interface SourcesSearch {
   readonly type: 'sources';
   readonly selector: string;
@@ -88,14 +88,14 @@ export interface SourcesSearch {
   readonly limit: number;
 }
 
-/** All hits, in no order, with only what patterns need of them. */
+/** Requests all hits, unordered, reduced to the fields that pattern mining needs. */
 export interface ShapesSearch {
   readonly type: 'shapes';
   readonly query: string;
   readonly time: TimeRange;
   /** Times are counted from this one. */
   readonly originNanos: bigint;
-  /** From 0 to 1: the part of the hits to leave out, evenly. */
+  /** The fraction of the hits, from 0 to 1, that is left out by even sampling. */
   readonly leftOut: number;
   /** A larger result is QUERY_LIMIT_EXCEEDED. */
   readonly bytesMax: number;
@@ -132,13 +132,16 @@ export interface ShardGap extends SeqRange {
 }
 
 export interface ShardResult {
-  /** In the search's direction. */
+  /** The hits are ordered in the search's direction. */
   readonly hits: readonly EncodedHit[];
   /** The hits reached `limit` or `bytesMax`, and there may be further ones. */
   readonly hasMore: boolean;
-  /** No hit that was left out has a lower seq. The end of the range when it is certain that there is none. */
+  /** No omitted hit has a lower seq. The value is the end of the range if certainly no hit was omitted. */
   readonly restFromSeq: number;
-  /** Samples: a partial result of metrics/. Sources: a ListSourcesResponse. Shapes: masked pages. Only worker threads look into it. */
+  /**
+   * A partial result of metrics/ for samples, a ListSourcesResponse for sources, or masked pages for shapes. Only
+   * workers decode it.
+   */
   readonly partial: Uint8Array;
   readonly work: Work;
   /** Parts of the range that retention deleted before they were searched. */
@@ -148,13 +151,13 @@ export interface ShardResult {
 
 export interface ShardSearchOptions {
   readonly signal: AbortSignal;
-  /** The pool as this query is to use it, so that queries take turns. */
+  /** The query's own handle on the pool, through which queries share the workers fairly. */
   readonly workers?: Workers;
-  /** With the work so far. */
+  /** The callback receives the cumulative statistics. */
   readonly onProgress: (work: Work) => void;
-  /** Called before each wait for the repository. */
+  /** The search calls this before each wait for the repository. */
   readonly onRemote?: () => void;
-  /** A sealed segment that cannot be read for one of these reasons is a gap. For another it fails the search. */
+  /** A sealed segment that cannot be read for one of these reasons is a gap. Any other reason fails the search. */
   readonly gapReasons?: readonly string[];
 }
 

@@ -1,4 +1,4 @@
-/** What the bounds of a segment or a block say about a search. */
+/** Operations on the seq ranges and time bounds of segments and blocks. */
 import type { Span } from './segments.js';
 import type { Batch, SeqRange, TimeRange } from './records.js';
 
@@ -9,7 +9,7 @@ export const isIn = (nanos: bigint, time: TimeRange): boolean => nanos >= time.s
 export const touches = (span: Times, time: TimeRange): boolean =>
   span.maxNanos >= time.startNanos && span.minNanos < time.endNanos;
 
-/** Empty, and never reversed, when they have nothing in common. */
+/** Returns the intersection, which is empty, and never reversed, for disjoint ranges. */
 export function overlap(a: SeqRange, b: SeqRange): SeqRange {
   const fromSeq = Math.max(a.fromSeq, b.fromSeq);
   return { fromSeq, toSeq: Math.max(fromSeq, Math.min(a.toSeq, b.toSeq)) };

@@ -1,4 +1,4 @@
-/** A LogQL query after parsing. Plain data: it passes between threads. */
+/** The syntax tree of a LogQL query. The tree is plain data, because it passes between threads. */
 
 export type MatchOperator = '=' | '!=' | '=~' | '!~';
 export type Comparison = '==' | '!=' | '>' | '>=' | '<' | '<=';
@@ -19,7 +19,7 @@ export type LabelFilter =
       readonly operator: Comparison;
       readonly value: number;
     }
-  /** `name = ip("10.0.0.0/8")` */
+  /** This filter is written `name = ip("10.0.0.0/8")`. */
   | { readonly type: 'ip'; readonly name: string; readonly isNegated: boolean; readonly network: string }
   | { readonly type: 'and' | 'or'; readonly left: LabelFilter; readonly right: LabelFilter };
 
@@ -60,7 +60,7 @@ export type StageKind =
   | { readonly type: 'line-format'; readonly template: string }
   | { readonly type: 'label-format'; readonly assignments: readonly LabelAssignment[] };
 
-/** Where it begins in the query's text, in UTF-16 units from 0. */
+/** The offset at which a node begins in the query's text, in UTF-16 units from 0. */
 export interface Placed {
   readonly position: number;
 }
@@ -81,7 +81,7 @@ export interface Grouping {
 export interface Unwrap {
   readonly name: string;
   readonly conversion: 'number' | 'duration' | 'bytes';
-  /** Label filters after it, which see its `__error__`. */
+  /** The label filters after `unwrap`, which see its `__error__`. */
   readonly filters: readonly (Stage & { readonly type: 'label-filter' })[];
 }
 
@@ -94,7 +94,7 @@ export type RangeOperation =
   | 'rate_counter'
   | `${'sum' | 'avg' | 'min' | 'max' | 'first' | 'last' | 'stdvar' | 'stddev' | 'quantile'}_over_time`;
 
-/** At time T it covers the records in (T - offset - range, T - offset]. */
+/** At time T the aggregation covers the records in (T - offset - range, T - offset]. */
 export interface RangeAggregation extends Placed {
   readonly type: 'range';
   readonly operation: RangeOperation;
@@ -102,7 +102,7 @@ export interface RangeAggregation extends Placed {
   readonly unwrap?: Unwrap | undefined;
   readonly rangeNanos: bigint;
   readonly offsetNanos: bigint;
-  /** Of `quantile_over_time`. */
+  /** The quantile of `quantile_over_time`. */
   readonly parameter?: number | undefined;
   readonly grouping?: Grouping | undefined;
 }
@@ -114,7 +114,7 @@ export interface VectorAggregation extends Placed {
   readonly type: 'aggregation';
   readonly operation: VectorOperation;
   readonly operand: MetricQuery;
-  /** Of `topk` and `bottomk`. */
+  /** The k of `topk` and `bottomk`. */
   readonly parameter?: number | undefined;
   readonly grouping?: Grouping | undefined;
 }
@@ -122,7 +122,7 @@ export interface VectorAggregation extends Placed {
 export interface VectorMatching {
   readonly mode: 'on' | 'ignoring';
   readonly names: readonly string[];
-  /** `group_left(names)` or `group_right(names)`. */
+  /** The modifier `group_left(names)` or `group_right(names)`. */
   readonly group?: { readonly side: 'left' | 'right'; readonly names: readonly string[] } | undefined;
 }
 

@@ -1,7 +1,7 @@
 /**
- * Turns bound the memory of queries. Nobody knows whether a query is small before it has run, so one that waits for its turn runs
- * ahead, for as long as those who do hold little together. Most small queries end that way. The others lose their work, and begin
- * again in their turn.
+ * Admission control: a fixed number of permits bounds the memory of queries. The size of a query is unknown before it
+ * runs, so a queued query runs ahead without a permit, as long as all such queries together hold little memory. Most
+ * small queries finish that way. The others are aborted, and restart when they get a permit.
  */
 import { setMaxListeners } from 'node:events';
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
@@ -10,42 +10,42 @@ import { Semaphore, type WaitingLimit } from '../../../lib/async/semaphore.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import { RemoteTurn, type Attempt } from './remote-turn.js';
 
-/** A query's, or a search's for another node. */
+/** The resources of an admitted query, or of a shard search for another node. */
 export interface Turn {
   readonly share: Share;
-  /** The pool, with the tasks charged to this turn. */
+  /** The pool, with its tasks charged to `share`. */
   readonly workers: Workers;
-  /** Notes bytes that the query has got otherwise than from `workers`. */
+  /** Accounts for bytes that the query has received from sources other than `workers`. */
   readonly hold: (bytes: number) => void;
   readonly attempt: Attempt;
-  /** Says within `attempt` that the query waits for the repository. */
+  /** The query calls this within `attempt` when it waits for the repository. */
   readonly onRemote: () => void;
 }
 
-/** @param leave gives up the turn, or the place in the queue */
+/** @param leave releases the permit, or the queue position */
 type LocalWork<Result> = (turn: Omit<Turn, 'onRemote'>, leave: () => void) => Promise<Result>;
 
 export interface AdmissionOptions {
   readonly workers: Workers;
-  /** There are as many again for those that read the repository. */
+  /** The number of permits for local queries. Queries that read the repository have the same number again. */
   readonly turns: number;
   readonly waiting: WaitingLimit;
-  /** Of all that run ahead. */
+  /** The bytes that all queries which run ahead may hold together. */
   readonly aheadBytes: number;
   readonly onRunning?: (turns: number) => void;
 }
 
-/** After this much of the workers' time, a query that runs ahead gets only what those with a turn leave. */
+/** After this much worker time, a query that runs ahead gets only the time that permit holders leave unused. */
 const aheadMs = 500;
 /** The state of a search is not counted in bytes, so the number that run ahead is limited too. */
 const aheadMax = 64;
-/** Setting back a query that holds no more than this would make no room. */
+/** Aborting a query that holds no more than this would free too little memory. */
 const negligibleBytes = 64 * 1024;
 
 interface Ahead {
   readonly share: Share;
   bytes: number;
-  /** Set during the first attempt. */
+  /** The controller is set during the first attempt. */
   stop: AbortController | undefined;
 }
 
@@ -118,7 +118,7 @@ export class Admission {
     };
     const workers: Workers = {
       run: async (task, input, moved, stop) => {
-        // What a task is given, the query has no more: batches that it loaded, or partial results.
+        // The query no longer holds the input of a task, which is loaded batches or partial results.
         const given = bytesIn(input);
         const output = await this.#options.workers.run(task, input, moved, stop, share);
         hold(bytesIn(output) - given);
@@ -178,7 +178,7 @@ export class Admission {
   }
 }
 
-/** Of the typed arrays in plain data. */
+/** Returns the total size of the typed arrays in plain data. */
 function bytesIn(value: unknown): number {
   if (typeof value !== 'object' || value === null) return 0;
   if (ArrayBuffer.isView(value)) return value.byteLength;

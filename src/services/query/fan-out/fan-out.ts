@@ -1,4 +1,4 @@
-/** Query, ListSources and SearchShard: their turns, their time, their messages and their metrics. */
+/** Implements Query, ListSources and SearchShard, with their admission, timeouts, messages and metrics. */
 import type { CallContext, MessageSink } from '../../../server/api/common/context.js';
 import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
 import { orAborted } from '../../../lib/async/abort.js';
@@ -36,7 +36,7 @@ export function fanOutMethods(
     listSources: (request, context) =>
       runs.run(request, context, async (run) => {
         const sources = await run.attempt(() => sourceList(parts, run, request));
-        // Encoded messages that follow each other are one message with the fields of all.
+        // Concatenated protobuf messages decode as one message with the fields of all.
         return Buffer.concat([sources, encodeColdResponse(methods.ListSources, { stats: run.stats, gaps: run.gaps })]);
       }),
     searchShard: (request, sink, context) => local.serve(request, sink, context),
@@ -50,7 +50,7 @@ async function answerQuery(
   sink: MessageSink<Init<QueryResponse> | Buffer>,
 ): Promise<void> {
   const { signal } = run.context;
-  // With the query's signal, so that a caller that stops reading loses its turn at the timeout.
+  // Writes use the query's signal, so that a caller that stops reading loses its permit at the timeout.
   const write = (message: Init<QueryResponse> | Buffer): Promise<void> => orAborted(sink.write(message), signal);
   const query = await parseInWorker(run.turn, request.query, signal);
   // Whether an instant query is a vector or a scalar is known only with its result.

@@ -1,4 +1,7 @@
-/** One page of hits, put together from those of the shards in whatever order they answer. It never holds more than the page. */
+/**
+ * Merges the shards' hits into one page, in whatever order the shards respond. The merge never holds more than the
+ * page.
+ */
 import type { Direction } from '../../../core/streams/index.js';
 import type { EncodedHit } from '../common/records.js';
 import type { HitKey, ShardResult } from '../common/shard-search.js';
@@ -7,7 +10,7 @@ import type { PageKey } from './page-token.js';
 export interface PageLimits {
   readonly direction: Direction;
   readonly limit: number;
-  /** The hit that reaches it is the last. */
+  /** The hit that reaches this size is the last of the page. */
   readonly bytesMax: number;
 }
 
@@ -17,9 +20,12 @@ export class HitMerge {
   readonly #limits: PageLimits;
   readonly #sign: number;
   #hits: RankedHit[] = [];
-  /** Set once a hit is known or suspected behind this one. The page must not go beyond it, or that hit would be skipped. */
+  /**
+   * This key is set once a further hit may follow it. The page must not go beyond the key, or that hit would be
+   * skipped.
+   */
   #end: PageKey | undefined;
-  /** By rank. */
+  /** Each shard's `restFromSeq`, by its rank. */
   readonly #restFromSeqs = new Map<number, number>();
 
   constructor(limits: PageLimits) {
@@ -31,12 +37,12 @@ export class HitMerge {
     return this.#hits;
   }
 
-  /** Where the next page begins; undefined when this is the last. */
+  /** The key after which the next page begins, or undefined on the last page. */
   get next(): PageKey | undefined {
     return this.#end;
   }
 
-  /** Later pages need nothing of the shard below this seq. Undefined for one that has not answered. */
+  /** Later pages need nothing of the shard below this seq. Returns undefined if the shard has not responded. */
   restFromSeq(rank: number): number | undefined {
     return this.#restFromSeqs.get(rank);
   }
@@ -47,7 +53,7 @@ export class HitMerge {
     if (last === undefined) return;
     const lastKey = { timeNanos: last.timeNanos, seq: last.seq, rank };
     if (hasMore && (this.#end === undefined || this.#compare(lastKey, this.#end) < 0)) this.#end = lastKey;
-    // Two sorted runs, which the sort merges in linear time.
+    // The array consists of two sorted runs, which the sort merges in linear time.
     const all = [...this.#hits, ...hits.map(({ timeNanos, seq, bytes }) => ({ timeNanos, seq, rank, bytes }))];
     all.sort((left, right) => this.#compare(left, right));
     this.#hits = this.#cut(all).map((hit) => (hit.rank === rank ? detached(hit) : hit));
@@ -75,12 +81,12 @@ export class HitMerge {
   }
 }
 
-/** A view keeps all of its buffer alive: one hit from each of many shards would keep all their answers. */
+/** A view keeps all of its buffer alive: one hit from each of many shards would keep all their responses. */
 function detached(hit: RankedHit): RankedHit {
   return hit.bytes.buffer.byteLength > 2 * hit.bytes.length ? { ...hit, bytes: Buffer.from(hit.bytes) } : hit;
 }
 
-/** The key in the order of one shard. Of the hits with its time, a shard of a lower rank has all below it. */
+/** Translates a page key for one shard. Among hits with the key's time, all those of a lower-ranked shard sort below it. */
 export function keyInShard({ timeNanos, seq, rank }: PageKey, shardRank: number): HitKey {
   if (shardRank === rank) return { timeNanos, seq };
   return { timeNanos, seq: shardRank < rank ? Number.MAX_SAFE_INTEGER : -1 };

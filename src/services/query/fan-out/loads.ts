@@ -1,11 +1,11 @@
-/** Searches take turns at loading stored batches. */
+/** Shares the loading of stored batches fairly among searches. */
 import { FairQueue } from '../../../lib/async/fair-queue.js';
 import { isRemoteAt, type LocalShard } from '../common/shard-search.js';
 import type { Turn } from './admission.js';
 
 /**
- * Of all searches. A load of many small batches costs the main thread some 10 ms, and those that end together do so in one turn of
- * the event loop.
+ * The limit applies to all searches together. A load of many small batches costs the main thread some 10 ms, and those
+ * that end together do so in one turn of the event loop.
  */
 const loadsAtOnce = 3;
 const loadedBytesPerMs = 200_000;
@@ -17,7 +17,7 @@ export class Loads {
     return {
       ...shard,
       load: async (range, storedBytesMax, options) => {
-        // Loads from the repository have their own budget, and would keep these turns while they wait for it.
+        // Loads from the repository have their own budget, and would otherwise hold these slots while they wait.
         const release = isRemoteAt(shard, range.fromSeq) ? undefined : await this.#queue.acquire(turn.share, signal);
         let bytes = 0;
         try {

@@ -22,7 +22,7 @@ import { pinnedShardOf, shardResponsesOf, shardSearchOf } from './shard-messages
 import type { PinnedShard } from './shards.js';
 import { withTimeLimit } from './time-limit.js';
 
-/** Of one query. */
+/** The number of shards that one query searches concurrently. */
 export const shardsAtOnce = 4;
 
 export interface SearchInTurn extends Pick<ShardSearchOptions, 'signal' | 'onProgress' | 'gapReasons'> {
@@ -32,7 +32,7 @@ export interface SearchInTurn extends Pick<ShardSearchOptions, 'signal' | 'onPro
 export class LocalSearches {
   readonly #parts: QueryParts;
   readonly #searcher: ShardSearcher;
-  /** For other nodes. Not the turns of queries: who holds one of these waits for no other node, so nodes cannot wait for each other. */
+  /** Searches for other nodes have their own permits. A holder never waits for another node, so nodes cannot deadlock. */
   readonly #admission: Admission;
   readonly #loads = new Loads();
   readonly #runningGauge: Gauge;
@@ -72,7 +72,10 @@ export class LocalSearches {
     }
   }
 
-  /** SearchShard. It reports progress while it waits for a turn, too: the other node takes silence for a failure. */
+  /**
+   * Serves SearchShard. Progress is reported even while the search is queued, because the calling node treats silence
+   * as a failure.
+   */
   serve(request: SearchShardRequest, sink: MessageSink<Buffer>, outer: CallContext): Promise<void> {
     const { environment, configuration } = this.#parts;
     return withTimeLimit(this.#parts, outer, async ({ signal }) => {
@@ -107,7 +110,7 @@ export class LocalSearches {
     });
   }
 
-  /** Anyone who may read the shard may call, not only nodes. */
+  /** Validates the search, because any client that may read the shard can call SearchShard. */
   async #check(search: ShardSearch, turn: Turn, signal: AbortSignal): Promise<void> {
     const query = await parseInWorker(turn, search.type === 'sources' ? search.selector : search.query, signal);
     const fits =
@@ -117,7 +120,7 @@ export class LocalSearches {
     if (!fits) throw invalidField('query', `does not fit a search for ${search.type}`);
   }
 
-  /** SearchShard is never sent on to a leader, and keeps the reason that release 0.2.0 gives. */
+  /** SearchShard is never forwarded to a leader, and keeps the reason that release 0.2.0 gives. */
   #requireReplica({ stream }: PinnedShard): void {
     const { router, hasReplica } = this.#parts.services;
     const partition = router.partitionOf(stream);

@@ -45,7 +45,8 @@ export async function logPage(parts: QueryParts, run: QueryRun, request: QueryRe
   const { next } = merge;
   const lowestHits = new Map<number, number>();
   for (const { rank, seq } of merge.hits) lowestHits.set(rank, Math.min(seq, lowestHits.get(rank) ?? seq));
-  // Each range moves past what is passed or ruled out: later pages do not search it, and retention may take it without a gap.
+  // Each range advances past the records that were returned or ruled out. Later pages skip those, and retention may
+  // delete them without a gap.
   const rest = shards.map((shard, rank) => {
     const restFromSeq = run.isDeleted(shard) ? shard.nextSeq : (merge.restFromSeq(rank) ?? shard.firstSeq);
     const lost = trimmed.get(rank) ?? [];

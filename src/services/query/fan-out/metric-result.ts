@@ -16,15 +16,15 @@ import { invalidField, stepsOf } from './requests.js';
 import type { PinnedShard } from './shards.js';
 
 const mib = 2 ** 20;
-/** A pass that was too large is tried again with this part of its steps. */
+/** A pass that was too large is tried again with this fraction of its steps. */
 const narrowing = 1 / 4;
-/** So that one dense minute does not leave all later passes short. */
+/** Passes grow again by this factor, so that one dense minute does not leave all later passes short. */
 const widening = 5 / 4;
 /** Evaluating more than this is one task that can take seconds. */
 const largeBytes = 4 * mib;
 
 export interface MetricParts extends QueryParts {
-  /** Fewer than there are workers, so that one is left for short tasks. */
+  /** There are fewer permits than workers, so that one worker remains for short tasks. */
   readonly largeEvaluations: Semaphore;
 }
 

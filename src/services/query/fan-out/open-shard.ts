@@ -19,7 +19,10 @@ export async function openShard(parts: Parts, shard: PinnedShard, signal: AbortS
   return localShard(parts.services.router.replicaOfStream(shard.stream), stream.id);
 }
 
-/** Whether the record has left the disks, as far as a replica here can tell. Who waits for the repository takes no turn of local reads. */
+/**
+ * Whether the record is only in the repository, as far as a local replica knows. Such reads must not take the permits
+ * of local reads.
+ */
 export function isInRepository({ services: { router, hasReplica } }: Parts, name: string, seq: number): boolean {
   if (!hasReplica(router.partitionOf(name))) return false;
   try {
@@ -41,7 +44,7 @@ function streamOf({ services }: Parts, shard: PinnedShard): StreamView | undefin
   return isThere && stream.erasures.lastLsn >= erasedLsn ? stream : undefined;
 }
 
-/** A replica that may lag never has the last word on what is missing. */
+/** A replica may lag, so it must catch up with a linearizable read before it reports that something is missing. */
 async function confirmedStreamOf(
   { services, environment }: Parts,
   shard: PinnedShard,

@@ -1,6 +1,7 @@
 /**
- * Where a log query goes on. After its kind (token-bytes.ts) a token has: the direction, a hash of the query's scope, the last hit's
- * time, shard and seq, flags, and for each shard its name, epoch, first seq and count of records, and with a flag its last erasure.
+ * A page token holds the position at which a log query continues. After its kind (token-bytes.ts) a token has: the
+ * direction, a hash of the query's scope, the last hit's time, shard and seq, flags, and for each shard its name,
+ * epoch, first seq and count of records, and with a flag its last erasure.
  */
 import { createHash } from 'node:crypto';
 import { requireDirection, type Direction } from '../../../core/streams/index.js';
@@ -9,7 +10,7 @@ import type { HitKey } from '../common/shard-search.js';
 import { compareShards, shardOf, type PinnedShard } from './shards.js';
 import { TokenReader, TokenWriter } from './token-bytes.js';
 
-/** What all pages have in common. */
+/** The parameters that all pages of a query share. */
 export interface PageScope {
   readonly query: string;
   readonly topics: readonly string[];
@@ -17,14 +18,14 @@ export interface PageScope {
   readonly direction: Direction;
 }
 
-/** A place in the order of all hits. */
+/** A position in the order of all hits. */
 export interface PageKey extends HitKey {
-  /** The shard's place among those of the query. */
+  /** The shard's index among the query's shards. */
   readonly rank: number;
 }
 
 export interface PagePosition {
-  /** In order. One that has no further hit has an empty range. */
+  /** The shards are sorted. A shard without further hits has an empty range. */
   readonly shards: readonly PinnedShard[];
   /** Some shards could not be pinned. */
   readonly isPartial: boolean;

@@ -1,4 +1,4 @@
-/** What a query is, and which shards it needs. */
+/** Parses a query, and finds the shards that it needs. */
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
@@ -11,7 +11,10 @@ import type { PinnedShard } from './shards.js';
 
 type PlanParts = Pick<QueryParts, 'workers'>;
 
-/** Dashboards, pages and the shards of one query repeat its text. What it parses to depends on nothing else. */
+/**
+ * Parsed queries are cached, because dashboards, pages and shards repeat the same text, and the result depends on
+ * nothing else.
+ */
 const parsed = new Map<string, Query>();
 const parsedMax = { queries: 256, length: 2048 };
 
@@ -26,11 +29,11 @@ export async function parseInWorker({ workers }: PlanParts, query: string, signa
 }
 
 export interface MatchingShards extends ShardListing {
-  /** Of `shards`, those of each range aggregation. A log query has one list. */
+  /** The subset of `shards` for each range aggregation. A log query has one list. */
   readonly byLeaf: readonly (readonly PinnedShard[])[];
 }
 
-/** As `listShards`, without the topics that the query cannot match. */
+/** Lists shards like `listShards`, but omits the topics that the query cannot match. */
 export async function matchingShards(
   parts: PlanParts & ListingParts,
   { text, ...request }: ListingRequest & { readonly text: string },
@@ -42,7 +45,7 @@ export async function matchingShards(
   if (!text.includes(topicLabel))
     return { shards, gaps, byLeaf: query.type === 'log' ? [shards] : leavesOf(query).map(() => shards) };
   const listed = [...new Set([...shards, ...gaps].map(({ topic }) => topic))];
-  // A worker's answer takes about a millisecond, which shows in a query that the index answers.
+  // A round trip to a worker takes about a millisecond, which is noticeable in a query that only needs the index.
   const topics =
     topicsOf(query)?.map((topic) => [topic]) ??
     (await parts.workers.run(planTask, { query: text, topics: listed }, [], context.signal)).topics;

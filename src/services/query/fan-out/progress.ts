@@ -1,4 +1,4 @@
-/** The work of a query so far, and the messages that report it. */
+/** The statistics of a query so far, and the messages that report it. */
 import { orAborted } from '../../../lib/async/abort.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { noWork, type Work } from '../common/shard-search.js';
@@ -13,17 +13,17 @@ export class Tally {
     return { ...this.#sum };
   }
 
-  /** Known before the searches begin, so that a progress bar does not move backward. */
+  /** The total is set before the searches begin, so that a progress bar does not move backward. */
   expect(records: number): void {
     this.#sum.recordsTotal += records;
   }
 
-  /** Searches that have failed are over too, for a query that goes on without them. */
+  /** Counts all records as done, including those of failed searches that the query continues without. */
   settle(): void {
     this.#sum.recordsDone = this.#sum.recordsTotal;
   }
 
-  /** Answers the function that one search reports to. */
+  /** Returns the function that one search reports to. */
   track(): (work: Work) => void {
     let before = noWork;
     return (reported) => {

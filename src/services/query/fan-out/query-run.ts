@@ -1,4 +1,4 @@
-/** One run of a query over its shards: the searches, their stats, and what is missing from the answer. */
+/** One run of a query over its shards: the searches, their stats, and the gaps in the result. */
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import type { CallContext } from '../../../server/api/common/context.js';
@@ -18,13 +18,13 @@ import { failureOf, gapOf, isUnreachable, type PinnedShard } from './shards.js';
 
 export interface ShardJob {
   readonly shard: PinnedShard;
-  /** Called when the job begins. */
+  /** The run calls this when the job starts. */
   search(): ShardSearch;
-  /** Not called when the shard becomes a gap. */
+  /** The run does not call this if the shard becomes a gap. */
   take(result: ShardResult): void | Promise<void>;
 }
 
-/** Of Query. */
+/** The result of a Query call, ready to be sent. */
 export interface Answer {
   readonly type: ResultType;
   /** Encoded QueryResponses that have only hits or series. */
@@ -33,7 +33,10 @@ export interface Answer {
   readonly tailToken?: string;
 }
 
-/** With partial results, a sealed segment that fails for one of these leaves the rest of its shard in the answer. */
+/**
+ * With partial results, a sealed segment that fails for one of these reasons leaves the rest of its shard in the
+ * result.
+ */
 const segmentReasons: readonly string[] = ['DATA_CORRUPT', 'REPOSITORY_UNAVAILABLE'];
 
 const recordsOf = ({ firstSeq, nextSeq }: PinnedShard): number => nextSeq - firstSeq;
@@ -47,7 +50,7 @@ export class QueryRun {
   readonly #startMs: number;
   #tally = new Tally();
   readonly #failed = new Map<PartitionId, LogboomError>();
-  /** By their content: a metric query may search a shard several times. */
+  /** Gaps are keyed by their content, because a metric query may search a shard several times. */
   readonly #gaps = new Map<string, Gap>();
   readonly #deleted = new Set<PinnedShard>();
   #shards = 0;
@@ -61,7 +64,7 @@ export class QueryRun {
     this.#startMs = clock.monotonicMs();
   }
 
-  /** Within `attempt`, its signal is that of the attempt. */
+  /** Within `attempt`, the context's signal is that of the attempt. */
   get context(): CallContext {
     return this.#context;
   }
@@ -74,7 +77,7 @@ export class QueryRun {
     return [...this.#gaps.values()];
   }
 
-  /** As `Turn.attempt`. A second attempt knows nothing of the first. */
+  /** Runs `work` as `QueryPermit.attempt` does. A second attempt starts with fresh statistics and gaps. */
   attempt<Result>(work: () => Promise<Result>): Promise<Result> {
     return this.turn.attempt((signal) => {
       this.#context = { ...this.#context, signal };
@@ -88,13 +91,13 @@ export class QueryRun {
     return this.#deleted.has(shard);
   }
 
-  /** Notes a shard that cannot be searched. @throws LogboomError unless partial results are allowed */
+  /** Records a shard that cannot be searched. @throws LogboomError unless partial results are allowed */
   miss(gap: Gap, cause?: LogboomError): void {
     if (!this.#allowsPartial) throw failureOf(gap, cause);
     this.#note(gap);
   }
 
-  /** Notes records that could have been in the answer, had retention not deleted them. */
+  /** Adds a gap for records that could have been in the result, had retention not deleted them. */
   lose(shard: PinnedShard, { fromSeq, toSeq }: SeqRange): void {
     const message = `Retention deleted the records from seq ${fromSeq} to ${toSeq - 1} after the query began.`;
     this.#note({ ...gapOf(shard, { reason: 'RECORD_TRIMMED', message }), fromSeq, toSeq });
@@ -112,7 +115,7 @@ export class QueryRun {
     } finally {
       this.#tally.settle();
     }
-    // A right may have been withdrawn meanwhile.
+    // The caller's permission may have been revoked meanwhile.
     for (const topic of new Set(jobs.map(({ shard }) => shard.topic))) this.context.caller.require(readRight, topic);
   }
 
@@ -133,7 +136,8 @@ export class QueryRun {
     onProgress({ ...(result?.work ?? noWork), recordsDone: recordsOf(shard) });
     if (result === undefined) return;
     for (const gap of result.gaps) this.miss({ ...gapOf(shard, gap), fromSeq: gap.fromSeq, toSeq: gap.toSeq });
-    // A count that lacks only the beginning of a shard is what it would have been a moment later. Pages judge for themselves.
+    // A count that misses only the beginning of a shard equals the count a moment later, so it has no gap. log-page.ts
+    // decides for hits.
     for (const range of search.type === 'hits' ? [] : result.trimmed) {
       if (range.fromSeq > shard.firstSeq) this.lose(shard, range);
     }

@@ -1,9 +1,12 @@
-/** A query that reads the repository changes to a turn of another kind, so that a slow bucket holds up no query of local records. */
+/**
+ * A query that reads the repository exchanges its permit for one of a separate pool, so that a slow bucket delays no
+ * local query.
+ */
 import { setMaxListeners } from 'node:events';
 import { linkAbort } from '../../../lib/async/abort.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
 
-/** Runs `work`, and once more if its signal was aborted to make room. It must send nothing that cannot be sent twice. */
+/** Runs `work`, and runs it again if admission control aborted it. `work` must send nothing that cannot be sent twice. */
 export type Attempt = <Result>(work: (signal: AbortSignal) => Promise<Result>) => Promise<Result>;
 
 export class RemoteTurn {
@@ -20,7 +23,7 @@ export class RemoteTurn {
     this.#onChange = onChange;
   }
 
-  /** Where no turn is free, the query loses its work and waits for one. @param leave gives up the turn that it had */
+  /** If no remote permit is free, the query is aborted and waits for one. @param leave releases the query's local permit */
   change(leave: () => void): void {
     if (this.#isRemote || this.#stop?.signal.aborted !== false) return;
     this.#isRemote = true;

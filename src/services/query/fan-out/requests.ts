@@ -6,7 +6,7 @@ import { limitExceeded } from '../common/errors.js';
 import { allTime, type TimeRange } from '../common/records.js';
 import type { Steps } from '../common/shard-search.js';
 
-/** As in Prometheus and Loki. */
+/** Prometheus and Loki have the same limit. */
 export const stepsMax = 11_000;
 export const nanosPerMs = 1_000_000n;
 const byMax = 256;
@@ -36,7 +36,7 @@ export function limitOf(limit: number, setting: string, max: number): number {
   return limit;
 }
 
-/** The names are copied to a thread with each task of a search. */
+/** The number of names is limited, because they are copied to a worker with each task of a search. */
 export function byOf({ by }: Pick<ListSourcesRequest, 'by'>): readonly string[] {
   if (by.length > byMax) throw invalidField('by', `has ${by.length} names, more than ${byMax}`);
   return by;

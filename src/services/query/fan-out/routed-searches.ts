@@ -1,6 +1,6 @@
 /**
- * Takes the search of a shard to a replica. The leader's comes first, which spreads a query over the nodes; when that fails, the one
- * here if it has the range, or else the next leader's.
+ * Routes the search of a shard to a replica. The leader is tried first, which spreads a query over the nodes. If that
+ * fails, the local replica is used if it has the range, and otherwise the next leader.
  */
 import type { CallContext } from '../../../server/api/common/context.js';
 import { isUnknownMethod } from '../../../server/api/topics/released-leader.js';
@@ -21,7 +21,7 @@ import { isUnreachable, lastWordOn, type PinnedShard } from './shards.js';
 export interface RoutedSearch extends SearchInTurn, Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
   readonly shard: PinnedShard;
   readonly search: ShardSearch;
-  /** Partitions that the query has given up, so that it waits once for each. */
+  /** The partitions that the query has given up on, so that it waits only once for each. */
   readonly failed: Map<PartitionId, LogboomError>;
 }
 
@@ -61,7 +61,7 @@ export class RoutedSearches {
           untilMs ??= clock.monotonicMs() + leaderWaitMs;
           if (clock.monotonicMs() >= untilMs) {
             const { gapReasons = [] } = call;
-            // No other copy has come, and a partial result is better with the rest of the shard.
+            // The segment was not repaired in time, and a partial result should still include the rest of the shard.
             if (isUnreadable(error) && gapReasons.length > 0)
               return this.#attempt({ ...call, gapReasons: [...gapReasons, error.reason] }, partition);
             const last = lastWordOn(partition, error);
@@ -79,7 +79,7 @@ export class RoutedSearches {
     const { leaders, levelOfNode } = this.#parts.cluster;
     const route = leaders.routeOf(partition);
     if (route?.type === 'remote') {
-      // Release 0.2.0 would answer without implied names and the fields of cut lines, and not say so.
+      // Release 0.2.0 would silently omit implied names and the fields of truncated lines.
       if (levelOfNode(route.nodeId) < thirdFeatureLevel && this.#parts.services.hasReplica(partition))
         return this.#local.search(shard, search, call);
       try {

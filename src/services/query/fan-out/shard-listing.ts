@@ -25,16 +25,16 @@ import { compareShards, gapOf, isUnreachable, lastWordOn, shardOf, shardsMax, ty
 export type ListingParts = Pick<QueryParts, 'environment' | 'services' | 'cluster'> & Partial<Pick<Turn, 'hold'>>;
 
 export interface ListingRequest {
-  /** Each must be readable; empty for all that the query may match, as far as equalities on `topic` tell. */
+  /** Each topic must be readable. An empty list means all topics that the query's equalities on `topic` allow. */
   readonly topics: readonly string[];
   readonly allowMissingTopics?: boolean;
   readonly query: Query;
 }
 
 export interface ShardListing {
-  /** By topic and index; empty ones too. */
+  /** The shards, including empty ones, sorted by topic and index. */
   readonly shards: readonly PinnedShard[];
-  /** Shards that cannot be reached. One without a topic stands for whatever else its partition holds, and comes last. */
+  /** Shards that cannot be reached. A gap without a topic stands for whatever else its partition holds, and comes last. */
   readonly gaps: readonly Gap[];
 }
 
@@ -42,11 +42,11 @@ export const readRight = { on: 'stream', anyOf: ['read'] } as const;
 
 const topicsMax = 10_000;
 const callsAtOnce = 32;
-/** So many streams are listed in about a millisecond. */
+/** This many streams are listed in about a millisecond. */
 const streamsAtOnce = 128;
-/** About what a query keeps for each shard. */
+/** The approximate memory that a query holds per shard. */
 const shardBytes = 512;
-/** A leader that hangs is given up after an election has had its time. */
+/** The timeout for an unresponsive leader leaves time for an election. */
 const answerWithinMs = 2 * leaderWaitMs;
 
 /** @throws LogboomError PERMISSION_DENIED, STREAM_NOT_FOUND, STREAM_NAME_INVALID */
@@ -71,7 +71,7 @@ export async function listShards(
   return lister.listing();
 }
 
-/** That of each selector; undefined unless every one has an equality on `topic`. */
+/** Returns the topic of each selector, or undefined unless every selector has an equality on `topic`. */
 export function topicsOf(query: Query): string[] | undefined {
   const logs = query.type === 'log' ? [query] : leavesOf(query).map(({ log }) => log);
   const names = logs.map(({ selector }) => selector.find((each) => each.name === topicLabel && each.operator === '='));
@@ -87,7 +87,7 @@ class Lister {
   readonly #failed = new Map<PartitionId, LogboomError>();
   readonly #unlisted: Gap[] = [];
   readonly #turns = new Semaphore(1);
-  /** Of the partitions that were listed without a pause. */
+  /** The number of streams that were listed without yielding to the event loop. */
   #unpaused = 0;
 
   constructor(parts: ListingParts, context: CallContext) {
@@ -102,14 +102,14 @@ class Lister {
     for (const topic of topics.filter((name) => this.#missed.has(name))) await this.list(`${topic}#`);
   }
 
-  /** Partition by partition, so that one without a leader does not hide the others. */
+  /** Lists each partition separately, so that one without a leader does not hide the others. */
   async list(prefix: string): Promise<void> {
     const partitions = this.#parts.cluster.nodes.partitions.map(({ id }) => id);
     const options = { width: partitions.length, signal: this.#context.signal };
     await inParallel(partitions, options, async (partition, signal) => {
       const failure = await this.#ask(partition, signal, (context) => this.#listPartition(partition, prefix, context));
       if (failure === undefined) return;
-      // A replica here may be behind, but it can name what is missing.
+      // A replica here may be behind, but it can name the missing shards.
       const { services } = this.#parts;
       const known = services.hasReplica(partition)
         ? services.router.replica(partition).machine.sortedStreamNames()
@@ -197,7 +197,8 @@ class Lister {
     if (isSmall) this.#unpaused += size;
     let pageToken = '';
     do {
-      // One page in each turn of the event loop: together, those of all partitions would hold up consensus.
+      // Only one page is listed per turn of the event loop, because the pages of all partitions together would delay
+      // consensus.
       if (!isSmall || pageToken !== '') await this.#turns.run(() => setImmediate());
       const asked = request.encode({ partition, prefix, limit: readLimits.listMax, pageToken });
       const page = response.decode(await send(asked, context));
@@ -209,7 +210,7 @@ class Lister {
     } while (pageToken !== '');
   }
 
-  /** Answers why the partition cannot be reached, if so. */
+  /** Returns the error if the partition is unreachable. */
   async #ask(
     partition: PartitionId,
     signal: AbortSignal,
@@ -237,7 +238,7 @@ class Lister {
   }
 }
 
-/** The shards that a topic is known to have from one of them. Only the first has a count. */
+/** Returns the shards of a topic whose existence follows from this one. Only the first shard stores the count. */
 function shardsOf({ name, shardCount }: Stream): string[] {
   const { topic, index } = shardOf(name);
   return Array.from({ length: Math.max(shardCount, index + 1) }, (_, each) => shardName(topic, each));

@@ -64,7 +64,7 @@ export function pinnedShardOf({ stream, epoch, fromSeq, toSeq, erasedLsn }: Stre
   return { ...shardOf(stream), epoch, firstSeq: fromSeq, nextSeq: toSeq, erasedLsn };
 }
 
-/** Within this node's limits. @throws LogboomError INVALID_ARGUMENT */
+/** Decodes the search, clamped to this node's limits. @throws LogboomError INVALID_ARGUMENT */
 export function shardSearchOf(
   request: SearchShardRequest,
   limits: { readonly hits: number; readonly resultBytes: number; readonly sources: number },
@@ -124,7 +124,7 @@ export class ShardResponses {
   readonly #hits: EncodedHit[] = [];
   readonly #partial: Uint8Array[] = [];
   work: Work = noWork;
-  /** Undefined before the last message. */
+  /** The result is undefined until the last message has arrived. */
   result: ShardResult | undefined;
 
   add({ hits, partial, stats, done, hasMore, restFromSeq, trimmed, gaps }: SearchShardResponse): void {

@@ -1,9 +1,9 @@
-/** The shards of a query, and what its caller is told of those that cannot be searched. */
+/** The shards of a query, and the gaps and errors for those that cannot be searched. */
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 
-/** Of one query. Lists of shards and tokens are handled on the thread that runs consensus. */
+/** The shards of one query are limited, because shard lists and tokens are handled on the thread that runs consensus. */
 export const shardsMax = 50_000;
 
 export interface ShardName {
@@ -17,7 +17,7 @@ export interface PinnedShard extends ShardName {
   readonly epoch: number;
   readonly firstSeq: number;
   readonly nextSeq: number;
-  /** As in the Stream message. A replica that has not applied it would show erased records. */
+  /** The LSN of the stream's last erasure. A replica that has not applied it would show erased records. */
   readonly erasedLsn?: number | undefined;
 }
 
@@ -27,7 +27,7 @@ export const shardOf = (stream: string): ShardName => ({
   index: shardIndexOf(stream),
 });
 
-/** The order of hits with one time. */
+/** Defines the order of hits that have the same time. */
 export function compareShards(left: ShardName, right: ShardName): number {
   if (left.topic === right.topic) return left.index - right.index;
   let at = 0;
@@ -48,11 +48,14 @@ const unreachable: ReadonlySet<Reason> = new Set([
   'SHUTTING_DOWN',
 ]);
 
-/** Another replica, or the same one a little later, may answer. */
+/** Whether another replica, or the same one a little later, may succeed. */
 export const isUnreachable = (error: unknown): error is LogboomError =>
   isLogboomError(error) && unreachable.has(error.reason);
 
-/** For a partition that is given up. NOT_LEADER would name the node that is believed to lead, as if it could help. */
+/**
+ * Returns the error for a partition that the query gives up on. NOT_LEADER loses its leader hint, because that node
+ * cannot help.
+ */
 export function lastWordOn(partition: number, error: LogboomError): LogboomError {
   if (error.reason !== 'NOT_LEADER') return error;
   return new LogboomError('NOT_LEADER', `partition ${partition} has no leader that answers`);
@@ -63,7 +66,7 @@ export function gapOf({ topic, index }: ShardName, { reason, message }: Pick<Gap
   return { topic, shard: index, reason, message, fromSeq: 0, toSeq: 0 };
 }
 
-/** It has no hint of a leader, which a client would follow: no other node is better to ask. */
+/** The error has no leader hint, because a client would follow it and no other node would do better. */
 export function failureOf({ topic, shard, reason, message }: Gap, cause?: LogboomError): LogboomError {
   const what = topic === '' ? 'Some topics' : `Shard ${shard} of topic ${JSON.stringify(topic)}`;
   const advice = reason === 'DATA_CORRUPT' ? 'Search another time range, or allow' : 'Try again later, or allow';

@@ -1,4 +1,4 @@
-/** ListSources. */
+/** Implements ListSources. */
 import type { ListSourcesRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { QueryParts } from '../common/parts.js';
 import { partialsOf } from '../shard/partials.js';
@@ -6,7 +6,7 @@ import { matchingShards, parseInWorker } from './plan.js';
 import type { QueryRun } from './query-run.js';
 import { byOf, invalidField, limitOf, timeOf } from './requests.js';
 
-/** Answers an encoded ListSourcesResponse without stats and gaps. */
+/** Returns an encoded ListSourcesResponse without stats and gaps. */
 export async function sourceList(parts: QueryParts, run: QueryRun, request: ListSourcesRequest): Promise<Uint8Array> {
   const { sources: sourcesMax } = parts.configuration.query;
   const [by, namesOnly] = [byOf(request), request.namesOnly];

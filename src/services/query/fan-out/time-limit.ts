@@ -16,8 +16,8 @@ function limitOfSearch(timeoutMs: number): TimeLimit {
 }
 
 /**
- * Runs `work` with a signal that also aborts at the limit and when the node drains. The time includes waiting for a turn
- * and for the caller to read.
+ * Runs `work` with a signal that also aborts at the limit and when the node drains. The time includes waiting for a
+ * permit and for the caller to read.
  */
 export async function withTimeLimit<Result>(
   { environment, configuration, drain }: Pick<QueryParts, 'environment' | 'configuration' | 'drain'>,
@@ -28,7 +28,7 @@ export async function withTimeLimit<Result>(
   if (drain.aborted) throw shuttingDown();
   const controller = new AbortController();
   const { signal } = controller;
-  // Node takes more than ten listeners for a leak.
+  // Node warns of a leak when a signal has more than ten listeners.
   setMaxListeners(0, signal, drain);
   const unlink = linkAbort(controller, context.signal);
   const onDrain = (): void => controller.abort(shuttingDown());

@@ -1,4 +1,4 @@
-/** What page tokens and tail tokens are made of: base64url of `| kind | varints and names ... | CRC-32 of all before it |`. */
+/** Page tokens and tail tokens are the base64url of `| kind | varints and names ... | CRC-32 of all before it |`. */
 import { crc32 } from '@node-rs/crc32';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../../../lib/base/varint.js';
@@ -21,13 +21,13 @@ export class TokenWriter {
     this.numbers(kinds[kind]);
   }
 
-  /** Safe integers from 0. */
+  /** The values must be non-negative safe integers. */
   numbers(...values: number[]): void {
     this.#reserve(values.length * varintBytesMax);
     for (const value of values) this.#length = writeVarint(this.#bytes, this.#length, value);
   }
 
-  /** Only what differs from the name before it is written: the shards of a topic cost a few bytes each. */
+  /** The prefix shared with the previous name is omitted, so the shards of a topic cost a few bytes each. */
   name(text: string): void {
     const name = Buffer.from(text);
     let shared = 0;
@@ -50,7 +50,10 @@ export class TokenWriter {
   }
 }
 
-/** The checksum finds accidents. Anyone can compute it, so a token grants nothing. All methods throw PAGE_TOKEN_INVALID. */
+/**
+ * The checksum detects accidental changes. Anyone can compute it, so a token grants nothing. All methods throw
+ * PAGE_TOKEN_INVALID.
+ */
 export class TokenReader {
   readonly #kind: Kind;
   readonly #bytes: Buffer;

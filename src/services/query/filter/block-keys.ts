@@ -12,7 +12,10 @@ const lastValuesMax = 256;
 export class BlockKeys {
   /** The block may have U+212A or U+017F, which match `k` and `s` when case is ignored, and have other grams. */
   hasFoldingLetters: boolean;
-  /** Every gram of such data is new, so its filter would be the largest and the slowest to build. */
+  /**
+   * Whether the text looks random. Such a block gets no filter: every gram is new, so it would be the largest and
+   * slowest to build.
+   */
   readonly isRandom: boolean;
   readonly #keys: KeySet;
   readonly #text: Buffer;
@@ -29,7 +32,7 @@ export class BlockKeys {
     this.hasFoldingLetters = foldingLetters.some((letter) => text.includes(letter));
   }
 
-  /** The values come in their order in the text. */
+  /** Values must be added in their order in the text. */
   addValue(start: number, end: number): void {
     if (this.isRandom) return;
     this.#keys.addGrams(this.#text, start, end);
@@ -49,13 +52,13 @@ export class BlockKeys {
     }
   }
 
-  /** @param storedBytes what the block takes in the file */
+  /** @param storedBytes the size of the block in the file */
   filter(storedBytes: number): Filter {
     const keys = this.isRandom ? undefined : this.#keys.keys();
     return keys === undefined ? noFilter : buildFilter(keys, storedBytes);
   }
 
-  /** Only windows that touch a change have new keys. It answers false, to be given the next form too. */
+  /** Only windows that touch a change have new keys. The callback returns false to receive the next form too. */
   readonly #addDecoded = (form: Decoded): boolean => {
     const start = Math.max(form.start, form.changedStart - windowReachBytes);
     const end = Math.min(form.end, form.changedEnd + windowReachBytes);

@@ -1,14 +1,14 @@
 /**
- * The Bloom filter of a block. It has stripes of equal size, and all bits of a key are in one of them: a file keeps the same
- * stripe of all its blocks together, so that a look-up reads a small part of it.
+ * The Bloom filter of a block. A filter has stripes of equal size, and all bits of a key are in one of them: a file
+ * keeps the same stripe of all its blocks together, so that a look-up reads a small part of it.
  */
 
 export const stripeCount = 64;
 
 export interface FilterShape {
-  /** 0: the block has no filter, and may hold anything. */
+  /** The value 0 means that the block has no filter, and may hold anything. */
   readonly stripeBytes: number;
-  /** Bits that a key sets. */
+  /** The number of bits that a key sets. */
   readonly probes: number;
 }
 
@@ -19,16 +19,16 @@ export interface Filter extends FilterShape {
 
 export const noFilter: Filter = { stripeBytes: 0, probes: 0, bits: new Uint8Array(0) };
 
-/** Of the block's stored bytes, a filter takes the usual share if that gives a key between `enough` and `most` bits. */
+/** A filter takes the usual share of the block's stored bytes, if that gives each key between `enough` and `most` bits. */
 const share = { usual: 0.22, most: 0.35 };
 const bitsPerKey = { enough: 8, most: 16 };
-/** With fewer, a filter rules out too little to be worth its bytes. */
+/** With fewer bits per key, a filter rules out too little to be worth its bytes. */
 const bitsPerKeyMin = 1.5;
 /** The few keys of a small block are spread unevenly over the stripes. */
 const stripeBytesMin = 4;
 const probesMax = 8;
 
-/** It takes at most 35 % of `storedBytes`, or 256 bytes if that is more. */
+/** The filter takes at most 35 % of `storedBytes`, or 256 bytes if that is more. */
 export function buildFilter(keys: Int32Array, storedBytes: number): Filter {
   const bytesAt = (bits: number): number => (keys.length * bits) / 8;
   const usual = Math.max(bytesAt(bitsPerKey.enough), share.usual * storedBytes);

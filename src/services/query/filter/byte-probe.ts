@@ -1,11 +1,11 @@
 /**
- * Looks for three bytes at given distances, 16 places at a time. `Buffer.indexOf` cannot ignore case, and stops at each occurrence
- * of a needle's first byte, which is slow for a common letter.
+ * Searches for three bytes at given distances, 16 positions at a time. `Buffer.indexOf` cannot ignore case, and stops
+ * at each occurrence of a needle's first byte, which is slow for a common letter.
  */
 import { byteProbeWasm } from './compiled.js';
 import { WasmInstance } from './wasm.js';
 
-/** byte-probe.wat describes it. */
+/** byte-probe.wat documents this function. */
 interface Functions {
   probe(at: number, end: number, fold: number, a: number, b: number, c: number, toB: number, toC: number): number;
 }
@@ -13,9 +13,9 @@ interface Functions {
 export interface Probe {
   /** Bits that are set in each byte before it is compared. */
   readonly fold: number;
-  /** With the bits of `fold`. */
+  /** The bytes to find, with the bits of `fold` set. */
   readonly bytes: readonly [number, number, number];
-  /** Of the second and the third from the first; at most `distanceMax`. */
+  /** The distances of the second and third byte from the first, at most `distanceMax`. */
   readonly distances: readonly [number, number];
 }
 
@@ -23,12 +23,15 @@ export const distanceMax = 31;
 
 const wasm = new WasmInstance<Functions>(byteProbeWasm);
 const { functions } = wasm;
-/** How far the last loads may reach beyond the bytes. */
+/** The last SIMD loads may read this far beyond the bytes. */
 const slackBytes = 16 + distanceMax;
 
 let loaded: Uint8Array | undefined;
 
-/** Bytes that `findProbe` searches where they are. They last until the next call, or until it is given other bytes. */
+/**
+ * Returns a buffer that `findProbe` searches without copying. It is valid until the next call, or until `findProbe`
+ * gets other bytes.
+ */
 export function probedRoom(bytes: number): Buffer {
   wasm.reserve(bytes + slackBytes);
   const room = wasm.heap.subarray(0, bytes);
@@ -37,8 +40,9 @@ export function probedRoom(bytes: number): Buffer {
 }
 
 /**
- * The first place in `[from, to)` where the probe's bytes are, or -1. They must lie within `bytes` for each of these places.
- * Unless it is the last `probedRoom`, `bytes` is copied the first time, and must not change between calls.
+ * Returns the first position in `[from, to)` where the probe's bytes are, or -1. The probe must lie within `bytes` for
+ * each of these positions. Unless it is the last `probedRoom`, `bytes` is copied the first time, and must not change
+ * between calls.
  */
 export function findProbe(probe: Probe, bytes: Uint8Array, from: number, to: number): number {
   if (from >= to) return -1;

@@ -1,28 +1,28 @@
 /**
- * The keys of a block's filter: 31-bit hashes of sampled 8-grams of values, and of labels and attributes. They are part of the
- * file format (docs/formats/segments.md).
+ * The keys of a block's filter: 31-bit hashes of sampled 8-grams of values, and of labels and attributes. The hashes
+ * are part of the file format (docs/formats/segments.md).
  *
- * A gram is sampled when its hash is low, or the lowest of the nine grams of some 16 bytes. Both depend on those bytes alone, so
- * the keys of a part of a value are among the keys of the value. Needles of 8 to 15 bytes have only low ones.
+ * A gram is sampled when its hash is low, or the lowest of the nine grams of some 16 bytes. Both depend on those bytes
+ * alone, so the keys of a part of a value are among the keys of the value. Needles of 8 to 15 bytes have only low ones.
  */
 import { assert } from '../../../lib/base/assert.js';
 import { keysWasm } from './compiled.js';
 import { WasmInstance } from './wasm.js';
 
-/** keys.wat describes them. */
+/** keys.wat documents these functions. */
 interface Functions {
   readonly sample: (at: number, end: number, out: number) => number;
   readonly insert: (at: number, end: number, table: number, mask: number, out: number) => number;
 }
 
 const gramBytes = 8;
-/** A window that has a given byte reaches so far to each side of it. */
+/** A window that contains a given byte extends at most this far to each side of it. */
 export const windowReachBytes = 15;
-/** Grams that are sampled in one go. */
+/** The number of grams that are sampled in one call. */
 const chunkGrams = 1024;
 const keyBytes = 4;
 const keysMax = 2 ** 21;
-/** `sample` reads and writes a little beyond what counts. */
+/** `sample` reads and writes a little beyond the valid bytes. */
 const slackBytes = 32;
 
 // The memory holds the swizzles, the keys that wait for the table, a chunk of other bytes, the text, the distinct keys and the table.
@@ -46,7 +46,7 @@ for (let choice = 0; choice < 16; choice += 1) {
 
 let setsMade = 0;
 
-/** Distinct keys. The sets of a thread share their memory, so a new one ends the one before. */
+/** A set of distinct keys. All sets of a thread share one memory, so creating a set invalidates the previous one. */
 export class KeySet {
   readonly #number = ++setsMade;
   readonly #text: Uint8Array;
@@ -64,7 +64,7 @@ export class KeySet {
     wasm.heap.set(text, textAt);
   }
 
-  /** In the order in which they came; undefined when there were too many to hold. They last as long as the set does. */
+  /** Returns the keys in insertion order, or undefined if there were too many. The array is valid as long as the set is. */
   keys(): Int32Array | undefined {
     this.#insertWaiting();
     const count = (this.#keysEnd - this.#keysAt) / keyBytes;
@@ -82,7 +82,7 @@ export class KeySet {
     }
   }
 
-  /** Two keys, because a look-up has no others to ask for, and a filter errs on one too often. */
+  /** A field gets two keys, because its lookup tests no others, and a single key has too many false positives. */
   addField(name: string, value: string): void {
     let first = name.length;
     let second = value.length;
@@ -109,7 +109,7 @@ export class KeySet {
     if (!this.#isOverfull && 2 * bytes > this.#tableBytes) this.#makeTable(2 * this.#tableBytes);
   }
 
-  /** The table lies behind as much room for the distinct keys as it has itself. */
+  /** The table follows an area of the same size that holds the distinct keys. */
   #makeTable(bytes: number): void {
     const [keysAt, keysEnd] = [this.#keysAt, this.#keysEnd];
     this.#tableBytes = bytes;
@@ -125,7 +125,7 @@ export class KeySet {
   }
 }
 
-/** Answers where the copy is. For a label or an attribute, a loop costs less than the view that `set` needs. */
+/** Returns the address of the copy. For a label or an attribute, a loop costs less than the view that `set` needs. */
 function copyChunk(bytes: Uint8Array, start: number, end: number): number {
   const { heap } = wasm;
   if (end - start > 64) heap.set(bytes.subarray(start, end), chunkAt);

@@ -1,29 +1,35 @@
-/** Finds where one of some literals may stand. It never misses a match; the pipeline decides whether a place is one. */
+/**
+ * Finds candidate positions of any of several literals. The finder never misses a match; the pipeline verifies each
+ * candidate.
+ */
 import { escapesHiding } from '../../../lib/parsers/common/escapes.js';
 import type { Literal } from '../common/records.js';
 import { distanceMax, findProbe } from './byte-probe.js';
 import type { Probe } from './byte-probe.js';
 
-/** Setting this bit makes an ASCII letter lower case. What else it makes equal only adds places. */
+/** Setting this bit makes an ASCII letter lower case. Other bytes that become equal only add false candidates. */
 const caseBit = 0x20;
 const backslash = 0x5c;
-/** What `k` and `s` also match when case is ignored. */
+/** The letters that `k` and `s` also match when case is ignored. */
 const otherCases = [Buffer.from('\u212a'), Buffer.from('\u017f')];
 
 interface Needle extends Probe {
-  /** The beginning of the literal, folded. That it is short bounds the work for one place. */
+  /** The case-folded beginning of the literal. Keeping it short bounds the work per position. */
   readonly start: Uint8Array;
-  /** Where it was found last in the open bytes; -1 before the first look, and their length when it does not come again. */
+  /**
+   * The position of the last match: -1 before the first search, and the length of the bytes if there is no further
+   * match.
+   */
   place: number;
 }
 
 export class LiteralFinder {
-  /** Of the shortest literal, as far as it is looked for. */
+  /** The length of the shortest prefix that is searched for. */
   readonly length: number;
-  /** A place in a label set stands for all records that have the set. */
+  /** Whether labels are searched too. A match in a label set applies to all records with that set. */
   readonly looksAtLabels: boolean;
   readonly #all: readonly Needle[];
-  /** These are without the escapes. One look for a backslash spares most batches a pass for each escape. */
+  /** The needles without the escapes. One search for a backslash saves most batches a pass per escape. */
   readonly #plain: readonly Needle[];
   #needles: readonly Needle[] = [];
   readonly #hasOtherCases: boolean;
@@ -41,7 +47,7 @@ export class LiteralFinder {
     this.#hasOtherCases = own.some(({ fold, start }) => fold !== 0 && /[ks]/.test(String.fromCharCode(...start)));
   }
 
-  /** False if `find` could miss a match in these bytes. */
+  /** Returns false if `find` could miss a match in these bytes. */
   open(bytes: Buffer): boolean {
     this.#bytes = bytes;
     this.#needles = this.#all.length > this.#plain.length && bytes.includes(backslash) ? this.#all : this.#plain;
@@ -49,7 +55,7 @@ export class LiteralFinder {
     return this.length > 0 && !(this.#hasOtherCases && otherCases.some((letter) => bytes.includes(letter)));
   }
 
-  /** The first place at or after `from`, or -1. `from` never goes back. */
+  /** Returns the first candidate at or after `from`, or -1. `from` must not decrease between calls. */
   find(from: number): number {
     const bytes = this.#bytes;
     let first = bytes.length;

@@ -1,10 +1,10 @@
 const samples = 1024;
-/** UTF-8 has no more byte values than this. Among so many random bytes, 251 different ones are expected. */
+/** UTF-8 has no more byte values than this. Among 1024 random bytes, 251 different ones are expected. */
 const valuesOfTextMax = 243;
 
 /** Whether most of the bytes are compressed or encrypted data, in which nobody searches for text. */
 export function looksRandom(bytes: Uint8Array): boolean {
-  // Odd, so that the samples do not all meet the same field of records whose size is a power of two.
+  // The step is odd, so that the samples do not all hit the same field of records whose size is a power of two.
   const step = (Math.floor(bytes.length / samples) - 1) | 1;
   if (step < 1) return false;
   const isSeen = new Uint8Array(256);

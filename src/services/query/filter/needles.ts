@@ -1,8 +1,8 @@
-/** What filters are asked, for the requirements of a query. */
+/** Converts the requirements of a query into keys for the Bloom filters. */
 import { topicLabel, type Literal, type Requirements } from '../common/records.js';
 import { KeySet } from './keys.js';
 
-/** Of each group, a filter must hold all keys of one member. */
+/** A filter must contain all keys of at least one member of each group. */
 export type Needles = readonly (readonly Int32Array[])[];
 
 const known = new WeakMap<Requirements, readonly [plain: Needles, folding: Needles]>();
@@ -35,7 +35,7 @@ function keysOf(add: (keys: KeySet) => void): Int32Array {
 const letterK = 0x6b;
 const letterS = 0x73;
 
-/** Where a `k` or an `s` may be another letter in the block, only the pieces between them are certain to be there. */
+/** Where a `k` or an `s` may be another letter in the block, only the substrings between them are certain to be there. */
 function addLiteral(keys: KeySet, { bytes, ignoresCase }: Literal, hasFoldingLetters: boolean): void {
   let start = 0;
   if (ignoresCase && hasFoldingLetters) {

@@ -1,6 +1,6 @@
 /** Runs a module that `npm run generate` has compiled from a `.wat` file of this folder. JavaScript has no SIMD. */
 
-/** Node's types lack it. */
+/** Node's type definitions do not declare WebAssembly. */
 declare const WebAssembly: {
   Module: new (bytes: Uint8Array) => object;
   Instance: new (module: object) => { exports: object };
@@ -26,7 +26,7 @@ export class WasmInstance<Functions> {
     this.heap = Buffer.from(this.#memory.buffer);
   }
 
-  /** Gives the memory at least so many bytes. It never shrinks. */
+  /** Grows the memory to at least this size. The memory never shrinks. */
   reserve(bytes: number): void {
     if (bytes <= this.heap.length) return;
     this.#memory.grow(Math.ceil((bytes - this.heap.length) / pageBytes));

@@ -1,6 +1,7 @@
 /**
- * TailQuery: a Tail of each shard, filtered in the query pool. A shard's next page is taken when the hits of its last one have left,
- * so a slow reader holds the tail back and costs one page a shard. Every message has the token that goes on behind it.
+ * Implements TailQuery as a Tail of each shard, filtered in the query pool. A shard's next page is read only after the
+ * previous hits were sent, so a slow reader applies backpressure and costs one page per shard. Every message carries
+ * the token that resumes after it.
  */
 import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
@@ -25,11 +26,17 @@ import { decodeTailToken, encodeTailToken, type TailPosition } from '../fan-out/
 import { filterTask } from '../shard/pool-tasks.js';
 import { acceptCodecs, onBehalfOf, sliceOf, type Slice } from './pages.js';
 
-/** How often a tail looks for new topics and shards, at most. They are followed from their first record, so it loses nothing. */
+/**
+ * The minimum interval between polls for new topics and shards. A new shard is followed from its first record, so
+ * nothing is lost.
+ */
 const listEveryMs = 2000;
-/** Where listing takes long, a tail spends at most one part in so many on it. */
+/** A tail waits at least this many times as long as its last listing took. */
 const listingShare = 20;
-/** Tails of shards that begin in one turn of the event loop. Each takes a part of a millisecond from consensus. */
+/**
+ * The number of shard tails that start per turn of the event loop. Each delays consensus by a fraction of a
+ * millisecond.
+ */
 const startsPerTurn = 16;
 
 export function filteredTails(parts: QueryParts): ServiceMethods<'QueryService'>['tailQuery'] {
@@ -61,7 +68,7 @@ class FilteredTail {
   readonly #context: CallContext;
   /** Aborts with the first failure. */
   readonly #ended = new AbortController();
-  /** By stream. A position moves only within a turn, together with the message that tells of it. */
+  /** The position of each stream. A position advances only under the lock, together with the message that reports it. */
   readonly #positions = new Map<string, TailPosition>();
   readonly #turn = new Semaphore(1);
   #sentMs = 0;
@@ -124,7 +131,10 @@ class FilteredTail {
     }
   }
 
-  /** Refuses what all nodes together could not serve: their QUEUE_FULL would have the caller try again for ever. */
+  /**
+   * Refuses a tail that all nodes together could not serve, because their QUEUE_FULL would make the caller retry
+   * forever.
+   */
   #add(positions: readonly TailPosition[]): void {
     for (const position of positions) this.#positions.set(position.stream, position);
     const { tails } = this.#parts.configuration.read;
@@ -146,7 +156,7 @@ class FilteredTail {
     return matchingShards(this.#parts, { ...this.#request, text: this.#request.query, query }, this.#context);
   }
 
-  /** Lasts until the stream is deleted. */
+  /** Runs until the stream is deleted. */
   async #follow(stream: string): Promise<void> {
     const { api, environment } = this.#parts;
     const context = onBehalfOf(this.#context, this.#ended.signal);
@@ -186,7 +196,7 @@ class FilteredTail {
     }
   }
 
-  /** Tells the reader of records that are gone, and moves behind them. Answers whether the stream is gone too. */
+  /** Reports deleted records to the reader as a gap, and skips them. Returns whether the stream is gone too. */
   async #skip(stream: string, error: unknown): Promise<boolean> {
     const position = this.#positions.get(stream);
     if (position === undefined || !isLogboomError(error)) throw error;
@@ -200,20 +210,20 @@ class FilteredTail {
       gap = { ...gap, message: deleted, fromSeq, toSeq };
       this.#positions.set(stream, { stream, epoch, seq: toSeq });
     } else if (reason === 'STREAM_EPOCH_MISMATCH') {
-      // Restored from a snapshot that ends before the position, or deleted and created again.
+      // The stream was restored from a snapshot that ends before the position, or deleted and created again.
       if (facts['fork_seq'] === undefined) gap = { ...gap, reason: 'STREAM_NOT_FOUND' };
       this.#positions.set(stream, { stream, epoch, seq: Number(facts['fork_seq'] ?? 0) });
     } else if (reason === 'STREAM_NOT_FOUND') {
       this.#positions.delete(stream);
     } else {
-      // Without the hint of this shard's leader: no other node is better to ask.
+      // The error omits the hint of this shard's leader, because no other node would do better.
       const where = { topic: shard.topic, shard: shard.index };
       const retry = error.retryAfterMs === undefined ? {} : { retryAfterMs: error.retryAfterMs };
       const what = `Shard ${shard.index} of topic ${JSON.stringify(shard.topic)} cannot be followed`;
       throw new LogboomError(reason, `${what}: ${message}`, { facts: where, cause: error, ...retry });
     }
     await this.#send([], gap);
-    // The gaps of many shards wait for nothing else, and each message has a token of all shards.
+    // The gaps of many shards would otherwise block the event loop, because each message encodes a token of all shards.
     await setImmediate();
     return reason === 'STREAM_NOT_FOUND';
   }
@@ -248,7 +258,7 @@ class FilteredTail {
   }
 }
 
-/** A tail from now on needs to know where every shard ends. */
+/** A tail that starts now needs to know where every shard ends. */
 function unknownEnd(gap: Gap): LogboomError {
   const { reason, facts } = failureOf(gap);
   return new LogboomError(reason, `The tail cannot begin: ${gap.message}`, { facts });

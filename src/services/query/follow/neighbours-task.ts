@@ -1,4 +1,4 @@
-/** Finds in one page the records that have the source of given ones. */
+/** Finds the records of one page that have the same source as given records. */
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import type { Direction } from '../../../core/streams/index.js';
 import type { Labels } from '../common/records.js';
@@ -7,10 +7,10 @@ import { BatchReader } from '../records/batch-reader.js';
 import { encodeHit } from '../records/hit.js';
 import { noSource, type Slice } from './pages.js';
 
-/** Forward it is for the record itself and those after it, backward for those before it. */
+/** A forward request covers the record itself and those after it; a backward request covers those before it. */
 export interface Wanted {
   readonly seq: number;
-  /** Undefined until a page had the record. */
+  /** The source is undefined until a page has contained the record. */
   readonly source: string | undefined;
   readonly count: number;
 }
@@ -18,7 +18,7 @@ export interface Wanted {
 export interface NeighboursInput {
   readonly topic: string;
   readonly shard: number;
-  /** Ascending. */
+  /** The slices are in ascending order. */
   readonly slices: readonly Slice[];
   readonly direction: Direction;
   readonly wanted: readonly Wanted[];
@@ -26,9 +26,9 @@ export interface NeighboursInput {
 }
 
 export interface Neighbours {
-  /** For each that was wanted; its seqs in the direction. */
+  /** One result per request, with its seqs ordered in the direction of the search. */
   readonly found: readonly { readonly source: string | undefined; readonly seqs: readonly number[] }[];
-  /** Encoded, by seq. Undefined when they have more than `bytesMax`. */
+  /** The encoded hits by seq, or undefined if they exceed `bytesMax`. */
   readonly hits: ReadonlyMap<number, Uint8Array> | undefined;
 }
 
@@ -64,7 +64,7 @@ export const neighboursTask: Task<NeighboursInput, Neighbours> = {
   },
 };
 
-/** For each record of the page a text that is equal for records of one source. */
+/** Returns a key for each record of the page. Records of the same source have equal keys. */
 function sourcesOf(reader: BatchReader, slices: readonly Slice[]): string[] {
   const sources: string[] = [];
   for (const slice of slices) {

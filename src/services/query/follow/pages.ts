@@ -1,4 +1,4 @@
-/** What a tail and a context take from the pages of Read and Tail. */
+/** Adapts the pages of Read and Tail for filtered tails and source context. */
 import type { RequestContext } from '../../../server/api/api.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
@@ -11,10 +11,10 @@ export interface Slice extends Batch {
   readonly producerId: string;
 }
 
-/** Stands for the source of an erased record, which is nobody's neighbour and has none. */
+/** The source key of an erased record, which has no neighbours and is not a neighbour of any record. */
 export const noSource = '';
 
-/** So that batches come as they are stored. */
+/** All codecs are accepted, so that batches arrive as they are stored. */
 export const acceptCodecs = Object.values(Codec);
 
 export function sliceOf({ firstSeq, batch, windowOffset, windowCount, ...slice }: BatchSliceMessage): Slice {
@@ -31,7 +31,10 @@ export function sliceOf({ firstSeq, batch, windowOffset, windowCount, ...slice }
   };
 }
 
-/** A call of the node's own API with the caller's token, so that each is checked for its right. */
+/**
+ * Returns a context for calling the node's own API with the caller's token, so that each call checks the caller's
+ * permission.
+ */
 export const onBehalfOf = ({ authorization }: CallContext, signal: AbortSignal): RequestContext => ({
   authorization,
   signal,

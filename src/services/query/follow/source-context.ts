@@ -1,4 +1,4 @@
-/** GetSourceContext. Records that lie close together are looked for together, so that their pages are read once. */
+/** Implements GetSourceContext. Nearby records are searched as a group, so that their pages are read once. */
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
 import { requireTopicName } from '../../../server/api/topics/topic-catalog.js';
@@ -23,19 +23,19 @@ const neighboursTask: TaskName<typeof inWorker.neighboursTask> = { name: 'neighb
 
 const seqsMax = 1000;
 const sideMax = 5000;
-/** Of the contexts of one group, together. */
+/** The maximum number of records in all contexts of one group. */
 const groupRecordsMax = 4000;
-/** Of a first page, as stored: most neighbours are near. Later pages are larger. */
+/** The stored size of the first page, which is small because most neighbours are near. Later pages are larger. */
 const firstPageBytes = 256 * 1024;
 
 type Page = ResponseOf<'Read'>;
 type Start = Readonly<({ fromSeq: number } | { pageToken: string }) & { maxBytes: number }>;
 
-/** One record's context, while it is looked for. */
+/** The context of one record while it is being collected. */
 interface Context {
   readonly seq: number;
   source: string | undefined;
-  /** Forward: the record itself and those after it. Backward: those before it, the nearest first. */
+  /** `forward` has the record itself and those after it; `backward` has those before it, nearest first. */
   readonly seqs: Record<Direction, number[]>;
   truncated: boolean;
 }
@@ -81,7 +81,7 @@ function requireValid({ topic, shard, seqs, before, after }: GetSourceContextReq
   if (Math.max(before, after) > sideMax) refuse(`before and after may be ${sideMax} at most`);
 }
 
-/** Runs of the request's seqs that one page can hold. */
+/** Splits the request's seqs into groups that one page can hold. */
 function groupsOf({ seqs, before, after }: GetSourceContextRequest): number[][] {
   const groups: number[][] = [];
   for (const seq of seqs) {
@@ -115,11 +115,11 @@ class GroupSearch {
     }));
   }
 
-  /** False when the contexts have more than `query.resultBytes`. @throws LogboomError as Read */
+  /** Returns false when the contexts have more than `query.resultBytes`. @throws LogboomError as Read */
   async run(): Promise<boolean> {
     const seqs = this.#contexts.map(({ seq }) => seq);
     const { before, after } = this.#request;
-    // Forward first: that finds the records themselves, and so their sources.
+    // The forward pass comes first, because it finds the records themselves, and so their sources.
     return (
       (await this.#walk('forward', Math.min(...seqs), after + 1)) &&
       (await this.#walk('backward', Math.max(...seqs), before))
@@ -162,7 +162,7 @@ class GroupSearch {
       }
       if (page.end === PageEnd.PAGE_END_STREAM) break;
       start = { pageToken: page.nextPageToken, maxBytes: messageBytes };
-      // The way counts from where all records of the group are passed.
+      // Bytes count toward the limit only after the search has passed all records of the group.
       const { fromSeq: low = 0 } = slices[0]?.window ?? {};
       const { toSeq: high = 0 } = slices.at(-1)?.window ?? {};
       if (open.some(({ seq }) => (isForward ? seq >= high : seq < low))) continue;
@@ -177,7 +177,7 @@ class GroupSearch {
     throw new LogboomError('SEQ_BEYOND_END', message, { facts: { seq: missing.seq } });
   }
 
-  /** Undefined when retention has taken what lies before. */
+  /** Returns undefined if retention has deleted the earlier records. */
   async #read(direction: Direction, start: Start): Promise<Page | undefined> {
     const stream = shardName(this.#request.topic, this.#request.shard);
     const fields = { stream, acceptCodecs, limit: readLimits.recordsMax, expectedEpoch: this.#epoch };

@@ -1,14 +1,14 @@
-/** Which records get a segment next, and which segments become one. */
+/** Chooses the records that get a segment next, and the segments to merge. */
 import type { SeqRange } from '../common/records.js';
 import type { Segment } from '../common/segments.js';
 import { overlaps } from '../common/spans.js';
 
-/** Of the weight of a whole segment. A segment that has reached it is never merged. */
+/** A segment that reaches this fraction of the full weight is final, and is never merged. */
 export const finalShare = 1 / 2;
 /** A search opens each small segment, and a merge builds all of their records again. */
 const smallSegmentsMax = 12;
 
-/** The parts of the range that nothing covers, ascending. */
+/** Returns the parts of the range that nothing covers, ascending. */
 export function gapsOf(range: SeqRange, covered: readonly SeqRange[]): SeqRange[] {
   const gaps: SeqRange[] = [];
   let { fromSeq } = range;
@@ -20,7 +20,7 @@ export function gapsOf(range: SeqRange, covered: readonly SeqRange[]): SeqRange[
   return fromSeq < range.toSeq ? [...gaps, { fromSeq, toSeq: range.toSeq }] : gaps;
 }
 
-/** Small segments that follow each other, outside of the `taken` ranges; none when no merge is worth its work. */
+/** Returns consecutive small segments outside the `taken` ranges, or none if no merge is worth its cost. */
 export function toBeMerged(
   segments: readonly Segment[],
   taken: readonly SeqRange[],
@@ -41,7 +41,7 @@ export function toBeMerged(
   );
 }
 
-/** The newest of them, which together stay below a final segment. */
+/** Returns the newest segments of the run that together weigh less than a final segment. */
 function smallEndOf(run: readonly Segment[], weightMax: number): Segment[] {
   let weight = 0;
   return run.slice(run.findLastIndex((segment) => (weight += segment.weight) >= finalShare * weightMax) + 1);

@@ -1,11 +1,17 @@
-/** Puts a stream's sealed and derived segments in one list. Where both have a record, it is searched in the sealed one, if that is sound. */
+/**
+ * Puts a stream's sealed and derived segments in one list. Where both have a record, it is searched in the sealed one,
+ * if that is intact.
+ */
 import { indexAbove } from '../../../core/streams/index.js';
 import { usedRangeOf, type Segment } from '../common/segments.js';
 import { recordsIn } from '../common/spans.js';
 import { gapsOf } from './build-choice.js';
 import type { SealedView } from './sealed-view.js';
 
-/** The segment once for each of its parts outside of the ranges. So a seal in the middle of a derived one does not cost a build. */
+/**
+ * Returns the segment once for each of its parts outside the ranges, so that sealing part of a derived segment needs no
+ * rebuild.
+ */
 export function usesOf(segment: Segment, { ranges }: Pick<SealedView, 'ranges'>): Segment[] {
   return gapsOf(segment, ranges).map((used) =>
     recordsIn(used) === recordsIn(segment) ? segment : { ...segment, used },

@@ -1,7 +1,10 @@
-/** When the end of a stream gets its next file. A fast stream waits until that can be final, or every record would be built twice. */
+/**
+ * Throttles the indexing of a stream's newest records. A fast stream waits until it can fill a final segment, or every
+ * record would be built twice.
+ */
 import { finalShare } from './build-choice.js';
 
-/** A stream is fast if it fills a final segment within so many intervals. */
+/** A stream is fast if it fills a final segment within this many intervals. */
 const waitedIntervalsMax = 3;
 /** The rate varies, and a segment just short of final is built again. */
 const margin = 1.2;
@@ -11,8 +14,9 @@ export const endShareMin = 1 / 8;
 const fewStreams = 32;
 
 /**
- * How many times `endShareMin` the ends wait for on a node with so many streams: up to a whole block. A small file costs twice as
- * much for each byte, and is built again when it is merged. For many streams that would cost more than their appends.
+ * Returns the multiple of `endShareMin` that new records must reach on a node with this many streams, up to a whole
+ * block. A small file costs twice as much for each byte, and is built again when it is merged. For many streams that
+ * would cost more than their appends.
  */
 export const endPatience = (streams: number): number => Math.min(1 / endShareMin, Math.max(1, streams / fewStreams));
 
@@ -34,7 +38,7 @@ export class EndPace {
     this.#builtAtMs = nowMs;
   }
 
-  /** It is asked once a survey. A stream that has stopped growing waits no longer. */
+  /** The indexer calls this once per poll. A stream that has stopped growing waits no longer. */
   waits(nextSeq: number, nowMs: number): boolean {
     const hasGrown = nextSeq !== this.#seenSeq;
     this.#seenSeq = nextSeq;

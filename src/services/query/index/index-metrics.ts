@@ -5,11 +5,11 @@ import { gapsOf } from './build-choice.js';
 import type { SealedView } from './sealed-view.js';
 import type { FiledSegment } from './stream-index.js';
 
-/** What one stream adds to the totals. */
+/** One stream's contribution to the totals. */
 export interface Share {
   readonly bytes: number;
   readonly blocks: number;
-  /** Retained, and in a block. */
+  /** The number of retained records that count as indexed. */
   readonly records: number;
 }
 
@@ -18,7 +18,7 @@ export const noShare: Share = { bytes: 0, blocks: 0, records: 0 };
 /**
  * Sealed files are the records themselves, so their bytes are not those of the index.
  *
- * @param unsearched what a follower leaves out; no search scans it, so it does not count as unindexed
+ * @param unsearched the ranges that a follower skips; no search scans them, so they do not count as unindexed
  */
 export function shareOf(
   sealed: SealedView,
@@ -74,7 +74,7 @@ export class IndexMetrics {
     };
   }
 
-  /** Of all files in use. */
+  /** The total size of the files in use. */
   get bytes(): number {
     return this.#total.bytes;
   }
@@ -83,7 +83,7 @@ export class IndexMetrics {
     for (const field of ['bytes', 'blocks', 'records'] as const) this.#total[field] += after[field] - before[field];
   }
 
-  /** @param records of all streams that are to have an index */
+  /** @param records the number of records in all streams that have indexing enabled */
   report({ records, waitingStreams }: { readonly records: number; readonly waitingStreams: number }): void {
     const gauges = this.#gauges;
     gauges.bytes.set(this.#total.bytes);

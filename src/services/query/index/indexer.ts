@@ -1,4 +1,8 @@
-/** Builds derived segments for what is not sealed in the replicas of this node, and deletes those that are not needed. */
+/**
+ * Builds derived segments for the unsealed records of this node's replicas, and deletes those that are no longer
+ * needed. The indexer polls the replicas at an interval, queues the streams that have changed, and starts one build per
+ * stream, round-robin.
+ */
 import { basename, dirname } from 'node:path';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -39,48 +43,51 @@ export interface IndexerParts {
   readonly sealing: Pick<ForecastParts, 'options' | 'isOn'>;
 }
 
-/** A stream that is large enough to be looked at, or has a folder. */
+/** The indexer's state for a stream that is large enough to index, or that has a folder. */
 interface Followed {
   readonly replica: StreamsReplica;
   readonly id: number;
   readonly epoch: number;
   readonly standby: Standby;
   readonly index: StreamIndex;
-  /** As it was when nothing was left to be done. */
+  /** The stream's state when the indexer last found no work left for it. */
   settled: StreamView | undefined;
   settledAtMs: number;
-  /** Since the last survey, it has not had the end of its records indexed. */
+  /** Whether the stream's newest records may be indexed now, which is allowed at most once per poll. */
   mayIndexEnd: boolean;
-  /** The unsealed records, if its replica was on standby at the last look. */
+  /** The unsealed records that were skipped at the last step because the replica was on standby. */
   leftOnStandby: readonly SeqRange[];
   readonly pace: EndPace;
   readonly forecast: SealForecast;
-  /** The number of the last survey that found it due. */
+  /** The number of the last poll that found the stream due. */
   survey: number;
   failures: number;
   retryAtMs: number;
-  /** What the metrics hold of it. */
+  /** The stream's current contribution to the metrics. */
   share: Share;
 }
 
 interface FollowedReplica {
   readonly replica: StreamsReplica;
-  /** By id. */
+  /** The tracked streams, by id. */
   readonly streams: Map<number, Followed>;
-  /** Likewise, of the streams that get no derived segments and have been searched. */
+  /** The sealed views of streams that have indexing disabled and have been searched, by id. */
   readonly unindexed: Map<number, SealedView>;
   readonly standby: Standby;
-  /** The state in which all its streams were last looked at. */
+  /** The replica's state when all its streams were last checked. */
   walked?: { readonly lsn: number; readonly reader: StateReader; readonly records: number };
 }
 
-/** A stream that has grown by less than a block even if it compresses so well is left alone. */
+/** A stream is skipped if its growth is less than a block even at this compression ratio. */
 const compressionMax = 32;
-/** In multiples of `query.indexIntervalMs`. */
+/** These durations are multiples of `query.indexIntervalMs`. */
 const intervals = { grace: 5, fetch: 30, sweep: 60, look: 60, retryMax: 600, trimmed: 3600, searched: 3600 };
-/** Without a pause, a look at a hundred thousand would hold up consensus. */
+/** The indexer yields after this many streams, because checking a hundred thousand at once would delay consensus. */
 const streamsPerTurn = 4096;
-/** Of its own size. The index can be larger than the records, whose WAL and garbage need room to swell. */
+/**
+ * The index leaves this fraction of its own size free. It can be larger than the records, whose WAL and garbage need
+ * space to grow.
+ */
 const leftFreeShare = 1 / 8;
 const logEveryMs = 60_000;
 const folderPattern = /^(\d+)-(\d+)-(\d+)$/;
@@ -97,17 +104,20 @@ export class Indexer implements SegmentIndex {
   readonly #rounds: Rounds;
   readonly #metrics: IndexMetrics;
   readonly #logRates = new Map<string, LogRate>();
-  /** By partition. */
+  /** The tracked replicas, by partition. */
   readonly #replicas = new Map<number, FollowedReplica>();
-  /** They have work to come even if nothing is applied: a retry, a lost file, or replaced files. */
+  /** The streams that have pending work even if no entry is applied: a retry, a lost file, or replaced files. */
   readonly #unsettled = new Set<Followed>();
-  /** Taken from the front and put back at the end, so that streams take turns. */
+  /** Streams are taken from the front and requeued at the end, so they are served round-robin. */
   readonly #queue = new Set<Followed>();
-  /** One for each file that is being written. */
+  /** Each file that is being written holds one permit. */
   readonly #builds: Semaphore;
   #surveys = 0;
   #endPatience = 1;
-  /** In the last survey. Such a round does not count as a pass, after which all is indexed. */
+  /**
+   * Whether some stream's newest records were deferred since the last poll. Such a round is not counted in the metric
+   * of completed passes.
+   */
   #hasLeftEnds = false;
   #surveyAtMs = 0;
   #sweepAtMs = 0;
@@ -156,12 +166,15 @@ export class Indexer implements SegmentIndex {
     await this.#sealedChecks.drained();
   }
 
-  /** Looks at all streams and folders now, and resolves when all is done that can be. */
+  /** Checks all streams and folders now, and resolves when no more work is possible. */
   catchUp(): Promise<void> {
     return this.#inTurn(true);
   }
 
-  /** It is done when no derived file can hold a record that was erased, had expired or was deleted at the LSN of its partition. */
+  /**
+   * The purge is done when no derived file can hold a record that was erased, had expired or was deleted at the LSN of
+   * its partition.
+   */
   purge(lsns: ReadonlyMap<number, number>): PurgeProgress {
     const wasAsked = this.#purges.isAsked;
     const progress = this.#purges.ask(lsns, this.#parts.router.replicas());
@@ -179,7 +192,7 @@ export class Indexer implements SegmentIndex {
       if (this.#isSmall(replica, stream) && !own.streams.has(id)) return [];
       return await this.#follow(own, stream).index.segments(stream);
     } catch (error) {
-      // The search goes on without derived files, and meets by itself what is wrong with the replica.
+      // The search continues without derived files, and runs into any problem of the replica itself.
       if (!isLogboomError(error)) this.#warn('the search index of a stream cannot be read', { stream: name, error });
       return unlessUnavailable(() => this.#sealedOnly(this.#parts.router.replicaOfStream(name), id, epoch)) ?? [];
     }
@@ -297,7 +310,7 @@ export class Indexer implements SegmentIndex {
     own.walked = { lsn, reader, records };
   }
 
-  /** Deletes the folders of what this node does not index, and notices those that somebody else has deleted. */
+  /** Deletes the folders of streams that this node does not index, and detects folders that were deleted from outside. */
   async #sweep(): Promise<void> {
     const { clock, disk } = this.#parts.environment;
     const names = await this.#folders();
@@ -331,7 +344,10 @@ export class Indexer implements SegmentIndex {
     });
   }
 
-  /** Between two steps, so that no build begins meanwhile. One that is under way may write what it loaded before the LSN. */
+  /**
+   * Runs between two steps, so that no build starts meanwhile. Running builds are awaited, because they may write
+   * records loaded before the LSN.
+   */
   async #purgeIfAsked(): Promise<void> {
     while (this.#purges.isAsked && !this.#isStopped) {
       await this.#builds.drained();
@@ -443,7 +459,7 @@ export class Indexer implements SegmentIndex {
     });
     if (isDue !== true) return;
     this.#queue.add(followed);
-    // A stream can be found due twice in one survey.
+    // A stream can be found due twice in one poll.
     if (followed.survey === this.#surveys) return;
     followed.survey = this.#surveys;
     const stream = indexedStream(followed) as StreamView;
@@ -452,7 +468,10 @@ export class Indexer implements SegmentIndex {
     this.#hasLeftEnds ||= !followed.mayIndexEnd;
   }
 
-  /** A look loads the whole end. So among many streams it waits for more growth, but not for ever: the stream may fall quiet. */
+  /**
+   * A check loads all unindexed new records. With many streams it therefore waits for more growth, up to a timeout in
+   * case the stream goes idle.
+   */
   #hasGrown(followed: Followed, grownBytes: number, nowMs: number): boolean {
     if (grownBytes < this.#growthBytes) return false;
     this.#unsettled.add(followed);
@@ -490,17 +509,17 @@ export class Indexer implements SegmentIndex {
       followed.mayIndexEnd = false;
       followed.pace.built(build.endWeight, this.#parts.environment.clock.monotonicMs());
     }
-    // Another thread can go on with the same stream.
+    // Another thread can continue with the same stream.
     this.#queue.add(followed);
     const building = this.#attempt(followed, stream, async () => {
       await build.run();
       if (this.#isFollowed(followed)) this.#queue.add(followed);
     }).finally(release);
-    // The sealer keeps all threads but one.
+    // During a sealing backlog builds run one at a time, which leaves the other threads to the sealer.
     if (givesWay) await building;
   }
 
-  /** Undefined when the work has failed. */
+  /** Returns undefined if the work fails. */
   async #attempt<Result>(
     followed: Followed,
     stream: StreamView,
@@ -562,13 +581,16 @@ function ownerOf(folder: string): { partition: number; id: number; epoch: number
 
 const isDisabled = ({ config }: StreamView): boolean => config.indexDisabled === true;
 
-/** As it is now; undefined when it is gone, or is to have no index. @throws LogboomError while the replica cannot be read */
+/**
+ * Returns the stream's current state, or undefined if it is gone or has indexing disabled. @throws LogboomError while
+ * the replica cannot be read
+ */
 function indexedStream({ replica, id, epoch }: Pick<Followed, 'replica' | 'id' | 'epoch'>): StreamView | undefined {
   const stream = replica.machine.streamById(id);
   return stream?.epoch === epoch && !isDisabled(stream) ? stream : undefined;
 }
 
-/** Undefined while a replica has stopped, or its store is being reopened. */
+/** Returns undefined while a replica has stopped, or its store is being reopened. */
 function unlessUnavailable<Answer>(look: () => Answer): Answer | undefined {
   try {
     return look();
@@ -578,7 +600,7 @@ function unlessUnavailable<Answer>(look: () => Answer): Answer | undefined {
   }
 }
 
-/** Retention, a deletion or a reopened store got in the way. */
+/** Whether retention, a deletion, a shutdown or a reopened store interrupted the work, which is not a failure. */
 function passes(error: unknown): boolean {
   if (!isLogboomError(error)) return error instanceof Interrupted;
   return ['RECORD_TRIMMED', 'STREAM_NOT_FOUND', 'SHUTTING_DOWN', 'PARTITION_STOPPED'].includes(error.reason);

@@ -1,11 +1,12 @@
-/** What ties a derived segment to the records that it was made from. */
+/** An origin ties a derived segment to the records that it was built from. */
 import type { StateReader } from '../../../lib/base/state-machine.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import { batchHolding, historyReader, isUnreadable, type StreamView } from '../../../core/streams/index.js';
 
 /**
- * Tells the batch that ends at `toSeq` from any other. Logs that agree in an entry agree in all before it, and append times ascend,
- * so it stands for the earlier batches and their times as well. Undefined if there is no such batch, or its sealed file cannot be read.
+ * Returns a unique fingerprint of the batch that ends at `toSeq`. Logs that agree in an entry agree in all before it,
+ * and append times ascend, so it stands for the earlier batches and their times as well. Returns undefined if there is
+ * no such batch, or its sealed file cannot be read.
  */
 export async function originOf(
   { machine, segments }: StreamsReplica,

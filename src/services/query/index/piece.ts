@@ -1,4 +1,4 @@
-/** Loads the batches for one segment, on the main thread. It decodes none. */
+/** Loads the batches for one derived segment on the main thread, without decoding them. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import {
@@ -16,14 +16,17 @@ import type { DamagedBatches } from './segment-order.js';
 
 export interface Piece extends SeqRange {
   readonly weight: number;
-  /** Ascending, each of `packStored`. */
+  /** The outputs of `packStored`, in seq order. */
   readonly loads: readonly Uint8Array[];
 }
 
 /** A load of many small batches holds up the main thread for some milliseconds. */
 const loadBytes = 2 ** 19;
 
-/** The newest batches of the gap: all of it, or one of the equal pieces that it is likely to make. It ends above damage. */
+/**
+ * Loads the newest batches of the gap: all of them, or one of the equal parts into which the gap is estimated to split.
+ * Loading stops above a damaged batch.
+ */
 export async function loadPiece(
   replica: StreamsReplica,
   stream: StreamView,
@@ -33,7 +36,7 @@ export async function loadPiece(
 ): Promise<Piece | DamagedBatches> {
   const loads: Uint8Array[] = [];
   let [fromSeq, weight] = [gap.toSeq, 0];
-  /** Retention may raise it between two loads. */
+  /** Retention may raise this bound between two loads. */
   let lowSeq = gap.fromSeq;
   const isComplete = (): boolean => {
     const whole = (weight * (gap.toSeq - lowSeq)) / (gap.toSeq - fromSeq);
@@ -56,7 +59,7 @@ export async function loadPiece(
       if (isUnreadable(error) && weight > 0) break;
       if (!isLogboomError(error, 'DATA_CORRUPT') || isUnreadable(error)) throw error;
       if (storedBytesMax > 1) {
-        // It goes on with one batch at a time, to find the damaged one.
+        // Loading continues with one batch at a time, to find the damaged one.
         storedBytesMax = 1;
         continue;
       }

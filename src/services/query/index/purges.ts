@@ -1,19 +1,22 @@
-/** Which partitions are to have their derived files purged, and which have had it. A restart forgets both. */
+/** Tracks the requested and completed purges of each partition's derived files. This state is lost on restart. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 
-/** A replica that has come since, or a store that was opened anew, may have built files of an older state. */
+/**
+ * A request names its replica and store, because a new replica or a reopened store may have built files from an older
+ * state.
+ */
 export interface PurgeOrder {
   readonly lsn: number;
-  /** Undefined where the node has none. */
+  /** The replica is undefined if this node has none of the partition. */
   readonly replica: StreamsReplica | undefined;
   readonly reader: StateReader | undefined;
 }
 
 export class Purges {
-  /** By partition. Each replica had applied its LSN when it was put here. */
+  /** The pending requests, by partition. A request is added only after the replica has applied its LSN. */
   readonly #asked = new Map<number, PurgeOrder>();
   readonly #done = new Map<number, PurgeOrder>();
   #problem = '';
@@ -29,7 +32,7 @@ export class Purges {
     return { isDone: waitsFor === '', waitsFor };
   }
 
-  /** Runs what was asked for. After a failure, the next `ask` tells of it and asks again. */
+  /** Runs the pending requests. After a failure, the next `ask` reports it and requests the purge again. */
   async run(purge: (orders: ReadonlyMap<number, PurgeOrder>) => Promise<void>): Promise<void> {
     const orders = new Map(this.#asked);
     try {
@@ -42,7 +45,7 @@ export class Purges {
     for (const [partition, order] of orders) if (this.#asked.get(partition) === order) this.#asked.delete(partition);
   }
 
-  /** Answers what it waits for. */
+  /** Returns the reason why the purge is still pending, or '' if it is done. */
   #askOne(partition: number, lsn: number, replica: StreamsReplica | undefined): string {
     try {
       const order = { lsn, replica, reader: replica?.reader };

@@ -1,6 +1,6 @@
 /**
- * Which records of a stream the indexer leaves to the sealer, so that they are not built twice. The leader may be another node, so
- * each replica judges by the sealer's own rules, and by whether the sealed part of the stream grows.
+ * Predicts the records that will soon be sealed, so that the indexer does not build them too. The leader may be another
+ * node, so each replica judges by the sealer's own rules, and by whether the sealed part of the stream grows.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Compressor } from '../../../lib/base/ports/compressor.js';
@@ -16,18 +16,24 @@ export interface ForecastParts {
   /** Whether the cluster's feature level and this node's settings let a leader seal. */
   readonly isOn: () => boolean;
   readonly compressor: Compressor;
-  /** The longer of the indexer's and the sealer's. */
+  /** The longer of the indexer's and the sealer's intervals. */
   readonly intervalMs: number;
 }
 
 export interface Forecast {
-  /** The indexer builds nothing of them for now. */
+  /** The ranges that the indexer leaves to the sealer for now. */
   readonly left: readonly SeqRange[];
   /** The sealer makes the final segments of the tail, so the indexer merges only into small ones. */
   readonly isSealedInTime: boolean;
-  /** The sealer is at work on a tail that is too long to wait for. The indexer builds its newest records, but gives way. */
+  /**
+   * The sealer is working on a tail that is too long to wait for. The indexer builds the newest records, one file at a
+   * time.
+   */
   readonly isBacklog: boolean;
-  /** The tail is of large batches that do not compress. They hold next to no text, so their index hardly helps a search. */
+  /**
+   * The tail consists of large incompressible batches. These hold almost no text, so indexing them hardly helps a
+   * search.
+   */
   readonly isIncompressible?: true;
 }
 
@@ -40,20 +46,23 @@ interface MeasuredTail {
 const noForecast: Forecast = { left: [], isSealedInTime: false, isBacklog: false };
 
 const intervals = {
-  /** A stream that is due and gets no segment for so long is not going to get one soon. */
+  /** A stream that is due and gets no segment for this many intervals is not going to get one soon. */
   patience: 30,
-  /** One that is barely due, and of which the leader begins no segment for so long, is not due by the leader's estimate. */
+  /**
+   * If a stream is barely due and the leader begins no segment for this many intervals, the leader does not consider it
+   * due.
+   */
   doubt: 3,
-  /** A stream is fast if it fills a segment within so many. */
+  /** A stream is fast if it fills a segment within this many intervals. */
   fill: 15,
-  /** It stays so while it is slower for no more than so many. */
+  /** A stream still counts as fast during a slowdown of up to this many intervals. */
   lull: 3,
 };
-/** A sealer that keeps up is no more than so many segments behind. */
+/** A sealer that keeps up is no more than this many segments behind. */
 const reachSegments = 16;
 /**
- * When appends outrun such a sealer, processors are short, and derived files on every replica would set it back further. So it is
- * waited for up to so many segments, which take it about a minute once the appends ease.
+ * When appends outrun such a sealer, CPU is scarce, and building derived files on every replica would slow it further.
+ * So the indexer tolerates a backlog of this many segments, which takes about a minute to seal once the appends ease.
  */
 const burstSegments = 128;
 /** Sizes are estimated from samples, so the leader may take a tail of fewer segments than this for less than one. */
@@ -63,10 +72,10 @@ export class SealForecast {
   readonly #parts: ForecastParts;
   readonly #replica: StreamsReplica;
   #sizes: TailSizes | undefined;
-  /** As last measured. A tail that has just been sealed is too short to tell. */
+  /** The last measured ratio is kept, because a tail that has just been sealed is too short to measure. */
   #segmentsPerRecord = 0;
   #lastSealedId: number | undefined;
-  /** Since when the stream has been due without getting a segment. */
+  /** The time since which the stream has been due without getting a segment. */
   #dueSinceMs: number | undefined;
   #seen: { readonly nextSeq: number; readonly atMs: number } | undefined;
   #found: { readonly nextSeq: number; readonly lastId: number | undefined } | undefined;
@@ -79,7 +88,10 @@ export class SealForecast {
     this.#replica = replica;
   }
 
-  /** It is told once a survey. Growth earns the stream time for which it counts as fast. */
+  /**
+   * The indexer calls this once per poll. Each segment's worth of growth makes the stream count as fast for `fill` more
+   * intervals, but never for more than `lull` intervals from now.
+   */
   observe({ nextSeq }: StreamView, nowMs: number): void {
     const { intervalMs } = this.#parts;
     const before = this.#seen ?? { nextSeq, atMs: nowMs };
@@ -108,7 +120,8 @@ export class SealForecast {
     if (segments < 1) return notDue;
     const isSealing = machine.segments.begun.size > 0;
     const isDoubtful = segments < sureSegments && !isSealing;
-    // The leader has had time for a tail that is as it was found, so a new replica does not wait for it.
+    // The leader has already had time to seal a tail that is unchanged since it was first seen, so a new replica does
+    // not wait for it.
     if (isAsFound && isDoubtful) return notDue;
     const waited = (nowMs - (this.#dueSinceMs ??= nowMs)) / this.#parts.intervalMs;
     if (waited >= intervals.patience || segments > burstSegments) this.#hasKeptUp = false;
@@ -119,13 +132,13 @@ export class SealForecast {
     return { left: [{ fromSeq, toSeq }], isSealedInTime: false, isBacklog: true };
   }
 
-  /** Whether the stream has neither grown nor got a segment since the first look at it. */
+  /** Whether the stream has neither grown nor got a segment since it was first checked. */
   #isAsFound({ nextSeq }: StreamView, last: SealedSegment | undefined): boolean {
     const found = (this.#found ??= { nextSeq, lastId: last?.id });
     return found.nextSeq === nextSeq && found.lastId === last?.id;
   }
 
-  /** A word says why the sealer is not waited for. An empty tail counts as skipped. */
+  /** Returns the tail's size, or the reason for not waiting for the sealer. An empty tail counts as skipped. */
   async #tailOf(
     stream: StreamView,
     last: SealedSegment | undefined,

@@ -1,16 +1,17 @@
-/** Tells a replica of a sealed file that a search could not read, so that the file is repaired. */
+/** Notifies a replica of a sealed file that a search could not read, so that the file is repaired. */
 import { basename, dirname } from 'node:path';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 
 export class SealedChecks {
   readonly #paths = new Set<string>();
-  /** A check holds its whole file in memory. */
+  /** Checks run one at a time, because each holds a whole file in memory. */
   readonly #turn = new Semaphore(1);
 
   /**
-   * The file is held against its hash, which notes the damage. A search also fails for lack of descriptors, or on a file that has
-   * just been retired or replaced, and a sound file that is taken for damaged would be searched no more.
+   * Verifies the file's hash, which records any damage. A failed search is no proof: it may have run out of file
+   * descriptors, or met a file that was just retired or replaced. An intact file that was marked as damaged would no
+   * longer be searched.
    *
    * @throws LogboomError while the replica cannot be read; DiskError
    */

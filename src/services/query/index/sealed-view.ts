@@ -14,22 +14,25 @@ import { overlap, overlaps, recordsIn } from '../common/spans.js';
 import { derivedVersion } from '../segment/directory.js';
 
 export interface SealedView {
-  /** Ascending. */
+  /** The searchable segments, in seq order. */
   readonly segments: readonly Segment[];
-  /** What they cover, in as few ranges as can be. */
+  /** The ranges that `segments` cover, with adjacent ones joined. */
   readonly covered: readonly SeqRange[];
-  /** The records below it have left the disk. */
+  /** The records below this seq are only in the repository. */
   readonly localSeq: number;
-  /** Both of those together: what gets no derived segment. */
+  /** The ranges that need no derived segment: `covered`, and everything below `localSeq`. */
   readonly ranges: readonly SeqRange[];
   readonly blockCount: number;
-  /** Those that could be searched if the replica or the repository had a sound file. */
+  /** The segments that could be searched if the replica or the repository had an intact file. */
   readonly absent: readonly SealedSegment[];
-  /** The same ones as a search takes them. Their times are still true, and most of a damaged file can be read. */
+  /**
+   * The `absent` segments in the form that a search uses. Their time bounds remain valid, and most of a damaged file
+   * can be read.
+   */
   readonly unsound: readonly Segment[];
-  /** What the view was made from. */
+  /** The descriptors from which the view was built. */
   readonly sealed: readonly SealedSegment[];
-  /** That of the first of them. */
+  /** The ordinal of the first descriptor in `sealed`. */
   readonly ordinal: number;
   readonly timeResets: StreamView['timeResets'];
   /** The LSN of the stream's last erasure. */
@@ -52,7 +55,10 @@ export const noSealedView: SealedView = {
 
 type Replica = Pick<StreamsReplica, 'machine' | 'segments'>;
 
-/** Answers `known` while that is true. It looks only at the segments from the first that has changed on, and at those that were retired. */
+/**
+ * Returns `known` if it is still current. Otherwise only retired segments, and those from the first change on, are
+ * examined.
+ */
 export function sealedViewOf(replica: Replica, stream: StreamView, known = noSealedView): SealedView {
   const sealed = replica.machine.segments.of(stream.id);
   if (sealed[0] === undefined) return noSealedView;
@@ -91,7 +97,7 @@ function firstReplacedSeq(sealed: readonly SealedSegment[], view: SealedView): n
   return sealed.find((segment, at) => segment !== view.sealed[retired + at])?.fromSeq ?? Infinity;
 }
 
-/** The ranges of the sealed segments that an erasure is about to replace. */
+/** Returns the ranges of the sealed segments that an erasure is about to replace. */
 export const markedRanges = (sealed: readonly SealedSegment[], stream: StreamView): SeqRange[] =>
   stream.erasures.marks.length === 0
     ? []
@@ -138,7 +144,7 @@ function within(view: SealedView, range: SeqRange): SealedView {
   };
 }
 
-/** With those of `view.sealed` from this index on. */
+/** Returns the view extended by the descriptors of `view.sealed` from index `from` on. */
 function extended(view: SealedView, from: number, replica: Replica, stream: StreamView): SealedView {
   const [segments, covered, absent, unsound] = [
     [] as Segment[],

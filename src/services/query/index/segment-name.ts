@@ -1,11 +1,14 @@
-/** The name of a segment file says all that the main thread needs of it, and which records it was made from. */
+/**
+ * The name of a derived segment's file holds all metadata that the main thread needs, and identifies the records it was
+ * built from.
+ */
 import { createHash } from 'node:crypto';
 import type { Segment } from '../common/segments.js';
 import { derivedVersion, formatVersion } from '../segment/directory.js';
 
 const namePattern = /^(\d+)_(\d+)_(\d+)_(\d+)_([01])_(-?\d+)_(-?\d+)_[0-9a-f]{16}\.seg$/;
 
-/** @param origin tells the segment's last batch from any other, and so all batches before it */
+/** @param origin identifies the segment's last batch, and so all batches before it */
 export function segmentName(segment: Omit<Segment, 'path'>, origin: string): string {
   const { fromSeq, toSeq, blockCount, weight, hasText, minNanos, maxNanos } = segment;
   const stem = [fromSeq, toSeq, blockCount, weight, Number(hasText), minNanos, maxNanos].join('_');
@@ -16,7 +19,7 @@ export function segmentName(segment: Omit<Segment, 'path'>, origin: string): str
   return `${stem}_${seal}.seg`;
 }
 
-/** What the name claims; it is true if `segmentName` gives the same name. */
+/** Parses the name without verifying it. The result is valid if `segmentName` produces the same name from it. */
 export function parseSegmentName(folder: string, name: string): Segment | undefined {
   const [, fromSeq, toSeq, blockCount, weight, hasText, minNanos, maxNanos] = namePattern.exec(name) ?? [];
   if (minNanos === undefined || maxNanos === undefined) return undefined;

@@ -1,20 +1,23 @@
-/** What the main thread and a worker say to each other about a segment that is to be written. */
+/** The messages between the main thread and a worker that writes a derived segment. */
 import type { SeqRange } from '../common/records.js';
 import type { Segment } from '../common/segments.js';
 
 export const writeSegmentName = 'write-segment';
 
-/** The batches are those of `merged` and then those of `loads`. They follow each other, and one at least ends above `firstSeq`. */
+/**
+ * The batches are those of `merged` and then those of `loads`. The batches are consecutive, and at least one ends above
+ * `firstSeq`.
+ */
 export interface SegmentOrder {
   readonly folder: string;
   readonly topic: string;
-  /** See `segmentName`. */
+  /** The fingerprint that `segmentName` takes. */
   readonly origin: string;
   readonly blockBytes: number;
-  /** Batches that end at or below it are left out. */
+  /** Batches that end at or below this seq are left out. */
   readonly firstSeq: number;
   readonly merged: readonly Segment[];
-  /** Each of `packStored`. */
+  /** The outputs of `packStored`. */
   readonly loads: readonly Uint8Array[];
 }
 
@@ -24,7 +27,7 @@ export interface DamagedBatches extends SeqRange {
 
 export type SegmentOutcome =
   | { readonly type: 'written'; readonly segment: Segment; readonly fileBytes: number }
-  /** One of `merged`. */
+  /** A segment of `merged` could not be read. */
   | { readonly type: 'unreadable'; readonly segment: Segment }
   | { readonly type: 'damaged'; readonly batches: readonly DamagedBatches[] }
   | { readonly type: 'unwritable'; readonly problem: string };

@@ -1,4 +1,7 @@
-/** The index of one stream in one replica: which derived files are true of its records, and what is to be done next. */
+/**
+ * The index of one stream in one replica. It tracks the derived files that match the records, and chooses the next
+ * build.
+ */
 import { basename } from 'node:path';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -25,15 +28,15 @@ export interface StreamIndexParts {
   readonly environment: Pick<Environment, 'disk' | 'clock'>;
   readonly workers: Workers;
   readonly blockBytes: number;
-  /** The end of the stream gets no file while it weighs less. */
+  /** The stream's newest records get no file while they weigh less than this. */
   readonly endWeightMin: () => number;
-  /** A file that was merged into another, or whose records were sealed, stays for so long, for the searches that were told of it. */
+  /** A file that was merged, or whose records were sealed, is kept this long for the searches that still use it. */
   readonly graceMs: number;
-  /** A file of which retention has deleted some records is built anew without them after so long. */
+  /** A file of which retention has deleted some records is rebuilt without them after this time. */
   readonly trimmedMs: number;
-  /** A build that is likely to fail again is put off for so long, and the others go on. */
+  /** A build that is likely to fail again is deferred this long, while other builds continue. */
   readonly putOffMs: number;
-  /** A sealed file that the replica lacks is waited for so long, before a derived one is built in its place. */
+  /** The indexer waits this long for a missing sealed file before it builds a derived one in its place. */
   readonly fetchMs: number;
   /** Aborts when the indexer stops. */
   readonly signal: AbortSignal;
@@ -58,7 +61,7 @@ interface Checked {
 
 /** A file that is to be written. Its range is reserved until `run` has ended. */
 export interface Build {
-  /** That of the stream's newest records, if it has them. */
+  /** The weight of the file, if it holds the stream's newest records. */
   readonly endWeight: number | undefined;
   run(): Promise<void>;
 }
@@ -68,7 +71,7 @@ interface PutOff extends SeqRange {
   readonly untilMs: number;
 }
 
-/** Each takes a read of the store and a call to the disk, and appends wait for the same threads. */
+/** Verifying a file takes a read of the store and a call to the disk, and appends wait for the same threads. */
 const verifiedAtOnce = 16;
 
 export class StreamIndex {
@@ -76,25 +79,25 @@ export class StreamIndex {
   readonly #parts: StreamIndexParts;
   readonly #replica: StreamsReplica;
   #checked: Checked | undefined;
-  /** Ascending. Replaced, never changed: searches hold it. */
+  /** The derived segments in seq order. The array is replaced and never mutated, because searches hold it. */
   #segments: readonly FiledSegment[] = [];
   #sealed = noSealedView;
-  /** As `nextBuild` last saw it. */
+  /** The sealed view as `nextBuild` last saw it. */
   #caredFor = noSealedView;
-  /** Since when each sealed file has been absent, by its id. */
+  /** The time since which each sealed file has been absent, by its id. */
   #absentSinceMs = new Map<number, number>();
   #combined: { sealed: SealedView; derived: readonly Segment[]; all: readonly Segment[] } | undefined;
   /** Paths that could not be read. Their names are valid, so they would otherwise be loaded again. */
   readonly #discarded = new Set<string>();
-  /** Until when, by path. */
+  /** The end of each replaced file's grace period, by path. */
   readonly #spared = new Map<string, number>();
   #tidyAtMs = Infinity;
-  /** When the first segment is to be built again without what retention has deleted of it. */
+  /** The time at which the first segment is rebuilt without the records that retention has deleted. */
   #rewrite: { readonly path: string; readonly atMs: number } | undefined;
   /** The ranges of the files that are being written. */
   readonly #building = new Set<SeqRange>();
   #putOff: readonly PutOff[] = [];
-  /** `nextBuild` was not to index the end of the stream, and has not looked whether there is enough. */
+  /** Whether `nextBuild` had to skip the stream's newest records, without checking if they are enough for a file. */
   hasEndLeft = false;
 
   constructor(parts: StreamIndexParts, replica: StreamsReplica, folder: string) {
@@ -103,12 +106,12 @@ export class StreamIndex {
     this.folder = folder;
   }
 
-  /** As last known; for metrics. */
+  /** The last known segments, which may be stale but suffice for metrics. */
   get knownSegments(): readonly FiledSegment[] {
     return this.#segments;
   }
 
-  /** Likewise. */
+  /** The last known sealed view, which may be stale too. */
   get knownSealed(): SealedView {
     return this.#sealed;
   }
@@ -124,7 +127,7 @@ export class StreamIndex {
     return dueMs <= nowMs || awaitsFile || this.#checkedFor(stream) === undefined || this.hasSealedNews(stream);
   }
 
-  /** Whether a segment was sealed, retired, fetched, given up or found damaged since the last `nextBuild`. */
+  /** Whether a segment was sealed, retired, fetched, evicted or found damaged since the last `nextBuild`. */
   hasSealedNews(stream: StreamView): boolean {
     return this.sealed(stream) !== this.#caredFor;
   }
@@ -138,7 +141,7 @@ export class StreamIndex {
     return (this.#segments[0]?.toSeq ?? Infinity) <= firstSeq;
   }
 
-  /** The sealed and the derived ones. @param stream as it is now */
+  /** Returns the sealed and the derived segments. @param stream the stream's current state */
   async segments(stream: StreamView): Promise<readonly Segment[]> {
     const checked = await this.#check(stream);
     const [sealed, derived] = [this.sealed(stream), this.#segments];
@@ -148,7 +151,7 @@ export class StreamIndex {
     return this.#combined.all;
   }
 
-  /** False for a segment that is not in use any more. */
+  /** Returns false if the segment is no longer in use. */
   discard(segment: Segment): boolean {
     if (this.#discarded.has(segment.path) || !this.#segments.some(({ path }) => path === segment.path)) return false;
     this.#discarded.add(segment.path);
@@ -158,16 +161,17 @@ export class StreamIndex {
     return true;
   }
 
-  /** The folder is looked at anew before the next use. */
+  /** Causes the folder to be rescanned before the next use. */
   forget(): void {
     this.#checked = undefined;
   }
 
   /**
-   * Deletes what is not needed, and chooses a file to write: of the newest records that have none, or else of small files. One call
-   * at a time.
+   * Deletes unneeded files, and chooses the next file to write: one for the newest unindexed records, or else a merge
+   * of small files. Calls must not overlap.
    *
-   * @param mayIndexEnd it is false until the next round once the end was indexed, so that a busy stream gets no file for each append
+   * @param mayIndexEnd is false until the next round once the end was indexed, so that a busy stream does not get a
+   *   file per append
    */
   async nextBuild(stream: StreamView, mayIndexEnd: boolean, forecast: Forecast): Promise<Build | undefined> {
     const checked = await this.#check(stream);
@@ -206,7 +210,7 @@ export class StreamIndex {
       : this.#prepare(checked, stream, range, { endWeight: undefined, loads: [], merged });
   }
 
-  /** Deletes every file that may hold a record which the stream has erased or deleted. No build may be under way. */
+  /** Deletes every file that may hold a record which the stream has erased or deleted. No build may be in progress. */
   async purge(stream: StreamView): Promise<void> {
     const { disk } = this.#parts.environment;
     const checked = await this.#check(stream);
@@ -217,7 +221,10 @@ export class StreamIndex {
     await disk.syncDirectory(this.folder);
   }
 
-  /** Lets go of the derived files whose records are sealed. Answers the sealed files that are still waited for. */
+  /**
+   * Releases the derived files whose records are sealed. Returns the missing sealed files that the indexer still waits
+   * for.
+   */
   #followSealed(stream: StreamView, nowMs: number): SeqRange[] {
     const sealed = (this.#caredFor = this.sealed(stream));
     const covered = new Set(this.#segments.filter((segment) => usesOf(segment, sealed).length === 0));
@@ -246,7 +253,7 @@ export class StreamIndex {
     else if (this.#rewrite?.path !== first.path)
       this.#rewrite = { path: first.path, atMs: nowMs + this.#parts.trimmedMs };
     else if (this.#rewrite.atMs <= nowMs && !this.#isReserved(first)) {
-      // What is left of its records is a gap now.
+      // The file's remaining records become a gap, which is indexed again.
       this.#segments = this.#segments.slice(1);
       this.#rewrite = undefined;
       this.#tidyAtMs = 0;
@@ -314,7 +321,7 @@ export class StreamIndex {
       .flatMap((name) => parseSegmentName(this.folder, name) ?? [])
       .filter(({ path, toSeq }) => toSeq > stream.firstSeq && toSeq <= stream.nextSeq && !this.#discarded.has(path))
       .filter((segment) => usesOf(segment, this.sealed(stream)).length > 0)
-      // From the end, and a merged file before those that it has replaced.
+      // The newest files come first, and a merged file precedes those that it has replaced.
       .sort((a, b) => b.toSeq - a.toSeq || a.fromSeq - b.fromSeq);
     const found: FiledSegment[] = [];
     const verified = await inParallel(claimed, { width: verifiedAtOnce }, (segment) =>
@@ -410,7 +417,10 @@ export class StreamIndex {
     else this.#tidyAtMs = 0;
   }
 
-  /** For a file that was written while the folder was looked at anew. One more look would do the same to the next build. */
+  /**
+   * Verifies a file that was written during a rescan of the folder. Another rescan would invalidate the next build in
+   * the same way.
+   */
   async #passesNewCheck(segment: Segment): Promise<boolean> {
     this.#discarded.delete(segment.path);
     const checked = this.#checked;
@@ -436,5 +446,5 @@ export class StreamIndex {
   }
 }
 
-/** The stream changed under a step. It is no fault; the next round goes on. */
+/** The stream changed during a step. This is not a failure, and the next round continues. */
 export class Interrupted extends Error {}

@@ -1,4 +1,4 @@
-/** What the indexer has done in worker threads. */
+/** The indexer's task for worker threads. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { crc32 } from '@node-rs/crc32';
 import { isLogboomError } from '../../../lib/base/errors.js';
@@ -80,7 +80,7 @@ function write(batches: readonly WholeBatch[], { folder, topic, origin, blockByt
   const [segment, fileBytes] = [{ ...facts, path: `${folder}/${name}` }, bytes.length];
   try {
     mkdirSync(folder, { recursive: true });
-    // It is neither synced nor renamed: a file that a crash has torn fails its checksums.
+    // The file is neither synced nor renamed, because a torn file fails its checksums.
     writeFileSync(segment.path, bytes);
   } catch (error) {
     removeIfThere(segment.path);
@@ -101,6 +101,6 @@ function removeIfThere(path: string): void {
   try {
     rmSync(path);
   } catch {
-    // It was not made, or it is found to be damaged when it is first read.
+    // Either the file was never created, or its first read will find it damaged.
   }
 }

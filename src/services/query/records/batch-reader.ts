@@ -1,4 +1,4 @@
-/** Shows the records of stored batches as queries see them, which is without the erased ones. Runs in a worker thread. */
+/** Iterates over the records of stored batches in a worker, skipping erased ones. */
 import { reusedRoom } from '../../../lib/base/byte-buffer.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
@@ -16,7 +16,7 @@ export interface RecordPlace {
   readonly end: number;
 }
 
-/** `bytes` is overwritten by the next `open`: copy what is to last longer. */
+/** The next `open` overwrites `bytes`, so callers must copy any data that they keep. */
 export class BatchReader implements RecordView {
   seq = -1;
   /** The whole RecordSet. */
@@ -29,13 +29,13 @@ export class BatchReader implements RecordView {
   readonly #roomFor: (bytes: number) => Buffer;
   #firstSeq = 0;
   #appendTimeMs = 0;
-  /** The label sets that were asked for, by their number. */
+  /** The label sets that were decoded so far, by their number. */
   readonly #sets: (Labels | undefined)[] = [undefined];
   #time: bigint | undefined;
   #attributes: Labels | undefined;
   readonly #knownAttributes = new KnownAttributes();
 
-  /** @param roomFor gives a Buffer of exactly so many bytes to decompress a batch into */
+  /** @param roomFor returns a Buffer of exactly the given size to decompress a batch into */
   constructor(topic: string, roomFor = reusedRoom()) {
     this.#topic = topic;
     this.#roomFor = roomFor;
@@ -43,9 +43,9 @@ export class BatchReader implements RecordView {
   }
 
   /**
-   * Stands before the batch's first record.
+   * Positions the reader before the batch's first record.
    *
-   * @param bytes those of another reader that has this batch open
+   * @param bytes the buffer of another reader that has this batch open
    * @throws LogboomError DATA_CORRUPT
    */
   open(batch: Batch, bytes?: Buffer): void {
@@ -59,7 +59,7 @@ export class BatchReader implements RecordView {
   }
 
   /**
-   * False when the batch has no further record.
+   * Returns false when the batch has no further record.
    *
    * @throws LogboomError DATA_CORRUPT
    */
@@ -67,7 +67,10 @@ export class BatchReader implements RecordView {
     return this.nextFrom(0, 0);
   }
 
-  /** As `next`, but passes over records that end at or before `offset` in `bytes` or are below `seq`, without looking into them. */
+  /**
+   * Advances like `next`, but skips records that end at or before `offset` in `bytes` or are below `seq`, without
+   * decoding them.
+   */
   nextFrom(offset: number, seq: number): boolean {
     const { stored } = this;
     let isFound = stored.next(seq > this.#firstSeq ? seq - this.#firstSeq : 0, offset);
@@ -81,7 +84,7 @@ export class BatchReader implements RecordView {
     return { seq: this.seq, start: this.stored.start, end: this.stored.end };
   }
 
-  /** To a record of the open batch, after the walk through it has ended. */
+  /** Moves back to a record of the open batch, after the iteration has ended. */
   returnTo({ seq, start, end }: RecordPlace): void {
     this.seq = seq;
     this.#enter(start, end);

@@ -9,7 +9,7 @@ const cachedKeyLengthMax = 2048;
 const names = new Map<string, string>();
 const labelSets = new Map<string, Labels>();
 
-/** Of the LabelSet in `bytes[start, end)`. Equal sets mostly get the same object, so that callers can cache by it. */
+/** Decodes the LabelSet in `bytes[start, end)`. Equal sets mostly get the same object, so that callers can cache by it. */
 export function readLabels(topic: string, bytes: Buffer, start: number, end: number): Labels {
   const key = `${topic}\n${bytes.toString('latin1', start, end)}`;
   const known = labelSets.get(key);
@@ -29,18 +29,18 @@ const knownMax = 256;
 
 /** Many records of a batch have the same attributes, such as a level. Comparing bytes is far quicker than decoding them. */
 export class KnownAttributes {
-  /** By a hash of their bytes. */
+  /** The decoded attributes, by a hash of their bytes. */
   readonly #known = new Map<number, Known>();
   #last: Known | undefined;
 
-  /** Before another batch is read. */
+  /** The cache must be cleared before another batch is read. */
   clear(): void {
     if (this.#last === undefined) return;
     this.#known.clear();
     this.#last = undefined;
   }
 
-  /** Of the fields of a Record in `bytes[start, end)`. */
+  /** Decodes the attributes from the Record fields in `bytes[start, end)`. */
   read(labels: Labels, bytes: Buffer, start: number, end: number): Labels {
     if (isSame(this.#last, labels, bytes, start, end)) return this.#last.attributes;
     if (this.#known.size === knownMax) return readFields(new Map(), labels, bytes, start, end);

@@ -15,13 +15,13 @@ import type { PackedBatches, PackedHits } from './packing.js';
 export interface ScanInput extends Subject {
   readonly batches: PackedBatches;
   readonly range: SeqRange;
-  /** As `HitPage.bound`. */
+  /** The current `HitPage.bound` of the search. */
   readonly bound?: HitKey | undefined;
 }
 
 export interface ScanOutput {
   readonly hits: PackedHits;
-  /** As in HitPage. */
+  /** The task's `HitPage.restFromSeq`. */
   readonly restFromSeq: number;
   readonly partial: Uint8Array;
   readonly elapsedMs: number;
@@ -73,7 +73,7 @@ function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: Goal
       else if (pipeline.run(reader) !== undefined)
         matches.push({ timeNanos: key.timeNanos, seq: key.seq, place: reader.place() });
     }
-    // Running the pipeline again on the few that can stay costs less than encoding every match.
+    // Running the pipeline again on the few matches that fit the page costs less than encoding every match.
     const hits: EncodedHit[] = [];
     let bytes = 0;
     for (const { place } of matches.sort(order)) {
@@ -93,16 +93,16 @@ export interface FilterInput {
   readonly query: string;
   readonly topic: string;
   readonly shard: number;
-  /** Consecutive. */
+  /** The batches must be consecutive. */
   readonly batches: readonly Batch[];
   readonly range: SeqRange;
   readonly bytesMax: number;
 }
 
 export interface FilterOutput {
-  /** By seq: all, or as few as reach `bytesMax`. */
+  /** The hits in seq order, up to the one that reaches `bytesMax`. */
   readonly hits: readonly EncodedHit[];
-  /** The first record of the range that was not looked at. */
+  /** The first record of the range that was not examined. */
   readonly nextSeq: number;
 }
 

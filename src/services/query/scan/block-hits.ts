@@ -1,4 +1,7 @@
-/** Takes the hits of a block for a page. Rows are put in order by their columns, so only those that can stay become records. */
+/**
+ * Adds a block's hits to a page. Rows are sorted by their columns, so only those that fit the page are decoded into
+ * records.
+ */
 import { rejected, type BlockRows } from '../columns/block-rows.js';
 import { instantOf } from '../columns/period.js';
 import type { EncodedHit, QueryPipeline } from '../common/records.js';
@@ -28,7 +31,7 @@ export function narrowToPage(rows: BlockRows, page: HitPage, { after, direction 
   });
 }
 
-/** The function is negative for a row whose key is lower. */
+/** Returns a comparator that is negative for a row whose key is below the given one. */
 function comparedTo(group: GroupReader, { timeNanos, seq }: HitKey): (row: number) => number {
   const { ms, nanos } = instantOf(timeNanos);
   return (row) => (group.times[row] as number) - ms || group.nanosAt(row) - nanos || (group.seqs[row] as number) - seq;

@@ -4,7 +4,7 @@ import { probedRoom } from '../filter/byte-probe.js';
 import { LiteralFinder } from '../filter/literal-finder.js';
 import { BatchReader } from '../records/batch-reader.js';
 
-/** Of the groups of literals that a query requires, the longest so many are looked for. */
+/** At most this many of a query's groups of literals are searched for, longest first. */
 const findersMax = 4;
 
 const known = new WeakMap<Requirements, readonly LiteralFinder[]>();
@@ -20,13 +20,13 @@ function findersOf(requirements: Requirements): readonly LiteralFinder[] {
   return finders;
 }
 
-/** All of a thread share one room for their batch: a task finishes with one before it opens another. */
+/** All instances in a thread share one batch buffer, so a task must finish one batch before it opens another. */
 export class Candidates {
   readonly reader: BatchReader;
   readonly #finders: readonly LiteralFinder[];
   readonly #range: SeqRange;
   #finder: LiteralFinder | undefined;
-  /** Where `#finder` found its literal last; -1 when the batch has no further candidate. */
+  /** The position of the last match of `#finder`, or -1 if the batch has no further candidate. */
   #place = 0;
 
   constructor(topic: string, requirements: Requirements, range: SeqRange) {
@@ -41,7 +41,7 @@ export class Candidates {
     const { bytes } = this.reader;
     this.#finder = undefined;
     this.#place = 0;
-    // The literal that comes last for the first time is likely the rarest in this batch.
+    // The literal whose first match comes latest is likely the rarest in this batch.
     for (const finder of this.#finders) {
       if (!finder.open(bytes)) continue;
       const place = finder.find(0);
@@ -52,14 +52,14 @@ export class Candidates {
     }
   }
 
-  /** Moves the reader to the next one. */
+  /** Moves the reader to the next candidate. */
   next(): boolean {
     const { reader } = this;
     if (this.#finder !== undefined && this.#place >= 0 && this.#place < reader.stored.end) {
       this.#place = this.#finder.find(reader.stored.end);
     }
     if (this.#place < 0 || !reader.nextFrom(this.#place, this.#range.fromSeq)) return false;
-    // A place before the record may be in a label set, which any later record may have.
+    // A match before the record may be in a label set, which any later record may have.
     if (this.#finder?.looksAtLabels && this.#place < reader.stored.tagStart) this.#finder = undefined;
     return reader.seq < this.#range.toSeq;
   }

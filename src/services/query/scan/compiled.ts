@@ -1,4 +1,4 @@
-/** The queries that this thread compiled last: one search sends it the same text with each task. */
+/** Caches the queries that this thread has compiled, because a search sends the same text with each task. */
 import { getHeapStatistics } from 'node:v8';
 import { ColumnPipeline } from '../columns/column-pipeline.js';
 import { ColumnUnwrap } from '../columns/unwrap.js';
@@ -13,7 +13,7 @@ import { compilationOf } from '../pipeline/stage.js';
 const cachedMax = 32;
 const caches: Map<string, unknown>[] = [];
 
-/** A compiled query keeps its matchers' caches and what it made of its last record, which can be many megabytes. */
+/** A compiled query keeps its matchers' caches and the results for its last record, which can be many megabytes. */
 function makeRoom(): void {
   const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics();
   if (used > limit / 3) for (const cache of caches) cache.clear();
@@ -48,11 +48,11 @@ export function metricQueryOf(text: string): MetricQuery {
   return query;
 }
 
-/** One for each range aggregation, from the left. */
+/** Returns one pipeline per range aggregation, from the left. */
 export const leafPipelinesOf: (text: string) => readonly QueryPipeline[] = cached((text) => {
   const compilation = compilationOf(text);
   return leavesOf(metricQueryOf(text)).map(({ log, unwrap }) => {
-    // Only to check them: each collector of samples compiles its own.
+    // The filters are compiled here only to validate them. Each sample collector compiles its own.
     for (const filter of unwrap?.filters ?? []) compileLabelFilter(text, filter, compilation);
     return compilePipeline(text, log, compilation);
   });
@@ -63,7 +63,7 @@ export interface ColumnQuery {
   readonly unwrap?: ColumnUnwrap | undefined;
 }
 
-/** One for a log query, and one for each range aggregation of a metric query. */
+/** Returns one entry for a log query, and one for each range aggregation of a metric query. */
 export const columnQueriesOf: (text: string) => readonly ColumnQuery[] = cached((text) => {
   const query = queryOf(text);
   const compilation = compilationOf(text);

@@ -1,4 +1,4 @@
-/** What a search wants of the records of a shard, ready for use in a worker. */
+/** Compiles a search into the pipeline and the collector that a worker runs. */
 import type { BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { ColumnSamples } from '../columns/column-samples.js';
@@ -11,7 +11,7 @@ import { columnQueriesOf, leafPipelinesOf, metricQueryOf, pipelineOf, type Colum
 import { ShapeCollector } from './shape-collector.js';
 import { SourceCollector } from './source-counts.js';
 
-/** Part of the input of each task of a search. */
+/** The input that all tasks of a search share. */
 export interface Subject {
   readonly search: ShardSearch;
   readonly topic: string;
@@ -33,7 +33,7 @@ export interface Goal {
   /** The same query for the columns of segments. */
   readonly columns: () => ColumnPipeline;
   readonly time: TimeRange;
-  /** None for hits. */
+  /** A search for hits has no collector. */
   readonly collector?: Collector;
 }
 

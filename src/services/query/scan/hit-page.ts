@@ -1,11 +1,11 @@
-/** The first hits of a search, of those seen so far. Workers keep one for a task, and the main thread one for the search. */
+/** The best hits of a search so far. A worker keeps one page per task, and the main thread one per search. */
 import type { Direction } from '../../../core/streams/index.js';
 import type { EncodedHit } from '../common/records.js';
 import type { Span } from '../common/segments.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { packHits, unpackHits } from './packing.js';
 
-/** Negative when `a` comes first. */
+/** The result is negative if `a` comes first. */
 export type KeyOrder = (a: HitKey, b: HitKey) => number;
 
 const forward: KeyOrder = (a, b) => (a.timeNanos === b.timeNanos ? a.seq - b.seq : a.timeNanos < b.timeNanos ? -1 : 1);
@@ -13,20 +13,20 @@ const backward: KeyOrder = (a, b) => forward(b, a);
 
 export const keyOrder = (direction: Direction): KeyOrder => (direction === 'forward' ? forward : backward);
 
-/** Sorting waits until what was added since is this part of a page, so that small batches do not each pay for it. */
+/** Sorting waits until the unsorted hits reach this fraction of a page, so that small batches do not each pay for it. */
 const unsortedShare = 1 / 8;
 const droppedBytesMin = 8 * 2 ** 20;
 
 export class HitPage {
-  /** Nothing that comes after it is needed: the last hit of a full page, or before that the search's `untilNanos`. */
+  /** No hit after this key is needed. The key is the last hit of a full page, and until then the search's `untilNanos`. */
   bound: HitKey | undefined;
   isFull = false;
-  /** The lowest seq of the hits that were left out, and of whatever may have been one. */
+  /** The lowest seq among the omitted hits and the skipped records that might have been hits. */
   restFromSeq = Infinity;
   readonly #search: HitsSearch;
   readonly #hits: EncodedHit[] = [];
   #unsorted = 0;
-  /** Of hits that left the page. Those that stay may be views that keep them in memory. */
+  /** The size of the hits that were dropped from the page. The remaining hits may be views that keep those in memory. */
   #droppedBytes = 0;
 
   constructor(search: HitsSearch, bound?: HitKey) {
@@ -49,7 +49,7 @@ export class HitPage {
     if (this.#unsorted >= unsortedShare) this.settle();
   }
 
-  /** The page, in order. */
+  /** Sorts and truncates the page, and returns its hits. */
   settle(): readonly EncodedHit[] {
     const hits = this.#hits;
     if (this.#unsorted === 0) return hits;
@@ -77,11 +77,11 @@ export class HitPage {
 const lowest = (span: Span): HitKey => ({ timeNanos: span.minNanos, seq: span.fromSeq });
 const highest = (span: Span): HitKey => ({ timeNanos: span.maxNanos, seq: span.toSeq - 1 });
 
-/** No record of the span comes before this. */
+/** Returns a key that no record of the span comes before. */
 export const firstKey = (span: Span, { direction }: HitsSearch): HitKey =>
   direction === 'forward' ? lowest(span) : highest(span);
 
-/** All of it was on earlier pages. */
+/** Whether earlier pages have covered the whole span. */
 export function isBehind(span: Span, { direction, after }: HitsSearch): boolean {
   return after !== undefined && keyOrder(direction)(direction === 'forward' ? highest(span) : lowest(span), after) <= 0;
 }

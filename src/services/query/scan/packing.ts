@@ -1,4 +1,4 @@
-/** Batches and hits in a few buffers, which pass between threads at the same cost however many there are. */
+/** Packs batches and hits into a few buffers, which pass between threads at the same cost however many there are. */
 import type { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Batch, EncodedHit } from '../common/records.js';
 

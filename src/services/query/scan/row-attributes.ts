@@ -9,7 +9,7 @@ import { beginningOf, endAfter, type Attributes, type WantedColumns } from './ro
 
 type Names = WantedColumns['attributeNames'];
 
-/** The codes of so many columns fit into one number. */
+/** The codes of this many columns fit into one number. */
 const joinedColumnsMax = Math.floor(53 / Math.log2(firstCode + groupRowsMax));
 
 /** @param rows ascending, and all in the runs */
@@ -65,7 +65,7 @@ class RunAttributes {
     this.#needsShapes = isUnknown || this.#columns.length > joinedColumnsMax;
   }
 
-  /** Rows with the same key have the same attributes. It is negative when that is known from the shape. */
+  /** Rows with the same key have the same attributes. A negative key is derived from the shape. */
   keyAt(row: number): number {
     if (this.#needsShapes) return this.#keyOfShape(row);
     let key = 0;

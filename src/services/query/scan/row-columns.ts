@@ -8,15 +8,15 @@ export interface WantedColumns {
   readonly appendTime: boolean;
   readonly line: boolean;
   readonly attributes: boolean;
-  /** When it is set, `attributes` needs no other names. */
+  /** If this list is set, `attributes` need only contain these names. */
   readonly attributeNames?: readonly string[] | undefined;
 }
 
 /** Some rows of one block, in no order, with the columns that were wanted. */
 export interface RowColumns {
-  /** Less the `fromSeq` of the range that was asked for. */
+  /** The seqs, relative to the `fromSeq` of the requested range. */
   readonly seqs: Uint32Array;
-  /** Microseconds in 64 bits: two words for each row, the lower one first. */
+  /** Times are 64-bit microseconds, stored as two words per row, low word first. */
   readonly times: Int32Array | undefined;
   readonly appendTimes: Int32Array | undefined;
   readonly lines: Lines | undefined;
@@ -24,10 +24,10 @@ export interface RowColumns {
 }
 
 export interface Lines {
-  /** They are compressed unless they have `size` bytes. */
+  /** The bytes are compressed unless their length equals `size`. */
   readonly stored: Uint8Array;
   readonly size: number;
-  /** Where each row's line starts and ends. */
+  /** The start and end offset of each row's line. */
   readonly bounds: Uint32Array;
 }
 
@@ -36,13 +36,13 @@ export interface Attributes {
   /** Text N is from `bounds[N]` up to `bounds[N + 1]`. */
   readonly texts: Uint8Array;
   readonly bounds: Uint32Array;
-  /** By row: the text with which its object ends. */
+  /** The index of the text that ends each row's object. */
   readonly ends: Uint32Array;
-  /** By such a text: the one that comes before it. */
+  /** The index of the text that precedes each ending text. */
   readonly beginnings: Uint32Array;
 }
 
-/** In memory of its own if it was compressed. */
+/** Returns the text, decompressed into a new buffer if necessary. */
 export function textOf({ stored, size }: Lines): Buffer {
   if (stored.length === size) return asBuffer(stored);
   const text = Buffer.allocUnsafeSlow(size);
@@ -50,14 +50,14 @@ export function textOf({ stored, size }: Lines): Buffer {
   return text;
 }
 
-/** The JSON object of a record's labels and attributes, up to the attributes. */
+/** Returns the JSON object of a record's labels and attributes, up to the attributes. */
 export const beginningOf = (labels: Labels, names: WantedColumns['attributeNames']): string =>
   `{${membersOf(labels, names).slice(1)}`;
 
 export const endAfter = (beginning: string, attributes: Labels, names: WantedColumns['attributeNames']): string =>
   `${membersOf(attributes, names).slice(beginning === '{' ? 1 : 0)}}`;
 
-/** Each has a comma before it. LogQL's names need no escapes. */
+/** Each member has a comma before it. LogQL's names need no escapes. */
 function membersOf(fields: Labels, names: WantedColumns['attributeNames']): string {
   let json = '';
   for (const name of names ?? fields.keys()) {

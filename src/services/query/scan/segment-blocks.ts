@@ -16,11 +16,11 @@ export type ScanFailure = ReadFailure | { readonly type: 'textless' };
 export const scanFailureOf = (error: unknown): ScanFailure =>
   error instanceof TextMissing ? { type: 'textless' } : readFailureOf(error);
 
-/** For blocks in any order. A search seldom comes back to a group after so many others. */
+/** This many groups stay open when blocks are read out of order. A search seldom returns to an older one. */
 const openGroupsMax = 4;
 
 export class SegmentBlocks {
-  /** A block's number is its place here. */
+  /** A block's number is its index in this array. */
   readonly all: Block[] = [];
   readonly #file: SegmentFile;
   readonly #topic: string;
@@ -28,7 +28,7 @@ export class SegmentBlocks {
   readonly #readers = new Map<Group, GroupReader>();
   readonly #openGroupsMax: number;
 
-  /** @param isInOrder the blocks are asked for by their numbers, so one group is open at a time */
+  /** @param isInOrder whether blocks are read in ascending order, so that one open group is enough */
   constructor(file: SegmentFile, topic: string, isInOrder = true) {
     this.#openGroupsMax = isInOrder ? 1 : openGroupsMax;
     for (const group of file.directory.groups) {
@@ -47,7 +47,10 @@ export class SegmentBlocks {
     return block;
   }
 
-  /** The numbers of those that neither their bounds nor their filters rule out. @throws RangesNeeded, after it has looked at all */
+  /**
+   * Returns the numbers of the blocks that neither bounds nor filters rule out. @throws RangesNeeded, after all blocks
+   * were checked
+   */
   select(pipeline: QueryPipeline, range: SeqRange, period: Period): number[] {
     const filters = new BlockFilters(this.#file);
     const numbers: number[] = [];
@@ -68,13 +71,13 @@ export class SegmentBlocks {
     return numbers;
   }
 
-  /** They last until the next call. */
+  /** The rows are valid until the next call. */
   rowsOf(number: number): BlockRows {
     const block = this.at(number);
     return new BlockRows(this.#file, this.#readerOf(number), block);
   }
 
-  /** No rows of it are used afterwards. */
+  /** No rows of the segment may be used afterwards. */
   close(): void {
     for (const group of this.#readers.keys()) this.#close(group);
   }

@@ -1,4 +1,4 @@
-/** Reads columns of the rows of a segment that may match a log query, for as long as a task may take. */
+/** Reads columns of the rows of a segment that may match a log query, within a time slice. */
 import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 import { rejected, TextMissing, type BlockRows } from '../columns/block-rows.js';
 import { Period } from '../columns/period.js';
@@ -18,16 +18,16 @@ import type { SegmentWork } from './segment-search.js';
 export interface BlocksInput extends SegmentWork {
   readonly query: string;
   readonly topic: string;
-  /** Within the segment. */
+  /** The range must lie within the segment. */
   readonly range: SeqRange;
   readonly time: TimeRange;
-  /** For a segment in the repository. */
+  /** The ranges fetched so far, if the segment is read from the repository. */
   readonly fetched?: FetchedFile | undefined;
 }
 
 export interface RowsInput extends BlocksInput {
   readonly wanted: WantedColumns;
-  /** After this time, the task ends with the block that it is at. */
+  /** After this time, the task stops at the end of the current block. */
   readonly budgetMs: number;
 }
 
@@ -91,7 +91,7 @@ export function readRows(input: RowsInput): RowsOutput {
 class RowsReader {
   readonly #file: SegmentFile;
   readonly #input: RowsInput;
-  /** By seq, less the first of the range. */
+  /** The append times, indexed by seq relative to the start of the range. */
   #appendTimesMs: Float64Array | undefined;
 
   constructor(file: SegmentFile, input: RowsInput) {
@@ -165,7 +165,7 @@ class RowsReader {
   }
 }
 
-/** Rows that the columns cannot decide are among them. The array lasts until the next call. */
+/** Returns the passed and the undecided rows. The array is valid until the next call. */
 function notRejected({ runs, states }: BlockRows): Uint16Array {
   let count = 0;
   for (const { from, to } of runs)

@@ -1,4 +1,4 @@
-/** Searches segments block by block, for as long as a task may take. */
+/** Searches segments block by block, within a time slice. */
 import { unsure, type BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { Period } from '../columns/period.js';
@@ -19,22 +19,25 @@ import { scanFailureOf, SegmentBlocks, type ScanFailure } from './segment-blocks
 
 export interface SegmentWork {
   readonly segment: Segment;
-  /** The numbers of the blocks that an earlier task has left, in the order to search them in. Otherwise all. */
+  /**
+   * The numbers of the blocks that an earlier task has left, in the order to search them in. Undefined means all
+   * blocks.
+   */
   readonly blocks?: readonly number[] | undefined;
 }
 
 export interface SegmentsInput extends Subject {
   readonly works: readonly SegmentWork[];
   readonly range: SeqRange;
-  /** As `HitPage.bound`. */
+  /** The current `HitPage.bound` of the search. */
   readonly bound?: HitKey | undefined;
-  /** After this time, the task ends with the block that it is at. */
+  /** After this time, the task stops at the end of the current block. */
   readonly budgetMs: number;
-  /** For a segment in the repository, which is then the only work. */
+  /** The ranges fetched so far of a segment in the repository. `works` then has only that segment. */
   readonly fetched?: FetchedFile | undefined;
 }
 
-/** Blocks that are left of a segment. */
+/** The blocks of a segment that remain to be searched. */
 export interface LeftBlocks extends Span {
   readonly blocks: readonly number[];
   readonly rowCount: number;
@@ -43,24 +46,27 @@ export interface LeftBlocks extends Span {
 export type SegmentsOutput =
   | {
       readonly type: 'searched';
-      /** How many of the works it has begun. */
+      /** The number of `works` that the task has started. */
       readonly begun: number;
-      /** Of the last of them. */
+      /** The remaining blocks of the last segment that was started. */
       readonly left: readonly LeftBlocks[];
-      /** What some of those need. */
+      /** The ranges that must be fetched for the remaining blocks. */
       readonly missing: MissingRanges | undefined;
       readonly hits: PackedHits;
-      /** As in HitPage. */
+      /** The task's `HitPage.restFromSeq`. */
       readonly restFromSeq: number;
       readonly partial: Uint8Array;
       readonly work: Work;
-      /** No record outside of it matters. */
+      /** No record outside this time range affects the result. */
       readonly time: TimeRange;
     }
   /** The work at index `at` has failed, and the results of the whole task are discarded. */
   | (ScanFailure & { readonly at: number });
 
-/** The first blocks mostly fill a page, so its search asks for so much at first, and then for as much as it has. */
+/**
+ * The first blocks mostly fill a page, so a search for hits requests this much at first, and then doubles the fetched
+ * amount.
+ */
 const pageFetchBytesMin = 256 * 2 ** 10;
 
 export function searchSegments(input: SegmentsInput): SegmentsOutput {
@@ -88,10 +94,10 @@ class SegmentSearch {
   readonly #hits: { readonly search: HitsSearch; readonly page: HitPage } | undefined;
   readonly #work: Record<keyof Work, number> = { ...noWork };
   readonly #untilMs: number;
-  /** The seqs to search in the segment that it is at. */
+  /** The seqs to search in the current segment. */
   #range: SeqRange;
   readonly #fetched: FetchedBytes | undefined;
-  /** Blocks that the collector has begun and not finished. */
+  /** The number of blocks that the collector has begun and not finished. */
   #halfCollected = 0;
 
   constructor(input: SegmentsInput, fetched: FetchedBytes | undefined) {
@@ -110,7 +116,7 @@ class SegmentSearch {
     return performance.now() >= this.#untilMs;
   }
 
-  /** Leaves blocks only when it is late, or when they lack bytes. */
+  /** Returns the blocks that remain because the time slice has ended or their bytes are missing. */
   search({ segment, blocks: given }: SegmentWork): LeftBlocks[] {
     this.#range = overlap(usedRangeOf(segment), this.#input.range);
     if (given === undefined && !(touches(segment, this.#goal.time) && this.#isWanted(segment))) {
@@ -170,7 +176,7 @@ class SegmentSearch {
       else if (at > 0 && (this.isLate || this.#hasEnoughToFetch)) left.push(number);
       else if (catchMissing(() => this.#searchBlock(blocks.rowsOf(number))) !== undefined) left.push(number);
     }
-    // A collector cannot take back a part of a block.
+    // A collector cannot undo a partly collected block, so the whole task is repeated.
     if (this.#halfCollected > 0 && this.#fetched?.needed !== undefined) throw this.#fetched.needed;
     return this.#leave(blocks, left);
   }
@@ -181,7 +187,7 @@ class SegmentSearch {
     return fetched.missingBytes > Math.max(pageFetchBytesMin, fetched.fetchedBytes);
   }
 
-  /** For a page, the most promising come first. */
+  /** Returns the blocks to search. For a page, the most promising come first. */
   #choose(blocks: SegmentBlocks): number[] {
     const numbers = blocks.select(this.#goal.pipeline, this.#range, this.#period);
     this.#work.blocksSkipped += blocks.all.length - numbers.length;
@@ -194,7 +200,7 @@ class SegmentSearch {
       .map(({ number }) => number);
   }
 
-  /** What comes after the page is noted as left out. */
+  /** A span that comes after the page is recorded as omitted. */
   #isWanted(span: Span): boolean {
     if (this.#hits === undefined) return true;
     const { search, page } = this.#hits;
@@ -204,7 +210,7 @@ class SegmentSearch {
     return false;
   }
 
-  /** In two halves, so that two threads can go on, unless they need the ranges that were fetched. */
+  /** Splits the remaining blocks in two, so that two workers can continue, unless the blocks depend on fetched ranges. */
   #leave(blocks: SegmentBlocks, numbers: readonly number[]): LeftBlocks[] {
     const middle = this.#fetched === undefined ? Math.ceil(numbers.length / 2) : 0;
     return [numbers.slice(0, middle), numbers.slice(middle)]

@@ -1,4 +1,4 @@
-/** Which records of a segment may match a log query, for a reader of batches. */
+/** Finds the seq ranges of a segment that may match a log query, so that a reader loads only those batches. */
 import { rejected } from '../columns/block-rows.js';
 import type { SeqRange } from '../common/records.js';
 import { joinSeqRanges } from '../common/spans.js';
@@ -8,9 +8,9 @@ import { visitBlocks, type BlocksInput } from './segment-rows.js';
 /** The ranges ascend. */
 export type SeqsOutput = { readonly type: 'read'; readonly ranges: readonly SeqRange[] } | ScanFailure;
 
-/** Each range costs a load, so those of one segment are joined until there are about so many at most. */
+/** Each range costs a load, so those of one segment are joined until there are about this many at most. */
 const rangesMax = 32;
-/** So are ranges that are closer than a large batch is long, which would otherwise be loaded for each of them. */
+/** Ranges that are closer than the size of a large batch are joined too, or that batch would be loaded for each of them. */
 const gapWeightMin = 2 ** 20;
 
 export function selectSeqs(input: BlocksInput): SeqsOutput {

@@ -9,12 +9,12 @@ import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import type { Run } from '../segment/group-reader.js';
 
 const exampleBytes = 1024;
-/** Its multiples spread evenly, and fall in with no period of a log. */
+/** Multiples of the golden ratio spread evenly, and do not align with any periodic pattern in a log. */
 const goldenRatio = (Math.sqrt(5) - 1) / 2;
 
 export class PageBuilder {
   readonly #page: MaskedPage = { kinds: [], labelSets: [], kindOf: [], labelSetOf: [], seqs: [], offsetsMs: [] };
-  /** By level and shape. */
+  /** The index of each kind, by level and shape. */
   readonly #kinds = new Map<string, Map<string, number>>();
   readonly #originNanos: bigint;
 
@@ -22,7 +22,7 @@ export class PageBuilder {
     this.#originNanos = originNanos;
   }
 
-  /** Answers the index that `add` takes. */
+  /** Returns the index that `add` takes. */
   addLabels(labels: LabelSet): number {
     return this.#page.labelSets.push(labels) - 1;
   }

@@ -9,7 +9,7 @@ import type { SourcesSearch } from '../common/shard-search.js';
 import { isIn } from '../common/spans.js';
 import type { Run } from '../segment/group-reader.js';
 
-/** A list also ends when its labels have so many characters: a label set may have 64 KiB. */
+/** A list also ends when its labels have this many characters: a label set may have 64 KiB. */
 const textMax = 8 * 1024 * 1024;
 
 interface Tally {
@@ -18,13 +18,13 @@ interface Tally {
   bytes: number;
 }
 
-/** Sorts as the labels do, name by name and value by value. */
+/** Returns a key that sorts as the labels do, name by name and value by value. */
 const keyOf = (labels: Source['labels']): string =>
   labels.map(({ key, value }) => `${key}\0\0${value.replaceAll('\0', '\0\x01')}\0\0`).join('');
 
 /**
- * Keeps the first sources and names in their order. What is among the first of all is among the first of each part that has it,
- * so the counts that remain are exact.
+ * Keeps the first sources and names in sort order. A source among the first overall is also among the first of each
+ * partial result that contains it, so the remaining counts are exact.
  */
 class SourceList {
   readonly names = new Set<string>();

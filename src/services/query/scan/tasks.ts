@@ -1,4 +1,4 @@
-/** What the query pool does for a search. */
+/** The tasks that the query pool runs for a search. */
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { topicLabel } from '../common/records.js';
@@ -13,7 +13,10 @@ import { mergeSources } from './source-counts.js';
 
 interface QueryPlan {
   readonly query: Query;
-  /** The topics that it can match at all: one list for a log query, and one for each range aggregation of a metric query. */
+  /**
+   * The topics that the query can match at all: one list for a log query, and one for each range aggregation of a
+   * metric query.
+   */
   readonly topics: readonly (readonly string[])[];
 }
 
@@ -23,7 +26,7 @@ export const planTask: Task<{ readonly query: string; readonly topics: readonly 
   run({ query: text, topics }) {
     const query = queryOf(text);
     const pipelines = query.type === 'log' ? [pipelineOf(text)] : leafPipelinesOf(text);
-    // Other labels are not known here, which is to the pipeline as if they might be attributes.
+    // Other labels are unknown here, so the pipeline must treat them as possible attributes.
     const isOpen = (name: string): boolean => name !== topicLabel;
     return {
       query,
@@ -40,7 +43,7 @@ export const searchSegmentsTask: Task<SegmentsInput, SegmentsOutput> = {
   moved: (output) => (output.type === 'searched' ? [output.hits.bytes.buffer] : []),
 };
 
-/** For SQL. */
+/** SQL uses the next two tasks. */
 export const selectSeqsTask: Task<BlocksInput, SeqsOutput> = { name: 'select-seqs', run: selectSeqs };
 export const readRowsTask: Task<RowsInput, RowsOutput> = { name: 'read-rows', run: readRows };
 
@@ -54,7 +57,7 @@ export const scanTask: Task<ScanInput, ScanOutput> = {
   moved: ({ hits }) => [hits.bytes.buffer],
 };
 
-/** For tails. */
+/** Filtered tails use this task. */
 export const filterTask: Task<FilterInput, FilterOutput> = { name: 'filter-batches', run: filterBatches };
 
 /** Partials, and the output, are encoded ListSourcesResponses. */

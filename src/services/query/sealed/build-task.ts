@@ -10,7 +10,7 @@ import { buildSealed, damagedBatch } from './build.js';
 interface BuildOrder {
   readonly id: number;
   readonly layout: SegmentLayout;
-  /** Each of `packStored`. */
+  /** The outputs of `packStored`. */
   readonly loads: readonly Uint8Array[];
 }
 

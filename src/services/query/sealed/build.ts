@@ -1,4 +1,4 @@
-/** Builds a sealed file, and checks that it gives every batch back. */
+/** Builds a sealed file, and checks that every batch can be read back. */
 import { crc32 } from '@node-rs/crc32';
 import type { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
@@ -53,7 +53,7 @@ export function buildSealed(
   return { bytes, search: undefined };
 }
 
-/** Undefined if the batches do not suit columns. */
+/** Returns undefined if the batches do not suit columns. */
 function withColumns(
   batches: readonly SealedBatch[],
   { topic, blockBytes }: SegmentLayout,
@@ -64,7 +64,7 @@ function withColumns(
   try {
     const options = { topic, blockBytes, textlessWeightMin: Infinity, nameOf: () => name };
     const { bytes, facts } = encodeSegment(batches, options);
-    // The check must not find the contents where the decoder has written nothing.
+    // The buffer is zeroed, so that old contents cannot pass the check where the decoder writes nothing.
     room?.written.fill(0);
     requireBatches(bytes, batches, name, room);
     const { blockCount, weight, minNanos, maxNanos } = facts;

@@ -1,4 +1,7 @@
-/** What the reading thread keeps of the sealed files that it read last: their columns, and blocks that will be needed again. */
+/**
+ * The reading thread's cache of recently read sealed files. It holds their columns, and the blocks that will be needed
+ * again.
+ */
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { SeqRange } from '../common/records.js';
 import { readText, type TextSource } from '../segment/decode.js';
@@ -7,21 +10,21 @@ import type { PartFile } from '../segment/part-file.js';
 import { openSealed, type OpenedFile } from './sealed-file.js';
 
 export interface CacheBounds {
-  /** The file that is being read may exceed it. */
+  /** The file that is being read may exceed this limit. */
   readonly columnBytes: number;
   readonly textBytes: number;
-  /** The blocks of a file that was not read for so long give way to others. */
+  /** The blocks of a file that has been idle this long may be evicted for others. */
   readonly idleMs: number;
-  /** A file that was not read for so long is forgotten, since nothing tells this thread that one is deleted. */
+  /** A file that has been idle this long is dropped, because this thread is not notified of deletions. */
   readonly forgetMs: number;
 }
 
-/** Gives the blocks for a read of these seqs. */
+/** Returns the source of block texts for a read of these seqs. */
 export type TextsFor = (seqs: SeqRange) => TextSource;
 
 interface Entry {
   readonly opened: OpenedFile;
-  /** With the lowest and the highest seqs that were read since it was decoded. */
+  /** The cached blocks, each with the lowest and highest seq read since it was decoded. */
   readonly texts: Map<StoredBlock, SeqRange & { readonly text: Buffer }>;
   columnBytes: number;
   usedMs: number;
@@ -30,14 +33,14 @@ interface Entry {
 const tableBytes = { file: 4096, batch: 53, producer: 200 };
 
 /**
- * A reader in seq order needs all blocks of a segment, again and again. If each new block pushed out the oldest, too many readers
- * would never find one. So a block is kept only where there is room, and goes when reads have reached both its ends.
+ * A sequential reader needs all blocks of a segment repeatedly. With LRU eviction, too many readers would never get a
+ * hit. So a block is cached only if there is free capacity, and is dropped once reads have reached both its ends.
  */
 export class FileCache {
   columnBytes = 0;
   textBytes = 0;
   readonly #bounds: CacheBounds;
-  /** By path, which has the file's hash in it. The one that was used last comes last. */
+  /** The entries, least recently used first. The key is the path, which contains the file's hash. */
   readonly #entries = new Map<string, Entry>();
   #willSweep = false;
 

@@ -12,13 +12,13 @@ import { recordSetsOf, type OpenedFile } from './sealed-file.js';
 /** Payloads one after another in a buffer of their own, so that they are moved between threads at once. */
 export interface PackedPayloads {
   readonly bytes: Uint8Array;
-  /** One more than there are payloads. */
+  /** The start offset of each payload, followed by the end of the last. */
   readonly bounds: Uint32Array;
   /** The last payload is that of the file's last batch. */
   readonly endsFile: boolean;
 }
 
-/** The batches from one on, up or down, whose payloads have about so many bytes. */
+/** A request for consecutive batches from `first` on, in either direction, with about `bytes` of payloads. */
 export interface Stretch {
   readonly first: number;
   readonly step: 1 | -1;
@@ -26,10 +26,10 @@ export interface Stretch {
   readonly isCompact: boolean;
 }
 
-/** Other reads wait while a stretch is decoded. */
+/** A window is limited, because other reads wait while it is decoded. */
 const stretchContentBytesMax = 8 * 2 ** 20;
 
-/** In the order of the stretch. None if it begins outside of the file. */
+/** Returns the batch indexes in the window's direction, or none if the window begins outside the file. */
 export function indexesOf({ table, decoder }: OpenedFile, { first, step, bytes, isCompact }: Stretch): number[] {
   const isAsSent = isCompact || decoder instanceof PlainDecoder;
   const indexes: number[] = [];
@@ -82,10 +82,10 @@ export function payloadsOf(
 
 /** Level -1 takes little more than half the time of level 1, for payloads that are a fifth larger. */
 const levels = { quick: -1, thorough: 12 };
-/** Every client takes a message with a payload of this size. */
+/** Every client accepts a message with a payload of this size. */
 const harmlessBytes = 2 ** 20;
 
-/** A large batch whose sender has worked harder on it must not outgrow what its readers accept. */
+/** A large batch that its sender compressed at a higher level must not grow beyond the size that readers accept. */
 function writeCompact(target: Buffer, at: number, content: Buffer, storedBytes: number): number {
   const end = compressZstdInto(target, at, content, levels.quick);
   return end - at <= Math.max(harmlessBytes, 1.125 * storedBytes)

@@ -9,7 +9,7 @@ import { FileWriter } from '../segment/file-writer.js';
 import type { PartFile } from '../segment/part-file.js';
 import { noPart, PartWriter, unreadable } from '../segment/part.js';
 
-/** A pack ends with the batch that reaches it. */
+/** A pack ends with the batch that reaches this size. */
 const packBytes = 2 ** 18;
 
 /** @param batches consecutive, one at least */
@@ -47,7 +47,7 @@ export function encodePlain(batches: readonly StoredBatch[], name: string): Buff
 /** All methods throw SegmentUnreadable. The file need only be open during a call. */
 export class PlainDecoder {
   readonly #packs: readonly Pack[];
-  /** By batch: its pack, and where it begins and ends in that. */
+  /** Three numbers per batch: its pack, and its start and end offsets in that pack. */
   readonly #places: Uint32Array;
 
   constructor(file: PartFile, { packs, frames }: Contents, batchCount: number) {
@@ -68,12 +68,12 @@ export class PlainDecoder {
     });
   }
 
-  /** Of memory. */
+  /** The memory that the decoder holds. */
   get bytes(): number {
     return this.#places.byteLength;
   }
 
-  /** Whether the file has exactly these payloads. It holds one pack at a time. */
+  /** Whether the file has exactly these payloads. The check holds one pack at a time. */
   hasPayloadsOf(file: PartFile, batches: readonly StoredBatch[]): boolean {
     const [places, room] = [this.#places, reusedRoom()];
     let at = 0;
@@ -85,7 +85,7 @@ export class PlainDecoder {
     });
   }
 
-  /** The checksum of their packs vouches for them. */
+  /** The payloads are verified by the checksums of their packs. */
   payloads(file: PartFile, indexes: readonly number[]): Buffer[] {
     const places = this.#places;
     const read: Buffer[] = [];

@@ -1,6 +1,6 @@
 /**
- * Notices readers that go through a sealed file in order, and has their next payloads made while they are busy with the last. Their
- * pages then need no trip to the reading thread, which decodes a few large stretches in place of many small ones.
+ * Prefetches payloads for sequential readers of a sealed file. Their pages then need no round trip to the reading
+ * thread, which decodes a few large windows instead of many small ones.
  */
 import { orAborted } from '../../../lib/async/abort.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
@@ -20,12 +20,15 @@ export type LoadPayloads = (
 ) => Promise<PackedPayloads>;
 
 export interface AheadBounds {
-  /** Of the payloads that are kept. */
+  /** The maximum size of all prefetched payloads. */
   readonly bytes: number;
   readonly readers: number;
-  /** A reader that has not come back for so long is forgotten. */
+  /** A reader that has been idle this long is dropped. */
   readonly idleMs: number;
-  /** A reader that has had less may well stop before the next file, so that is not opened for it. */
+  /**
+   * The next file is prefetched only for a reader that has read this much, because a shorter read is likely to stop
+   * before it.
+   */
   readonly nextFileBytes: number;
 }
 
@@ -42,9 +45,9 @@ interface Prefetch {
   calls: number;
   readBytes: number;
   ready: Ready[];
-  /** It never rejects. */
+  /** The prefetch in progress, which never rejects. */
   loading: Promise<void> | undefined;
-  /** The end of the file was reached, or damage, which the reader is to meet itself. */
+  /** Whether prefetching has reached the end of the file, or an error. The reader gets that error from its own read. */
   isExhausted: boolean;
   usedMs: number;
 }
@@ -53,10 +56,10 @@ type Reader = SequentialReader & Prefetch;
 
 /** Prefetching starts with this call in one direction. Reading the context of a record takes at most two in one direction. */
 const callsMin = 3;
-/** A stretch has at most so many times what its reader has read, so that little is wasted on one that stops. */
+/** A window is at most this multiple of the bytes read so far, so that little is wasted on a reader that stops. */
 const growth = 4;
 const stretchBytesMax = 4 * 2 ** 20;
-/** One that is being read, the next, and what is left of the one before. */
+/** A reader holds the current window, the next one, and the rest of the previous one. */
 const stretchesPerReader = 3;
 
 export class ReadAhead {
@@ -96,7 +99,7 @@ export class ReadAhead {
     return payloads;
   }
 
-  /** Undefined for batches that do not follow each other. */
+  /** Returns undefined if the batches are not consecutive. */
   #readerOf(path: string, { indexes, isCompact }: PayloadsWanted): Reader | undefined {
     const low = indexes.reduce((a, b) => Math.min(a, b), Infinity);
     const high = indexes.reduce((a, b) => Math.max(a, b), -Infinity);

@@ -1,4 +1,4 @@
-/** What the codecs read of a sealed file of either kind. All functions throw SegmentUnreadable. */
+/** Reads a sealed file, whether it is plain or has columns. All functions throw SegmentUnreadable. */
 import type { BatchTable } from '../../../lib/base/ports/segment-codec.js';
 import { readSpans, readTable } from '../segment/batch-table.js';
 import { BatchDecoder, type DecodeOptions } from '../segment/decode.js';
@@ -6,7 +6,7 @@ import { readContents, requireName, type Contents } from '../segment/directory.j
 import type { PartFile } from '../segment/part-file.js';
 import { PlainDecoder } from './plain-file.js';
 
-/** The rest of a file's name is of its hash, which cannot be in it. */
+/** A file stores only this prefix of its name, because the rest comes from its own hash. */
 export const nameOfSealed = (id: number): string => `${id}-`;
 
 function contentsOf(file: PartFile, path: string): Contents {
@@ -38,7 +38,7 @@ export function openSealed(file: PartFile, path: string): OpenedFile {
   };
 }
 
-/** The RecordSets of batches of a file with columns. They share one buffer. */
+/** Decodes the RecordSets of batches from a file with columns. The results share one buffer. */
 export function recordSetsOf(
   file: PartFile,
   { table, decoder }: { readonly table: BatchTable; readonly decoder: BatchDecoder },

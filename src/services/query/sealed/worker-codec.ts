@@ -23,7 +23,7 @@ const payloadsTask: TaskName<typeof reads.payloadsTask> = { name: 'read-payloads
 interface CodecWorkers {
   /** The pool of src/node/index-worker.ts. */
   readonly builders: Workers;
-  /** The pool of src/node/sealed-worker.ts. It is another, so that no read waits for a build. */
+  /** The pool of src/node/sealed-worker.ts. The pools are separate, so that no read waits for a build. */
   readonly readers: Workers;
 }
 

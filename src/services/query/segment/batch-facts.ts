@@ -1,4 +1,4 @@
-/** Batches as the writer of a segment takes them, and how they get to its thread. */
+/** The batches that a segment writer takes, and their encoding for the transfer to its thread. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import type { Codec } from '../../../lib/base/ports/compressor.js';
 import type { BatchHeader } from '../../../lib/base/ports/segment-codec.js';
@@ -53,13 +53,13 @@ export interface StoredBatch {
   readonly payload: Uint8Array;
 }
 
-/** For a derived file, which nobody asks for producers. */
+/** Converts a batch for a derived file, which needs no producers. */
 export const storedBatchOf = ({ lsn, records }: LoadedBatch): StoredBatch => ({
   facts: { ...records, lsn, storedBytes: records.payload.length, producer: undefined },
   payload: records.payload,
 });
 
-/** In a buffer of their own, which can be moved to another thread. */
+/** Packs the batches into a buffer of their own, which can be transferred to another thread. */
 export function packStored(batches: readonly StoredBatch[]): Uint8Array {
   const out = new PartWriter(batches.reduce((sum, { payload }) => sum + payload.length + 64, 0));
   batches.forEach(({ facts, payload }, at) => {

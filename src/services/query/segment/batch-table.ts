@@ -4,7 +4,7 @@ import type { BatchHeader, BatchTable, SegmentProducer } from '../../../lib/base
 import type { SeqRange } from '../common/records.js';
 import { partBytesMax, unreadable, type PartReader, type PartWriter } from './part.js';
 
-/** Field by field, since like numbers compress better side by side. */
+/** Writes the headers field by field, because similar numbers compress better side by side. */
 export function writeHeaders(out: PartWriter, headers: readonly BatchHeader[]): void {
   out.number(headers.length);
   for (const { recordCount } of headers) out.number(recordCount);
@@ -98,7 +98,7 @@ export function writeSpans(out: PartWriter, headers: readonly BatchHeader[]): vo
   for (const [lsn, { first, last }] of spans) for (const number of [lsn, first, last - first]) out.number(number);
 }
 
-/** As `SegmentCodec.producerSpans` gives them. @throws SegmentUnreadable */
+/** Returns the spans in the layout of `SegmentCodec.producerSpans`. @throws SegmentUnreadable */
 export function readSpans(input: PartReader): Float64Array {
   const spans = new Float64Array(3 * input.count());
   for (let at = 0; at < spans.length; at += 3) {

@@ -6,7 +6,7 @@ import type { Block, Directory } from './directory.js';
 import { unreadable, type Part } from './part.js';
 import type { SegmentFile } from './segment-file.js';
 
-/** Where each block begins in every stripe, and the size of one. */
+/** The offset of each block within a stripe, and the size of a stripe. */
 interface Layout {
   readonly starts: ReadonlyMap<Block, number>;
   readonly bytes: number;
@@ -38,7 +38,7 @@ export class BlockFilters {
   }
 
   /**
-   * False only if no record of the block meets them.
+   * Returns false only if no record of the block meets the requirements.
    *
    * @throws SegmentUnreadable
    */

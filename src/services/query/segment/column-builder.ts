@@ -9,24 +9,27 @@ const valueBytesMax = 256;
 const dictionaryBytesMax = 2 ** 19;
 /** Numbers, durations, sizes and IPv4 addresses are short, and are worth a column however many there are. */
 const figureBytesMax = 15;
-/** So are fractions with all the digits of a double. */
+/** Fractions with all the digits of a double are worth a column too. */
 const fractionBytesMax = 24;
-/** Ids and messages are not, since their column would be a second copy of them. They show by being nearly all distinct. */
+/**
+ * Ids and messages get no column, because it would be a second copy of them. Such values are recognized by being nearly
+ * all distinct.
+ */
 const distinctTexts = { early: { count: 1024, share: 0.9 }, atEnd: { count: 64, share: 0.5 } };
 
 export class ColumnBuilder {
   readonly #codes: Uint16Array;
-  /** Undefined once the values are given up. The column then says only which rows have the field. */
+  /** The dictionary is undefined once it is abandoned. The column then only records which rows have the field. */
   #dictionary: Dictionary | undefined = new Dictionary();
   #values = 0;
-  /** The entries that are no figures. */
+  /** The number of dictionary entries that are not numeric. */
   #texts = 0;
 
   constructor(rowCount: number) {
     this.#codes = new Uint16Array(rowCount);
   }
 
-  /** Rows come in their order. The first value of a row that is not empty counts, as in a query. */
+  /** Rows must be set in order. A row's first non-empty value wins, as in a query. */
   set(row: number, bytes: Uint8Array, start: number, end: number): void {
     if (start === end || this.#codes[row] !== noCode) return;
     const dictionary = this.#dictionary;

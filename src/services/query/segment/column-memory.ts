@@ -1,12 +1,12 @@
-/** Memory for the columns of a group, which the next group takes over. New memory would cost more than decoding into it does. */
+/** A buffer pool for the columns of a group. Allocating new memory would cost more than decoding into it. */
 import { groupRowsMax } from './directory.js';
 
-/** Holds a number for each row, and one more. */
+/** A buffer holds a number for each row, and one more. */
 const pieceBytes = 8 * (groupRowsMax + 1);
 const sparePiecesMax = 48;
 const spare: ArrayBuffer[] = [];
 
-/** Its arrays begin with any content. */
+/** The returned arrays are not zeroed. */
 export class ColumnMemory {
   readonly #pieces: ArrayBuffer[] = [];
 
@@ -22,7 +22,7 @@ export class ColumnMemory {
     return length > pieceBytes ? Buffer.allocUnsafe(length) : Buffer.from(this.#take(), 0, length);
   }
 
-  /** None of its arrays may be used afterwards. */
+  /** None of the returned arrays may be used afterwards. */
   release(): void {
     for (const piece of this.#pieces.splice(0)) if (spare.length < sparePiecesMax) spare.push(piece);
   }

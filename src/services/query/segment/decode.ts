@@ -1,4 +1,4 @@
-/** Gives back the batches of a segment file with columns, byte for byte. All methods throw SegmentUnreadable. */
+/** Reconstructs the batches of a segment file with columns, byte for byte. All methods throw SegmentUnreadable. */
 import { crc32 } from '@node-rs/crc32';
 import { ByteBuffer, fieldHeadBytesMax, reusedRoom } from '../../../lib/base/byte-buffer.js';
 import { headerAt, type BatchTable } from '../../../lib/base/ports/segment-codec.js';
@@ -12,7 +12,7 @@ import type { PartFile } from './part-file.js';
 import { unreadable, type PartReader } from './part.js';
 import { erasedPlace, GroupRows, readPlaces, rowBits } from './stored-rows.js';
 
-/** All batches of the file. */
+/** Decodes all batches of the file. */
 export function decodeBatches(file: PartFile & { readonly directory: Contents }): WholeBatch[] {
   const table = readTable(file.read(file.directory.headers), file.directory);
   const indexes = Array.from(table.lsns, (_, index) => index);
@@ -24,7 +24,7 @@ export function decodeBatches(file: PartFile & { readonly directory: Contents })
   });
 }
 
-/** Gives the text of a block. It need only last until the next call. */
+/** Returns the text of a block, which need only be valid until the next call. */
 export type TextSource = (file: PartFile, block: StoredBlock) => Buffer;
 
 const textRoom = reusedRoom();
@@ -34,11 +34,11 @@ const rowMask = 2 ** rowBits - 1;
 
 export interface DecodeOptions {
   readonly textOf?: TextSource;
-  /** It is overwritten. New memory costs about as much as copying the values does. */
+  /** A buffer to overwrite with the output. Allocating one costs about as much as copying the values. */
   readonly out?: ByteBuffer | undefined;
 }
 
-/** It keeps the columns that it has read, and no text. The file need only be open during a call. */
+/** The decoder keeps the columns that it has read, and no text. The file need only be open during a call. */
 export class BatchDecoder {
   readonly #contents: Contents;
   readonly #table: BatchTable;
@@ -57,17 +57,17 @@ export class BatchDecoder {
     this.#groups = contents.groups.map(() => undefined);
   }
 
-  /** Of memory. */
+  /** The memory that the decoder holds. */
   get bytes(): number {
     const own = this.#frames.bytes.length + this.#frameStarts.byteLength + this.#places.byteLength;
     return this.#groups.reduce((sum, group) => sum + (group?.bytes ?? 0), own);
   }
 
   /**
-   * The RecordSets of the batches, one after another. Records that follow each other lie in different blocks. So it writes all
-   * but the values first, and then decompresses each block that has some of them, once.
+   * Returns the concatenated RecordSets of the batches. Consecutive records lie in different blocks, so the decoder
+   * first writes everything except the values, and then decompresses each needed block once.
    *
-   * @param indexes no two alike
+   * @param indexes must be distinct
    */
   decode(file: PartFile, indexes: readonly number[], { textOf = readText, out: given }: DecodeOptions = {}): Buffer {
     const { firstSeqs, uncompressedBytes, contentCrcs } = this.#table;
@@ -115,12 +115,12 @@ export class BatchDecoder {
 
 interface TouchedGroup {
   readonly rows: GroupRows;
-  /** By row: where its value belongs in the output, or 0. */
+  /** The output offset of each row's value, or 0 if the row is not needed. */
   readonly targets: Uint32Array;
 }
 
 class RowsBySeq implements RecordParts {
-  /** The batch's first seq, less the segment's. */
+  /** The batch's first seq, relative to the segment's first. */
   first = 0;
   valueBytes = 0;
   shapes: Uint8Array = Buffer.alloc(0);

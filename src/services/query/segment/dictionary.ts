@@ -1,7 +1,10 @@
-/** Numbers distinct runs of bytes from 0, in the order in which they come. It makes no string and no object for one. */
+/** Numbers distinct byte strings from 0 in insertion order, without allocating a string or an object per entry. */
 import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 
-/** Senders cannot choose values whose hashes collide. The numbers do not depend on it. */
+/**
+ * The seed is random, so that senders cannot choose values whose hashes collide. The entries' numbers do not depend on
+ * it.
+ */
 const seed = (Math.random() * 2 ** 32) | 0;
 
 export class Dictionary {
@@ -13,7 +16,7 @@ export class Dictionary {
   /** Pairs of a hash and an entry's number plus one. */
   #slots = new Int32Array(64);
 
-  /** Answers the entry's number, which is `size - 1` afterwards if it is new. */
+  /** Returns the entry's number, which is `size - 1` afterwards if it is new. */
   add(bytes: Uint8Array, start: number, end: number): number {
     let hash = seed;
     for (let at = start; at < end; at += 1)

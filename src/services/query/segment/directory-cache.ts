@@ -1,16 +1,16 @@
-/** The directories that a worker read last. Decoding them again would be half of a search for an id. */
+/** Caches the directories that a worker has read. Decoding them again would take half the time of a search for an id. */
 import type { Directory } from './directory.js';
 
-/** They take about 10 MB, and are those of some 12 GB of text. */
+/** The directories of this many blocks take about 10 MB, and describe some 12 GB of text. */
 const blocksMax = 40_000;
-/** A directory's other parts take as much memory as so many blocks do. */
+/** A directory's other parts take as much memory as this many blocks do. */
 const blocksBeside = 20;
 
-/** By path. The one that was used last comes last. */
+/** The directories by path, least recently used first. */
 const cached = new Map<string, { readonly crc: number; readonly directory: Directory; readonly blocks: number }>();
 let blocks = 0;
 
-/** @param crc that the file's end gives for its directory */
+/** @param crc the directory's checksum from the file's trailer */
 export function cachedDirectory(path: string, crc: number, read: () => Directory): Directory {
   let entry = cached.get(path);
   forget(path);

@@ -5,11 +5,17 @@ import { stripeCount, type FilterShape } from '../filter/bloom.js';
 import { unreadable, type Part, type PartReader, type PartWriter } from './part.js';
 
 export const magic = 0x4c425347;
-/** Of all that gives the batches back. Sealed files are the only copy of their records, so every version stays readable. */
+/**
+ * The version of the parts that store the batches. Sealed files are the only copy of their records, so every version
+ * stays readable.
+ */
 export const formatVersion = 3;
-/** Of all else. It changes with the filters, and with what is taken for a record's event time, level or fields. */
+/**
+ * The version of the derived parts. It changes with the filters, and with the rules for a record's event time, level or
+ * fields.
+ */
 export const derivedVersion = 1;
-/** The size and the checksum of the directory, the version and the magic number. */
+/** The trailer holds the size and the checksum of the directory, the version and the magic number. */
 export const trailerBytes = 16;
 
 /** Bounds the columns that a search decodes for one block. */
@@ -20,11 +26,11 @@ export const nanosPerMs = 1_000_000;
 /** A time is kept as milliseconds and the nanoseconds after them, because a number cannot hold both. */
 export const nanosOf = (ms: number, nanos: number): bigint => BigInt(ms) * 1_000_000n + BigInt(nanos);
 
-/** Rows whose values are compressed together. They are some of the records of its range of seqs. */
+/** A block is rows whose values are compressed together. It holds a subset of the records in its seq range. */
 export interface StoredBlock extends SeqRange {
   readonly rowCount: number;
   readonly runCount: number;
-  /** Its `length` is 0 in a segment without text. */
+  /** The part's `length` is 0 in a segment without text. */
   readonly text: Part;
 }
 
@@ -66,21 +72,21 @@ export interface Pack {
   readonly part: Part;
 }
 
-/** The part of the directory that gives the batches back. A file has either packs or groups. */
+/** The part of the directory that is needed to reconstruct the batches. A file has either packs or groups. */
 export interface Contents extends SeqRange {
-  /** Of the file. One that ends with a hyphen is only its beginning. */
+  /** The name of the file. A name that ends with a hyphen is only a prefix. */
   readonly name: string;
   readonly hasText: boolean;
   readonly headers: Part;
   readonly spans: Part;
   readonly frames: Part;
-  /** Empty if all records are rows, and in a plain file. */
+  /** The list of erased records, which is empty if there are none and in a plain file. */
   readonly erased: Part;
   readonly packs: readonly Pack[];
   readonly groups: readonly StoredGroup[];
 }
 
-/** With what was derived from the records, for searches. */
+/** The whole directory, including the parts that were derived for searches. */
 export interface Directory extends Contents {
   readonly summary: Part;
   readonly groups: readonly Group[];
@@ -135,10 +141,10 @@ function writeBlockFacts(out: PartWriter, block: BlockFacts): void {
   out.number(block.probes);
 }
 
-/** Far more than a segment can have. It keeps a wrong count from asking for gigabytes. */
+/** This limit is far above any real segment. It keeps a damaged count from allocating gigabytes. */
 const recordsMax = 2 ** 25;
 
-/** It reads nothing that was derived. @throws SegmentUnreadable */
+/** Reads the directory without its derived parts. @throws SegmentUnreadable */
 export function readContents(input: PartReader): Contents {
   const name = input.text();
   const fromSeq = input.number();

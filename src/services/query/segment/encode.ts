@@ -92,7 +92,7 @@ export const looksMostlyRandom = (batches: readonly WholeBatch[]): boolean =>
 const sum = (batches: readonly WholeBatch[], of: (batch: WholeBatch) => number): number =>
   batches.reduce((total, batch) => total + of(batch), 0);
 
-/** A part has the same stripe of all blocks, so that a look-up reads little for each key. */
+/** One part holds the same stripe of all blocks, so that a look-up reads little for each key. */
 function storeStripes(file: FileWriter, filters: readonly Filter[]): Part[] {
   const stripe = new PartWriter(1024);
   return Array.from({ length: stripeCount }, (_, index) => {

@@ -1,4 +1,4 @@
-/** The part of a segment file that lists its erased records, which are no rows. */
+/** The part of a segment file that lists its erased records, which have no rows. */
 import { unreadable, type PartReader, type PartWriter } from './part.js';
 import { erasedSource, type Rows } from './rows.js';
 
@@ -13,7 +13,7 @@ export function writeErased(out: PartWriter, { count, sources }: Rows): void {
 /**
  * Sets `value` at the index of each erased record.
  *
- * @param expected how many records of the segment are no rows
+ * @param expected how many records of the segment have no rows
  * @throws SegmentUnreadable
  */
 export function fillErased(input: PartReader, expected: number, target: Int32Array, value: number): void {

@@ -1,6 +1,6 @@
 /**
- * A segment in the repository, as a worker sees it. A worker never waits for the network: it reads the ranges that its task was
- * given, and tells which others it lacks.
+ * A segment in the repository, as a worker sees it. A worker never waits for the network: it reads the ranges that its
+ * task was given, and reports the missing ones, which the main thread fetches before it runs the task again.
  */
 import {
   RangesNeeded,
@@ -27,7 +27,7 @@ export function readFailureOf(error: unknown): ReadFailure {
   throw error;
 }
 
-/** What a directory takes, mostly a little more. A guess that is too low costs one more request. */
+/** Slightly generous estimates of a directory's size. An estimate that is too low costs one more request. */
 const directoryBytes = { fixed: 256, stripe: 13, group: 96, block: 44 };
 const groupBlocks = 12;
 
@@ -46,12 +46,12 @@ export class FetchedBytes implements FileBytes {
     this.fetchedBytes = ranges.reduce((sum, { bytes }) => sum + bytes.length, 0);
   }
 
-  /** What is read from now on are columns and text. */
+  /** Marks all later reads as reads of columns and text. */
   leaveIndex(): void {
     this.#missing.isIndex = false;
   }
 
-  /** The trailer and the directory come with one request. @throws RangesNeeded */
+  /** Requires the trailer and the directory together, so that they take one request. @throws RangesNeeded */
   requireEnd({ blockCount, fromSeq, toSeq }: Segment): void {
     const { fixed, stripe, group, block } = directoryBytes;
     const groups = Math.ceil(blockCount / groupBlocks + (toSeq - fromSeq) / groupRowsMax);

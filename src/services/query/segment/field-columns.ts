@@ -11,11 +11,14 @@ import { ColumnBuilder } from './column-builder.js';
 import { Dictionary } from './dictionary.js';
 import { otherFields, type FieldList, type ListedColumn } from './field-list.js';
 
-/** Of each kind in a group. They bound the memory and the time that thousands of distinct keys take. */
+/** These limits apply per kind and group, and bound the memory and time that thousands of distinct keys take. */
 const columnsMax = 256;
 const keysMax = 4 * columnsMax;
 const nameLengthMax = 256;
-/** Times the length of a line. The key of an object is a part of each key below it, so a short line can have a megabyte of them. */
+/**
+ * Keys may total this multiple of the line's length. Nested keys repeat their parent's key, so a short line can yield a
+ * megabyte of them.
+ */
 const keyBytesFactor = 8;
 
 const json = jsonParser({ text: '' });
@@ -32,7 +35,7 @@ export class FieldColumns {
   readonly #level: ColumnBuilder;
   readonly #jsonError: ColumnBuilder;
   readonly #logfmtError: ColumnBuilder;
-  /** The next `=` in the text of the block, or its length. */
+  /** The offset of the next `=` in the block's text, or the text's length if there is none. */
   #equalsAt = -1;
   #text: Buffer | undefined;
 
@@ -76,7 +79,7 @@ export class FieldColumns {
     };
   }
 
-  /** Any line can be read as logfmt, but most have no pair, and one look serves many of them. */
+  /** Any line can be read as logfmt, but most have no pair, and one search for `=` serves many of them. */
   #hasEquals({ bytes, start, end }: Line): boolean {
     if (bytes !== this.#text || this.#equalsAt < start) {
       const at = bytes.indexOf(0x3d, start);
@@ -88,7 +91,7 @@ export class FieldColumns {
 }
 
 function hasLongKeys(parser: BytesParser, { start, end }: Line): boolean {
-  // A shorter line cannot have many.
+  // A shorter line cannot yield many key bytes.
   if (end - start < 512) return false;
   let left = keyBytesFactor * (end - start);
   for (let index = 0, count = parser.count(); index < count && left >= 0; index += 1) {
@@ -100,7 +103,7 @@ function hasLongKeys(parser: BytesParser, { start, end }: Line): boolean {
 
 /** The columns of one kind. */
 class Columns {
-  /** As in `fieldKinds`. */
+  /** The comment on `fieldKinds` explains these keys. */
   readonly compoundKeys = new Map<string, ListedColumn>([[otherFields, '']]);
   readonly #rowCount: number;
   readonly #byName = new Map<string, ColumnBuilder>();
@@ -169,7 +172,7 @@ class Columns {
     this.compoundKeys.set(hasRoom ? name : otherFields, undefined);
   }
 
-  /** Undefined for the names of errors, under which a query never sees a record's own field. */
+  /** Returns undefined for the error labels, because a query never sees a record's own field under those names. */
   #columnOf(name: string): ColumnBuilder | undefined {
     if (isErrorLabel(name)) return undefined;
     const hasRoom = this.#byName.size < columnsMax && name.length <= nameLengthMax;

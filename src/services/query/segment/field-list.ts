@@ -3,11 +3,11 @@ import { noCode, unknownCode } from './values.js';
 import { unreadable, type Part, type PartReader, type PartWriter } from './part.js';
 
 /**
- * Where fields come from. `detected_level` is among the attributes. Each parser has a column `__error__`, which is unknown for the
- * lines that it has not read to their end; its other columns say nothing of those.
+ * The origins of fields. `detected_level` is among the attributes. Each parser has a column `__error__`, which is
+ * unknown for the lines that it has not read to their end; its other columns say nothing of those.
  *
- * `compoundKeys` has no values. A name is unknown there if the JSON column differs from what `| json name="name"` gives: a line has an
- * array or an object under that key, or another key that gives the name.
+ * `compoundKeys` has no values. A name is unknown there if the JSON column differs from what `| json name="name"`
+ * gives: a line has an array or an object under that key, or another key that gives the name.
  */
 export const fieldKinds = ['attributes', 'json', 'logfmt', 'compoundKeys'] as const;
 export type FieldKind = (typeof fieldKinds)[number];

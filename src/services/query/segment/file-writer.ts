@@ -1,4 +1,4 @@
-/** The bytes of a segment file, part by part. */
+/** Writes a segment file, part by part. */
 import { crc32 } from '@node-rs/crc32';
 import { compressZstd } from '../../../lib/zstd/sync.js';
 import { formatVersion, magic, trailerBytes, writeDirectory, type Contents, type Directory } from './directory.js';

@@ -1,13 +1,13 @@
-/** The part of a segment file with what is needed to put each batch together again. */
+/** The part of a segment file that holds the framing needed to reassemble each batch. */
 import type { Frame, FramedLabelSet } from '../../../lib/records/parts.js';
 import { PartWriter, unreadable, type Part, type PartReader } from './part.js';
 
-/** A batch whose parts would not give the same bytes is in the file once more, as it is. */
+/** A batch that cannot be reassembled byte for byte is also stored as a verbatim copy. */
 export type StoredFrame = Frame | { readonly copy: Part };
 
 const one = new PartWriter(256);
 
-/** With its size in front, so that a reader can pass it. */
+/** Writes the frame with a length prefix, so that a reader can skip it. */
 export function writeFrame(out: PartWriter, frame: StoredFrame): void {
   one.reset(0);
   if ('copy' in frame) {
@@ -27,7 +27,7 @@ export function writeFrame(out: PartWriter, frame: StoredFrame): void {
   out.append(one);
 }
 
-/** Where each frame begins, behind its size. @throws SegmentUnreadable */
+/** Returns the offset of each frame, after its length prefix. @throws SegmentUnreadable */
 export function findFrames(input: PartReader, count: number): Uint32Array {
   const starts = new Uint32Array(count);
   for (let at = 0; at < count; at += 1) starts[at] = input.skip(input.number());

@@ -14,17 +14,17 @@ import { StoredValues, type Column } from './values.js';
 export interface Run {
   readonly from: number;
   readonly to: number;
-  /** Of its values. */
+  /** The total size of the run's values. */
   readonly bytes: number;
   readonly minMs: number;
   readonly maxMs: number;
   readonly labels: Labels;
-  /** Its encoded labels are `labelBytes[labelsStart, labelsEnd)` of the group. */
+  /** The run's encoded labels are `labelBytes[labelsStart, labelsEnd)` of the group. */
   readonly labelsStart: number;
   readonly labelsEnd: number;
 }
 
-/** Those that make a record, with the text and the lengths. */
+/** The parts that are needed to build a record, besides the text and the lengths. */
 export const recordParts = ['shapes', 'seqs', 'times', 'nanos'] as const;
 
 export class GroupReader {
@@ -60,12 +60,12 @@ export class GroupReader {
     this.#focus = this.#group.blocks.indexOf(block);
   }
 
-  /** As `PartFile.require`. */
+  /** Calls `PartFile.require` for these columns and other parts. */
   require(names: readonly GroupPart[], ...others: Part[]): void {
     this.#file.require([...names.map((name) => this.#group.parts[name]), ...others]);
   }
 
-  /** One at least. */
+  /** A block has at least one run. */
   runsOf(block: Block): readonly Run[] {
     const runs = this.#runs.get(block) ?? this.#readRuns(block);
     this.#runs.set(block, runs);
@@ -85,7 +85,7 @@ export class GroupReader {
     return (this.#times ??= this.#readNumbers('times', this.#decodeTimes)).of(this.#focus);
   }
 
-  /** The nanoseconds after them, which few queries need. */
+  /** Returns the nanoseconds within the row's millisecond, which few queries need. */
   nanosAt(row: number): number {
     const planes = (this.#nanos ??= this.#read('nanos').raw(3 * this.rowCount));
     const count = this.rowCount;
@@ -104,7 +104,7 @@ export class GroupReader {
     return (this.#shapes ??= new StoredValues(this.#read('shapes'), this.#memory.codes(this.rowCount)));
   }
 
-  /** The same object for the same field. */
+  /** Returns the same object for the same field. */
   column(kind: FieldKind, name: string): Column {
     const columns = this.#fieldList[kind];
     const listed = columns.get(columns.has(name) ? name : otherFields);
@@ -122,7 +122,7 @@ export class GroupReader {
     return attributes.has(name) || attributes.get(otherFields) !== '';
   }
 
-  /** Undefined when there are too many to list. */
+  /** Returns undefined if the group has too many attributes to list. */
   attributeNames(): string[] | undefined {
     const { attributes } = this.#fieldList;
     return attributes.get(otherFields) === ''
@@ -130,7 +130,7 @@ export class GroupReader {
       : undefined;
   }
 
-  /** Sets all of the view but its value. */
+  /** Points the view at the row, setting everything except the value. */
   show(view: RowView, run: Run, row: number): void {
     if (this.#nanos === undefined) this.require(recordParts);
     const { codes, bytes, bounds } = this.shapes;
@@ -142,7 +142,7 @@ export class GroupReader {
     view.setShape(bytes, bounds[shape] as number, bounds[shape + 1] as number);
   }
 
-  /** Gives the memory of its columns to the next group. It must not be used afterwards. */
+  /** Returns the columns' memory to the pool. The reader must not be used afterwards. */
   release(): void {
     this.#memory.release();
   }
@@ -187,7 +187,10 @@ export class GroupReader {
       throw unreadable('the values do not fill their block');
   };
 
-  /** Labels are slow to decode, a group can have a set for each row, and a task may search only one of its blocks. */
+  /**
+   * Decodes only one block's labels, because decoding is slow, a group can have a label set per row, and a task may
+   * need no other block.
+   */
   #readRuns(wanted: Block): Run[] {
     const input = new PartReader(this.labelBytes);
     const runs: Run[] = [];

@@ -15,7 +15,7 @@ import { RowView } from './row-view.js';
 import { extremesOf, type Rows } from './rows.js';
 import { firstCode, writeValues } from './values.js';
 
-/** What all groups of a segment share. */
+/** The state that all groups of a segment share while it is written. */
 export interface SegmentDraft {
   readonly file: FileWriter;
   readonly rows: Rows;
@@ -23,15 +23,15 @@ export interface SegmentDraft {
   readonly topic: string;
   readonly fromSeq: number;
   readonly hasText: boolean;
-  /** Those of the blocks so far. */
+  /** The filters of the blocks written so far. */
   readonly filters: Filter[];
-  /** Those of the groups so far. It has `otherFields` if one has too many to list. */
+  /** The attribute names of the groups written so far. The set includes `otherFields` if a group has too many to list. */
   readonly attributeNames: Set<string>;
   /** A block's text is put together here. */
   readonly text: PartWriter;
 }
 
-/** Labels and attributes are taken to compress so well, for the size of a filter. */
+/** The compression ratio that is assumed for labels and attributes when sizing a filter. */
 const fieldCompression = 3;
 
 export function writeGroup(draft: SegmentDraft, blocks: readonly Places[]): Group {
@@ -122,7 +122,10 @@ class GroupWriter {
     return text.written;
   }
 
-  /** A run is the rows of one source in a block. Answers the bytes of its labels, and of its attributes where they change. */
+  /**
+   * A run is the rows of one source in a block. Returns the bytes of its labels, and of its attributes where they
+   * change.
+   */
   #writeRun(from: number, to: number, keys: BlockKeys): number {
     const { rows, topic } = this.#draft;
     const { labelSets, shapeList } = rows;
@@ -172,7 +175,7 @@ function writeDifferences(out: PartWriter, records: Uint32Array, valueOf: (recor
   }
 }
 
-/** The lowest bytes of all rows, then the middle ones, then the highest, which have little in them. */
+/** Writes the low bytes of all rows, then the middle bytes, then the high bytes, which vary little. */
 function writePlanes(out: PartWriter, records: Uint32Array, values: Uint32Array): void {
   const count = records.length;
   out.reserve(3 * count);

@@ -1,23 +1,26 @@
-/** Puts the records of a segment in order by source, like sources side by side, and cuts them into blocks and groups. */
+/** Sorts the records of a segment by source, with similar sources adjacent, and splits them into blocks and groups. */
 import type { Labels } from '../common/records.js';
 import { readLabels } from '../records/fields.js';
 import { groupRowsMax } from './directory.js';
 import { erasedSource, type Rows } from './rows.js';
 
-/** Places in the order, from `from` up to `to`. */
+/** A range of positions in the sort order. `to` is exclusive. */
 export interface Places {
   readonly from: number;
   readonly to: number;
 }
 
 export interface Grouping {
-  /** The index of the record at each place. Those of one source keep their order, and erased ones have no place. */
+  /** The index of the record at each position. Records of one source keep their order, and erased records are omitted. */
   readonly order: Uint32Array;
   /** The blocks of each group. */
   readonly groups: readonly (readonly Places[])[];
 }
 
-/** More sources stay in the order in which they came: their labels would take too much memory, and each has few records. */
+/**
+ * Beyond these limits, sources stay in arrival order: sorting their labels would take too much memory, and each has few
+ * records.
+ */
 const sortedMax = { sources: 2 ** 14, labelBytes: 2 ** 22 };
 /** A query for one source reads little else if blocks end between sources, which they do from this share of their size on. */
 const endsBetweenSources = 1 / 4;
@@ -35,7 +38,7 @@ export function groupRows(rows: Rows, blockBytes: number): Grouping {
   return { order, groups };
 }
 
-/** The sources in their order. Labels with few values decide first, so a namespace comes together, and in it an application. */
+/** Sorts the sources. Labels with few values decide first, so a namespace comes together, and in it an application. */
 function rankSources({ labelSets }: Rows): number[] {
   const sources = Array.from({ length: labelSets.size }, (_, source) => source);
   if (sources.length > sortedMax.sources || labelSets.content.length > sortedMax.labelBytes) return sources;

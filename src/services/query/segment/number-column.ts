@@ -1,4 +1,7 @@
-/** A column of numbers as their differences. Each block's begin anew, so that a search of one block decodes no other. */
+/**
+ * A delta-encoded column of numbers. The encoding restarts in each block, so that a search of one block decodes no
+ * other.
+ */
 import { PartReader, PartWriter, unreadable } from './part.js';
 
 const numbers = new PartWriter(2 ** 12);
@@ -22,7 +25,7 @@ export type BlockDecoder = (input: PartReader, block: number, values: Float64Arr
 export class NumberColumn {
   readonly #values: Float64Array;
   readonly #decode: BlockDecoder;
-  /** By block, until it is decoded. */
+  /** The encoded bytes of each block, until it is decoded. */
   readonly #inputs: (Buffer | undefined)[] = [];
 
   /** @throws SegmentUnreadable */
@@ -33,7 +36,7 @@ export class NumberColumn {
     if (input.left > 0) throw unreadable('a column has more blocks than its group');
   }
 
-  /** By row of the group. Only the rows of the block are certain to be set, or without one all. */
+  /** Returns the values by row of the group. If a block is given, only its rows are certain to be set. */
   of(block: number | undefined): Float64Array {
     if (block !== undefined) this.#decodeOnce(block);
     else if (this.#inputs.length > 0) {

@@ -8,9 +8,9 @@ import { PartReader, unreadable, type Part } from './part.js';
 
 export interface FileBytes {
   readonly size: number;
-  /** Answers how many bytes it has put into `target`. */
+  /** Returns the number of bytes read into `target`. */
   read(target: Buffer, offset: number): number;
-  /** For bytes that are fetched. All of the parts are about to be read. */
+  /** Announces that these parts are about to be read. Only sources that fetch their bytes implement this. */
   require?(parts: readonly Part[]): void;
 }
 
@@ -36,12 +36,15 @@ export class PartFile {
     this.directoryPart = { offset: bytes.size - trailerBytes - length, length, size: length, crc };
   }
 
-  /** Says that all of them are about to be read, so that those of a file in the repository are fetched at once. */
+  /**
+   * Announces that these parts are about to be read, so that they are fetched together if the file is in the
+   * repository.
+   */
   require(parts: readonly Part[]): void {
     this.#bytes.require?.(parts.filter(({ offset, length }) => offset + length <= this.#bytes.size));
   }
 
-  /** In bytes of its own. */
+  /** Reads the part into a new buffer. */
   bytesOf(part: Part): Buffer {
     return this.readInto(part, (bytes) => Buffer.allocUnsafe(bytes));
   }
@@ -50,7 +53,7 @@ export class PartFile {
     return new PartReader(this.bytesOf(part));
   }
 
-  /** @param roomFor gives a Buffer of exactly so many bytes */
+  /** @param roomFor returns a Buffer of exactly the given size */
   readInto(part: Part, roomFor: (bytes: number) => Buffer): Buffer {
     if (part.length === part.size) return this.#stored(part, roomFor);
     const stored = this.#stored(part, storedRoom);

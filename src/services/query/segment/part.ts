@@ -5,24 +5,24 @@ import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../../../l
 
 export const unreadable = (problem: string): SegmentUnreadable => new SegmentUnreadable(problem);
 
-/** Where a part lies in its file. */
+/** The location of a part in its file. */
 export interface Part {
   readonly offset: number;
   readonly length: number;
-  /** After decompression. A part of this `length` is not compressed. */
+  /** The decompressed size. If it equals `length`, the part is not compressed. */
   readonly size: number;
   readonly crc: number;
 }
 
 export const noPart: Part = { offset: 0, length: 0, size: 0, crc: 0 };
 
-/** No part comes near it. It keeps a wrong size from asking for gigabytes. */
+/** This limit is far above any real part. It keeps a damaged size from allocating gigabytes. */
 export const partBytesMax = 2 ** 28;
 
 const zigzag = (value: number): number => (value < 0 ? -2 * value - 1 : 2 * value);
 
 export class PartWriter extends ByteBuffer {
-  /** A safe integer from 0. */
+  /** The value must be a non-negative safe integer. */
   number(value: number): void {
     this.reserve(varintBytesMax);
     if (value < 0x80) this.bytes[this.length++] = value;
@@ -77,13 +77,16 @@ export class PartReader {
     return value % 2 === 0 ? value / 2 : -(value + 1) / 2;
   }
 
-  /** Fills the array with the running sums of so many numbers, from `origin` on. It is the inner loop of most queries. */
+  /**
+   * Fills the array with the running sums of the next numbers, starting at `origin`. This is the inner loop of most
+   * queries.
+   */
   sums(into: Float64Array, origin: number, isSigned: boolean): void {
     const { bytes } = this;
     const shift = isSigned ? 1 : 0;
     let at = this.position;
     let sum = origin;
-    // A byte beyond the end reads as 0, which the check behind the loop finds.
+    // A byte beyond the end reads as 0, which the check after the loop finds.
     for (let index = 0; index < into.length; index += 1) {
       let byte = (bytes[at++] as number) | 0;
       const isNegative = byte & shift;
@@ -105,12 +108,12 @@ export class PartReader {
     return value;
   }
 
-  /** Of things that each take a byte at least. */
+  /** Reads a count of items that each take at least one byte. */
   count(): number {
     return this.atMost(this.left);
   }
 
-  /** Passes so many bytes, and answers where they begin. */
+  /** Skips `length` bytes, and returns the offset at which they begin. */
   skip(length: number): number {
     if (length > this.left) throw unreadable('a part is cut short');
     return (this.position += length) - length;

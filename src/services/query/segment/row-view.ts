@@ -20,7 +20,7 @@ export class RowView implements RecordView {
   #attributes: Labels | undefined;
   readonly #known = new KnownAttributes();
 
-  /** After the labels are set. */
+  /** The labels must be set first. */
   setShape(shapes: Buffer, start: number, end: number): void {
     if (shapes !== this.shapes) this.#known.clear();
     this.shapes = shapes;
@@ -29,7 +29,7 @@ export class RowView implements RecordView {
     this.#attributes = undefined;
   }
 
-  /** For the next block, whose attributes are others. */
+  /** Clears the attribute cache before the next block, which has other attributes. */
   forgetAttributes(): void {
     this.#known.clear();
   }

@@ -1,11 +1,14 @@
-/** The records of a segment that is to be written, taken apart. A record's index is its seq less the segment's first. */
+/**
+ * The records of a segment that is being written, split into columns. A record's index is its seq minus the segment's
+ * first.
+ */
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { isErasedRecord } from '../../../lib/records/erased.js';
 import { RecordSetSplitter, type Frame } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
 import { Dictionary } from './dictionary.js';
 
-/** In `Rows.sources`, for an erased record. It becomes no row, and has nothing in the other arrays. */
+/** This value in `Rows.sources` marks an erased record, which gets no row and has no data in the other arrays. */
 export const erasedSource = 2 ** 30 - 1;
 
 export class Rows {
@@ -37,7 +40,7 @@ export class Rows {
   }
 
   /**
-   * Answers what `RecordSetSplitter.frame` does.
+   * Adds a batch's records, and returns the result of `RecordSetSplitter.frame`.
    *
    * @throws LogboomError DATA_CORRUPT
    */
@@ -69,7 +72,7 @@ export class Rows {
   }
 }
 
-/** The records with the first and the last time, and with the lowest and the highest seq. */
+/** Returns the records with the first and the last time, and with the lowest and the highest seq. */
 export function extremesOf(
   records: Uint32Array,
   { times, nanos }: Rows,

@@ -1,22 +1,25 @@
-/** The columns that give the records of a segment back. They use nothing that was derived. All methods throw SegmentUnreadable. */
+/**
+ * Reads the columns from which a segment's records are reconstructed, without using derived parts. All methods throw
+ * SegmentUnreadable.
+ */
 import type { Contents, StoredGroup } from './directory.js';
 import { fillErased } from './erased-list.js';
 import type { PartFile } from './part-file.js';
 import { PartReader, unreadable } from './part.js';
 import { StoredValues } from './values.js';
 
-/** All but the values of a group's rows. */
+/** The columns of a group's rows, except their values. */
 export class GroupRows {
   readonly rowCount: number;
   readonly times: Float64Array;
-  /** Three planes of bytes. */
+  /** The nanoseconds, stored as three byte planes. */
   readonly nanos: Buffer;
   /** The value of a row is from `bounds[row]` up to `bounds[row + 1]` in the texts of all blocks, one after another. */
   readonly bounds: Uint32Array;
   readonly shapes: StoredValues;
   readonly runBytes: Buffer;
   readonly runOfRow: Uint16Array;
-  /** Of each run: where its labels begin and end in `runBytes`. */
+  /** The start and end offset of each run's labels in `runBytes`. */
   readonly labelBounds: number[] = [];
 
   constructor(file: PartFile, group: StoredGroup) {
@@ -25,7 +28,7 @@ export class GroupRows {
     this.times = new Float64Array(rowCount);
     this.bounds = new Uint32Array(rowCount + 1);
     let start = 0;
-    // The array of the times serves for the ends of the values first.
+    // The `times` array first serves as scratch space for the end offsets of the values.
     readByBlock(file.read(parts.lengths), group, this.times, (input, ends, block) => {
       input.sums(ends, start, false);
       start += blocks[block]?.text.size ?? 0;
@@ -40,7 +43,7 @@ export class GroupRows {
     this.#readRuns();
   }
 
-  /** Of memory. */
+  /** The memory that the columns hold. */
   get bytes(): number {
     const { shapes, runBytes, labelBounds } = this;
     return 21 * this.rowCount + shapes.bytes.length + 4 * shapes.size + runBytes.length + 8 * labelBounds.length;
@@ -51,17 +54,17 @@ export class GroupRows {
     for (let row = 0, run = 0; row < this.rowCount; run += 1) {
       this.labelBounds.push(input.skip(input.number()), input.position);
       this.runOfRow.fill(run, row, (row += input.atMost(this.rowCount - row)));
-      // Its bytes and its times are for searches.
+      // The run's size and time bounds are skipped, because only searches need them.
       for (let left = 3; left > 0; left -= 1) input.number();
     }
   }
 }
 
-/** A record's place has the number of its group above so many bits, and its row in them. */
+/** A record's place holds its row in this many low bits, and the number of its group above them. */
 export const rowBits = 14;
 export const erasedPlace = -2;
 
-/** The place of each record, by its seq less the segment's first. */
+/** Returns the place of each record, indexed by its seq minus the segment's first. */
 export function readPlaces(file: PartFile, { groups, erased, fromSeq, toSeq }: Contents): Int32Array {
   const places = new Int32Array(toSeq - fromSeq).fill(-1);
   if (erased.size > 0) {
@@ -80,7 +83,7 @@ export function readPlaces(file: PartFile, { groups, erased, fromSeq, toSeq }: C
   return places;
 }
 
-/** Reads a column of numbers, and answers how many rows it has. */
+/** Reads a column of numbers, and returns how many rows it has. */
 function readByBlock(
   input: PartReader,
   { blocks }: StoredGroup,

@@ -7,11 +7,11 @@ import { extremesOf, type Rows } from './rows.js';
 
 export interface Summary {
   readonly mayHaveAttribute: (name: string) => boolean;
-  /** Each is decoded when it is reached, since the first one often shows that the summary is of no use. */
+  /** Sources are decoded lazily, since the first one often shows that the summary is of no use. */
   readonly sources: Iterable<SourceCount>;
 }
 
-/** With more, the summary would be little smaller than the runs of all groups. */
+/** With more sources, the summary would be little smaller than the runs of all groups. */
 const sourcesMax = (records: number): number => Math.min(4096, Math.max(64, records / 16));
 const attributeNamesMax = 1024;
 

@@ -4,33 +4,36 @@ import { unreadable, type PartReader, type PartWriter } from './part.js';
 
 /** The row has no such field. */
 export const noCode = 0;
-/** The column does not say: the value has to be taken from the record. */
+/** The column does not store the value, which must be taken from the record. */
 export const unknownCode = 1;
-/** That of the dictionary's first entry. */
+/** The code of the dictionary's first entry. */
 export const firstCode = 2;
 
 export interface Values {
-  /** By row of the group. */
+  /** The code of each row of the group. */
   readonly codes: Uint16Array;
-  /** Above the highest code. */
+  /** All codes are below this number. */
   readonly size: number;
   /** Some row may have `unknownCode`. */
   readonly hasUnknown: boolean;
-  /** '' for `noCode`. */
+  /** Returns '' for `noCode`. */
   text(code: number): string;
-  /** What the text says if it is a decimal number of up to 15 digits; otherwise NaN. It makes no string. */
+  /** Parses the text as a decimal number of up to 15 digits, without creating a string. Returns NaN for any other text. */
   plainNumber(code: number): number;
 }
 
-/** A field of a group's rows: a text that all have, '' for none, or their values. It is undefined where none is known. */
+/**
+ * A field of a group's rows: one text that all rows share, '' if no row has the field, per-row values, or undefined if
+ * unknown.
+ */
 export type Column = string | Values | undefined;
 
 /** In the file, this stands for the next code that no row has had yet, so that a column of distinct values has no large numbers. */
 const nextCode = firstCode;
-/** With so many codes at most, the file has each as a byte, which needs no decoding. */
+/** With at most this many codes, each is stored as one byte, which needs no decoding. */
 const byteCodes = 256;
 
-/** @param codes which are given out in the order of the rows */
+/** @param codes must have been assigned in row order */
 export function writeValues(out: PartWriter, dictionary: Dictionary, codes: Uint16Array): void {
   out.number(dictionary.size);
   for (let entry = 0; entry < dictionary.size; entry += 1) out.number(dictionary.end(entry) - dictionary.start(entry));
@@ -71,7 +74,7 @@ export class StoredValues implements Values {
     this.bytes = input.raw(end);
     this.codes = codes;
     const stored = input.bytes.subarray(input.position);
-    // A longer number can have this byte too, which only costs a look at the rows.
+    // A longer number can have this byte too, which only costs a scan of the rows.
     this.hasUnknown = stored.includes(unknownCode);
     if (used <= byteCodes) codes.set(input.raw(codes.length));
     else if (readCodes(input, codes) !== used) throw unreadable('a column does not fit its dictionary');
@@ -100,13 +103,13 @@ export class StoredValues implements Values {
       }
     }
     if (digits === 0 || digits >= powersOfTen.length) return NaN;
-    // Both are exact, so the quotient is the double nearest to the decimal.
+    // Both operands are exact, so the quotient is the double nearest to the decimal.
     const value = point < 0 ? whole : whole / (powersOfTen[digits - point] as number);
     return isNegative ? -value : value;
   }
 }
 
-/** Answers the code after the highest. */
+/** Returns the code after the highest. */
 function readCodes(input: PartReader, codes: Uint16Array): number {
   let next = firstCode;
   for (let row = 0; row < codes.length; row += 1) {

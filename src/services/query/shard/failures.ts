@@ -1,4 +1,7 @@
-/** The parts of a search whose sealed segments cannot be read. One matters only if the answer could have had records of it. */
+/**
+ * The parts of a search whose sealed segments cannot be read. A failed part matters only if the result could have
+ * included its records.
+ */
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { ShardGap } from '../common/shard-search.js';
 import type { Part } from './parts.js';
@@ -23,7 +26,7 @@ export class Failures {
     return this.#all.map(({ part }) => part);
   }
 
-  /** Those that may not be gaps. */
+  /** The failed parts whose errors must not be reported as gaps. */
   get fatal(): readonly Part[] {
     return this.#fatal;
   }
@@ -34,7 +37,10 @@ export class Failures {
     if (error.reason === 'REPOSITORY_UNAVAILABLE') this.outage ??= error;
   }
 
-  /** Ascending, and joined where they touch. @throws LogboomError of a part that matters and may not be a gap */
+  /**
+   * Returns the gaps in seq order, joining adjacent ones. @throws LogboomError of a part that matters and must not be a
+   * gap
+   */
   gaps(matters: (part: Part) => boolean): ShardGap[] {
     const gaps: ShardGap[] = [];
     const failures = this.#all.filter(({ part }) => matters(part)).sort((a, b) => a.part.fromSeq - b.part.fromSeq);

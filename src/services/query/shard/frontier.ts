@@ -1,4 +1,4 @@
-/** What a search has still to look at, with the most promising part first. */
+/** A priority queue of the parts that remain to be searched, with the most promising first. */
 import type { Span } from '../common/segments.js';
 import type { ShardSearch } from '../common/shard-search.js';
 import { recordsIn } from '../common/spans.js';
@@ -6,7 +6,7 @@ import { firstKey, keyOrder } from '../scan/hit-page.js';
 import type { Part, SegmentPart } from './parts.js';
 
 export class Frontier {
-  /** The next one is the last. */
+  /** The next part is at the end of the array. */
   #parts: Part[] = [];
   readonly #order: (a: Span, b: Span) => number;
 
@@ -38,7 +38,7 @@ export class Frontier {
     }
   }
 
-  /** Answers what it removed. */
+  /** Returns the removed parts. */
   remove(isUnwanted: (part: Part) => boolean): Part[] {
     const removed = this.#parts.filter(isUnwanted);
     if (removed.length > 0) this.#parts = this.#parts.filter((part) => !isUnwanted(part));
@@ -49,7 +49,7 @@ export class Frontier {
     return this.#parts.pop();
   }
 
-  /** The next parts as long as they are of such segments, so many at most. */
+  /** Takes up to `countMax` parts, and stops at the first that is not a segment or fails `fits`. */
   takeSegments(countMax: number, fits: (part: SegmentPart) => boolean): SegmentPart[] {
     const taken: SegmentPart[] = [];
     for (let part = this.next; part?.type === 'segment' && taken.length < countMax; part = this.next) {

@@ -16,7 +16,7 @@ type Merge = (partials: Uint8Array[], isLast: boolean) => Promise<Uint8Array>;
 export class Partials {
   readonly #merge: Merge;
   readonly #held: { readonly rank: number; readonly bytes: Uint8Array }[] = [];
-  /** Twice the last merged result, so that a large one is not merged again for each small one. */
+  /** The threshold is twice the last merged result, so that a large one is not merged again for each small one. */
   #heldBytesMax: number;
   readonly #heldBytesMin: number;
 
@@ -29,14 +29,14 @@ export class Partials {
     return this.#held.reduce((sum, held) => sum + held.bytes.length, 0);
   }
 
-  /** Whoever adds waits for the merge, so that no more are held than there are callers. The bytes are given up. */
+  /** Takes ownership of the bytes. The caller waits for any merge, which applies backpressure. */
   async add(rank: number, bytes: Uint8Array): Promise<void> {
     if (bytes.length === 0) return;
     this.#held.push({ rank, bytes });
     if (this.#held.length >= heldMax || this.bytes >= this.#heldBytesMax) await this.#mergeHeld(false);
   }
 
-  /** After the last `add` has resolved. Empty when all were. */
+  /** This must be called after the last `add` has resolved. The result is empty if all inputs were. */
   async finish(): Promise<Uint8Array> {
     await this.#mergeHeld(true);
     return this.#held[0]?.bytes ?? new Uint8Array(0);
@@ -44,7 +44,7 @@ export class Partials {
 
   async #mergeHeld(isLast: boolean): Promise<void> {
     if (this.#held.length < 2) return;
-    // By rank, not as they came: the rounding of a sum depends on the order.
+    // Results are merged by rank, not by arrival, because the rounding of a sum depends on the order.
     const held = this.#held.splice(0).sort((left, right) => left.rank - right.rank);
     const bytes = await this.#merge(
       held.map((each) => each.bytes),
@@ -55,7 +55,10 @@ export class Partials {
   }
 }
 
-/** For a task that is the last to need the partial results. Small ones may share their memory, and are left out. */
+/**
+ * Returns the buffers to transfer to the last task that needs them. Small results may share their memory, and are
+ * omitted.
+ */
 export const buffersOf = (partials: readonly Uint8Array[]): ArrayBuffer[] =>
   partials.filter(hasOwnMemory).map(({ buffer }) => buffer as ArrayBuffer);
 
@@ -65,7 +68,7 @@ function joined(partials: readonly Uint8Array[]): Uint8Array {
   return all;
 }
 
-/** @param heldBytes are held without a merge */
+/** @param heldBytes the size up to which results are held without a merge */
 export function partialsOf(
   workers: Workers,
   { search, limits }: Pick<Subject, 'search' | 'limits'>,
@@ -76,7 +79,7 @@ export function partialsOf(
     if (search.type === 'sources') return workers.run(mergeSourcesTask, { partials, limit: search.limit }, [], signal);
     if (search.type === 'shapes') return Promise.resolve(withinLimit(joined(partials), search.bytesMax));
     assert(search.type === 'samples', () => 'hits have no partial results');
-    // Whoever reads them merges them anyway.
+    // Concatenation is enough, because the consumer merges the results anyway.
     if (isLast && !partials.some(isJsonPartial)) return Promise.resolve(joined(partials));
     return workers.run(mergeSamplesTask, { ...search, limits, partials }, buffersOf(partials), signal);
   }, heldBytes);

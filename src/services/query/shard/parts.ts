@@ -6,7 +6,7 @@ import { bothSpans, overlap, recordsIn, touches } from '../common/spans.js';
 import type { SegmentWork } from '../scan/segment-search.js';
 
 interface Counted extends Span {
-  /** Blocks and records that the search's work does not account for yet. */
+  /** The blocks and records that the search's statistics do not account for yet. */
   readonly blockCount: number;
   readonly records: number;
 }
@@ -19,7 +19,10 @@ export interface BatchesPart extends Counted {
   readonly type: 'batches';
 }
 
-/** Many segments that follow each other. A search looks at them one by one only if their common bounds do not rule them out. */
+/**
+ * A bundle is many consecutive segments. A search examines them individually only if their common bounds do not rule
+ * them out.
+ */
 interface BundlePart extends Counted {
   readonly type: 'bundle';
   open(): (SegmentPart | BatchesPart)[];
@@ -29,10 +32,13 @@ export type Part = SegmentPart | BatchesPart | BundlePart;
 
 const anyTime = { minNanos: allTime.startNanos, maxNanos: allTime.endNanos - 1n };
 const bundleSegments = 64;
-/** By the first segment. The bounds are those of the records, so they stay true when a file in the middle is replaced. */
+/**
+ * Bundles are cached by their first segment. The bounds are those of the records, so they stay true when a file in the
+ * middle is replaced.
+ */
 const bundles = new WeakMap<Segment, Counted>();
 
-/** @param known what a segment says of the range */
+/** The second argument holds the bounds that are known from a segment, if any. */
 export function batchesPart(
   { fromSeq, toSeq }: SeqRange,
   { minNanos, maxNanos, blockCount }: Omit<Counted, keyof SeqRange | 'records'> = { ...anyTime, blockCount: 0 },
@@ -40,7 +46,7 @@ export function batchesPart(
   return { type: 'batches', fromSeq, toSeq, minNanos, maxNanos, blockCount, records: toSeq - fromSeq };
 }
 
-/** They cover the range exactly, ascending. */
+/** Yields parts that cover the range exactly, in seq order. */
 export function* partsOf(range: SeqRange, segments: readonly Segment[]): Generator<Part, void, void> {
   const usedAt = (at: number): SeqRange => usedRangeOf(segments[at] as Segment);
   let seq = range.fromSeq;
@@ -57,7 +63,7 @@ export function* partsOf(range: SeqRange, segments: readonly Segment[]): Generat
   if (seq < range.toSeq) yield batchesPart({ fromSeq: seq, toSeq: range.toSeq });
 }
 
-/** Likewise, but a bundle is left closed only if it is of another time. */
+/** Yields the parts of `partsOf`, but expands the bundles that overlap the time range. */
 export function* partsAt(range: SeqRange, segments: readonly Segment[], time: TimeRange): Generator<Part, void, void> {
   for (const part of partsOf(range, segments))
     yield* part.type === 'bundle' && touches(part, time) ? part.open() : [part];

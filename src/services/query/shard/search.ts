@@ -1,4 +1,7 @@
-/** One pass over a range of a local shard. The main thread chooses, and loads batches; workers read segments and records. */
+/**
+ * One pass over a range of a local shard. The main thread schedules jobs and loads batches; workers read segments and
+ * records.
+ */
 import { assert } from '../../../lib/base/assert.js';
 import { firstIndexWhere, isUnreadable } from '../../../core/streams/index.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
@@ -32,18 +35,24 @@ export interface SearcherOptions {
 }
 
 const mib = 2 ** 20;
-/** Uncompressed bytes of a task. Within these bounds it is sized to take `taskMs`, since other queries wait behind it. */
+/**
+ * The uncompressed bytes per task. Within these bounds a task is sized to take `taskMs`, because other queries wait
+ * behind it.
+ */
 const taskBytes = { min: mib / 16, first: 2 * mib, max: 16 * mib };
 const taskMs = 30;
-/** Of one task. The first task of a page gets few, which are mostly enough. */
+/** The number of segments per task. The first task of a page gets few, which are mostly enough. */
 const segmentsMax = { first: 16, later: 64 };
-/** Segments that are read from the repository at once. Their jobs mostly wait, and hold no thread then. */
+/** The number of segments that are read from the repository at once. Their jobs mostly wait, and hold no thread then. */
 const remoteJobsMax = 32;
 const progressMs = 100;
 
 type Searched = SegmentsOutput & { readonly type: 'searched' };
 
-/** Some blocks of the segment are in the result already, and the others are no range of seqs that could be scanned instead. */
+/**
+ * The search must restart: some blocks of the segment are already in the result, and the rest form no seq range to scan
+ * instead.
+ */
 export class SegmentFailed extends Error {
   readonly segment: Segment;
   readonly why: 'unreadable' | 'textless';
@@ -75,15 +84,15 @@ export class Search {
   #range: SeqRange = { fromSeq: 0, toSeq: 0 };
   #jobs = 0;
   #segmentJobs = 0;
-  /** They are not among `#jobs`. */
+  /** These jobs are not counted in `#jobs`. */
   readonly #remoteJobs = { running: 0, ended: 0 };
   /**
-   * Jobs that came to an end. A page often needs one block only, so a search for hits begins with one small job at a time, and
-   * takes more and larger ones as this grows.
+   * The number of finished jobs. A page often needs one block only, so a search for hits begins with one small job at a
+   * time, and takes more and larger ones as this grows.
    */
   #effort: number;
   #taskBytes = taskBytes.first;
-  /** Which times a metric query needs is known only to those who have parsed it. */
+  /** The time range of a metric query is unknown until a worker, which parses the query, reports it. */
   #time: TimeRange | undefined;
   #needsText = false;
   #reportedMs = -Infinity;
@@ -154,7 +163,7 @@ export class Search {
     return this.#time === undefined || touches(part, this.#time);
   }
 
-  /** Most of a long history is of other times, and is not put in order. */
+  /** Parts are filtered before they are sorted, because most of a long history is outside the time range. */
   #addWanted(parts: Iterable<Part>): void {
     const { search } = this.#subject;
     const wanted: Part[] = [];
@@ -166,7 +175,10 @@ export class Search {
     this.#frontier.add(wanted);
   }
 
-  /** It never throws, because nobody awaits the end of a job. A replica that has stopped cannot tell where a part is. */
+  /**
+   * This method never throws, because nothing awaits the end of a job. Locating a part fails if the replica has
+   * stopped.
+   */
   #startJobs(): void {
     try {
       this.#startWhatFits();
@@ -193,11 +205,11 @@ export class Search {
 
   #hasRoom(part: Part, isRemote: boolean): boolean {
     const { running, ended } = this.#remoteJobs;
-    // A page that the disks can fill costs no request.
+    // The first remote job waits for the local ones, so a page that local files can fill costs no request.
     if (isRemote && this.#page !== undefined && ended === 0) return this.#jobs + running === 0;
     if (isRemote && part.type !== 'batches')
       return running < (this.#page === undefined ? remoteJobsMax : Math.min(remoteJobsMax, 2 * ended));
-    // One more than there are threads, so that a job loads while the others are scanned.
+    // There is one more job than there are threads, so that one job loads while the others are scanned.
     return this.#jobs < Math.min(this.#options.configuration.query.threads + 1, Math.max(1, this.#effort));
   }
 
@@ -234,7 +246,7 @@ export class Search {
     return this.#comesBefore(part, this.#page?.bound);
   }
 
-  /** Its hits could not keep the failed part from mattering. */
+  /** Whether the part sorts after a fatally failed part. Its hits then cannot fill the page before the failure matters. */
   #comesAfterFailure(part: Part): boolean {
     const { search } = this.#subject;
     return (
@@ -255,7 +267,10 @@ export class Search {
     if (this.#page === undefined && this.#failures.fatal.length > 0) throw error;
   }
 
-  /** The oldest records leave the disks first, so those of a long part that are in the repository are found by halving. */
+  /**
+   * The oldest records leave the disks first, so those of a long part that are in the repository are found by binary
+   * search.
+   */
   #giveUpRemote(part: Part, outage: LogboomError): void {
     const isLocal = (index: number): boolean => !isRemoteAt(this.#shard, part.fromSeq + index);
     const count = part.type === 'segment' ? recordsIn(part) : Math.max(1, firstIndexWhere(recordsIn(part), isLocal));
@@ -373,7 +388,10 @@ export class Search {
     this.#effort += 1;
   }
 
-  /** @throws the error of the load, unless it is of some records only */
+  /**
+   * Continues without the records that could not be loaded. @throws the load's error, unless it affects only some
+   * records
+   */
   #goOnWithout(part: BatchesPart, error: unknown): void {
     if (isUnreadable(error)) {
       const lost = this.#shard.rangeOfSealed(Number(error.facts['segment']));
@@ -411,7 +429,7 @@ export class Search {
     await this.#partials.add(range.fromSeq, partial);
   }
 
-  /** Notes what retention has deleted of the range, and answers the rest. */
+  /** Records the part of the range that retention has deleted, and returns the rest. */
   #retained({ fromSeq, toSeq }: SeqRange): SeqRange {
     const firstSeq = Math.min(toSeq, this.#shard.stream().firstSeq);
     if (firstSeq <= fromSeq) return { fromSeq, toSeq };
@@ -420,7 +438,7 @@ export class Search {
     return { fromSeq: firstSeq, toSeq };
   }
 
-  /** Answers the parts that it skipped. */
+  /** Returns the skipped parts. */
   #skip(isUnwanted: (part: Part) => boolean): Part[] {
     const parts = this.#frontier.remove(isUnwanted);
     for (const part of parts) this.#countSkipped(part);
@@ -440,7 +458,7 @@ export class Search {
   }
 }
 
-/** A worker counts rows without regard to the range, so what is left has no more records than the part had. */
+/** A worker counts rows without regard to the range, so the remaining records are capped at those of the part. */
 function leftParts(part: SegmentPart, left: readonly LeftBlocks[]): SegmentPart[] {
   let recordsMax = part.records;
   return left.map(({ rowCount, ...blocks }) => {
@@ -450,7 +468,7 @@ function leftParts(part: SegmentPart, left: readonly LeftBlocks[]): SegmentPart[
   });
 }
 
-/** Removes as few batches from one end as reach so many uncompressed bytes. */
+/** Removes batches from one end until their uncompressed size reaches `bytesMax`, and returns them. */
 function takeBatches(batches: Batch[], bytesMax: number, fromEnd: boolean): Batch[] {
   let count = 0;
   for (let bytes = 0; count < batches.length && bytes < bytesMax; count++) {

@@ -1,4 +1,4 @@
-/** Searches a range of one local shard, and begins again where a segment fails it halfway. */
+/** Searches a range of one local shard, and restarts if a segment fails halfway through. */
 import { setMaxListeners } from 'node:events';
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import type { SeqRange } from '../common/records.js';
@@ -11,7 +11,7 @@ import type {
 } from '../common/shard-search.js';
 import { Search, SegmentFailed, type SearcherOptions } from './search.js';
 
-/** After so many, all batches are scanned. */
+/** After this many restarts, the search ignores segments and scans all batches. */
 const restartsMax = 3;
 
 export class Searcher implements ShardSearcher {
@@ -35,7 +35,7 @@ export class Searcher implements ShardSearcher {
       const all = restarts > restartsMax ? [] : await orAborted(this.#options.index.segmentsOf(shard.stream()), signal);
       const segments = unreadable.size === 0 ? all : all.filter(({ path }) => !unreadable.has(path));
       const stop = new AbortController();
-      // Each job listens, and a search of the repository has many.
+      // Each job adds a listener, and a search of the repository has many jobs.
       setMaxListeners(0, stop.signal);
       const unlink = linkAbort(stop, signal);
       try {

@@ -1,4 +1,4 @@
-/** SelectShardRanges and LoadShardRange on this node's replicas. */
+/** Implements SelectShardRanges and LoadShardRange on this node's replicas. */
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
@@ -21,7 +21,7 @@ import { loadFirstBatches, partsInOrder, readSegment } from '../../query/shard/s
 import { encodeBatches } from '../common/batches.js';
 import { SegmentFeed } from './segment-feed.js';
 
-/** Of one call, so that the first rows come soon. */
+/** One call examines at most this many segments, so that the first rows arrive soon. */
 const selectedSegmentsMax = 4;
 
 export class LocalShards {
@@ -33,7 +33,7 @@ export class LocalShards {
     this.#index = index;
   }
 
-  /** For one statement. */
+  /** Creates the feed for one statement. */
   segmentFeed(signal: AbortSignal, usage: ColdUsage): SegmentFeed {
     return new SegmentFeed(this.#parts, this.#index, signal, usage);
   }

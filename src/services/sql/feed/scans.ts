@@ -4,11 +4,11 @@ import type { Page } from '../common/messages.js';
 interface Scan {
   readonly pages: AsyncGenerator<Page, void, void>;
   ahead: Promise<IteratorResult<Page, void>> | undefined;
-  /** Of the page that it gave last, which it keeps until it is asked again. */
+  /** The size of the scan's last page, which it keeps until the next one is requested. */
   keptBytes: number;
 }
 
-/** DuckDB does not tell when it drops a scan, as it does at a LIMIT. */
+/** Open scans are limited, because DuckDB does not report when it abandons one, as it does at a LIMIT. */
 const scansMax = 4096;
 const keptBytesMax = 128 * 2 ** 20;
 const readingAheadMax = 8;
@@ -47,7 +47,7 @@ export class Scans {
       throw new LogboomError('QUERY_LIMIT_EXCEEDED', message, { facts: { limit: 'scanBytes', max: keptBytesMax } });
     }
     scan.ahead = this.#scans.size <= readingAheadMax ? scan.pages.next() : undefined;
-    // Its failure counts only if the page is asked for.
+    // A failed prefetch matters only if its page is requested.
     scan.ahead?.catch(() => {});
     return result.value;
   }

@@ -16,7 +16,7 @@ import { partsInOrder, readSegment, type ShardWalk } from '../../query/shard/sha
 import type { Filter } from '../common/messages.js';
 
 export interface Stretch extends SeqRange {
-  /** All that may meet the filter. Undefined where batches have to be read instead. */
+  /** All rows that may match the filter, or undefined if batches must be read instead. */
   readonly rows?: readonly RowColumns[] | undefined;
 }
 
@@ -33,18 +33,21 @@ interface Wish {
 }
 
 const mib = 2 ** 20;
-/** Other queries wait behind a task. */
+/** Tasks are short, because other queries wait behind them. */
 const taskMs = 30;
-/** A segment of very short records is read in several stretches. */
+/** A segment of very short records is read in several chunks. */
 const stretchRecordsMax = 2 ** 18;
-/** As it is sent, and with its text decompressed. A stretch that has more is read from its batches. */
+/** The limits on a chunk's size as it is sent, and with its text decompressed. A larger chunk is read from its batches. */
 const stretchBytesMax = { sent: 16 * mib, decoded: 64 * mib };
 /**
- * A scan keeps a whole stretch, in the node and in the child, and DuckDB does not tell when it drops one. Further scans read batches,
- * which keep little.
+ * A scan keeps a whole chunk, in the node and in the child, and DuckDB does not report when it drops one. Further scans
+ * read batches, which keep little.
  */
 const scansMax = 4;
-/** For local files it is one a thread at most. Those in the repository mostly wait. */
+/**
+ * The prefetch limit for segments in the repository, whose reads mostly wait. Local files are limited to one chunk per
+ * thread.
+ */
 const aheadMax = 8;
 
 export class SegmentFeed {
@@ -54,7 +57,7 @@ export class SegmentFeed {
   readonly #share = new Share();
   readonly #scans = new Semaphore(scansMax);
   readonly #usage: ColdUsage;
-  /** Stretches that are read before a scan asks for them. */
+  /** The number of chunks that were prefetched and not yet consumed. */
   #ahead = 0;
 
   constructor(parts: QueryParts, index: SegmentIndex, signal: AbortSignal, usage: ColdUsage) {
@@ -64,7 +67,10 @@ export class SegmentFeed {
     this.#usage = usage;
   }
 
-  /** They cover the range, in its order. Nothing of a stretch is given before all of it is read, so batches can take its place. */
+  /**
+   * Yields chunks that cover the range in seq order. A chunk is read completely before it is yielded, so batches can
+   * still replace it.
+   */
   async *stretches(range: SeqRange, wish: Wish): AsyncGenerator<Stretch, void, void> {
     const release = holdsShard(this.#parts, wish.shard) ? this.#scans.tryAcquire(1) : undefined;
     if (release === undefined) return yield range;
@@ -75,11 +81,11 @@ export class SegmentFeed {
       const plan = planOf(await partsInOrder(walk, range, wish.filter.time), wish);
       let next = plan.next();
       for (let taken = 0; ahead.length > 0 || next.done !== true; taken += 1) {
-        // A LIMIT may need only the first stretches, so more are read ahead as more have been taken.
+        // A LIMIT may need only the first chunks, so the prefetch depth grows with the number consumed.
         for (; next.done !== true && ahead.length <= taken; next = plan.next()) {
           if (ahead.length > 0 && this.#ahead > this.#aheadMaxFor(next.value, local)) break;
           const early = this.#read(next.value, walk, wish);
-          // Its failure counts only if it is asked for.
+          // A failed prefetch matters only if its chunk is requested.
           early.catch(() => {});
           ahead.push(early);
           this.#ahead += 1;
@@ -104,7 +110,7 @@ export class SegmentFeed {
   ): Promise<Stretch> {
     if (isOfOtherTime === true) return { ...range, rows: [] };
     if (segment === undefined) return range;
-    // Batches tell of what retention has deleted.
+    // Only reading batches reports the records that retention has deleted.
     if ((wanted.line && !segment.hasText) || !(await this.#isRetained(shard, range))) return range;
     const { query, time } = filter;
     const input = { query, time, wanted, topic: shard.topic, segment, range, budgetMs: taskMs };

@@ -1,4 +1,4 @@
-/** The tables of one statement, with the caller's rights and with the ends that they had when it began. */
+/** The tables of one statement, read with the caller's permissions and pinned to their ends at the statement's start. */
 import type { CallContext } from '../../../server/api/common/context.js';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
@@ -37,11 +37,11 @@ export class Tables {
   readonly #allowsPartial: boolean;
   readonly #tables: Table[] = [];
   readonly #numbers = new Map<string, number>();
-  /** By their content: a table may be scanned several times. */
+  /** Gaps are keyed by their content, because a table may be scanned several times. */
   readonly #gaps = new Map<string, Gap>();
   /** The gaps that retention has left in topics, with their shards. */
   readonly #trimmed = new WeakMap<Gap, PinnedShard>();
-  /** By stream, the lowest seq that any scan has been given. */
+  /** The lowest seq that any scan has received, by stream. */
   readonly #lowestFed = new Map<string, number>();
 
   constructor(parts: TableParts, local: LocalShards, context: CallContext, allowsPartial: boolean) {
@@ -53,8 +53,9 @@ export class Tables {
   }
 
   /**
-   * A caller that accepts gaps learns of all, because none fails its statement. So does one that reads an archive: it ends where it
-   * did at the start, so records that were exported and have expired since are in neither table.
+   * A caller that accepts gaps gets all of them, because none fails its statement. So does a caller that reads an
+   * archive: the archive's end is pinned at the start, so records that were exported and have expired since are in
+   * neither table.
    */
   get gaps(): Gap[] {
     const hasAll = this.#allowsPartial || this.#tables.some((table) => 'archive' in table);
@@ -62,7 +63,7 @@ export class Tables {
   }
 
   /**
-   * The number of the table. A name that does not exist as it is written is tried in lower case, as SQL has it.
+   * Returns the number of the table. A name that does not exist as it is written is tried in lower case, as SQL has it.
    *
    * @throws LogboomError PERMISSION_DENIED, STREAM_NOT_FOUND, EXPORT_NOT_FOUND, and that of an unreachable shard
    */
@@ -113,7 +114,7 @@ export class Tables {
     return { shards };
   }
 
-  /** The part of a shard's range that the filter leaves. */
+  /** Returns the part of a shard's range that the filter leaves. */
   #narrow(shard: number, range: SeqRange, { shards, seqs }: Filter): SeqRange {
     const left = overlap(range, shard >= shards.first && shard <= shards.last ? seqs : { fromSeq: 0, toSeq: 0 });
     this.work.recordsSkipped += recordsIn(range) - recordsIn(left);
@@ -138,7 +139,7 @@ export class Tables {
 
   async *#topicPages(shards: readonly PinnedShard[], request: ScanRequest): AsyncGenerator<Page, void, void> {
     for (const shard of shards) {
-      // The next one is the last.
+      // The remaining ranges form a stack.
       const left = [this.#narrow(shard.index, { fromSeq: shard.firstSeq, toSeq: shard.nextSeq }, request.filter)];
       for (let range = left.pop(); range !== undefined; range = left.pop()) {
         let { fromSeq } = range;
@@ -229,7 +230,7 @@ export class Tables {
     });
   }
 
-  /** Answers the records of the range that the error says are lost. @throws the error, unless they may be a gap */
+  /** Returns the records of the range that the error says are lost. @throws the error, unless they may be a gap */
   #loseCorrupt(shard: PinnedShard, range: SeqRange, error: unknown): SeqRange {
     if (!this.#allowsPartial || !isLogboomError(error, 'DATA_CORRUPT')) throw error;
     const { from_seq: fromSeq = 0, to_seq: toSeq = 0 } = error.facts;
@@ -259,7 +260,10 @@ export class Tables {
     return this.#lowestFed.get(stream) ?? Infinity;
   }
 
-  /** Records that follow each other are one gap, whatever segments they were in. It takes the place of those before the range. */
+  /**
+   * Extends the range by the gaps that end at its start, and removes those. Consecutive records form one gap, across
+   * segments too.
+   */
   #joined(shard: PinnedShard, range: SeqRange, reason: Reason): SeqRange {
     let { fromSeq } = range;
     for (const [key, gap] of this.#gaps) {
@@ -278,13 +282,13 @@ export class Tables {
   }
 }
 
-/** It has no hint of a leader, which a client would follow: no other node is better to ask. */
+/** The error has no leader hint, because a client would follow it and no other node would do better. */
 function unreadable({ topic, shard, reason, message }: Gap): LogboomError {
   const problem = `Shard ${shard} of topic ${JSON.stringify(topic)} cannot be read: ${message.replace(/\.$/, '')}.`;
   return new LogboomError(reason as Reason, `${problem} Try again later.`, { facts: { topic, shard } });
 }
 
-/** Those that the caller may read. */
+/** Lists the tables that the caller may read. */
 export async function listTables({ api }: Pick<QueryParts, 'api'>, context: CallContext): Promise<TableName[]> {
   const mayRead = (topic: string): boolean => context.caller.mayOn(topic, readRight.anyOf);
   const tables: TableName[] = [];

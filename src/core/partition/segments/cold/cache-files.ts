@@ -1,9 +1,10 @@
 /**
- * The files of the cold cache. No file is synced, because the folder is emptied at each start. Deletions are synced for an erasure,
- * because a power loss could undo them, and the node may never start again.
+ * The files of the cold cache. No file is synced, because the folder is emptied at each start. Deletions are synced for
+ * an erasure, because a power loss could undo them, and the node may never start again.
  *
- * Invariant: the files that it has written and not deleted take at most `bytesMax`. Changes run one at a time and in order, so a
- * write comes after the deletions that made room for it, and the cache takes one thread from the log's writes however busy it is.
+ * Invariant: the files that the cache has written and not deleted take at most `bytesMax`. Changes run one at a time
+ * and in order, so a write comes after the deletions that freed space for it, and the cache takes one thread from the
+ * log's writes however busy it is.
  */
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import { isDiskError, syncIfThere } from '../../../../lib/base/ports/disk.js';
@@ -13,7 +14,7 @@ import type { ByteRange } from '../../../../lib/base/ports/segment-codec.js';
 export interface CacheFilesOptions {
   readonly directory: string;
   readonly bytesMax: number;
-  /** The cache leaves so much of the disk free. */
+  /** The number of bytes that the cache leaves free on the disk. */
   readonly freeBytesMin: number;
 }
 
@@ -27,11 +28,11 @@ export const diskBytesOf = (length: number): number => Math.max(1, Math.ceil(len
 
 export class CacheFiles {
   bytes = 0;
-  /** Writes and deletions that are not done yet. */
+  /** The number of pending writes and deletions. */
   backlog = 0;
   readonly #environment: Pick<Environment, 'disk' | 'logger'>;
   readonly #options: CacheFilesOptions;
-  /** By name, also of those whose deletion has failed. */
+  /** The size of each file by name, including files whose deletion has failed. */
   readonly #sizes = new Map<string, number>();
   readonly #changes = new Semaphore(1);
   readonly #reads = new Semaphore(readsMax);
@@ -52,7 +53,7 @@ export class CacheFiles {
     return `${this.#options.directory}/${name}`;
   }
 
-  /** Answers whether the file is there now. @param isWanted asked when it is the write's turn */
+  /** Returns whether the file was written. @param isWanted is called when the write reaches the front of the queue */
   async write(name: string, bytes: Uint8Array, isWanted: () => boolean): Promise<boolean> {
     const size = diskBytesOf(bytes.length);
     const isWritten = await this.#change(async () => {
@@ -72,7 +73,7 @@ export class CacheFiles {
     return isWritten ?? false;
   }
 
-  /** Undefined if the file is gone, is too short, or cannot be read. */
+  /** Returns undefined if the file is missing, too short or unreadable. */
   read(name: string, { offset, length }: ByteRange): Promise<Uint8Array | undefined> {
     return this.#attempt(this.#reads, async () => {
       const file = await this.#environment.disk.open(this.pathOf(name), 'read');
@@ -100,7 +101,10 @@ export class CacheFiles {
     });
   }
 
-  /** Answers whether those files are gone for good. If no change is waiting, their deletion has failed, and it is tried again. */
+  /**
+   * Returns whether the unwanted files are durably deleted. If one remains while no change is pending, its deletion has
+   * failed and is retried.
+   */
   lacks(isUnwanted: (name: string) => boolean): boolean {
     const left = [...this.#sizes.keys()].filter(isUnwanted);
     if (this.backlog === 0) {
@@ -114,8 +118,8 @@ export class CacheFiles {
   }
 
   /**
-   * Deletes the files that are not wanted. Answers the names of those that somebody else has deleted, and how many bytes the disk
-   * lacks of what is to stay free.
+   * Deletes the unwanted files. Returns the names of the files that were deleted from outside, and the number of bytes
+   * by which the free space is below its minimum.
    */
   async check(isWanted: (name: string) => boolean): Promise<{ gone: string[]; lackingBytes: number }> {
     const { disk } = this.#environment;
@@ -159,7 +163,7 @@ export class CacheFiles {
     if (this.#unsynced.add(name).size >= unsyncedMax) this.#syncSoon();
   }
 
-  /** The sync comes after the changes that wait now. */
+  /** The sync runs after the changes that are already queued. */
   #syncSoon(): void {
     if (this.#isSyncPlanned) return;
     this.#isSyncPlanned = true;
@@ -184,7 +188,7 @@ export class CacheFiles {
     return this.#attempt(this.#changes, work).finally(() => (this.backlog -= 1));
   }
 
-  /** A fault of the disk costs speed only. */
+  /** Returns undefined after a disk error, because a failing cache only slows reads down. */
   async #attempt<Result>(turns: Semaphore, work: () => Promise<Result>): Promise<Result | undefined> {
     try {
       return await turns.run(work);

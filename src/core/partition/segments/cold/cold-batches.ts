@@ -1,4 +1,7 @@
-/** Reads the batches of segments in the repository: a table or the spans by their ranges, and payloads from whole objects. */
+/**
+ * Reads the batches of segments in the repository. Batch tables and producer spans are fetched as ranges, payloads as
+ * whole objects.
+ */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import {
   RangesNeeded,
@@ -13,9 +16,9 @@ import {
 import { SequentialReaders } from '../../../../lib/base/sequential-readers.js';
 import type { ColdReads } from './cold-reads.js';
 
-/** The directory of a segment of the default size fits in it. */
+/** The number of bytes fetched from the end of a file, enough for the directory of a segment of the default size. */
 const endBytes = 16 * 2 ** 10;
-/** A smaller file costs one request as a whole, where its end and a part would cost two. */
+/** A file up to this size is fetched whole in one request, because fetching its end and then a part would take two. */
 const smallFileBytes = 64 * 2 ** 10;
 const aheadMax = 16;
 /** Prefetching starts with this read of a reader's first segment. The context of a record takes three reads, and no more follow. */
@@ -33,7 +36,10 @@ export class ColdBatches {
     this.#isRemote = isRemote;
   }
 
-  /** Fetches the end of the file, and then what the codec asks for. Readers share it, so it has no signal. */
+  /**
+   * Fetches the end of the file, and then the ranges that the codec needs. Readers share the call, so it takes no
+   * signal.
+   */
   async lookUp<Value>(segment: PlacedSegment, decode: (source: SegmentSource) => Promise<Value>): Promise<Value> {
     const { id, fileBytes: size } = segment;
     const options = { isIndex: true, signal: this.#cold.signal };
@@ -63,13 +69,13 @@ export class ColdBatches {
     return payloads;
   }
 
-  /** The further a reader has come, the more is fetched for it, so that little is wasted on one that stops. */
+  /** The prefetch window doubles with each segment read, so that little is wasted on a reader that stops early. */
   #fetchAhead(segment: PlacedSegment, { neighbour, usage }: SegmentPayloadsWanted): void {
     if (neighbour === undefined || this.#cold.signal.aborted) return;
     const { reader, visit } = this.#readers.record(segment.streamId, segment.fromSeq, segment.toSeq - 1, {});
     const { all } = this.#readers;
     for (const oldest of all) if (all.size > readersMax) all.delete(oldest);
-    // One that is far into a segment need not ask for the same again with each page.
+    // A reader within one segment need not repeat the same prefetch with every page.
     if (visit.reads !== 1 && visit.reads % readsPerPrefetch !== 0) return;
     const count = visit.ordinal === 0 ? Number(visit.reads > 1) : Math.min(aheadMax, 2 ** visit.ordinal);
     let bytes = 0;
@@ -80,7 +86,10 @@ export class ColdBatches {
     }
   }
 
-  /** The damage may be in the cache, on the way, or in the object. */
+  /**
+   * Refetches the segment and retries once if it is unreadable. The damage may be in the cache, the transfer or the
+   * object.
+   */
   async #mending<Value>(segment: PlacedSegment, signal: AbortSignal, read: () => Promise<Value>): Promise<Value> {
     for (let isMended = false; ; isMended = true) {
       try {

@@ -1,13 +1,19 @@
-/** What all cold readers of a node may have in flight, and how long they wait for a repository that is silent. */
+/**
+ * Limits the repository requests that a node's readers have in flight, and how long they wait for an unresponsive
+ * repository.
+ */
 import { orAborted, withAnySignal } from '../../../../lib/async/abort.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
 import type { Counter } from '../../../../lib/base/ports/metrics.js';
 
-/** The object stores try for minutes, and a reader is to learn what is wrong before its own deadline. */
+/** The object stores retry for minutes, but a reader should learn of the problem before its own deadline. */
 const patienceMs = { ofSilence: 10_000, min: 1000 };
-/** A large download keeps a connection for longer, and its hash takes a thread from the log's writes. */
+/**
+ * A large download takes several permits, because it holds a connection longer and hashing it takes a thread from the
+ * log's writes.
+ */
 const weight = { bytes: 2 ** 19, max: 8 };
 
 export class ColdBudget {
@@ -17,7 +23,7 @@ export class ColdBudget {
   readonly #failures: Counter;
   readonly #bytes: Counter;
   #inFlight = 0;
-  /** Since then, requests have been in flight and none has succeeded. */
+  /** Since this time, requests have been in flight and none has succeeded. */
   #silentSinceMs = 0;
 
   constructor({ clock, metrics }: Pick<Environment, 'clock' | 'metrics'>, requestsMax: number) {
@@ -39,7 +45,7 @@ export class ColdBudget {
     return this.#turns.isAwaited;
   }
 
-  /** @param signal ends the wait for a turn, and not the request */
+  /** @param signal aborts the wait for a permit, but not the request */
   async request(length: number, signal: AbortSignal, send: () => Promise<Uint8Array>): Promise<Uint8Array> {
     const release = await this.#turns.acquire(Math.min(weight.max, 1 + Math.floor(length / weight.bytes)), signal);
     if (this.#inFlight++ === 0) this.#silentSinceMs = this.#clock.monotonicMs();
@@ -58,7 +64,10 @@ export class ColdBudget {
     }
   }
 
-  /** Waits for a download for as long as the repository answers anybody. The download goes on, for the reader's next attempt. */
+  /**
+   * Waits for a download while the repository responds to any request. After a timeout the download continues, for the
+   * reader's retry.
+   */
   async patiently<Value>(
     download: Promise<Value>,
     signal: AbortSignal,

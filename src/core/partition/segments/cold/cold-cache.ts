@@ -1,6 +1,7 @@
 /**
- * What a node has fetched of the segments in its repository. A piece is the answer to one request. It is in memory until its file is
- * written, so no reader waits for the disk or for an eviction. One that finds no room there stays in memory while that is not needed.
+ * A node's cache of segments in the repository. Each entry holds the response to one request. An entry stays in memory
+ * until its file is written, so no reader waits for the disk or for an eviction. An entry that gets no disk space stays
+ * in memory until the memory is needed.
  */
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import type { Timer } from '../../../../lib/base/ports/clock.js';
@@ -16,47 +17,50 @@ export interface ColdOptions {
   readonly cacheBytes: number;
   readonly memoryBytes: number;
   readonly requests: number;
-  /** The cache leaves so much of the disk free. */
+  /** The number of bytes that the cache leaves free on the disk. */
   readonly freeBytesMin: number;
 }
 
-/** For those who configure nothing. */
+/** The options that apply when none are configured. */
 export const uncachedOptions: ColdOptions = { cacheBytes: 0, memoryBytes: 2 ** 27, requests: 64, freeBytesMin: 0 };
 
-/** The piece is not evicted until `release` is called, once. */
+/** A lease protects its entry from eviction. The holder must call `release` exactly once. */
 export interface Lease {
   readonly piece: Piece;
-  /** Undefined if the piece is to be read from its file. */
+  /** This is undefined if the entry must be read from its file. */
   readonly bytes: Promise<Uint8Array> | undefined;
   release(): void;
 }
 
 const sweepMs = 30_000;
-/** Nobody tells the cache of a deleted topic, so its bytes go for lack of use. */
+/** The cache is not notified when a topic is deleted, so idle entries expire. */
 const idleMsMax = { onDisk: 6 * 3_600_000, inMemory: 30_000 };
-/** A query comes back to a footer within moments, which says nothing of the next query. */
+/** An earlier hit does not count as reuse, because one query returns to a footer within moments. */
 const reuseAfterMs = 1000;
-/** Bounds the memory of the accounts. */
+/** This limit bounds the memory of the entries' bookkeeping. */
 const piecesMax = 100_000;
-/** With more writes and deletions to do, nothing new is kept. */
+/** With this many writes and deletions pending, new entries are not written to disk. */
 const backlogMax = 2048;
 
 export class ColdCache {
   readonly budget: ColdBudget;
-  /** What one reader may fetch ahead. */
+  /** The number of bytes that one reader may prefetch. */
   readonly aheadBytes: number;
-  /** The memory of the ranges that searches work on. It is apart from that of downloads, which they wait for while they hold this. */
+  /**
+   * The memory budget for the ranges that searches hold. Downloads have a separate one, because searches wait for them
+   * while holding this.
+   */
   readonly keptRanges: Semaphore;
   readonly #clock: Environment['clock'];
   readonly #options: ColdOptions;
   readonly #files: CacheFiles;
   readonly #memory: Semaphore;
   readonly #pieces = new Pieces();
-  /** Those that have space on the disk, or have reserved it. */
+  /** The entries that use or have reserved disk space. */
   readonly #shelves = new Shelves<Piece>();
-  /** Those that are in memory only, with what gives that back. The one that was used last comes last. */
+  /** The entries that are only in memory, least recently used first, each with the function that releases its memory. */
   readonly #spare = new Map<Piece, () => void>();
-  /** The names of files that are dropped and still leased. They keep their space. */
+  /** The sizes of files that were dropped but are still leased, by name. These files still count as used space. */
   readonly #lingering = new Map<string, number>();
   readonly #hits: Counter;
   readonly #hitBytes: Counter;
@@ -103,7 +107,7 @@ export class ColdCache {
     return !this.budget.isAwaited && !this.#memory.isAwaited && used + length <= this.#options.memoryBytes;
   }
 
-  /** The piece that has all of the range, or is being fetched. It does not count as a use. */
+  /** Returns an entry that covers the range, which may still be downloading. The lookup does not count as a use. */
   find(key: string, range: ByteRange): Piece | undefined {
     return this.#pieces.covering(key, range);
   }
@@ -114,9 +118,9 @@ export class ColdCache {
   }
 
   /**
-   * Plans a download. It is called off if all its leases end before it has its turn.
+   * Queues a download. The download is cancelled if all its leases are released before it starts.
    *
-   * @param key `<id>-<hash>-<partition>` of the segment. It begins the names of its files
+   * @param key the segment's `<id>-<hash>-<partition>`, which is the prefix of its file names
    */
   fetch(key: string, range: ByteRange, kind: PieceKind, send: () => Promise<Uint8Array>): Lease {
     const name = `${key}.${(this.#count += 1)}`;
@@ -149,7 +153,10 @@ export class ColdCache {
     return this.#files.pathOf(name);
   }
 
-  /** From the file of a leased piece. Undefined if that is lost, and then the piece is dropped. @param range of the segment */
+  /**
+   * Reads from the file of a leased entry. If the file is lost, drops the entry and returns undefined. Offsets are
+   * within the segment.
+   */
   async read(piece: Piece, { offset, length }: ByteRange): Promise<Uint8Array | undefined> {
     const bytes = await this.#files.read(piece.name, { offset: offset - piece.offset, length });
     if (bytes === undefined) this.drop(piece);
@@ -172,7 +179,7 @@ export class ColdCache {
     for (const piece of this.#pieces.all(key)) if (isUnwanted(piece)) this.drop(piece);
   }
 
-  /** Drops the pieces of the segments that are not kept, and answers whether their files are gone. */
+  /** Drops the entries of the segments that are not kept, and returns whether their files are gone. */
   purge(isKept: (partitionId: number, segmentId: number) => boolean): boolean {
     const isUnwanted = (name: string): boolean => {
       const [segmentId = '', , partitionId = ''] = name.split('-');

@@ -16,7 +16,7 @@ import { joinRanges } from './joined-ranges.js';
 import type { Piece, PieceKind } from './pieces.js';
 
 const joinLimits = { gapBytes: 16 * 2 ** 10, requestBytes: 4 * 2 ** 20 };
-/** Requests of one call at a time, so that it leaves turns for others. */
+/** One call has at most this many concurrent requests, so that permits remain for other calls. */
 const width = 16;
 const mendedMax = 256;
 
@@ -27,9 +27,12 @@ export class ColdReads implements ColdSegments {
   readonly #remote: () => RemoteSegments;
   readonly #keyEnd: string;
   readonly #stopping = new AbortController();
-  /** The ids of segments that were mended lately. They are fetched whole, because only that is checked. */
+  /**
+   * The ids of recently repaired segments. These are fetched whole, because only a whole file is checked against its
+   * hash.
+   */
   readonly #mended = new Set<number>();
-  /** The ids of the whole files that each usage includes. A reader comes to a file many times, and it counts once. */
+  /** The ids of the whole files that each usage has counted, so that a file that is read many times counts once. */
   readonly #counted = new WeakMap<ColdUsage, Set<number>>();
 
   constructor(cache: ColdCache, partitionId: number, remote: () => RemoteSegments) {
@@ -39,7 +42,7 @@ export class ColdReads implements ColdSegments {
     setMaxListeners(0, this.#stopping.signal);
   }
 
-  /** For work that readers share. It aborts when the replica stops. */
+  /** The signal for work that readers share, which aborts when the replica stops. */
   get signal(): AbortSignal {
     return this.#stopping.signal;
   }
@@ -84,7 +87,7 @@ export class ColdReads implements ColdSegments {
     await this.withWhole(segment, signal, async () => {});
   }
 
-  /** The source is valid while `use` runs. One that is a path may have been damaged or deleted by somebody else. */
+  /** The source is valid while `use` runs. If it is a path, the file may have been damaged or deleted from outside. */
   async withWhole<Result>(
     segment: PlacedSegment,
     signal: AbortSignal,
@@ -108,13 +111,16 @@ export class ColdReads implements ColdSegments {
     }
   }
 
-  /** Of the whole file in the cache, if it is there. */
+  /** Returns the path of the cached file, if the whole segment is cached on disk. */
   pathOf(segment: PlacedSegment): string | undefined {
     const piece = this.#cache.find(this.#keyOf(segment), wholeOf(segment));
     return piece !== undefined && piece.bytes === undefined ? this.#cache.pathOf(piece) : undefined;
   }
 
-  /** Begins to fetch the whole file, unless that would keep a reader waiting. The reader that comes to it meets any error itself. */
+  /**
+   * Starts fetching the whole file, unless that would delay a reader. Errors are ignored: a reader that needs the file
+   * fetches it again.
+   */
   fetchAhead(segment: PlacedSegment, usage?: ColdUsage): void {
     const cache = this.#cache;
     if (cache.find(this.#keyOf(segment), wholeOf(segment)) !== undefined || !cache.hasRoomFor(segment.fileBytes))
@@ -124,7 +130,7 @@ export class ColdReads implements ColdSegments {
     lease.bytes?.then(release, release);
   }
 
-  /** Ends the downloads, and drops what is cached of this replica. */
+  /** Aborts the downloads, and drops this replica's cache entries. */
   stop(reason: LogboomError): void {
     this.#stopping.abort(reason);
     this.#cache.dropWhere(({ key }) => key.endsWith(this.#keyEnd));
@@ -188,7 +194,7 @@ export class ColdReads implements ColdSegments {
     );
   }
 
-  /** The codec wants a file's name to begin with its id. */
+  /** The codec requires a file's name to begin with the segment's id. */
   #keyOf({ id, sha256 }: PlacedSegment): string {
     return `${id}-${sha256.slice(0, 16)}${this.#keyEnd}`;
   }

@@ -2,17 +2,17 @@
 import type { ByteRange } from '../../../../lib/base/ports/segment-codec.js';
 
 export interface JoinedRange<Member> extends ByteRange {
-  /** Those of the ranges that lie in this one. */
+  /** The requested ranges that this range contains. */
   readonly members: readonly Member[];
 }
 
 export interface JoinLimits {
   readonly gapBytes: number;
-  /** A range that is longer by itself stays whole. */
+  /** The maximum length of a joined range. A single longer range is not split. */
   readonly requestBytes: number;
 }
 
-/** In the order of the file. */
+/** Returns the joined ranges in file order. */
 export function joinRanges<Member extends ByteRange>(
   ranges: readonly Member[],
   { gapBytes, requestBytes }: JoinLimits,

@@ -1,8 +1,8 @@
-/** The accounts of the cold cache: which ranges of which segments it has. */
+/** The entries of the cold cache, each of which is one range of one segment. */
 import type { ByteRange } from '../../../../lib/base/ports/segment-codec.js';
 import type { Shelf } from './shelves.js';
 
-/** A reader in seq order uses a `scan` many times, and then never again. */
+/** A `scan` entry is a whole file, which a sequential reader uses many times and then never again. */
 export type PieceKind = 'index' | 'data' | 'scan';
 
 export class Piece implements ByteRange {
@@ -12,11 +12,11 @@ export class Piece implements ByteRange {
   readonly length: number;
   readonly diskBytes: number;
   readonly kind: PieceKind;
-  /** Undefined once its file is written. */
+  /** This becomes undefined once the entry's file is written. */
   bytes: Promise<Uint8Array> | undefined;
-  /** Calls off a download that has not begun. */
+  /** Cancels the download while it is queued. */
   turn: AbortController | undefined;
-  /** On the disk, taken or reserved. */
+  /** Whether the entry uses or has reserved disk space. */
   hasSpace = false;
   isReused = false;
   leases = 0;
@@ -53,7 +53,7 @@ export class Pieces {
     return this.#byName.get(name);
   }
 
-  /** Of one segment, or of all. */
+  /** Returns the entries of one segment, or all entries if no key is given. */
   all(key?: string): Iterable<Piece> {
     return key === undefined ? this.#byName.values() : (this.#byKey.get(key) ?? []);
   }
@@ -69,7 +69,7 @@ export class Pieces {
     this.#byKey.set(piece.key, (this.#byKey.get(piece.key) ?? new Set<Piece>()).add(piece));
   }
 
-  /** Answers whether it was here. */
+  /** Returns whether the entry existed. */
   delete(piece: Piece): boolean {
     const ofSegment = this.#byKey.get(piece.key);
     if (ofSegment?.delete(piece) === true && ofSegment.size === 0) this.#byKey.delete(piece.key);

@@ -1,6 +1,7 @@
 /**
- * Chooses what the cold cache gives up. Each kind of content has a share of the space, and may use what the others leave. Room is
- * made on the shelf that is furthest beyond its share, so a scan, which uses everything once, cannot push out what is used again.
+ * The eviction policy of the cold cache. Each kind of content has an LRU list with a share of the space, and may use
+ * space that the others leave free. Entries are evicted from the list that is furthest beyond its share, so a scan,
+ * which uses everything once, cannot evict entries that are reused.
  */
 const shares = { data: 2, reusedData: 2, index: 3, reusedIndex: 3 } as const;
 
@@ -13,12 +14,12 @@ export interface Shelved {
 
 export class Shelves<Item extends Shelved> {
   bytes = 0;
-  /** In each, the item that was used last comes last. */
+  /** Each list is ordered from least to most recently used. */
   readonly #shelves = new Map(
     Object.entries(shares).map(([name, share]) => [name, { share, bytes: 0, items: new Set<Item>() }]),
   );
 
-  /** Also moves an item that is here already. */
+  /** Appends the item to a list, removing it from any list that already has it. */
   put(item: Item, name: Shelf): void {
     this.take(item);
     const shelf = this.#shelves.get(name);
@@ -37,9 +38,10 @@ export class Shelves<Item extends Shelved> {
   }
 
   /**
-   * The next to go. Undefined if nothing may.
+   * Returns the next item to evict, or undefined if the fullest list has none without a lease.
    *
-   * @param coming what the room is for. It counts for its shelf, so that a large one cannot take the shares of the others
+   * @param coming the item that needs the space; it counts toward its list, so that a large one cannot take the other
+   *   lists' shares
    */
   victim(coming?: { readonly shelf: Shelf; readonly diskBytes: number }): Item | undefined {
     let fullest: { readonly load: number; readonly items: Set<Item> } | undefined;
