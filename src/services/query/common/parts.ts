@@ -1,4 +1,4 @@
-/** What a node gives search. */
+/** The dependencies that a node provides to search. */
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { NodeServiceParts } from '../../../server/api/node-service.js';
 
