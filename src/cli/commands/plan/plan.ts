@@ -8,7 +8,6 @@ import { formatBytes, formatTable, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { readServerConfiguration } from '../../common/server-configuration.js';
 import type { Configuration } from '../../../server/config/index.js';
-import { planVolumes } from './volumes.js';
 import type { Volume, Volumes, Workload } from './volumes.js';
 
 const examples = `
@@ -85,6 +84,7 @@ async function plan(io: CommandIo, options: PlanOptions, flags: readonly string[
     shards: options.shards ?? configuration.partitions,
     outageMs: options.outage ?? 86_400_000,
   };
+  const { planVolumes } = await import('./volumes.js');
   const volumes = planVolumes(workload, configuration);
   const { output, format } = makeContext(io, options.output);
   await output.write(format === 'json' ? toJsonLine({ workload, ...volumes }) : planText(workload, volumes));
