@@ -57,7 +57,7 @@ export class TopicAppender {
   #spreadBytes = 0;
   /** The last key and its shard are cached, because records mostly come in runs of one key or source. */
   #hashed: { readonly key: string | Uint8Array; readonly shard: number } | undefined;
-  #isInTurn = false;
+  #isEndScheduled = false;
   #countedAtMs: number;
   #isCounting = false;
   #isClosed = false;
@@ -193,8 +193,8 @@ export class TopicAppender {
     if (this.#setup.producerShard !== undefined) return;
     if (shard === this.#spreadShard) this.#spreadBytes += appender.pendingBytes - pendingBytesBefore;
     if (this.#spreadBytes >= spreadBytes) this.#spreadToNext();
-    if (this.#isInTurn) return;
-    this.#isInTurn = true;
+    if (this.#isEndScheduled) return;
+    this.#isEndScheduled = true;
     this.#setup.ports.endTurn(this.#endTurn);
   }
 
@@ -205,7 +205,7 @@ export class TopicAppender {
 
   /** The appenders of the shards close their batches now. */
   readonly #endTurn = (): void => {
-    this.#isInTurn = false;
+    this.#isEndScheduled = false;
     if (this.#spreadBytes > 0) this.#spreadToNext();
     const { ports, refreshMs } = this.#setup;
     if (this.#isCounting || this.#isClosed || ports.clock.monotonicMs() - this.#countedAtMs < refreshMs) return;

@@ -6,7 +6,7 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import type {
   AppendCommand,
-  CheckpointChange,
+  VerifiedCheckpointChange,
   ConfigChange,
   CreateStreamCommand,
   DeleteStreamCommand,
@@ -97,7 +97,7 @@ export function appendCommand(
   batch: VerifiedBatch,
   conditions: AppendConditions,
   limits: StreamsLimits,
-  checkpoint?: CheckpointChange,
+  checkpoint?: VerifiedCheckpointChange,
 ): AppendCommand {
   const { producer, expectedNextSeq, fencingToken, expectedEpoch } = conditions;
   if (producer !== undefined) requireProducer(producer, batch.recordCount, limits);
@@ -130,7 +130,7 @@ export function updateProducerCommand(
   stream: StreamView,
   conditions: AppendConditions,
   limits: StreamsLimits,
-  checkpoint?: CheckpointChange,
+  checkpoint?: VerifiedCheckpointChange,
 ): UpdateProducerCommand {
   const { producer, fencingToken, expectedEpoch } = conditions;
   if (producer === undefined) throw needsProducer();

@@ -2,7 +2,7 @@
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import { ProtobufError } from '../../lib/base/protobuf.js';
-import type { CheckpointChange } from './commands/commands.js';
+import type { VerifiedCheckpointChange } from './commands/commands.js';
 import { checkpointLimitsOf } from './common/limits.js';
 import type { StreamsLimits } from './common/limits.js';
 import { parseCheckpointChange } from './format/checkpoint-change.js';
@@ -19,7 +19,7 @@ export function verifyCheckpointChange(
   encoded: Uint8Array,
   payloadBytes: number,
   tools: { readonly crc32: Crc32; readonly limits: StreamsLimits },
-): CheckpointChange {
+): VerifiedCheckpointChange {
   const limits = checkpointLimitsOf(tools.limits);
   const bytes = encoded.length + payloadBytes;
   const { batchBytesMax } = tools.limits;

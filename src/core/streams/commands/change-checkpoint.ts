@@ -6,7 +6,7 @@ import type { CheckpointHead, ProducerValue } from '../format/index-values.js';
 import { storedValueBytes, writeCheckpointEntry, writtenBytes } from '../state/checkpoint-entries.js';
 import { refused } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
-import type { CheckpointChange } from './commands.js';
+import type { VerifiedCheckpointChange } from './commands.js';
 
 /**
  * A log entry goes to the index in one write, together with up to 4 MiB from its apply group. A write that does not fit
@@ -18,11 +18,11 @@ const writtenBytesMax = 12 * 1024 * 1024;
 export const emptyCheckpoint: CheckpointHead = { version: 0, changeCrc: 0, entryCount: 0, bytes: 0, activeMs: 0 };
 
 /** Encodes the header field that feature level 2 added. The field is omitted if there is no change. */
-export function encodeCheckpointChange(change: CheckpointChange | undefined): readonly HeaderField[] {
+export function encodeCheckpointChange(change: VerifiedCheckpointChange | undefined): readonly HeaderField[] {
   return change === undefined ? [] : [[change.version, change.crc, change.entriesMax, change.bytesMax, change.encoded]];
 }
 
-export function decodeCheckpointChange(header: HeaderReader): CheckpointChange | undefined {
+export function decodeCheckpointChange(header: HeaderReader): VerifiedCheckpointChange | undefined {
   if (header.isAtEnd) return undefined;
   return header.optionalItem((item) => ({
     version: item.integer(),
@@ -34,14 +34,20 @@ export function decodeCheckpointChange(header: HeaderReader): CheckpointChange |
 }
 
 /** Returns whether this change was already applied. Only the latest change can be compared by content. */
-export function isRepeatedChange(change: CheckpointChange, { checkpoint = emptyCheckpoint }: ProducerValue): boolean {
+export function isRepeatedChange(
+  change: VerifiedCheckpointChange,
+  { checkpoint = emptyCheckpoint }: ProducerValue,
+): boolean {
   return (
     change.version < checkpoint.version ||
     (change.version === checkpoint.version && change.crc === checkpoint.changeCrc)
   );
 }
 
-export function checkpointMismatch(change: CheckpointChange, producer: ProducerValue | undefined): RefusedResult {
+export function checkpointMismatch(
+  change: VerifiedCheckpointChange,
+  producer: ProducerValue | undefined,
+): RefusedResult {
   const version = producer?.checkpoint?.version ?? 0;
   return refused(
     'CHECKPOINT_MISMATCH',
@@ -60,7 +66,7 @@ export function checkpointMismatch(change: CheckpointChange, producer: ProducerV
 export function changeCheckpoint(
   streamId: number,
   producer: ProducerValue | undefined,
-  change: CheckpointChange,
+  change: VerifiedCheckpointChange,
   { lsn, timeMs, transaction }: ApplyContext,
 ): CheckpointHead | RefusedResult {
   const before = producer?.checkpoint ?? emptyCheckpoint;

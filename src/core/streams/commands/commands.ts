@@ -72,7 +72,7 @@ export interface AppendCommand {
   /** The producer's bytes, untouched. */
   readonly payload: Uint8Array;
   /** Only an append with a producer can change a checkpoint. */
-  readonly checkpoint?: CheckpointChange | undefined;
+  readonly checkpoint?: VerifiedCheckpointChange | undefined;
   /** The leader sets this field only after apply has returned `maybe-sealed`. */
   readonly repeat?: SealedRepeat | undefined;
 }
@@ -100,7 +100,7 @@ export interface RepeatedBatch {
 }
 
 /** A change of a producer's checkpoint that admission has checked. */
-export interface CheckpointChange {
+export interface VerifiedCheckpointChange {
   /** The checkpoint's version after this change. */
   readonly version: number;
   /** The CRC-32 of `encoded`. */

@@ -10,14 +10,14 @@ export interface ErasureMark {
   readonly ranges: readonly number[];
 }
 
-export interface Erasures {
+export interface StreamErasures {
   /** The LSN of the newest mark that the stream ever had; 0 if it had none. */
   readonly lastLsn: number;
   /** The marks, oldest first. */
   readonly marks: readonly ErasureMark[];
 }
 
-export const noErasures: Erasures = { lastLsn: 0, marks: [] };
+export const noErasures: StreamErasures = { lastLsn: 0, marks: [] };
 
 /** Together these limits bound a stream's marks to 2 million ranges, which take 32 MB on each replica. */
 export const erasureLimits = { rangesMax: 500, marksMax: 4096 } as const;
@@ -42,7 +42,7 @@ export const markOverlaps = (mark: ErasureMark, fromSeq: number, toSeq: number):
 
 /** Returns whether a mark with an LSN above `afterLsn` covers a seq in `[fromSeq, toSeq)`. */
 export const isMarked = (
-  { erasures }: { readonly erasures: Erasures },
+  { erasures }: { readonly erasures: StreamErasures },
   fromSeq: number,
   toSeq: number,
   afterLsn = 0,

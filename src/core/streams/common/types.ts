@@ -4,7 +4,7 @@ import type { Lsn, Seq } from '../../../lib/base/ids.js';
 import type { Codec } from '../../../lib/base/ports/compressor.js';
 import type { PlacedSegment, SearchFacts } from '../../../lib/base/ports/segment-codec.js';
 import type { TopicSettings } from '../../../lib/base/topic-settings.js';
-import type { Erasures } from './erasures.js';
+import type { StreamErasures } from './erasures.js';
 import type { StreamFork } from './fork.js';
 import type { StreamWithResets } from './time-reset.js';
 
@@ -64,7 +64,7 @@ export interface StreamView extends StreamWithResets {
   /** The time is 0 before the first append. */
   readonly lastAppendMs: number;
   readonly producerCount: number;
-  readonly erasures: Erasures;
+  readonly erasures: StreamErasures;
   /** A topic of one shard has no sharding. */
   readonly sharding?: Sharding | undefined;
 }

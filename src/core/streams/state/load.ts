@@ -16,7 +16,7 @@ import {
 import { decodeMarkValue } from '../format/erasure-values.js';
 import { decodeSegmentValue } from '../format/segment-values.js';
 import { decodeTimeResetsValue } from '../format/time-values.js';
-import { noErasures, type ErasureMark, type Erasures } from '../common/erasures.js';
+import { noErasures, type ErasureMark, type StreamErasures } from '../common/erasures.js';
 import type { TimeReset } from '../common/time-reset.js';
 import type { SealedSegment } from '../common/types.js';
 import type { SegmentTable } from './segment-table.js';
@@ -59,7 +59,7 @@ export async function loadStreams(reader: StateReader, streams: StreamTable, cle
 }
 
 /** Returns the erasures, keyed by stream id. */
-async function loadErasures(reader: StateReader): Promise<Map<number, Erasures>> {
+async function loadErasures(reader: StateReader): Promise<Map<number, StreamErasures>> {
   const erasures = new Map<number, { lastLsn: number; marks: ErasureMark[] }>();
   await forEachEntry(reader, Keyspace.lastErasure, async (entries) => {
     for (const { key, value } of entries)
@@ -105,7 +105,7 @@ async function loadStream(
   reader: StateReader,
   entry: IndexEntry,
   resets: ReadonlyMap<number, TimeReset[]>,
-  erasures: ReadonlyMap<number, Erasures>,
+  erasures: ReadonlyMap<number, StreamErasures>,
 ): Promise<StreamState> {
   const id = keyStreamId(entry.key);
   const state = {

@@ -51,7 +51,7 @@ import type { Router } from '../common/routing.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
 import { orAborted } from '../../../lib/async/abort.js';
 
-export interface AppenderParts {
+export interface AppendHandlerParts {
   readonly environment: Environment;
   readonly router: Router;
   readonly admission: AppendAdmission;
@@ -68,7 +68,7 @@ export interface AppenderParts {
 /** Where an append comes from. */
 export interface AppendOrigin {
   readonly caller?: RateLimitedSender;
-  readonly turn?: AppendTurn;
+  readonly queuePosition?: AppendTurn;
   readonly ownBatch?: OwnBatch | undefined;
 }
 
@@ -83,9 +83,9 @@ export class Appender {
   readonly #environment: Environment;
   readonly #router: Router;
   readonly #admission: AppendAdmission;
-  readonly #sealing: AppenderParts['sealing'];
+  readonly #sealing: AppendHandlerParts['sealing'];
   readonly #rateLimits: RateLimits | undefined;
-  readonly #requireSpace: AppenderParts['requireSpace'];
+  readonly #requireSpace: AppendHandlerParts['requireSpace'];
   readonly #limits: StreamsLimits;
   readonly #kafkaLimits: StreamsLimits;
   readonly #featureLevel: () => number;
@@ -96,7 +96,7 @@ export class Appender {
   readonly #seconds: Histogram;
   #timeSlice = { begun: Promise.resolve(), bytes: 0 };
 
-  constructor(parts: AppenderParts) {
+  constructor(parts: AppendHandlerParts) {
     this.#environment = parts.environment;
     this.#router = parts.router;
     this.#admission = parts.admission;
@@ -156,7 +156,7 @@ export class Appender {
       throw error;
     } finally {
       release?.();
-      origin.turn?.done();
+      origin.queuePosition?.done();
     }
   }
 
@@ -209,7 +209,7 @@ export class Appender {
     request: AppendRequest,
     parsed: RecordBatch | undefined,
     signal: AbortSignal,
-    { turn, ownBatch }: AppendOrigin,
+    { queuePosition, ownBatch }: AppendOrigin,
   ): Promise<{ recordCount: number; payloadBytes: number; result: AppendedResult }> {
     const { crc32 } = this.#environment;
     const limits = request.fromKafka ? this.#kafkaLimits : this.#limits;
@@ -221,7 +221,7 @@ export class Appender {
       batch
         ? appendCommand(stream, batch, request, limits, change)
         : updateProducerCommand(stream, request, limits, change);
-    const result = await this.#propose(request.stream, commandOf, signal, turn);
+    const result = await this.#propose(request.stream, commandOf, signal, queuePosition);
     return {
       recordCount: batch?.recordCount ?? 0,
       payloadBytes,
@@ -257,7 +257,7 @@ export class Appender {
     name: string,
     commandOf: (stream: StreamView) => ProducerCommand,
     signal: AbortSignal,
-    turn?: AppendTurn,
+    queuePosition?: AppendTurn,
   ): Promise<StreamsResult> {
     const replica = this.#router.replicaOfStream(name);
     const known = replica.machine.streamByName(name);
@@ -267,7 +267,7 @@ export class Appender {
     const confirmed = known ? undefined : replica.awaitLinearizable(signal);
     confirmed?.catch(() => {});
     // Appends are verified concurrently, but proposed in the order of the session's messages.
-    if (turn) await turn.previous;
+    if (queuePosition) await queuePosition.previous;
     if (signal.aborted) throw signal.reason;
     if (!isSystemStream(name)) {
       this.#requireSpace?.(replica.partitionId);
@@ -285,7 +285,7 @@ export class Appender {
       };
     }
     const proposed = replica.propose(this.#encode(command));
-    turn?.done();
+    queuePosition?.done();
     const { result } = await proposed;
     return result.type === 'maybe-sealed'
       ? this.#proposeRepeat(replica, command as AppendCommand, result, signal)
@@ -345,11 +345,11 @@ export class LocalAppends implements SessionAppends {
     this.#publicError = publicError;
   }
 
-  async answer({ append, requestId }: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer> {
+  async answer({ append, requestId }: SessionRequest, signal: AbortSignal, queuePosition: AppendTurn): Promise<Buffer> {
     try {
       return encodeAppendSessionOk(
         requestId,
-        await this.#appender.append(append, signal, { caller: this.#caller, turn }),
+        await this.#appender.append(append, signal, { caller: this.#caller, queuePosition }),
       );
     } catch (error) {
       return encodeAppendSessionError(requestId, this.#publicError(error));

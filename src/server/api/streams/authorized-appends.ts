@@ -35,14 +35,14 @@ class AuthorizedAppends implements SessionAppends {
     this.#publicError = publicError;
   }
 
-  answer(request: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer> {
+  answer(request: SessionRequest, signal: AbortSignal, queuePosition: AppendTurn): Promise<Buffer> {
     try {
       this.#caller.require(sessionRequirement, this.#streamOf(request.append));
     } catch (error) {
-      turn.done();
+      queuePosition.done();
       return Promise.resolve(encodeAppendSessionError(request.requestId, this.#publicError(error)));
     }
-    return this.#appends.answer(request, signal, turn);
+    return this.#appends.answer(request, signal, queuePosition);
   }
 
   close(): void {

@@ -133,7 +133,7 @@ export class Pages {
  *
  * @param recordBytesMax the minimum share, because a page holds at least one record
  */
-export function pageBytes(maxBytes: number | undefined, recordBytesMax: number): number {
+export function pageShareBytes(maxBytes: number | undefined, recordBytesMax: number): number {
   return Math.min(Math.max(maxBytes ?? readLimits.bytesDefault, recordBytesMax), readLimits.bytesMax);
 }
 
@@ -201,7 +201,7 @@ export class Reads {
       });
     const { maxBytes, wholeBatches } = request;
     try {
-      return await answer(maxBytes, wholeBatches ? pageBytes(maxBytes, recordBytesMax) : Infinity);
+      return await answer(maxBytes, wholeBatches ? pageShareBytes(maxBytes, recordBytesMax) : Infinity);
     } catch (error) {
       if (!(error instanceof ShareTooSmall)) throw error;
       return answer(error.bytes, Infinity);
@@ -244,7 +244,7 @@ export class Reads {
     send: (signal: AbortSignal) => Promise<Buffer>,
     isRemote = false,
   ): Promise<Buffer> {
-    const bytes = pageBytes(maxBytes, this.#parts.recordBytesMax);
+    const bytes = pageShareBytes(maxBytes, this.#parts.recordBytesMax);
     const { result, release } = await this.#forwarded.run(bytes, signal, send, isRemote);
     onFinished(release);
     return result;
@@ -285,7 +285,10 @@ export class Reads {
     read: () => Promise<Page>,
   ): Promise<Page> {
     const { budget, remoteBudget, recordBytesMax } = this.#parts;
-    const release = await (lane.isRemote ? remoteBudget : budget).acquire(pageBytes(maxBytes, recordBytesMax), signal);
+    const release = await (lane.isRemote ? remoteBudget : budget).acquire(
+      pageShareBytes(maxBytes, recordBytesMax),
+      signal,
+    );
     const page = this.#pages.load(lane, signal, read);
     page.then(() => onFinished(release), release);
     return orAborted(page, signal);

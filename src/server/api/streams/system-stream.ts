@@ -19,13 +19,13 @@ export interface SystemStreamParts {
 }
 
 /** Undefined removes the key. */
-export type Edit<Value> = readonly [key: string, value: Value | undefined];
+export type TableEdit<Value> = readonly [key: string, value: Value | undefined];
 
 /**
  * The number of bytes that are read or rewritten at a time, so that no turn of the event loop is long. It fits a log
  * entry whatever limits.batchBytes is.
  */
-export const chunkBytes = 60 * 1024;
+export const systemChunkBytes = 60 * 1024;
 
 export class SystemRecords<Value> {
   readonly #name: SystemStream;
@@ -46,16 +46,16 @@ export class SystemRecords<Value> {
   }
 
   get appendBytesMax(): number {
-    return Math.max(chunkBytes, this.#parts.limits.batchBytesMax);
+    return Math.max(systemChunkBytes, this.#parts.limits.batchBytesMax);
   }
 
   /** Visits the records from `seq` on, and returns the stream's next seq. @throws LogboomError RECORD_TRIMMED */
-  async read(seq: number, visit: (edit: Edit<Value>) => void): Promise<number> {
+  async read(seq: number, visit: (edit: TableEdit<Value>) => void): Promise<number> {
     const { replica } = this;
     const pages = new PageReader({ ...this.#parts.environment, machine: replica.machine });
     // A page may end inside a batch; the stream never does.
     for (let next = seq; ;) {
-      const request = { start: { type: 'seq', seq: next }, direction: 'forward', maxBytes: chunkBytes } as const;
+      const request = { start: { type: 'seq', seq: next }, direction: 'forward', maxBytes: systemChunkBytes } as const;
       const page = await pages.readPage(historyReader(replica), this.#name, request);
       for (const { payload } of page.slices) for (const edit of editsOf<Value>(payload)) visit(edit);
       next += page.recordCount;
@@ -115,16 +115,16 @@ export class SystemRecords<Value> {
  * Encodes a RecordSet of one Record, which has only a value. Concatenating such sets gives a RecordSet of several
  * records.
  */
-export function encodeRecord([key, value]: Edit<unknown>): Uint8Array {
+export function encodeRecord([key, value]: TableEdit<unknown>): Uint8Array {
   return new ProtobufWriter().message(1, new ProtobufWriter().string(1, JSON.stringify({ key, value }))).finish();
 }
 
 /** @param payload the payload of a batch of a system stream, which is never compressed */
-export function* editsOf<Value>(payload: Uint8Array): Iterable<Edit<Value>> {
+export function* editsOf<Value>(payload: Uint8Array): Iterable<TableEdit<Value>> {
   for (const records = new ProtobufReader(payload); records.next();) yield decodeRecord(records.message());
 }
 
-function decodeRecord<Value>(record: ProtobufReader): Edit<Value> {
+function decodeRecord<Value>(record: ProtobufReader): TableEdit<Value> {
   record.next();
   const { key, value } = JSON.parse(record.string()) as { key: string; value?: Value };
   return [key, value];

@@ -8,7 +8,13 @@ import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { SystemStream } from '../../../lib/base/shards.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
-import { chunkBytes, encodeRecord, SystemRecords, type Edit, type SystemStreamParts } from './system-stream.js';
+import {
+  systemChunkBytes,
+  encodeRecord,
+  SystemRecords,
+  type TableEdit,
+  type SystemStreamParts,
+} from './system-stream.js';
 
 /** A `Map`, or a class that also indexes its entries. */
 export interface TableEntries<Value> {
@@ -50,7 +56,7 @@ interface Change<Value, Entries> {
 
 /** The first changes of the queue, planned one after the other. */
 interface Batch<Value> {
-  readonly edits: Edit<Value>[];
+  readonly edits: TableEdit<Value>[];
   readonly records: Uint8Array[];
   /** Each change has one outcome. Even a refusal waits for the append, because it may depend on the changes before it. */
   readonly outcomes: (() => void)[];
@@ -195,7 +201,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   /** Each plan sees the edits of those before it. The edits are undone before any other code can see them. */
   #plan(state: TableState<Entries>, changes: readonly Change<Value, Entries>[]): Batch<Value> {
     const batch: Batch<Value> = { edits: [], records: [], outcomes: [] };
-    const undo: Edit<Value>[] = [];
+    const undo: TableEdit<Value>[] = [];
     let bytes = 0;
     for (const { signal, plan, reject } of changes) {
       try {
@@ -223,7 +229,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   }
 
   /** `edits` follow `base` in the stream. The writer and a load may both bring them, and the first one counts. */
-  #advance(base: TableState<Entries>, edits: readonly Edit<Value>[]): void {
+  #advance(base: TableState<Entries>, edits: readonly TableEdit<Value>[]): void {
     if (this.#cached !== base) return;
     for (const edit of edits) apply(base.entries, edit);
     this.#cached = { ...base, revision: base.revision + edits.length };
@@ -234,7 +240,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
     const base = this.#cached;
     try {
       if (base.epoch === epoch && base.revision >= firstSeq) {
-        const edits: Edit<Value>[] = [];
+        const edits: TableEdit<Value>[] = [];
         await this.#records.read(base.revision, (edit) => edits.push(edit));
         this.#advance(base, edits);
       } else {
@@ -254,7 +260,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
     const state = this.#cached;
     this.#compaction ??= { fromSeq: state.revision, keys: [...state.entries.keys()] };
     const { fromSeq, keys } = this.#compaction;
-    const edits: Edit<Value>[] = [];
+    const edits: TableEdit<Value>[] = [];
     const records: Uint8Array[] = [];
     let left = keys.length;
     for (let bytes = 0; left > 0; left--) {
@@ -262,7 +268,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
       const edit = [key, state.entries.get(key)] as const;
       const record = encodeRecord(edit);
       bytes += record.length;
-      if (bytes > chunkBytes && records.length > 0) break;
+      if (bytes > systemChunkBytes && records.length > 0) break;
       edits.push(edit);
       records.push(record);
     }
@@ -287,7 +293,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   }
 }
 
-function apply<Value>(entries: TableEntries<Value>, [key, value]: Edit<Value>): void {
+function apply<Value>(entries: TableEntries<Value>, [key, value]: TableEdit<Value>): void {
   if (value === undefined) entries.delete(key);
   else entries.set(key, value);
 }

@@ -13,7 +13,7 @@ import { alertTopic, auditTopic, ownTopicMark } from '../../../lib/base/shards.j
 import type { AppendAdmission } from '../common/admission.js';
 import { serveLeaderCall, type LeaderCall, type LeaderCallParts } from '../common/leader-call.js';
 import type { Router } from '../common/routing.js';
-import { chunkBytes } from '../streams/system-stream.js';
+import { systemChunkBytes } from '../streams/system-stream.js';
 import { systemTopics } from './system-topics.js';
 
 export interface OwnTopicsParts extends LeaderCallParts {
@@ -61,7 +61,7 @@ export class OwnTopics {
     let bytes = Infinity;
     for (const record of records) {
       const { length } = encodeRecord(record);
-      if (bytes + length > chunkBytes || batches.at(-1)?.length === batchRecordsMax) {
+      if (bytes + length > systemChunkBytes || batches.at(-1)?.length === batchRecordsMax) {
         batches.push([]);
         bytes = 0;
       }

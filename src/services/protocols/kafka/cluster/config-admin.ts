@@ -4,7 +4,7 @@ import { handler } from '../wire/handler.js';
 import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
 import { requireRepository } from './tier-configs.js';
 import { brokerConfigsOf, configsOf, changedSettingsOf, allSettingsOf } from './topic-configs.js';
-import { eachTopic, failureOf, findTopic, requireAdmin } from './topics.js';
+import { eachTopic, topicErrorOf, findTopic, requireAdmin } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { KafkaConfigChange, ConfigEntry, KafkaSettings } from './topic-configs.js';
@@ -44,7 +44,7 @@ function eachResource<Each extends Resource>(
 ): Promise<Resource[]> {
   return eachTopic(resources, keyOf, call, async (resource) => {
     const { resourceType, resourceName } = resource;
-    return { resourceType, resourceName, ...(await serve(resource).catch(failureOf)) };
+    return { resourceType, resourceName, ...(await serve(resource).catch(topicErrorOf)) };
   });
 }
 

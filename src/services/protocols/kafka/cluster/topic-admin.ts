@@ -10,7 +10,7 @@ import { configsOf, newTopicSettingsOf } from './topic-configs.js';
 import {
   byName,
   eachTopic,
-  failureOf,
+  topicErrorOf,
   findTopic,
   requireAdmin,
   requireKafkaName,
@@ -48,7 +48,7 @@ function outcomes<Topic extends { readonly name: string }>(
     topics,
     ({ name }) => name,
     call,
-    async (topic) => ({ name: topic.name, ...(await change(topic).catch(failureOf)) }),
+    async (topic) => ({ name: topic.name, ...(await change(topic).catch(topicErrorOf)) }),
   );
 }
 

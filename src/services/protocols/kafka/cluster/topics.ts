@@ -107,7 +107,7 @@ export function eachTopic<Item, Result>(
   );
 }
 
-export function failureOf(error: unknown): { readonly errorCode: ErrorCode; readonly errorMessage: string } {
+export function topicErrorOf(error: unknown): { readonly errorCode: ErrorCode; readonly errorMessage: string } {
   return { errorCode: errorCodeOf(error, 'topic'), errorMessage: errorMessageOf(error) };
 }
 
