@@ -10,7 +10,7 @@ import { nextInteger, type Random } from '../src/lib/base/ports/random.js';
 import { keyString } from '../src/core/state-store/common/key-strings.js';
 import {
   type KeyRange,
-  memtableCharge,
+  memtableEntryCharge,
   type OrderedStore,
   type OrderedStoreOptions,
   type OrderedStoreProvider,
@@ -594,4 +594,13 @@ function scanOf(entries: Contents | View, { from, to, limit, reverse = false, ma
     return bytes < bytesMax;
   });
   return found;
+}
+
+/** Returns the total {@link memtableEntryCharge} of the operations. */
+export function memtableCharge(operations: readonly StoreOperation[]): number {
+  let charge = 0;
+  for (const operation of operations) {
+    charge += memtableEntryCharge(operation.key.length + (operation.type === 'put' ? operation.value.length : 0));
+  }
+  return charge;
 }

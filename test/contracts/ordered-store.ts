@@ -1,8 +1,8 @@
 /** The contract of {@link OrderedStore}: every implementation passes it. */
 import { describe, expect, onTestFinished, test } from 'vitest';
 
+import { memtableCharge } from '../../cluster-sim/simulated-ordered-store.js';
 import {
-  memtableCharge,
   type OrderedStore,
   type OrderedStoreOptions,
   type OrderedStoreProvider,

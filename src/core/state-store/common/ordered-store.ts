@@ -9,8 +9,8 @@ import type { Disk } from '../../../lib/base/ports/disk.js';
  *
  * The database may make a longer prefix durable in only two cases:
  *
- * - The {@link memtableCharge} of the writes since the open, or since the start of the last completed flush, exceeds
- *   `writeBufferBytes`.
+ * - The total {@link memtableEntryCharge} of the writes since the open, or since the start of the last completed flush,
+ *   exceeds `writeBufferBytes`.
  * - A flush is in progress. It may also persist writes that arrive while it runs.
  *
  * The state store avoids both cases for its index, and so controls exactly which prefix is durable (write-behind.ts).
@@ -120,20 +120,13 @@ export class StoreCorruption extends StoreFailure {
 }
 
 /**
- * Returns an upper bound of the memtable bytes that operations take, and so of how near a database is to persisting
- * something by itself. LevelDB's memtable is a skip list in an arena of 4 KiB blocks: an entry takes key and value, 8
- * bytes of sequence, at most 10 of lengths, and a node of at most 12 pointers (1.33 on average) behind alignment; the
- * rest of a block that a new entry does not fit is lost, at most a quarter of it, and a block has a pointer of its own.
+ * Returns an upper bound on the memtable bytes of one operation whose key and value total `bytes`. The sum over all
+ * writes shows how near a database is to persisting something by itself.
+ *
+ * LevelDB's memtable is a skip list in an arena of 4 KiB blocks. An entry takes its key and value, 8 bytes of sequence,
+ * at most 10 of lengths, and an aligned node of at most 12 pointers (1.33 on average). If a new entry does not fit into
+ * a block, the rest of that block is lost, at most a quarter of it. Each block also has a pointer of its own.
  */
-export function memtableCharge(operations: readonly StoreOperation[]): number {
-  let charge = 0;
-  for (const operation of operations) {
-    charge += memtableEntryCharge(operation.key.length + (operation.type === 'put' ? operation.value.length : 0));
-  }
-  return charge;
-}
-
-/** Returns the {@link memtableCharge} of one operation whose key and value total `bytes`. */
 export function memtableEntryCharge(bytes: number): number {
   return Math.ceil(((bytes + memtableEntryOverheadBytes) * 4) / 3);
 }

@@ -65,7 +65,7 @@ const portionOperations = 1024;
  * Nothing but step 3 makes index writes durable:
  *
  * - LevelDB flushes a memtable on its own only when it is full. This class flushes before any generation that would
- *   take the upper bound `memtableCharge` above `indexMemtableBytesMax`, which is below the memtable's size.
+ *   take the upper bound `#memtableBytes` above `indexMemtableBytesMax`, which is below the memtable's size.
  * - LevelDB's own compactions only rewrite existing tables. One that is asked for runs between steps 3 and 4.
  * - LevelDB's log is deleted before every open.
  *

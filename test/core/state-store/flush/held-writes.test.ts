@@ -9,7 +9,7 @@ import {
   limitBelow,
   mergeHeld,
 } from '../../../../src/core/state-store/flush/held-writes.js';
-import { memtableCharge } from '../../../../src/core/state-store/common/ordered-store.js';
+import { memtableCharge } from '../../../../cluster-sim/simulated-ordered-store.js';
 import { emptyMark, indexKey, markEntryBytes } from '../../../../src/core/state-store/common/sealed-values.js';
 import { SortedKeys } from '../../../../src/core/state-store/common/sorted-keys.js';
 import { bytes, text } from '../support.js';
