@@ -9,7 +9,7 @@ import { type Clock, sleep } from '../src/lib/base/ports/clock.js';
 import { nextInteger, type Random } from '../src/lib/base/ports/random.js';
 import { keyString } from '../src/core/state-store/common/key-strings.js';
 import {
-  type KeyRange,
+  type InclusiveKeyRange,
   memtableEntryCharge,
   type OrderedStore,
   type OrderedStoreOptions,
@@ -452,7 +452,7 @@ class SimulatedStore implements OrderedStore {
     return this.flush();
   }
 
-  async planPurge(ranges: readonly KeyRange[]): Promise<PurgeStep[]> {
+  async planPurge(ranges: readonly InclusiveKeyRange[]): Promise<PurgeStep[]> {
     const { deleted } = this.#contents;
     if (deleted === undefined) return [];
     const unseen = [...deleted].filter(({ name, value }) => [...this.#views].every((view) => view.get(name) !== value));

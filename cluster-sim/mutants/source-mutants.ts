@@ -30,8 +30,8 @@ export const sourceMutants = {
     patches: [
       after(
         core,
-        'this.#durability.handedOver(handover);',
-        "if (this.#state.role === 'leader') this.#protocol.leader.onOwnDurable(handover);",
+        'this.#durability.submitted(write);',
+        "if (this.#state.role === 'leader') this.#protocol.leader.onOwnDurable(write);",
       ),
     ],
   },
@@ -45,7 +45,7 @@ export const sourceMutants = {
   },
   'ignore-lease-drift-bound': {
     description: 'a lease lasts a whole election timeout of the leader, however fast other clocks run',
-    patches: [before('src/core/raft/replica-state.ts', 'return leaseTicksFor(', 'return this.options.electionTicks;')],
+    patches: [before('src/core/raft/raft-state.ts', 'return leaseTicksFor(', 'return this.options.electionTicks;')],
   },
   'conf-change-before-current-term-commit': {
     description: 'a new leader proposes a configuration change while an inherited one may be pending',
@@ -63,9 +63,9 @@ export const sourceMutants = {
       remove(leader, "if (this.#state.tracker.get(this.#state.id) === undefined) return 'removed';"),
       after(
         leader,
-        'onOwnDurable(handover: Handover): void {',
+        'onOwnDurable(write: PendingWrite): void {',
         `if (this.#state.tracker.extraCopy && !this.#state.tracker.get(this.#state.id))
-           for (const _ of handover.ownAppends) this.advanceCommit();`,
+           for (const _ of write.ownAppends) this.advanceCommit();`,
       ),
       after(
         tracker,
@@ -136,8 +136,8 @@ export const sourceMutants = {
     patches: [
       before(
         core,
-        'if (handover.term !== this.#state.term) continue;',
-        'if (handover.term !== this.#state.term) log.durableTo(Math.min(handover.lastLsn, log.lastLsn));',
+        'if (write.term !== this.#state.term) continue;',
+        'if (write.term !== this.#state.term) log.durableTo(Math.min(write.lastLsn, log.lastLsn));',
       ),
     ],
   },

@@ -13,7 +13,7 @@ import type { Environment } from '../../src/lib/base/ports/environment.js';
 import { decodeMessage, encodeMessage } from '../../src/core/raft/index.js';
 import type { WireMessage } from '../../src/core/raft/types.js';
 import { decodeError, encodeError } from '../../src/core/transport/common/error-codec.js';
-import { linkFailure, unreachable } from '../../src/core/transport/common/failures.js';
+import { linkFailure, nodeUnreachable } from '../../src/core/transport/common/failures.js';
 import {
   hellosDisagree,
   isMember,
@@ -174,7 +174,7 @@ export class SimulatedLinks implements NodeLinks {
     { timeoutMs = options.callDeadlineMs }: CallOptions = {},
   ): Promise<Uint8Array> {
     const peer = this.#peers.get(nodeId);
-    if (peer === undefined) throw unreachable(`node ${nodeId} is not a peer of this node`, 'not-sent');
+    if (peer === undefined) throw nodeUnreachable(`node ${nodeId} is not a peer of this node`, 'not-sent');
     await peer.ready();
     return peer.whileConnected(this.#callOn(peer.machine, nodeId, { method, request, timeoutMs }));
   }
@@ -247,7 +247,7 @@ export class SimulatedLinks implements NodeLinks {
   accept(session: Session, hello: Hello): Hello {
     this.#admit(hello, 'members');
     // A connection is made once: a request that comes late, or a second time, makes none.
-    if (session.isAbandoned || !session.isOpen) throw unreachable('the connection is closed', 'not-sent');
+    if (session.isAbandoned || !session.isOpen) throw nodeUnreachable('the connection is closed', 'not-sent');
     const before = this.#incoming.get(session.from);
     if (before !== undefined && before !== session) before.isOpen = false;
     this.#incoming.set(session.from, session);
@@ -272,7 +272,7 @@ export class SimulatedLinks implements NodeLinks {
     { method, request, timeoutMs }: { method: string; request: Uint8Array; timeoutMs: number },
   ): Promise<Uint8Array> {
     const { clock } = this.parts;
-    if (!this.isRunning) return Promise.reject(unreachable('the links are closed', 'not-sent'));
+    if (!this.isRunning) return Promise.reject(nodeUnreachable('the links are closed', 'not-sent'));
     return new Promise((resolve, reject) => {
       const timer = clock.setTimer(timeoutMs, () =>
         reject(new LogboomError('DEADLINE_EXCEEDED', `${method} did not answer within ${timeoutMs} ms`)),
@@ -282,7 +282,9 @@ export class SimulatedLinks implements NodeLinks {
       // A real connection delivers a frame in the end, or is given up when its pings stay unanswered.
       const onLost = (): void => {
         if (!this.isRunning) return;
-        clock.setTimer(options.pingTimeoutMs, () => reject(unreachable(`${method} was lost on its way`, 'unknown')));
+        clock.setTimer(options.pingTimeoutMs, () =>
+          reject(nodeUnreachable(`${method} was lost on its way`, 'unknown')),
+        );
       };
       const settle = (bytes: number, how: () => void): void => {
         const arrive = (): void => {
@@ -296,7 +298,7 @@ export class SimulatedLinks implements NodeLinks {
         if (isTaken) return;
         isTaken = true;
         if (target === undefined) {
-          settle(0, () => reject(unreachable(`no process on machine ${machine}`, 'not-sent')));
+          settle(0, () => reject(nodeUnreachable(`no process on machine ${machine}`, 'not-sent')));
           return;
         }
         target.serve(method, request, hello, timeoutMs).then(
@@ -387,7 +389,7 @@ class Peer {
   ready(): Promise<void> {
     if (this.state === 'connected') return Promise.resolve();
     if (this.state !== 'connecting') {
-      return Promise.reject(unreachable(`node ${this.nodeId} cannot be reached`, 'not-sent'));
+      return Promise.reject(nodeUnreachable(`node ${this.nodeId} cannot be reached`, 'not-sent'));
     }
     return new Promise((resolve, reject) => {
       this.#waiting.push((failure) => (failure === undefined ? resolve() : reject(failure)));
@@ -411,13 +413,13 @@ class Peer {
     const session = new Session(links, nodeId);
     this.#session = session;
     this.#wait(options.connectTimeoutMs, () =>
-      this.#end(unreachable(`node ${this.nodeId} does not answer`, 'not-sent')),
+      this.#end(nodeUnreachable(`node ${this.nodeId} does not answer`, 'not-sent')),
     );
     const hello = links.helloTo(this.nodeId);
     links.transmit(this.machine, 0, (target) => {
       const { machine } = this;
       if (target === undefined) {
-        links.answer(machine, 0, () => this.#failed(session, unreachable('no process there', 'not-sent')));
+        links.answer(machine, 0, () => this.#failed(session, nodeUnreachable('no process there', 'not-sent')));
         return;
       }
       try {
@@ -442,7 +444,7 @@ class Peer {
     if (machine === this.machine) return;
     this.machine = machine;
     if (this.state === 'stopped' || !this.#links.isRunning) return;
-    this.#end(unreachable(`node ${this.nodeId} has moved`, 'unknown'));
+    this.#end(nodeUnreachable(`node ${this.nodeId} has moved`, 'unknown'));
     this.wake();
   }
 
@@ -504,14 +506,14 @@ class Peer {
   /** The other end knows nothing of the connection. */
   #reset(session: Session): void {
     this.#links.answer(this.machine, 0, () =>
-      this.#failed(session, unreachable(`node ${this.nodeId}: the connection was reset`, 'unknown')),
+      this.#failed(session, nodeUnreachable(`node ${this.nodeId}: the connection was reset`, 'unknown')),
     );
   }
 
   #ping(session: Session): void {
     const { clock } = this.#links.parts;
     if (clock.monotonicMs() - this.#heardMs > options.pingTimeoutMs) {
-      return this.#end(unreachable(`node ${this.nodeId} does not answer pings`, 'unknown'));
+      return this.#end(nodeUnreachable(`node ${this.nodeId} does not answer pings`, 'unknown'));
     }
     this.#links.transmit(this.machine, 0, (target) => {
       if (!session.isOpen || target === undefined || target !== session.server) return this.#reset(session);
@@ -536,13 +538,13 @@ class Peer {
     this.#failedAttempts += 1;
     const limits = { minMs: options.backoffMinMs, maxMs: options.backoffMaxMs };
     this.#wait(jitteredBackoffMs(limits, this.#failedAttempts, environment.random), () => this.connect());
-    this.#tellWaiting(unreachable(error.message, 'not-sent', error));
+    this.#tellWaiting(nodeUnreachable(error.message, 'not-sent', error));
     this.#failCalls();
     if (hadWork) host.onUnreachable(this.nodeId, 'all');
   }
 
   #failCalls(): void {
-    for (const fail of this.#calls) fail(unreachable(`the connection to node ${this.nodeId} has ended`, 'unknown'));
+    for (const fail of this.#calls) fail(nodeUnreachable(`the connection to node ${this.nodeId} has ended`, 'unknown'));
     this.#calls.clear();
   }
 

@@ -9,7 +9,7 @@ import { decodePointer } from '../../src/core/state-store/records/blob-format.js
 import { markKey, seal, unsealed } from '../../src/core/state-store/common/sealed-values.js';
 import type { PartitionLog } from '../../src/core/wal/types.js';
 import { findLaterGroup, scanGroup } from '../../src/core/wal/group-scan.js';
-import { frameHeaderBytes, FrameType, groupEndBytes, readFrame, type SegmentId } from '../../src/core/wal/frame.js';
+import { frameHeaderBytes, FrameType, groupEndBytes, readWalFrame, type SegmentId } from '../../src/core/wal/frame.js';
 import { decodeHeaderBlock, headerBlockBytes } from '../../src/core/wal/segment-format.js';
 import type { SimulationMutant } from '../mutants/adapter-mutants.js';
 import type { SimulatedDisk } from '../simulated-disk.js';
@@ -137,7 +137,7 @@ function endTornGroup(disk: SimulatedDisk, { path, content, offset, number, id }
   const frames: Buffer[] = [];
   let at = offset;
   for (;;) {
-    const frame = readFrame(content, at, id, crc32);
+    const frame = readWalFrame(content, at, id, crc32);
     if (frame === undefined || frame.group !== number || frame.type === FrameType.groupEnd) break;
     frames.push(content.subarray(at, frame.endOffset));
     at = frame.endOffset;

@@ -7,9 +7,9 @@ import {
   leaveJointConf,
   simpleConf,
 } from '../../src/core/raft/conf-change.js';
-import type { Progress } from '../../src/core/raft/progress.js';
+import type { ReplicaProgress } from '../../src/core/raft/progress.js';
 import { jointReached, jointVote, majorityReached, majorityVote } from '../../src/core/raft/quorum.js';
-import { Tracker } from '../../src/core/raft/tracker.js';
+import { ProgressTracker } from '../../src/core/raft/tracker.js';
 import type { ConfState } from '../../src/core/raft/index.js';
 import { valueOf, valuesOf, type Directive } from './datadriven.js';
 import { stepsOf } from './group.js';
@@ -87,7 +87,7 @@ function describeReached(ids: readonly ReplicaId[], known: ReadonlyMap<ReplicaId
 export class ConfChangeScript {
   #conf: ConfState = emptyConfState;
   #lastLsn = 0;
-  readonly #tracker = new Tracker(emptyConfState, asLsn(0), 10, Infinity);
+  readonly #tracker = new ProgressTracker(emptyConfState, asLsn(0), 10, Infinity);
 
   run(directive: Directive): string[] {
     try {
@@ -119,7 +119,7 @@ export class ConfChangeScript {
   }
 }
 
-function lineOf(replica: ReplicaId, of: Progress): string {
+function lineOf(replica: ReplicaId, of: ReplicaProgress): string {
   return progressText({
     replica,
     state: of.state,

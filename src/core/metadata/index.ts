@@ -15,7 +15,7 @@
  *
  * - The leader of partition 0 proposes the result of `nextMove` as `set-placement`, and sends the results of
  *   `leaderTransfers` to the partitions' leaders.
- * - The leader of every partition executes the result of `nextStep`, and proposes the results of `placementReports` to
+ * - The leader of every partition executes the result of `nextReconcileStep`, and proposes the results of `placementReports` to
  *   partition 0.
  * - Every node creates and runs the replicas that the table assigns to it. It deletes those that are `lost` or no
  *   longer in the table.
@@ -45,7 +45,7 @@ export type { Liveness } from './placement/liveness.js';
 export { nextMove } from './placement/next-move.js';
 export type { Move } from './placement/move.js';
 
-export { nextStep, placementReports } from './reconcile.js';
+export { nextReconcileStep, placementReports } from './reconcile.js';
 export type { ActualConfiguration, GroupStatus, ReconcileStep } from './reconcile.js';
 
 export { decodePartitionTable, encodePartitionTable, routeOf } from './routing.js';

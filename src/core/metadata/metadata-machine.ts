@@ -4,7 +4,7 @@ import { LogboomError } from '../../lib/base/errors.js';
 import type { Lsn } from '../../lib/base/ids.js';
 import { indexOnlyView } from '../../lib/base/state-machine.js';
 import type { LogicalView, StateMachine, StateReader, StateTransaction } from '../../lib/base/state-machine.js';
-import { ClusterTable, Draft } from './common/cluster-table.js';
+import { ClusterTable, TableDraft } from './common/cluster-table.js';
 import { applyCommand, decodeCommand } from './commands/codec.js';
 import { supportedFeatureLevel } from './feature-level.js';
 import { loadContents } from './load.js';
@@ -56,7 +56,7 @@ export class MetadataMachine implements StateMachine<MetadataResult> {
   apply(lsn: Lsn, entry: Uint8Array, transaction: StateTransaction): MetadataResult {
     assert(lsn > this.#appliedLsn, () => `entry ${lsn} is applied after ${this.#appliedLsn}`);
     const { command, timeMs: stampedMs } = decodeCommand(entry);
-    const draft = new Draft(this.#table.contents);
+    const draft = new TableDraft(this.#table.contents);
     const timeMs = Math.max(draft.cluster?.entryTimeMs ?? 0, stampedMs);
     const verdict = applyCommand(command, { lsn, timeMs, draft });
     if (verdict.type === 'accepted' && draft.hasChanged) {

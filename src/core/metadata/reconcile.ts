@@ -80,13 +80,17 @@ export type ReconcileStep =
  * - A single voter that is growing to three or more stays alone until two others have caught up. A group of two voters
  *   stops when either fails, and the copy to the third may take hours.
  */
-export function nextStep(desired: PartitionView, actual: ActualConfiguration, facts: GroupStatus): ReconcileStep {
+export function nextReconcileStep(
+  desired: PartitionView,
+  actual: ActualConfiguration,
+  facts: GroupStatus,
+): ReconcileStep {
   if (facts.changePending) return wait('change-pending');
   if (actual.votersOutgoing.length > 0) return actual.autoLeave ? wait('change-pending') : { type: 'leave-joint' };
   const outdated = [...actual.voters, ...actual.learners].find((id) => id >= desired.nextReplicaId);
   if (outdated !== undefined) return wait('table-outdated', outdated);
   const plan = new Plan(desired, actual, facts);
-  return plan.dropLearner() ?? plan.bringIn() ?? plan.spend() ?? plan.takeOut() ?? plan.rest();
+  return plan.dropLearner() ?? plan.addOrPromote() ?? plan.retireId() ?? plan.removeVoter() ?? plan.rest();
 }
 
 export interface PlacementReport {
@@ -151,7 +155,7 @@ class Plan {
   }
 
   /** Adds missing replicas as learners, one at a time, and promotes a desired voter once it has caught up. */
-  bringIn(): ReconcileStep | undefined {
+  addOrPromote(): ReconcileStep | undefined {
     const toPromote = ascending(this.#actual.learners.filter((id) => this.#isWantedVoter(id)));
     const ready = toPromote.filter((id) => this.#facts.healthy.has(id) && this.#facts.caughtUp.has(id));
     const late = toPromote.filter((id) => !ready.includes(id));
@@ -174,10 +178,10 @@ class Plan {
 
   /**
    * Retires the id of a replica that was abandoned before it joined. Removing it only raises `highestReplicaId`, so
-   * that no leader can add it later. Must run after `bringIn`, or the lower ids of desired replicas that are not added
+   * that no leader can add it later. Must run after `addOrPromote`, or the lower ids of desired replicas that are not added
    * yet would be retired too.
    */
-  spend(): ReconcileStep | undefined {
+  retireId(): ReconcileStep | undefined {
     const [never] = ascending(
       this.#leaving.filter(
         (id) => id > this.#actual.highestReplicaId && this.#missing().every((wanted) => wanted < id),
@@ -187,7 +191,7 @@ class Plan {
   }
 
   /** Removes unwanted voters, once all desired replicas are members. */
-  takeOut(): ReconcileStep | undefined {
+  removeVoter(): ReconcileStep | undefined {
     const surplus = this.#surplusVoters();
     const [first] = surplus;
     if (first === undefined) return undefined;
@@ -195,7 +199,7 @@ class Plan {
     if (spent !== undefined) return wait('replica-spent', spent);
     const removable = surplus.find((id) => id !== this.#facts.leader && this.#isHealthyWithout(id));
     if (removable !== undefined) return this.#change(this.#leaveOperation(removable));
-    if (surplus.includes(this.#facts.leader)) return this.#handOver();
+    if (surplus.includes(this.#facts.leader)) return this.#transferLeadership();
     return wait('quorum-at-risk', first);
   }
 
@@ -220,7 +224,7 @@ class Plan {
     return successor === undefined ? this.#change(add) : { type: 'transfer-leadership', to: successor };
   }
 
-  #handOver(): ReconcileStep {
+  #transferLeadership(): ReconcileStep {
     const successor = this.#successor();
     return successor === undefined
       ? wait('no-successor', this.#facts.leader)

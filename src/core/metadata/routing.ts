@@ -23,14 +23,14 @@ import {
  */
 export type PartitionTable = ClusterState;
 
-export interface Route {
+export interface StreamRoute {
   readonly slot: number;
   readonly partitionId: PartitionId;
   /** The voters that may lead: settled ones in order of preference, then leaving and joining ones. */
   readonly replicas: readonly ReplicaView[];
 }
 
-export function routeOf(table: PartitionTable, streamName: string, crc32: Crc32): Route {
+export function routeOf(table: PartitionTable, streamName: string, crc32: Crc32): StreamRoute {
   const slot = slotOf(streamName, table.slots.length, crc32);
   const partitionId = table.slots[slot] as PartitionId;
   return { slot, partitionId, replicas: servingReplicas(table.partitions.get(partitionId)) };

@@ -35,10 +35,10 @@ export const defaultAttemptLimits: AttemptLimits = {
   throttled: { attemptsMax: 9, minMs: 2_000, maxMs: 15_000 },
 };
 
-export interface Failure {
+export interface AttemptFailure {
   readonly error: ObjectStoreError;
   /** Whether the same request may succeed when it is sent again. */
-  readonly passes: boolean;
+  readonly isTransient: boolean;
   /** Whether the store asked the client to slow down. */
   readonly isThrottled?: boolean;
   /**
@@ -79,7 +79,7 @@ export class Attempts {
    * @param judge classifies an error of `send`
    * @throws ObjectStoreError the last failure, or the reason of the caller's signal if that aborts
    */
-  async run<Result>(send: Send<Result>, judge: (error: unknown) => Failure): Promise<Result> {
+  async run<Result>(send: Send<Result>, judge: (error: unknown) => AttemptFailure): Promise<Result> {
     let isRemedied = false;
     let throttles = 0;
     for (let attempt = 1; ; attempt++) {
@@ -92,7 +92,7 @@ export class Attempts {
         await this.#attempt(failure.remedy, judge, attempt);
         continue;
       }
-      if (!failure.passes) throw failure.error;
+      if (!failure.isTransient) throw failure.error;
       const waitMs =
         failure.isThrottled === true ? this.#throttledWaitMs(++throttles) : this.#waitMs(attempt - throttles);
       if (waitMs === undefined || this.#clock.monotonicMs() + waitMs >= this.#deadlineMs) throw failure.error;
@@ -116,9 +116,9 @@ export class Attempts {
 
   async #attempt<Result>(
     send: Send<Result>,
-    judge: (error: unknown) => Failure,
+    judge: (error: unknown) => AttemptFailure,
     attempt: number,
-  ): Promise<{ readonly result: Result } | Failure> {
+  ): Promise<{ readonly result: Result } | AttemptFailure> {
     const startMs = this.#clock.monotonicMs();
     let timeoutMs = Math.max(0, Math.min(this.#limits.attemptTimeoutMs, this.#deadlineMs - startMs));
     const controller = new AbortController();

@@ -15,7 +15,7 @@ import { isDiskError, syncIfThere, type Disk, type DiskFile } from '../../lib/ba
 import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
-import { pieces } from './parts.js';
+import { splitIntoChunks } from './parts.js';
 import {
   ObjectStoreError,
   type GetOptions,
@@ -195,10 +195,10 @@ export class FileObjectStore implements ObjectStore {
     const file = await this.#createStagingFile(name);
     try {
       let position = 0;
-      for (const piece of pieces(parts, writeBytesMax)) {
+      for (const chunk of splitIntoChunks(parts, writeBytesMax)) {
         signal?.throwIfAborted();
-        await file.write(piece, position);
-        position += piece.reduce((sum, { length }) => sum + length, 0);
+        await file.write(chunk, position);
+        position += chunk.reduce((sum, { length }) => sum + length, 0);
       }
       await file.datasync();
       await file.close();

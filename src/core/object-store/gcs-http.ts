@@ -15,7 +15,7 @@ export interface HttpRequest {
   readonly onLength?: (bytes: number) => void;
 }
 
-export interface HttpAnswer {
+export interface HttpResponse {
   readonly status: number;
   readonly headers: IncomingHttpHeaders;
   /** The body is undefined if it exceeds the size limit. */
@@ -29,7 +29,7 @@ export class HttpClient {
   readonly #plain = new http.Agent({ keepAlive: true });
   readonly #secure = new https.Agent({ keepAlive: true });
 
-  async send(request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> {
+  async send(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const response = await this.#open(request, signal);
     const { statusCode: status = 0, headers } = response;
     const bytesMax = (status < 300 ? request.bytesMax : undefined) ?? documentBytesMax;
@@ -81,7 +81,7 @@ export class HttpClient {
 }
 
 /** Parses the body as JSON. Returns an empty object for any other body, such as a proxy's error page. */
-export function documentOf<Document extends object>({ body }: HttpAnswer): Partial<Document> {
+export function documentOf<Document extends object>({ body }: HttpResponse): Partial<Document> {
   try {
     return { ...(JSON.parse(new TextDecoder().decode(body)) as Document) };
   } catch {

@@ -39,13 +39,13 @@ export class GoogleTokens {
     const advice = file ? `check ${file} and this machine's clock` : metadataAdvice;
     const failure = (code: 'DENIED' | 'UNAVAILABLE', cause: string): ObjectStoreError =>
       new ObjectStoreError(code, `${new URL(request.url).host} gave no access token (${cause}); ${advice}`);
-    const answer = await this.#http.send(request, signal).catch((error: Error) => {
+    const response = await this.#http.send(request, signal).catch((error: Error) => {
       throw failure('UNAVAILABLE', error.message);
     });
-    const said = documentOf<{ access_token: string; expires_in: number; error_description: string }>(answer);
-    const { access_token: token, expires_in: seconds = 0, error_description: cause = `HTTP ${answer.status}` } = said;
+    const said = documentOf<{ access_token: string; expires_in: number; error_description: string }>(response);
+    const { access_token: token, expires_in: seconds = 0, error_description: cause = `HTTP ${response.status}` } = said;
     if (typeof token !== 'string')
-      throw failure(answer.status >= 500 || answer.status === 429 ? 'UNAVAILABLE' : 'DENIED', cause);
+      throw failure(response.status >= 500 || response.status === 429 ? 'UNAVAILABLE' : 'DENIED', cause);
     this.#current = { token, untilMs: askedMs + seconds * 1000 - renewBeforeMs };
     return token;
   }

@@ -9,9 +9,9 @@ import { crc32c } from '@node-rs/crc32';
 import { inParallel } from '../../lib/async/in-parallel.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
-import { Attempts, defaultAttemptLimits, type AttemptLimits, type Failure } from './attempts.js';
+import { Attempts, defaultAttemptLimits, type AttemptLimits, type AttemptFailure } from './attempts.js';
 import { GcsRefusal } from './gcs-errors.js';
-import { documentOf, HttpClient, type HttpAnswer, type HttpRequest } from './gcs-http.js';
+import { documentOf, HttpClient, type HttpResponse, type HttpRequest } from './gcs-http.js';
 import { GoogleTokens, type Variables } from './gcs-tokens.js';
 import type { GcsLocation } from './location.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
@@ -26,7 +26,7 @@ import {
   type PutOptions,
 } from './types.js';
 
-const namesAPage = 1000;
+const namesPerPage = 1000;
 /** Each object is deleted by a request of its own. */
 const deletionsAtOnce = 16;
 
@@ -53,7 +53,7 @@ export class GcsObjectStore implements ObjectStore {
   readonly #objectsUrl: string;
   readonly #uploadUrl: string;
   /** The prefix of this store's names in the bucket. It is empty or ends with `/`. */
-  readonly #above: string;
+  readonly #namePrefix: string;
 
   constructor(options: GcsOptions) {
     const { bucket, prefix, endpoint = 'https://storage.googleapis.com' } = options.location;
@@ -62,7 +62,7 @@ export class GcsObjectStore implements ObjectStore {
     this.#tokens = new GoogleTokens(this.#http, options.clock, options.variables);
     this.#objectsUrl = `${endpoint}/storage/v1/b/${bucket}/o`;
     this.#uploadUrl = `${endpoint}/upload/storage/v1/b/${bucket}/o`;
-    this.#above = prefix === '' ? '' : `${prefix}/`;
+    this.#namePrefix = prefix === '' ? '' : `${prefix}/`;
   }
 
   async putIfAbsent(
@@ -72,7 +72,7 @@ export class GcsObjectStore implements ObjectStore {
   ): Promise<'created' | 'exists'> {
     const attempts = this.#begin(signal);
     checkObjectName(name);
-    const resource = JSON.stringify({ name: this.#above + name, crc32c: checksumOf(parts) });
+    const resource = JSON.stringify({ name: this.#namePrefix + name, crc32c: checksumOf(parts) });
     return attempts.run(
       async (abortSignal, transfers) => {
         transfers(totalBytes(parts));
@@ -98,11 +98,11 @@ export class GcsObjectStore implements ObjectStore {
     return attempts.run(
       async (abortSignal, onLength) => {
         const request = { method: 'GET', url, headers, bytesMax, onLength } as const;
-        const answer = await this.#send(request, abortSignal).catch((error: unknown) => {
+        const response = await this.#send(request, abortSignal).catch((error: unknown) => {
           // The range begins beyond the object's end.
           if (offset === undefined || !(error instanceof GcsRefusal) || error.status !== 416) throw error;
         });
-        return answer === undefined ? new Uint8Array(0) : contentOf(answer, bytesMax, offset);
+        return response === undefined ? new Uint8Array(0) : contentOf(response, bytesMax, offset);
       },
       (error) => this.#judge(`get ${name}`, error),
     );
@@ -118,10 +118,10 @@ export class GcsObjectStore implements ObjectStore {
     checkListLimit(limit);
     const entries: ObjectEntry[] = [];
     const query = new URLSearchParams({
-      prefix: this.#above + prefix,
+      prefix: this.#namePrefix + prefix,
       // `startOffset` is inclusive, so the request asks for one extra name.
-      startOffset: this.#above + after,
-      maxResults: String(Math.min(limit + 1, namesAPage)),
+      startOffset: this.#namePrefix + after,
+      maxResults: String(Math.min(limit + 1, namesPerPage)),
       fields: 'kind,items(name,size,updated),nextPageToken',
     });
     for (;;) {
@@ -136,7 +136,7 @@ export class GcsObjectStore implements ObjectStore {
         (error) => this.#judge(`list ${prefix}`, error),
       );
       for (const item of items) {
-        const name = item.name.slice(this.#above.length);
+        const name = item.name.slice(this.#namePrefix.length);
         // Other programs may write to the bucket, so names that are not valid object names are skipped.
         if (name !== after && isObjectName(name))
           entries.push({ name, bytes: Number(item.size), modifiedUnixMs: Date.parse(item.updated) });
@@ -168,7 +168,7 @@ export class GcsObjectStore implements ObjectStore {
   }
 
   #urlOf(name: string): string {
-    return `${this.#objectsUrl}/${encodeURIComponent(this.#above + name)}`;
+    return `${this.#objectsUrl}/${encodeURIComponent(this.#namePrefix + name)}`;
   }
 
   #upload(resource: string, parts: readonly Uint8Array[], isRepair: boolean): HttpRequest {
@@ -198,18 +198,18 @@ export class GcsObjectStore implements ObjectStore {
   }
 
   /** @throws GcsRefusal if the response is not a success */
-  async #send(request: HttpRequest, signal: AbortSignal): Promise<HttpAnswer> {
+  async #send(request: HttpRequest, signal: AbortSignal): Promise<HttpResponse> {
     const authorization = `Bearer ${await this.#tokens.get(signal)}`;
-    const answer = await this.#http.send({ ...request, headers: { ...request.headers, authorization } }, signal);
-    if (answer.status >= 300) throw new GcsRefusal(answer);
-    return answer;
+    const response = await this.#http.send({ ...request, headers: { ...request.headers, authorization } }, signal);
+    if (response.status >= 300) throw new GcsRefusal(response);
+    return response;
   }
 
-  #judge(what: string, error: unknown): Failure {
+  #judge(what: string, error: unknown): AttemptFailure {
     const text = `${this.description}: ${what}: ${(error as Error).message}`;
     if (!(error instanceof GcsRefusal)) {
       const code = isObjectStoreError(error) ? error.code : 'UNAVAILABLE';
-      return { error: new ObjectStoreError(code, text), passes: code === 'UNAVAILABLE' || code === 'CORRUPT' };
+      return { error: new ObjectStoreError(code, text), isTransient: code === 'UNAVAILABLE' || code === 'CORRUPT' };
     }
     const { code, advice, ...how } = error.meaning;
     const failure = { ...how, error: new ObjectStoreError(code, advice === undefined ? text : `${text}; ${advice}`) };
@@ -217,7 +217,7 @@ export class GcsObjectStore implements ObjectStore {
   }
 }
 
-function contentOf({ status, headers, body }: HttpAnswer, bytesMax: number, offset: number | undefined): Uint8Array {
+function contentOf({ status, headers, body }: HttpResponse, bytesMax: number, offset: number | undefined): Uint8Array {
   if (offset !== undefined && offset > 0 && status !== 206)
     throw new ObjectStoreError('INVALID', 'the store ignored the range, as it does for an object that it decompresses');
   if (body === undefined) {

@@ -7,7 +7,7 @@ import type { S3Options } from './s3.js';
 import { isObjectStoreError, ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
 import { UnprobedObjectStore } from './unprobed.js';
 
-export type ObjectStoreSurroundings = Pick<Environment, 'clock' | 'random' | 'disk' | 'crc32'>;
+export type ObjectStoreEnvironment = Pick<Environment, 'clock' | 'random' | 'disk' | 'crc32'>;
 
 export interface OpeningOptions extends ObjectOptions {
   /** Opens the store for reading only. The store is not probed and nothing is created in it, so it need not be writable. */
@@ -26,15 +26,15 @@ export interface OpeningOptions extends ObjectOptions {
  */
 export async function openObjectStore(
   location: ObjectStoreLocation,
-  surroundings: ObjectStoreSurroundings,
+  environment: ObjectStoreEnvironment,
   options: OpeningOptions = {},
 ): Promise<ObjectStore> {
   const { store, probe } =
     location.kind === 's3'
-      ? await makeS3(location, surroundings, options)
+      ? await makeS3(location, environment, options)
       : location.kind === 'gcs'
-        ? makeGcs(location, surroundings, options)
-        : await openDirectory(location, surroundings, options);
+        ? makeGcs(location, environment, options)
+        : await openDirectory(location, environment, options);
   if (options.withoutProbe === true) return store;
   try {
     await probe(options.signal === undefined ? {} : { signal: options.signal });
@@ -60,17 +60,17 @@ interface ProbedStore {
 
 async function openDirectory(
   { directory }: FileLocation,
-  surroundings: ObjectStoreSurroundings,
+  environment: ObjectStoreEnvironment,
   options: OpeningOptions,
 ): Promise<ProbedStore> {
   const onlyRead = options.withoutProbe === true;
-  const store = await FileObjectStore.open({ directory, ...surroundings, onlyRead }, options);
-  return { store, probe: (request) => probePutIfAbsent(store, surroundings.random, request, options.probePrefix) };
+  const store = await FileObjectStore.open({ directory, ...environment, onlyRead }, options);
+  return { store, probe: (request) => probePutIfAbsent(store, environment.random, request, options.probePrefix) };
 }
 
 function makeGcs(
   location: GcsLocation,
-  { clock, random }: ObjectStoreSurroundings,
+  { clock, random }: ObjectStoreEnvironment,
   options: OpeningOptions,
 ): ProbedStore {
   const store = new GcsObjectStore({ location, clock, random, ...options.gcs });
@@ -85,14 +85,14 @@ export async function loadS3(): Promise<void> {
 /** The SDK is loaded on demand, which saves 20 MiB on a node that does not use S3. */
 async function makeS3(
   location: S3Location,
-  surroundings: ObjectStoreSurroundings,
+  environment: ObjectStoreEnvironment,
   { s3, probePrefix }: OpeningOptions,
 ): Promise<ProbedStore> {
   const { S3ObjectStore } = await import('./s3.js');
-  const store = new S3ObjectStore({ location, ...surroundings, ...s3 });
+  const store = new S3ObjectStore({ location, ...environment, ...s3 });
   const probe = async (request: ObjectOptions): Promise<void> => {
-    await probePutIfAbsent(store, surroundings.random, request, probePrefix);
-    await probePutIfAbsent(store.inParts(), surroundings.random, request, probePrefix);
+    await probePutIfAbsent(store, environment.random, request, probePrefix);
+    await probePutIfAbsent(store.inParts(), environment.random, request, probePrefix);
   };
   return { store, probe };
 }

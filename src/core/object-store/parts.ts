@@ -8,22 +8,22 @@ export function totalBytes(parts: readonly Uint8Array[]): number {
  * Splits the bytes into chunks of `chunkBytes`. The last chunk may be shorter, and no chunk is empty. Nothing is
  * copied: each chunk is a list of views.
  */
-export function* pieces(parts: readonly Uint8Array[], pieceBytes: number): Generator<Uint8Array[]> {
-  let piece: Uint8Array[] = [];
-  let room = pieceBytes;
+export function* splitIntoChunks(parts: readonly Uint8Array[], chunkBytes: number): Generator<Uint8Array[]> {
+  let chunk: Uint8Array[] = [];
+  let remainingBytes = chunkBytes;
   for (const part of parts) {
     for (let at = 0; at < part.length;) {
-      const taken = part.subarray(at, at + room);
-      piece.push(taken);
+      const taken = part.subarray(at, at + remainingBytes);
+      chunk.push(taken);
       at += taken.length;
-      room -= taken.length;
-      if (room > 0) continue;
-      yield piece;
-      piece = [];
-      room = pieceBytes;
+      remainingBytes -= taken.length;
+      if (remainingBytes > 0) continue;
+      yield chunk;
+      chunk = [];
+      remainingBytes = chunkBytes;
     }
   }
-  if (piece.length > 0) yield piece;
+  if (chunk.length > 0) yield chunk;
 }
 
 /** Concatenates the parts. A single part is returned itself, not copied. */

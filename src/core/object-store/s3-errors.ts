@@ -4,11 +4,11 @@ import type { ObjectStoreErrorCode } from './types.js';
 export interface S3ErrorMeaning {
   readonly code: ObjectStoreErrorCode;
   /** Whether the same request may succeed when it is sent again. */
-  readonly passes: boolean;
+  readonly isTransient: boolean;
   /** A hint for the operator, if the store's own message does not name the fix. */
   readonly advice?: string;
   /** The credentials may have been replaced since they were read. */
-  readonly isOfCredentials?: true;
+  readonly isCredentialError?: true;
   /** Whether the store asked the client to slow down. */
   readonly isThrottled?: true;
 }
@@ -23,17 +23,17 @@ const conditionAdvice = 'the store lacks put-if-absent (If-None-Match: *), which
 const checksumAdvice =
   'set AWS_REQUEST_CHECKSUM_CALCULATION=WHEN_REQUIRED for a store that lacks the checksums of the SDK';
 
-const denied: S3ErrorMeaning = { code: 'DENIED', passes: false };
-const deniedCredentials: S3ErrorMeaning = { ...denied, isOfCredentials: true };
-const invalid: S3ErrorMeaning = { code: 'INVALID', passes: false };
-const unavailable: S3ErrorMeaning = { code: 'UNAVAILABLE', passes: true };
+const denied: S3ErrorMeaning = { code: 'DENIED', isTransient: false };
+const deniedCredentials: S3ErrorMeaning = { ...denied, isCredentialError: true };
+const invalid: S3ErrorMeaning = { code: 'INVALID', isTransient: false };
+const unavailable: S3ErrorMeaning = { code: 'UNAVAILABLE', isTransient: true };
 const throttled: S3ErrorMeaning = { ...unavailable, isThrottled: true };
-const full: S3ErrorMeaning = { code: 'FULL', passes: false };
+const full: S3ErrorMeaning = { code: 'FULL', isTransient: false };
 
 /** The keys are the error codes of the store and of the SDK. */
 const byCode: Readonly<Record<string, S3ErrorMeaning>> = {
-  NoSuchKey: { code: 'NOT_FOUND', passes: false },
-  NotFound: { code: 'NOT_FOUND', passes: false },
+  NoSuchKey: { code: 'NOT_FOUND', isTransient: false },
+  NotFound: { code: 'NOT_FOUND', isTransient: false },
   NoSuchBucket: {
     ...invalid,
     advice: 'create the bucket first, or correct its name in the URL; Logboom does not create it',
@@ -51,8 +51,8 @@ const byCode: Readonly<Record<string, S3ErrorMeaning>> = {
   TokenRefreshRequired: deniedCredentials,
   CredentialsProviderError: { ...denied, advice: credentialsAdvice },
   // The SDK corrects its clock offset from the response, so the next attempt may succeed.
-  RequestTimeTooSkewed: { code: 'DENIED', passes: true, advice: clockAdvice },
-  RequestExpired: { code: 'DENIED', passes: true, advice: clockAdvice },
+  RequestTimeTooSkewed: { code: 'DENIED', isTransient: true, advice: clockAdvice },
+  RequestExpired: { code: 'DENIED', isTransient: true, advice: clockAdvice },
   AuthorizationHeaderMalformed: { ...invalid, advice: regionAdvice },
   PermanentRedirect: { ...invalid, advice: regionAdvice },
   IllegalLocationConstraintException: { ...invalid, advice: regionAdvice },
@@ -108,7 +108,7 @@ export interface RequestFeatures {
  * Explains HTTP 501 (not implemented) by the feature that the store names, or else by the features that the request
  * used. Returns undefined for other errors.
  */
-export function adviceOnLack(error: unknown, { condition, checksum }: RequestFeatures): string | undefined {
+export function adviceOnMissingFeature(error: unknown, { condition, checksum }: RequestFeatures): string | undefined {
   const { codes, status, message } = describeS3Error(error);
   if (status !== 501 && !codes.includes('NotImplemented')) return undefined;
   const { Header } = error as { readonly Header?: unknown };

@@ -26,12 +26,12 @@ import {
 import type { Clock } from '../../lib/base/ports/clock.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import type { Random } from '../../lib/base/ports/random.js';
-import { Attempts, defaultAttemptLimits, type AttemptLimits, type Failure } from './attempts.js';
+import { Attempts, defaultAttemptLimits, type AttemptLimits, type AttemptFailure } from './attempts.js';
 import type { S3Location } from './location.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
-import { joined, pieces, totalBytes } from './parts.js';
+import { joined, splitIntoChunks, totalBytes } from './parts.js';
 import {
-  adviceOnLack,
+  adviceOnMissingFeature,
   adviceOnScheme,
   describeS3Error,
   meaningOfS3Error,
@@ -51,8 +51,8 @@ import {
 
 const checksumKey = 'logboom-crc32';
 /** Both are limits of S3. */
-const namesAPage = 1000;
-const namesADeletion = 1000;
+const namesPerPage = 1000;
+const namesPerDeletion = 1000;
 /** The HTTP status for a range that begins beyond the object's end. */
 const rangeNotSatisfiable = 416;
 /** The HTTP status of a store that does not implement a request. */
@@ -90,7 +90,7 @@ export class S3ObjectStore implements ObjectStore {
   readonly #endpoint: string | undefined;
   readonly #bucket: string;
   /** The prefix of this store's keys. It is empty or ends with `/`. */
-  readonly #above: string;
+  readonly #keyPrefix: string;
   readonly #options: S3Options;
   readonly #limits: S3Limits;
   readonly #multipartAboveBytes: number;
@@ -104,7 +104,7 @@ export class S3ObjectStore implements ObjectStore {
     this.description = `s3://${bucket}${prefix === '' ? '' : `/${prefix}`}`;
     this.#client = client;
     this.#bucket = bucket;
-    this.#above = prefix === '' ? '' : `${prefix}/`;
+    this.#keyPrefix = prefix === '' ? '' : `${prefix}/`;
     this.#options = options;
     this.#multipartAboveBytes = multipartAboveBytes ?? this.#limits.partBytes;
   }
@@ -139,13 +139,13 @@ export class S3ObjectStore implements ObjectStore {
       async (abortSignal, transfers) => {
         const range = offset === undefined ? {} : { Range: `bytes=${offset}-${offset + bytesMax - 1}` };
         const command = new GetObjectCommand({ ...this.#object(name), ...range });
-        const answer = await this.#client.send(command, { abortSignal }).catch((error: unknown) => {
+        const response = await this.#client.send(command, { abortSignal }).catch((error: unknown) => {
           if (offset === undefined || describeS3Error(error).status !== rangeNotSatisfiable) throw error;
         });
-        if (answer === undefined) return new Uint8Array(0);
-        transfers(Math.min(answer.ContentLength ?? bytesMax, bytesMax));
-        const bytes = await this.#readBody(answer, name, bytesMax, abortSignal);
-        this.#checkContent(name, bytes, offset === undefined ? answer : { ...answer, Metadata: {} });
+        if (response === undefined) return new Uint8Array(0);
+        transfers(Math.min(response.ContentLength ?? bytesMax, bytesMax));
+        const bytes = await this.#readBody(response, name, bytesMax, abortSignal);
+        this.#checkContent(name, bytes, offset === undefined ? response : { ...response, Metadata: {} });
         return bytes;
       },
       (error) => this.#judge(`get ${name}`, error),
@@ -168,17 +168,17 @@ export class S3ObjectStore implements ObjectStore {
           this.#client.send(
             new ListObjectsV2Command({
               Bucket: this.#bucket,
-              Prefix: this.#above + prefix,
-              MaxKeys: Math.min(limit - entries.length, namesAPage),
+              Prefix: this.#keyPrefix + prefix,
+              MaxKeys: Math.min(limit - entries.length, namesPerPage),
               ...(continuation === undefined ? {} : { ContinuationToken: continuation }),
-              ...(after === '' ? {} : { StartAfter: this.#above + after }),
+              ...(after === '' ? {} : { StartAfter: this.#keyPrefix + after }),
             }),
             { abortSignal },
           ),
         (error) => this.#judge(`list ${prefix}`, error),
       );
       for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
-        const name = Key.slice(this.#above.length);
+        const name = Key.slice(this.#keyPrefix.length);
         // Other programs may write to the bucket, so names that are not valid object names are skipped.
         if (isObjectName(name)) entries.push({ name, bytes: Size, modifiedUnixMs: LastModified?.getTime() ?? 0 });
       }
@@ -190,8 +190,8 @@ export class S3ObjectStore implements ObjectStore {
   async delete(names: readonly string[], { signal }: ObjectOptions = {}): Promise<void> {
     const attempts = this.#begin(signal);
     for (const name of names) checkObjectName(name);
-    for (let at = 0; at < names.length; at += namesADeletion) {
-      const Objects = names.slice(at, at + namesADeletion).map((name) => ({ Key: this.#above + name }));
+    for (let at = 0; at < names.length; at += namesPerDeletion) {
+      const Objects = names.slice(at, at + namesPerDeletion).map((name) => ({ Key: this.#keyPrefix + name }));
       const what = `delete ${names[at]}${Objects.length > 1 ? ` and ${Objects.length - 1} more` : ''}`;
       await attempts.run(
         async (abortSignal) => {
@@ -214,7 +214,7 @@ export class S3ObjectStore implements ObjectStore {
     const found: UnfinishedUpload[] = [];
     let after = {};
     for (;;) {
-      const input = { Bucket: this.#bucket, Prefix: this.#above + folder, ...after };
+      const input = { Bucket: this.#bucket, Prefix: this.#keyPrefix + folder, ...after };
       const page = await attempts.run(
         (abortSignal) =>
           this.#client.send(new ListMultipartUploadsCommand(input), { abortSignal }).catch((error: unknown) => {
@@ -223,7 +223,7 @@ export class S3ObjectStore implements ObjectStore {
         (error) => this.#judge(`list the unfinished uploads of ${folder} (s3:ListBucketMultipartUploads)`, error),
       );
       for (const { Key = '', UploadId = '' } of page?.Uploads ?? []) {
-        const name = Key.slice(this.#above.length);
+        const name = Key.slice(this.#keyPrefix.length);
         if (Key.startsWith(input.Prefix))
           found.push({ name, discard: (options) => this.#discardUpload(this.#begin(options?.signal), name, UploadId) });
       }
@@ -287,8 +287,8 @@ export class S3ObjectStore implements ObjectStore {
       let completed = false;
       try {
         const uploaded: CompletedPart[] = [];
-        for (const piece of pieces(parts, this.#limits.partBytes))
-          uploaded.push(await this.#uploadPart(attempts, { name, uploadId, number: uploaded.length + 1, piece }));
+        for (const chunk of splitIntoChunks(parts, this.#limits.partBytes))
+          uploaded.push(await this.#uploadPart(attempts, { name, uploadId, number: uploaded.length + 1, chunk }));
         const outcome = await this.#completeUpload(attempts, { name, uploadId, uploaded });
         completed = outcome === 'created';
         if (outcome !== 'conflict') return outcome;
@@ -359,10 +359,10 @@ export class S3ObjectStore implements ObjectStore {
       readonly name: string;
       readonly uploadId: string;
       readonly number: number;
-      readonly piece: readonly Uint8Array[];
+      readonly chunk: readonly Uint8Array[];
     },
   ): Promise<CompletedPart> {
-    const Body = joined(part.piece);
+    const Body = joined(part.chunk);
     return attempts.run(
       async (abortSignal, transfers) => {
         transfers(Body.length);
@@ -434,16 +434,16 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   async #readBody(
-    answer: GetObjectCommandOutput,
+    response: GetObjectCommandOutput,
     name: string,
     bytesMax: number,
     abortSignal: AbortSignal,
   ): Promise<Uint8Array> {
-    const body = answer.Body as unknown as SocketBody;
+    const body = response.Body as unknown as SocketBody;
     const abort = (): void => void body.destroy(abortSignal.reason as Error);
     abortSignal.addEventListener('abort', abort, { once: true });
     try {
-      let length = answer.ContentLength ?? 0;
+      let length = response.ContentLength ?? 0;
       const parts: Uint8Array[] = [];
       // The bytes are counted as they arrive, so that a response with a missing or wrong length also stays within
       // `bytesMax`.
@@ -485,31 +485,31 @@ export class S3ObjectStore implements ObjectStore {
   }
 
   #object(name: string): { readonly Bucket: string; readonly Key: string } {
-    return { Bucket: this.#bucket, Key: this.#above + name };
+    return { Bucket: this.#bucket, Key: this.#keyPrefix + name };
   }
 
-  #judge(what: string, error: unknown, features: RequestFeatures = {}): Failure {
+  #judge(what: string, error: unknown, features: RequestFeatures = {}): AttemptFailure {
     if (isObjectStoreError(error)) {
-      const passes = error.code === 'UNAVAILABLE' || error.code === 'CORRUPT';
-      if (!passes) return { error, passes };
-      return { error: new ObjectStoreError(error.code, `${this.description}: ${what}: ${error.message}`), passes };
+      const isTransient = error.code === 'UNAVAILABLE' || error.code === 'CORRUPT';
+      if (!isTransient) return { error, isTransient };
+      return { error: new ObjectStoreError(error.code, `${this.description}: ${what}: ${error.message}`), isTransient };
     }
     const { codes, status, message } = describeS3Error(error);
     const {
       code,
-      passes,
-      isOfCredentials,
+      isTransient,
+      isCredentialError,
       isThrottled = false,
-      advice = adviceOnLack(error, features) ?? adviceOnScheme(error, this.#endpoint),
+      advice = adviceOnMissingFeature(error, features) ?? adviceOnScheme(error, this.#endpoint),
     } = meaningOf(error);
     const said = [...codes, ...(status === undefined ? [] : [`HTTP ${status}`])].join(', ');
     const text = `${this.description}: ${what}: ${message}${said === '' ? '' : ` (${said})`}`;
     const failure = {
       error: new ObjectStoreError(code, advice === undefined ? text : `${text}; ${advice}`),
-      passes,
+      isTransient,
       isThrottled,
     };
-    if (isOfCredentials !== true) return failure;
+    if (isCredentialError !== true) return failure;
     // The SDK would cache credentials without an expiry forever, such as those from a file that is rotated.
     return { ...failure, remedy: () => this.#client.config.credentials({ forceRefresh: true }) };
   }
@@ -573,7 +573,7 @@ async function unlessExists(sent: Promise<unknown>): Promise<'created' | 'exists
  * The default credential chain gets the client's options. Without this one it would read each file only once per
  * process.
  */
-const filesReadAnew = { ignoreCache: true };
+const uncachedCredentialFiles = { ignoreCache: true };
 
 /**
  * Readers of remote segments may use 192 sockets. They could take all of the SDK's default 50, and a snapshot would
@@ -585,7 +585,7 @@ function makeClient({ location, limits, client }: S3Options): S3Client {
   const { region, endpoint, pathStyle } = location;
   const connectionTimeout = limits?.connectTimeoutMs ?? defaultS3Limits.connectTimeoutMs;
   return new S3Client({
-    ...filesReadAnew,
+    ...uncachedCredentialFiles,
     // Stores other than S3 mostly have one region, and want a name for it all the same.
     ...(region !== undefined ? { region } : endpoint !== undefined ? { region: 'us-east-1' } : {}),
     ...(endpoint === undefined ? {} : { endpoint }),

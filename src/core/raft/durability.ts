@@ -4,7 +4,7 @@ import type { Lsn, Term } from '../../lib/base/ids.js';
 import type { DurabilityToken } from './types.js';
 
 /** One write passed to the WAL, with the facts that the core may rely on once the write is durable. */
-export interface Handover {
+export interface PendingWrite {
   readonly token: DurabilityToken;
   /** This replica's term at the time of the write. */
   readonly term: Term;
@@ -25,7 +25,7 @@ export class Durability {
   #next: DurabilityToken = 1;
   #durable: DurabilityToken = 0;
   #lastSync: DurabilityToken = 0;
-  #outstanding: Handover[] = [];
+  #outstanding: PendingWrite[] = [];
 
   /** The highest token that was reported durable. */
   get durableToken(): DurabilityToken {
@@ -43,13 +43,13 @@ export class Durability {
     return token;
   }
 
-  handedOver(handover: Handover): void {
-    this.#outstanding.push(handover);
-    this.#lastSync = handover.token;
+  submitted(write: PendingWrite): void {
+    this.#outstanding.push(write);
+    this.#lastSync = write.token;
   }
 
   /** Returns the writes that this report makes durable, oldest first. */
-  reported(token: DurabilityToken): readonly Handover[] {
+  reported(token: DurabilityToken): readonly PendingWrite[] {
     assert(token < this.#next, () => `durability of token ${token} reported, ${this.#next - 1} were handed over`);
     if (token <= this.#durable) return [];
     this.#durable = token;

@@ -9,7 +9,7 @@ export {
   isOnlyVoter,
   membersOf,
 } from './conf-change.js';
-export { decodeMessage, encodeMessage, messageBytes, writeMessage } from './message-codec.js';
+export { decodeMessage, encodeMessage, raftMessageBytes, writeMessage } from './message-codec.js';
 export { isQuorum } from './quorum.js';
 export { RaftCore } from './raft.js';
 export { RaftDecodeError, type ByteSink } from './wire.js';

@@ -1,13 +1,13 @@
 import { asLsn, noReplica, type Lsn, type ReplicaId } from '../../lib/base/ids.js';
 import { changeConf, decodeConfChange, isJoint, isVoter } from './conf-change.js';
-import type { Handover } from './durability.js';
-import type { Progress } from './progress.js';
-import { leaderRests } from './quiet.js';
+import type { PendingWrite } from './durability.js';
+import type { ReplicaProgress } from './progress.js';
+import { leaderMayQuiesce } from './quiet.js';
 import { Replication } from './replication.js';
-import type { ReplicaState } from './replica-state.js';
+import type { RaftState } from './raft-state.js';
 import {
   EntryKind,
-  type AppendResponse,
+  type AppendEntriesResponse,
   type ConfChange,
   type HeartbeatResponse,
   type QuietResponse,
@@ -24,7 +24,7 @@ const accepted: RequestResult = { ok: true };
  * it.
  */
 export class Leader {
-  readonly #state: ReplicaState;
+  readonly #state: RaftState;
   readonly #replication: Replication;
   readonly #stepDown: () => void;
   #heartbeatElapsed = 0;
@@ -36,15 +36,15 @@ export class Leader {
   /** A configuration entry may be pending up to here; no further change is accepted until this LSN is applied. */
   #pendingConfLsn: Lsn = asLsn(0);
   /** Consecutive idle ticks, and the log's last LSN during them. */
-  #restTicks = 0;
-  #restLsn: Lsn = asLsn(0);
+  #idleTicks = 0;
+  #idleLsn: Lsn = asLsn(0);
   /**
    * The first round in which `quiet` was sent. A follower counts as quiesced once it has sent a `quiet-response` for
    * this round or a later one. The value is undefined while the leader is not trying to quiesce.
    */
   #quietFromRound: number | undefined;
 
-  constructor(state: ReplicaState, stepDown: () => void) {
+  constructor(state: RaftState, stepDown: () => void) {
     this.#state = state;
     const { id, log, tracker, outbox, limits, options } = state;
     this.#replication = new Replication(id, log, tracker, outbox, limits, options.snapshotPoint);
@@ -61,7 +61,7 @@ export class Leader {
     this.#heartbeatElapsed = 0;
     this.#transferee = noReplica;
     this.#timeoutNowSent = false;
-    this.#stir();
+    this.#resetIdle();
     this.#replication.term = term;
     const own = tracker.get(id);
     own?.becomeReplicate();
@@ -168,11 +168,11 @@ export class Leader {
   }
 
   /** Entries of this leader are durable in its own WAL. */
-  onOwnDurable(handover: Handover): void {
+  onOwnDurable(write: PendingWrite): void {
     const own = this.#state.tracker.get(this.#state.id);
     // The leader was removed from the configuration, so its own copy no longer counts toward a quorum.
     if (own === undefined) return;
-    for (const lsn of handover.ownAppends) {
+    for (const lsn of write.ownAppends) {
       own.recentActive = true;
       if (own.advance(lsn)) this.advanceCommit();
     }
@@ -180,7 +180,7 @@ export class Leader {
 
   // ---- Responses of followers --------------------------------------------------------------------------------------
 
-  onAppendResponse(message: AppendResponse): void {
+  onAppendResponse(message: AppendEntriesResponse): void {
     const progress = this.#state.tracker.get(message.from);
     if (progress === undefined) return;
     progress.recentActive = true;
@@ -193,7 +193,7 @@ export class Leader {
    * terms above the hint's term. So each probe rules out at least one term of either log (dissertation 5.3, footnote on
    * fewer round trips).
    */
-  #onRejected(message: AppendResponse, progress: Progress): void {
+  #onRejected(message: AppendEntriesResponse, progress: ReplicaProgress): void {
     const { log } = this.#state;
     const hint = message.hintTerm > 0 ? log.lastAtOrBelowTerm(message.hintLsn, message.hintTerm).lsn : message.hintLsn;
     if (!progress.retreat(message.lsn, hint)) return;
@@ -201,7 +201,7 @@ export class Leader {
     this.#replication.sendAppend(message.from, true);
   }
 
-  #onAccepted(message: AppendResponse, progress: Progress): void {
+  #onAccepted(message: AppendEntriesResponse, progress: ReplicaProgress): void {
     const { log } = this.#state;
     const { from, lsn } = message;
     // A response that does not advance `match` still tells a probing leader that the logs match at that LSN.
@@ -240,7 +240,7 @@ export class Leader {
     if (progress === undefined) return;
     progress.quietRound = Math.max(progress.quietRound, message.round);
     this.onHeartbeatResponse(message);
-    this.#fallQuiet();
+    this.#tryQuiesce();
   }
 
   /** Messages are being lost: stop pipelining appends to this follower. */
@@ -259,7 +259,7 @@ export class Leader {
   addRead(origin: ReplicaId, context: number): boolean {
     const { log, tracker, reads, limits, leases, id } = this.#state;
     if (reads.waiting >= limits.pendingReadsMax) return false;
-    this.#stir();
+    this.#resetIdle();
     if (log.commit < this.#termStart) {
       // The commit LSN may lag behind an earlier leader's until an entry of this term commits, so the read waits for
       // that (dissertation 6.4, step 1).
@@ -269,7 +269,7 @@ export class Leader {
     const alone = tracker.isSingleVoter && isVoter(tracker.conf, id);
     const lease = leases && !this.#timeoutNowSent && reads.leaseHolds(this.#state.leaseTick);
     if (alone || lease) {
-      this.#answerRead(origin, context, log.commit);
+      this.#completeRead(origin, context, log.commit);
       return true;
     }
     if (!reads.roundIsOpen) this.#replication.broadcastHeartbeat(reads.startRound(this.#state.leaseTick));
@@ -280,10 +280,10 @@ export class Leader {
   /** Confirms the reads whose heartbeat round a quorum has acknowledged. */
   #confirmReads(): void {
     const { reads, tracker } = this.#state;
-    for (const read of reads.confirm(tracker.confirmedRound())) this.#answerRead(read.origin, read.context, read.lsn);
+    for (const read of reads.confirm(tracker.confirmedRound())) this.#completeRead(read.origin, read.context, read.lsn);
   }
 
-  #answerRead(origin: ReplicaId, context: number, lsn: Lsn): void {
+  #completeRead(origin: ReplicaId, context: number, lsn: Lsn): void {
     if (origin === this.#state.id) this.#state.confirmRead(lsn, context);
     else this.#state.outbox.readIndexResponse(origin, this.#state.term, lsn, context);
   }
@@ -342,7 +342,7 @@ export class Leader {
       this.#transferee = noReplica;
       this.#replication.repeatSnapshotRequests();
     }
-    this.#countRest();
+    this.#countIdle();
     if (this.#heartbeatElapsed >= state.options.heartbeatTicks) {
       this.#heartbeatElapsed = 0;
       this.#beat(state.reads.startRound(state.leaseTick));
@@ -358,7 +358,7 @@ export class Leader {
   wake(): void {
     this.#state.electionElapsed = 0;
     this.#heartbeatElapsed = this.#state.options.heartbeatTicks;
-    this.#stir();
+    this.#resetIdle();
   }
 
   /** Marks the followers on silent nodes as inactive. Returns whether there are any. */
@@ -373,39 +373,39 @@ export class Leader {
   }
 
   /** Restarts the idle count and cancels any attempt to quiesce, because there may be work. */
-  #stir(): void {
-    this.#restTicks = 0;
+  #resetIdle(): void {
+    this.#idleTicks = 0;
     this.#quietFromRound = undefined;
   }
 
-  #countRest(): void {
+  #countIdle(): void {
     const { log } = this.#state;
-    if (log.lastLsn === this.#restLsn && this.#rests()) {
-      this.#restTicks += 1;
+    if (log.lastLsn === this.#idleLsn && this.#isIdle()) {
+      this.#idleTicks += 1;
       return;
     }
-    this.#restLsn = log.lastLsn;
-    this.#stir();
+    this.#idleLsn = log.lastLsn;
+    this.#resetIdle();
   }
 
-  #rests(): boolean {
+  #isIdle(): boolean {
     const { applied } = this.#state.log;
-    return this.#transferee === noReplica && this.#pendingConfLsn <= applied && leaderRests(this.#state);
+    return this.#transferee === noReplica && this.#pendingConfLsn <= applied && leaderMayQuiesce(this.#state);
   }
 
   #beat(round: number): void {
     const { quiet } = this.#state.options;
-    if (quiet === undefined || this.#restTicks < quiet.afterTicks) return this.#replication.broadcastHeartbeat(round);
+    if (quiet === undefined || this.#idleTicks < quiet.afterTicks) return this.#replication.broadcastHeartbeat(round);
     this.#quietFromRound ??= round;
     this.#replication.broadcastQuiet(round, quiet.epoch());
     // A leader without followers has no response to wait for.
-    this.#fallQuiet();
+    this.#tryQuiesce();
   }
 
-  #fallQuiet(): void {
+  #tryQuiesce(): void {
     const { tracker, id } = this.#state;
     const fromRound = this.#quietFromRound;
-    if (fromRound === undefined || !this.#rests()) return;
+    if (fromRound === undefined || !this.#isIdle()) return;
     for (const [replica, progress] of tracker.progress) {
       if (replica !== id && progress.quietRound < fromRound) return;
     }

@@ -55,7 +55,7 @@ const types: readonly (WireMessage['type'] | undefined)[] = [
 
 /** Returns a new buffer of exactly the message's size; the data of entries is copied into it. */
 export function encodeMessage(message: WireMessage): Uint8Array {
-  const writer = new ByteWriter(messageBytes(message));
+  const writer = new ByteWriter(raftMessageBytes(message));
   writeMessage(writer, message);
   assert(
     writer.written === writer.bytes.length,
@@ -92,7 +92,7 @@ export function decodeMessage(bytes: Uint8Array): WireMessage {
 }
 
 /** Returns the size of the encoded message. */
-export function messageBytes(message: WireMessage): number {
+export function raftMessageBytes(message: WireMessage): number {
   return 2 + varintBytes(message.from) + varintBytes(message.to) + varintBytes(message.term) + bodySize(message);
 }
 

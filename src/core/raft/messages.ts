@@ -37,7 +37,7 @@ export function isFromLeader(message: Message): boolean {
  * The messages of the next output. Each message type has one method, which keeps all messages of a type in the same
  * shape. A message that promises durability can only be added to the list that waits for the WAL sync.
  */
-export class Outbox {
+export class RaftOutbox {
   readonly #from: ReplicaId;
   #messages: Message[] = nothing;
   #afterDurable: Message[] = nothing;

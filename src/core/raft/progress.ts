@@ -7,18 +7,18 @@ import { Inflights } from './inflights.js';
  * - `replicate`: messages are pipelined, and `next` runs ahead optimistically.
  * - `snapshot`: the follower was told to install a snapshot, and gets no appends until it responds.
  */
-export type ProgressState = 'probe' | 'replicate' | 'snapshot';
+export type ReplicationState = 'probe' | 'replicate' | 'snapshot';
 
 const lower = (a: Lsn, b: Lsn): Lsn => (a < b ? a : b);
 const higher = (a: Lsn, b: Lsn): Lsn => (a > b ? a : b);
 
 /** The leader's view of one replica's log, and the flow control state for that replica. */
-export class Progress {
+export class ReplicaProgress {
   /** The replica's log is durable and the same as the leader's up to here. The value never decreases within a term. */
   match: Lsn = asLsn(0);
   /** The next LSN to send, which is always above `match`. */
   next: Lsn;
-  state: ProgressState = 'probe';
+  state: ReplicationState = 'probe';
   /** The LSN of the snapshot that the replica was told to install, or 0 outside the `snapshot` state. */
   pendingSnapshot: Lsn = asLsn(0);
   /** Whether the replica has responded since the last quorum check. */
@@ -125,7 +125,7 @@ export class Progress {
     return true;
   }
 
-  #enter(state: ProgressState): void {
+  #enter(state: ReplicationState): void {
     this.state = state;
     this.paused = false;
     this.awaitingLog = false;

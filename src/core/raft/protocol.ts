@@ -2,10 +2,10 @@ import { assert } from '../../lib/base/assert.js';
 import { asLsn, asTerm, noReplica, type ReplicaId, type Term } from '../../lib/base/ids.js';
 import { Leader } from './leader.js';
 import { isFromLeader, isResponse } from './messages.js';
-import { followerRests } from './quiet.js';
-import type { ReplicaState } from './replica-state.js';
+import { followerMayQuiesce } from './quiet.js';
+import type { RaftState } from './raft-state.js';
 import type {
-  AppendRequest,
+  AppendEntriesRequest,
   EntryKind,
   HeartbeatRequest,
   LogStart,
@@ -28,20 +28,20 @@ type CampaignKind = 'pre-vote' | 'election' | 'transfer';
  * Roles, elections and messages: applies Raft's rules to each incoming message (dissertation, figure 3.1 and chapters
  * 4, 9).
  */
-export class Protocol {
-  readonly #state: ReplicaState;
+export class RaftProtocol {
+  readonly #state: RaftState;
   readonly leader: Leader;
   /**
    * With lease reads, the replica neither votes nor campaigns before this tick, because a leader may be serving reads
    * under a lease that this replica's response granted. The promise is not stored, so a restarted replica waits a full
    * election timeout.
    */
-  #patientUntilTick: number;
+  #leaseBoundUntilTick: number;
 
-  constructor(state: ReplicaState) {
+  constructor(state: RaftState) {
     this.#state = state;
     this.leader = new Leader(state, () => this.becomeFollower(state.term, noReplica));
-    this.#patientUntilTick = state.leases && state.term > 0 ? state.options.electionTicks : 0;
+    this.#leaseBoundUntilTick = state.leases && state.term > 0 ? state.options.electionTicks : 0;
     this.becomeFollower(state.term, noReplica);
   }
 
@@ -115,7 +115,7 @@ export class Protocol {
   campaign(kind: CampaignKind): void {
     const { role, log, storageFault } = this.#state;
     if (role === 'leader' || !this.promotable) return;
-    if (kind !== 'transfer' && this.#isPatient) return;
+    if (kind !== 'transfer' && this.#isBoundByLease) return;
     if (storageFault !== undefined) {
       // This replica cannot campaign, but the host must learn that it no longer hears from a leader.
       if (kind !== 'transfer') this.#state.leader = noReplica;
@@ -200,7 +200,7 @@ export class Protocol {
     const { term } = this.#state;
     if (this.#isHeldOff(message)) return false;
     if (message.term < term) {
-      this.#answerLowerTerm(message);
+      this.#respondToLowerTerm(message);
       return false;
     }
     if (message.term === term) return true;
@@ -216,15 +216,15 @@ export class Protocol {
     if (message.type !== 'vote' && message.type !== 'pre-vote') return false;
     const { checkQuorum, leader, electionElapsed, options, term } = this.#state;
     if (message.leadershipTransfer) return false;
-    if (this.#isPatient) return true;
+    if (this.#isBoundByLease) return true;
     return message.term > term && checkQuorum && leader !== noReplica && electionElapsed < options.electionTicks;
   }
 
-  get #isPatient(): boolean {
-    return this.#state.leases && this.#state.ticks < this.#patientUntilTick;
+  get #isBoundByLease(): boolean {
+    return this.#state.leases && this.#state.ticks < this.#leaseBoundUntilTick;
   }
 
-  #answerLowerTerm(message: Message): void {
+  #respondToLowerTerm(message: Message): void {
     const { checkQuorum, preVote, outbox, term } = this.#state;
     if ((checkQuorum || preVote) && isFromLeader(message) && message.type !== 'snapshot') {
       // A replica whose term is above its leader's cannot rejoin through an election, because its vote requests are
@@ -284,7 +284,7 @@ export class Protocol {
 
   // ---- Follower ----------------------------------------------------------------------------------------------------
 
-  #onLeaderMessage(message: AppendRequest | HeartbeatRequest | QuietRequest | SnapshotRequest): void {
+  #onLeaderMessage(message: AppendEntriesRequest | HeartbeatRequest | QuietRequest | SnapshotRequest): void {
     const state = this.#state;
     assert(state.role !== 'leader', () => `replicas ${state.id} and ${message.from} both lead term ${state.term}`);
     if (state.role === 'follower') {
@@ -294,7 +294,7 @@ export class Protocol {
       this.becomeFollower(message.term, message.from);
     }
     state.asksLeader = false;
-    this.#patientUntilTick = state.ticks + state.options.electionTicks;
+    this.#leaseBoundUntilTick = state.ticks + state.options.electionTicks;
     if (message.type === 'append') this.#onAppend(message);
     else if (message.type === 'snapshot') this.#onSnapshot(message);
     else if (message.type === 'quiet') this.#onQuiet(message);
@@ -309,12 +309,12 @@ export class Protocol {
     const { log, outbox, term } = state;
     const { from, commit, round } = message;
     log.commitTo(commit);
-    state.quiet = followerRests(state, message);
+    state.quiet = followerMayQuiesce(state, message);
     if (state.quiet) outbox.quietResponse(from, term, round);
     else outbox.heartbeatResponse(from, term, round);
   }
 
-  #onAppend(message: AppendRequest): void {
+  #onAppend(message: AppendEntriesRequest): void {
     const state = this.#state;
     const { log, outbox, term, canStore, installBegun } = state;
     const { from, previousLsn, previousTerm, entries, commit } = message;
@@ -329,7 +329,7 @@ export class Protocol {
     const matching = log.tryAppend(previousLsn, previousTerm, entries, commit);
     if (matching !== undefined) {
       if (log.commit === commitBefore || !this.#knowsThatItMatches(message)) {
-        state.answeredLsn = matching;
+        state.acknowledgedLsn = matching;
         outbox.appendAccepted(from, term, matching);
       }
       return;
@@ -344,9 +344,9 @@ export class Protocol {
    * responses would be a fifth of the messages of a lightly loaded group. If the previous response was lost, the leader
    * sends another append after its next heartbeat. That one does not advance the commit LSN, and is answered.
    */
-  #knowsThatItMatches({ entries, previousLsn }: AppendRequest): boolean {
-    const { answeredLsn, options } = this.#state;
-    return entries.length === 0 && previousLsn === answeredLsn && options.acknowledgeEachAppend !== true;
+  #knowsThatItMatches({ entries, previousLsn }: AppendEntriesRequest): boolean {
+    const { acknowledgedLsn, options } = this.#state;
+    return entries.length === 0 && previousLsn === acknowledgedLsn && options.acknowledgeEachAppend !== true;
   }
 
   /**

@@ -23,12 +23,12 @@
  *
  * A quiet replica treats a vote request as if it had just heard from its leader. Waking does not free it to vote.
  */
-import type { Progress } from './progress.js';
-import type { ReplicaState } from './replica-state.js';
+import type { ReplicaProgress } from './progress.js';
+import type { RaftState } from './raft-state.js';
 import type { QuietRequest } from './types.js';
 
 /** Whether the leader is idle: its whole log is durable on every member, and committed and applied here. */
-export function leaderRests(state: ReplicaState): boolean {
+export function leaderMayQuiesce(state: RaftState): boolean {
   const { log, tracker, reads, storageFault, leases, id } = state;
   const { quiet } = state.options;
   if (quiet === undefined || leases || storageFault !== undefined) return false;
@@ -41,7 +41,7 @@ export function leaderRests(state: ReplicaState): boolean {
 }
 
 /** Whether a follower may quiesce, and so stop its election timer, in response to its leader's `quiet` message. */
-export function followerRests(state: ReplicaState, { from, commit, epoch }: QuietRequest): boolean {
+export function followerMayQuiesce(state: RaftState, { from, commit, epoch }: QuietRequest): boolean {
   const { log, storageFault, leases, installing, installBegun, forwardedReads, tracker, id } = state;
   const { quiet } = state.options;
   if (quiet === undefined || leases || storageFault !== undefined) return false;
@@ -57,10 +57,10 @@ export function followerRests(state: ReplicaState, { from, commit, epoch }: Quie
 }
 
 /** Whether the whole log is durable here and every committed entry is applied. */
-function isSettled({ log }: ReplicaState): boolean {
+function isSettled({ log }: RaftState): boolean {
   return !log.hasUnstable && log.durable === log.lastLsn && log.applied === log.commit;
 }
 
-function lags({ log }: ReplicaState, progress: Progress): boolean {
+function lags({ log }: RaftState, progress: ReplicaProgress): boolean {
   return progress.state !== 'replicate' || progress.match !== log.lastLsn;
 }

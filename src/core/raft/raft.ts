@@ -1,9 +1,9 @@
 import { noReplica, type Lsn, type ReplicaId, type Term } from '../../lib/base/ids.js';
 import { assert } from '../../lib/base/assert.js';
 import { changeConf, ConfChangeError, encodeConfChange, isVoter, leaveJoint } from './conf-change.js';
-import { Durability, type Handover } from './durability.js';
-import { Protocol } from './protocol.js';
-import { ReplicaState } from './replica-state.js';
+import { Durability, type PendingWrite } from './durability.js';
+import { RaftProtocol } from './protocol.js';
+import { RaftState } from './raft-state.js';
 import {
   EntryKind,
   type ConfChange,
@@ -40,8 +40,8 @@ const accepted: RequestResult = { ok: true };
  * - A leader counts its own copy of an entry toward a quorum only after that report.
  */
 export class RaftCore {
-  readonly #state: ReplicaState;
-  readonly #protocol: Protocol;
+  readonly #state: RaftState;
+  readonly #protocol: RaftProtocol;
   readonly #durability = new Durability();
 
   // These fields hold the values of the previous output, so that changes can be detected.
@@ -52,8 +52,8 @@ export class RaftCore {
   #handedAppliable: Lsn;
 
   constructor(options: RaftOptions) {
-    this.#state = new ReplicaState(options);
-    this.#protocol = new Protocol(this.#state);
+    this.#state = new RaftState(options);
+    this.#protocol = new RaftProtocol(this.#state);
     const { term, vote, log } = this.#state;
     this.#handedTerm = term;
     this.#handedState = { term, vote, commit: log.commit };
@@ -237,13 +237,13 @@ export class RaftCore {
     const entries = log.takeUnstable();
     const token = this.#durability.nextToken();
     if (stateChanged) this.#handedState = { term, vote, commit: log.commit };
-    if (mustSync) this.#noteHandover(token);
+    if (mustSync) this.#notePendingWrite(token);
     return { token, hardState: stateChanged ? this.#handedState : undefined, entries, mustSync };
   }
 
-  #noteHandover(token: DurabilityToken): void {
+  #notePendingWrite(token: DurabilityToken): void {
     const { term, log, selfVote, ownAppends } = this.#state;
-    const handover: Handover = {
+    const write: PendingWrite = {
       token,
       term,
       lastLsn: log.lastLsn,
@@ -251,8 +251,8 @@ export class RaftCore {
       votesForSelf: selfVote === 'vote',
       ownAppends: ownAppends.take(),
     };
-    if (handover.votesForSelf) this.#state.selfVote = 'none';
-    this.#durability.handedOver(handover);
+    if (write.votesForSelf) this.#state.selfVote = 'none';
+    this.#durability.submitted(write);
   }
 
   #takeAppliable(): Lsn | undefined {
@@ -320,14 +320,14 @@ export class RaftCore {
    */
   onWalDurable(token: DurabilityToken): void {
     const { log } = this.#state;
-    for (const handover of this.#durability.reported(token)) {
+    for (const write of this.#durability.reported(token)) {
       // Ignore a write from an earlier term. Its entries may have been overwritten since, and then appended again by a
       // write that is still in flight (ABA), so they may match the log without being on disk. Every term change is
       // itself written, so a report for the current term follows, and covers the whole log.
-      if (handover.term !== this.#state.term) continue;
-      if (log.matches(handover.lastLsn, handover.lastTerm)) log.durableTo(handover.lastLsn);
-      if (handover.votesForSelf) this.#protocol.onVote(this.#state.id, true, false);
-      if (this.#state.role === 'leader') this.#protocol.leader.onOwnDurable(handover);
+      if (write.term !== this.#state.term) continue;
+      if (log.matches(write.lastLsn, write.lastTerm)) log.durableTo(write.lastLsn);
+      if (write.votesForSelf) this.#protocol.onVote(this.#state.id, true, false);
+      if (this.#state.role === 'leader') this.#protocol.leader.onOwnDurable(write);
     }
   }
 

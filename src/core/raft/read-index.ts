@@ -2,12 +2,12 @@ import { at } from './at.js';
 import type { Lsn, ReplicaId } from '../../lib/base/ids.js';
 
 /** A read that asked for the commit LSN; `origin` is the replica that received it. */
-export interface ReadRequest {
+export interface QueuedRead {
   readonly origin: ReplicaId;
   readonly context: number;
 }
 
-export interface PendingRead extends ReadRequest {
+export interface PendingRead extends QueuedRead {
   /** The commit LSN when the read arrived. The read sees at least this LSN. */
   readonly lsn: Lsn;
   /** The read is confirmed when a quorum has acknowledged this heartbeat round, or a later one. */
@@ -32,7 +32,7 @@ export class ReadIndex {
   #sent: { round: number; tick: number }[] = [];
   #pending: PendingRead[] = [];
   /** Reads that came in before the term's first commit. */
-  #early: ReadRequest[] = [];
+  #early: QueuedRead[] = [];
 
   constructor(leaseTicks: number) {
     this.#leaseTicks = leaseTicks;
@@ -71,7 +71,7 @@ export class ReadIndex {
     this.#early.push({ origin, context });
   }
 
-  takeEarly(): readonly ReadRequest[] {
+  takeEarly(): readonly QueuedRead[] {
     const taken = this.#early;
     this.#early = [];
     return taken;
@@ -96,7 +96,7 @@ export class ReadIndex {
   }
 
   /** Returns the reads that will never be confirmed, after a change of role or term. */
-  reset(): readonly ReadRequest[] {
+  reset(): readonly QueuedRead[] {
     const dropped = [...this.#pending, ...this.#early];
     this.#pending = [];
     this.#early = [];

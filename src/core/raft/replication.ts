@@ -1,8 +1,8 @@
 import { asLsn, asTerm, type Lsn, type ReplicaId, type Term } from '../../lib/base/ids.js';
-import type { Outbox } from './messages.js';
-import type { Progress } from './progress.js';
+import type { RaftOutbox } from './messages.js';
+import type { ReplicaProgress } from './progress.js';
 import type { RaftLog } from './raft-log.js';
-import type { Tracker } from './tracker.js';
+import type { ProgressTracker } from './tracker.js';
 import type { Entry, LogStart, RaftLimits } from './types.js';
 
 const noEntries: readonly Entry[] = [];
@@ -11,8 +11,8 @@ const noEntries: readonly Entry[] = [];
 export class Replication {
   readonly #id: ReplicaId;
   readonly #log: RaftLog;
-  readonly #tracker: Tracker;
-  readonly #outbox: Outbox;
+  readonly #tracker: ProgressTracker;
+  readonly #outbox: RaftOutbox;
   readonly #limits: RaftLimits;
   readonly #snapshotPoint: () => LogStart | undefined;
   /** The leader's term; set when it is elected. */
@@ -21,8 +21,8 @@ export class Replication {
   constructor(
     id: ReplicaId,
     log: RaftLog,
-    tracker: Tracker,
-    outbox: Outbox,
+    tracker: ProgressTracker,
+    outbox: RaftOutbox,
     limits: RaftLimits,
     snapshotPoint: (() => LogStart | undefined) | undefined,
   ) {
@@ -119,7 +119,7 @@ export class Replication {
     }
   }
 
-  #sendSnapshot(to: ReplicaId, progress: Progress): boolean {
+  #sendSnapshot(to: ReplicaId, progress: ReplicaProgress): boolean {
     // Skip an unresponsive follower: the request would only be repeated over and over.
     if (!progress.recentActive) return false;
     const start = this.#snapshotPoint();

@@ -1,16 +1,16 @@
 import { asLsn, type Lsn, type ReplicaId } from '../../lib/base/ids.js';
 import { assertValidConf, isJoint, membersOf, votersOf } from './conf-change.js';
-import { Progress } from './progress.js';
+import { ReplicaProgress } from './progress.js';
 import { jointReached, jointVote, type VoteResult } from './quorum.js';
 import type { ConfState } from './types.js';
 
 /** The configuration in force, the progress of its members, and the votes of an election. */
-export class Tracker {
+export class ProgressTracker {
   readonly #inflightMessagesMax: number;
   readonly #inflightBytesMax: number;
   #conf: ConfState;
   /** The map is ordered by replica id, so that messages always leave in the same order. */
-  #progress = new Map<ReplicaId, Progress>();
+  #progress = new Map<ReplicaId, ReplicaProgress>();
   #votes = new Map<ReplicaId, boolean>();
 
   readonly #matchOf = (replica: ReplicaId): number => this.#progress.get(replica)?.match ?? 0;
@@ -29,18 +29,18 @@ export class Tracker {
     return this.#conf;
   }
 
-  get progress(): ReadonlyMap<ReplicaId, Progress> {
+  get progress(): ReadonlyMap<ReplicaId, ReplicaProgress> {
     return this.#progress;
   }
 
-  get(replica: ReplicaId): Progress | undefined {
+  get(replica: ReplicaId): ReplicaProgress | undefined {
     return this.#progress.get(replica);
   }
 
   /** Keeps the progress of members that stay. */
   switchTo(conf: ConfState, lastLsn: Lsn): void {
     assertValidConf(conf);
-    const progress = new Map<ReplicaId, Progress>();
+    const progress = new Map<ReplicaId, ReplicaProgress>();
     for (const replica of membersOf(conf)) {
       const learner = conf.learners.includes(replica);
       const known = this.#progress.get(replica) ?? this.#newcomer(lastLsn, learner);
@@ -57,9 +57,9 @@ export class Tracker {
     this.switchTo(conf, lastLsn);
   }
 
-  #newcomer(lastLsn: Lsn, learner: boolean): Progress {
+  #newcomer(lastLsn: Lsn, learner: boolean): ReplicaProgress {
     const next = asLsn(Math.max(1, lastLsn));
-    const progress = new Progress(next, learner, this.#inflightMessagesMax, this.#inflightBytesMax);
+    const progress = new ReplicaProgress(next, learner, this.#inflightMessagesMax, this.#inflightBytesMax);
     // A new member gets one check-quorum interval to respond; otherwise adding it could depose the leader at once.
     progress.recentActive = true;
     return progress;

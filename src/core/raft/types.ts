@@ -117,7 +117,7 @@ interface MessageBase {
   readonly term: Term;
 }
 
-export interface AppendRequest extends MessageBase {
+export interface AppendEntriesRequest extends MessageBase {
   readonly type: 'append';
   readonly previousLsn: Lsn;
   readonly previousTerm: Term;
@@ -125,7 +125,7 @@ export interface AppendRequest extends MessageBase {
   readonly entries: readonly Entry[];
 }
 
-export interface AppendResponse extends MessageBase {
+export interface AppendEntriesResponse extends MessageBase {
   readonly type: 'append-response';
   /**
    * If the append was accepted, the follower's log durably matches the leader's up to here. If it was rejected, this is
@@ -223,8 +223,8 @@ export interface HostMessage extends MessageBase {
 }
 
 export type Message =
-  | AppendRequest
-  | AppendResponse
+  | AppendEntriesRequest
+  | AppendEntriesResponse
   | HeartbeatRequest
   | HeartbeatResponse
   | QuietRequest

@@ -66,7 +66,7 @@ export class StateImport implements StateScan {
     const writes = entries.map(({ lsn, value }) => {
       assert(lsn > this.#lastRecordsLsn, () => `records of LSN ${lsn} are imported after ${this.#lastRecordsLsn}`);
       this.#lastRecordsLsn = lsn;
-      return { lsn, pieces: [value] };
+      return { lsn, buffers: [value] };
     });
     await this.#records.put(writes);
   }

@@ -7,7 +7,7 @@ import { assert } from '../../lib/base/assert.js';
 import type { Lsn } from '../../lib/base/ids.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
 import type { IndexWrite } from '../../lib/base/state-machine.js';
-import { bytesOfAll, crc32OfAll } from './common/pieces.js';
+import { bytesOfAll, crc32OfAll } from './common/buffers.js';
 import type { RecordsWrite, StateHash } from './common/types.js';
 
 export const initialStateHash: StateHash = { low: 0, high: 0 };
@@ -54,11 +54,11 @@ export function hashEffects(
     high = murmur3(words, at, high);
     at = 0;
   };
-  for (const { pieces, crc32: known } of records) {
+  for (const { buffers, crc32: known } of records) {
     if ((at + 3) * 4 > scratch.length) cutBlock();
     words[at++] = 0;
-    words[at++] = bytesOfAll(pieces);
-    words[at++] = known ?? crc32OfAll(crc32, pieces);
+    words[at++] = bytesOfAll(buffers);
+    words[at++] = known ?? crc32OfAll(crc32, buffers);
   }
   for (const { key, value } of index) {
     assert(

@@ -12,7 +12,7 @@ import { IndexCompactor } from './flush/index-compactor.js';
 import { type StateStoreMetrics, stateStoreMetrics } from './common/metrics.js';
 import type { StateStoreOptions, StateStoreSizes } from './common/options.js';
 import { type OrderedStore, StoreCorruption, StoreFailure } from './common/ordered-store.js';
-import { bytesOfAll, joined } from './common/pieces.js';
+import { bytesOfAll, joined } from './common/buffers.js';
 import { PhysicalDeletions } from './records/physical-deletions.js';
 import type { RecordsStore } from './records/records-store.js';
 import {
@@ -21,10 +21,10 @@ import {
   type DatabaseName,
   deletionEntryBytes,
   endOfKeys,
-  indexEntryBytes,
+  storedIndexBytes,
   indexKey,
   markEntryBytes,
-  recordsEntryBytes,
+  storedRecordsBytes,
   recordsKey,
   replaceAdvice,
   startOfKeys,
@@ -64,7 +64,7 @@ export class PairedStateStore implements StateStore {
   readonly #compactor: IndexCompactor;
   readonly #purge: StorePurge;
   /** The compactor and a purge must not work on the index at the same time. */
-  readonly #indexTurns = new Semaphore(1);
+  readonly #indexLock = new Semaphore(1);
   #mark: AppliedMark;
   #persistedLsn: Lsn;
   #dirtyBytes = 0;
@@ -151,7 +151,7 @@ export class PairedStateStore implements StateStore {
   }
 
   #whileFlushed(work: () => Promise<void>): Promise<void> {
-    return this.#indexTurns.run(() => this.#behind.whileFlushed(work));
+    return this.#indexLock.run(() => this.#behind.whileFlushed(work));
   }
 
   #makeCompactor(sizes: StateStoreSizes): IndexCompactor {
@@ -195,7 +195,7 @@ export class PairedStateStore implements StateStore {
     const mark = this.#markAfter(batch);
     const { records, index } = batch;
     this.#add({ records, index, requested: [], doneWith: [], mark });
-    return this.#behind.room();
+    return this.#behind.awaitCapacity();
   }
 
   #markAfter(batch: AppliedBatch): AppliedMark {
@@ -263,7 +263,7 @@ export class PairedStateStore implements StateStore {
       if (this.#deletions.has(lsn)) continue;
       const held = this.#behind.held.records(lsn);
       if (held === undefined) stored.push({ at, lsn });
-      else values[at] = joined(held.pieces);
+      else values[at] = joined(held.buffers);
     }
     // The newest records are in memory, so a reader that tails a stream does not wait for the database.
     if (stored.length === 0) return values;
@@ -357,7 +357,7 @@ export class PairedStateStore implements StateStore {
     for (let at = 0; at < Math.max(recordLsns.length, index.length); at += deletionStep) {
       const step = { recordLsns: recordLsns.slice(at, at + deletionStep), index: index.slice(at, at + deletionStep) };
       this.#requestDeletion(step.recordLsns, step.index);
-      await this.#behind.room();
+      await this.#behind.awaitCapacity();
     }
     // Too many requests are in memory. Flush so that they are durable, then sweep to execute some of them.
     while (this.#deletions.count > deletionsMax) {
@@ -516,7 +516,7 @@ const deletionsMax = 65_536;
 /** Returns the bytes of the database entries that a batch writes, even if later batches overwrite them. */
 function entryBytesOf({ records, index, requested, doneWith }: HeldBatch): number {
   let bytes = markEntryBytes + (requested.length + doneWith.length) * deletionEntryBytes;
-  for (const { pieces } of records) bytes += recordsEntryBytes(bytesOfAll(pieces));
-  for (const { key, value } of index) bytes += indexEntryBytes(key, value);
+  for (const { buffers } of records) bytes += storedRecordsBytes(bytesOfAll(buffers));
+  for (const { key, value } of index) bytes += storedIndexBytes(key, value);
   return bytes;
 }

@@ -4,7 +4,7 @@ import type { Crc32 } from '../../lib/base/ports/environment.js';
 import type { IndexWrite, StateReader, StateTransaction } from '../../lib/base/state-machine.js';
 import { keyString } from './common/key-strings.js';
 import { memtableEntryOverheadBytes } from './common/ordered-store.js';
-import { crc32OfAll } from './common/pieces.js';
+import { crc32OfAll } from './common/buffers.js';
 import { hashEffects } from './state-hash.js';
 import type { AppliedBatch, RecordsWrite, StateHash } from './common/types.js';
 
@@ -95,10 +95,10 @@ export class ApplyTransaction implements StateTransaction {
     this.#indexBytes += write.key.length + (write.value?.length ?? 0) + memtableEntryOverheadBytes;
   }
 
-  putRecords(...pieces: readonly Uint8Array[]): void {
+  putRecords(...buffers: readonly Uint8Array[]): void {
     const lsn = this.#openLsn();
     assert(this.#entryRecords.length === 0, () => `entry ${lsn} stores a second records value`);
-    this.#entryRecords.push({ lsn, pieces, crc32: crc32OfAll(this.#crc32, pieces) });
+    this.#entryRecords.push({ lsn, buffers, crc32: crc32OfAll(this.#crc32, buffers) });
   }
 
   /** Ends the transaction and returns the batch for the store. At least one entry must have ended. */

@@ -4,13 +4,13 @@
  */
 export { Links } from './http2/links.js';
 export { isCertifiedFor } from './http2/certified-names.js';
-export type { Delivery } from './common/frame.js';
+export type { PartitionMessage } from './common/frame.js';
 export type { LinkIdentity, MemberHello } from './common/identity.js';
 export type { LinkOptions } from './common/options.js';
 export type {
   CallOptions,
   LinkEnvironment,
-  CallContext,
+  PeerCallContext,
   CallMethod,
   LinkHost,
   LinksConfiguration,

@@ -78,7 +78,7 @@ export interface CachedLog {
   readonly durableLsn: Lsn;
 }
 
-interface RecentPiece {
+interface RecentChunk {
   readonly log: CachedLog;
   lastLsn: Lsn;
   bytes: number;
@@ -92,24 +92,24 @@ interface LoadedRange {
 }
 
 /**
- * Bounds the total size of all partitions' windows, evicting the oldest piece first. Also holds the loaded ranges, with
+ * Bounds the total size of all partitions' windows, evicting the oldest chunk first. Also holds the loaded ranges, with
  * LRU eviction. Entries that are not durable yet are never evicted; the WAL's backpressure bounds them.
  */
 export class EntryCache {
   private readonly recentBytesMax: number;
   private readonly loadedBytesMax: number;
-  /** The unit of eviction: recent entries are tracked in pieces of about this size. */
-  private readonly pieceBytes: number;
+  /** The unit of eviction: recent entries are tracked in chunks of about this size. */
+  private readonly chunkBytes: number;
   private recentBytes = 0;
   private loadedBytes = 0;
-  private pieces: RecentPiece[] = [];
-  private piecesHead = 0;
+  private chunks: RecentChunk[] = [];
+  private chunksHead = 0;
   /** The ranges are ordered from least to most recently used. */
   private readonly loaded = new Set<LoadedRange>();
 
   constructor(recentBytesMax: number, loadedBytesMax: number) {
     this.recentBytesMax = recentBytesMax;
-    this.pieceBytes = Math.min(64 * 1024, recentBytesMax / 16);
+    this.chunkBytes = Math.min(64 * 1024, recentBytesMax / 16);
     this.loadedBytesMax = loadedBytesMax;
   }
 
@@ -128,11 +128,11 @@ export class EntryCache {
     }
     this.recentBytes += bytes;
     const lastLsn = asLsn(first.lsn + entries.length - 1);
-    const piece = this.pieces.at(-1);
-    if (piece?.log === log && piece.bytes < this.pieceBytes) {
-      piece.lastLsn = lastLsn;
-      piece.bytes += bytes;
-    } else this.pieces.push({ log, lastLsn, bytes });
+    const chunk = this.chunks.at(-1);
+    if (chunk?.log === log && chunk.bytes < this.chunkBytes) {
+      chunk.lastLsn = lastLsn;
+      chunk.bytes += bytes;
+    } else this.chunks.push({ log, lastLsn, bytes });
   }
 
   /** Drops the entries from `from` on, because they are being replaced. */
@@ -155,18 +155,18 @@ export class EntryCache {
 
   /** Evicts recent entries above the limit, but only durable ones. */
   evict(): void {
-    while (this.recentBytes > this.recentBytesMax && this.piecesHead < this.pieces.length) {
-      const piece = this.pieces[this.piecesHead] as RecentPiece;
-      // A truncation may have removed the piece's last entries. Their replacements are in a later piece.
-      const through = asLsn(Math.min(piece.lastLsn, piece.log.lastLsn));
+    while (this.recentBytes > this.recentBytesMax && this.chunksHead < this.chunks.length) {
+      const chunk = this.chunks[this.chunksHead] as RecentChunk;
+      // A truncation may have removed the chunk's last entries. Their replacements are in a later chunk.
+      const through = asLsn(Math.min(chunk.lastLsn, chunk.log.lastLsn));
       // Do not wait for an emptied log, such as a removed replica's: its entries will never become durable.
-      if (piece.log.window.length > 0 && through > piece.log.durableLsn) break;
-      this.recentBytes -= piece.log.window.dropThrough(through);
-      this.piecesHead++;
+      if (chunk.log.window.length > 0 && through > chunk.log.durableLsn) break;
+      this.recentBytes -= chunk.log.window.dropThrough(through);
+      this.chunksHead++;
     }
-    if (this.piecesHead > 64 && this.piecesHead > this.pieces.length / 2) {
-      this.pieces = this.pieces.slice(this.piecesHead);
-      this.piecesHead = 0;
+    if (this.chunksHead > 64 && this.chunksHead > this.chunks.length / 2) {
+      this.chunks = this.chunks.slice(this.chunksHead);
+      this.chunksHead = 0;
     }
   }
 

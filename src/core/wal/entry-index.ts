@@ -1,19 +1,19 @@
 /** Where the entries of one partition lie on disk, and their terms. */
 import { assert } from '../../lib/base/assert.js';
 import { asLsn, type Lsn, type Term } from '../../lib/base/ids.js';
-import type { Segment } from './segment.js';
+import type { WalSegment } from './segment.js';
 import type { SegmentSection, TermRun } from './segment-index.js';
 
 /** Entries [first, last] of the partition that lie in one segment. */
 interface IndexRun {
-  readonly segment: Segment;
+  readonly segment: WalSegment;
   readonly section: SegmentSection;
   readonly first: Lsn;
   last: Lsn;
 }
 
 export interface EntryPosition {
-  readonly segment: Segment;
+  readonly segment: WalSegment;
   readonly offset: number;
   readonly dataBytes: number;
 }
@@ -39,7 +39,7 @@ export class EntryIndex {
     return this.runs.at(-1)?.last ?? asLsn(0);
   }
 
-  get oldestSegment(): Segment | undefined {
+  get oldestSegment(): WalSegment | undefined {
     return this.runs[0]?.segment;
   }
 
@@ -54,7 +54,7 @@ export class EntryIndex {
   }
 
   /** Entries [first, last] were stored in the section; they replace the indexed entries from `first` on. */
-  append(segment: Segment, section: SegmentSection, first: Lsn, last: Lsn): void {
+  append(segment: WalSegment, section: SegmentSection, first: Lsn, last: Lsn): void {
     assert(this.accepts(first), () => `entry index: LSN ${first} after ${this.last}`);
     this.cut(first);
     const tail = this.runs.at(-1);
@@ -79,7 +79,7 @@ export class EntryIndex {
   }
 
   /** Returns the segment and section that hold an entry's position. */
-  sectionOf(lsn: Lsn): { readonly segment: Segment; readonly section: SegmentSection } {
+  sectionOf(lsn: Lsn): { readonly segment: WalSegment; readonly section: SegmentSection } {
     return this.runOf(lsn);
   }
 

@@ -7,9 +7,9 @@ import { isDiskError } from '../../lib/base/ports/disk.js';
 import type { Crc32, Environment } from '../../lib/base/ports/environment.js';
 import type { Entry } from '../raft/types.js';
 import type { EntryIndex, EntryPosition } from './entry-index.js';
-import { decodeEntryHead, entryFrameBytes, FrameType, readFrame } from './frame.js';
+import { decodeEntryHead, entryFrameBytes, FrameType, readWalFrame } from './frame.js';
 import type { WalMetrics } from './metrics.js';
-import type { OpenSegments, Segment } from './segment.js';
+import type { OpenSegments, WalSegment } from './segment.js';
 import type { PositionMemory, SegmentSection } from './segment-index.js';
 
 /** A read spans gaps of other partitions' frames up to this size, which is cheaper than another read. */
@@ -21,7 +21,7 @@ const spansMax = 256;
 const copiedBytesMax = 16 * 1024;
 
 interface Span {
-  readonly segment: Segment;
+  readonly segment: WalSegment;
   readonly offset: number;
   endOffset: number;
   readonly entries: { readonly lsn: Lsn; readonly offset: number; readonly dataBytes: number }[];
@@ -58,7 +58,7 @@ export class EntryReader {
    *
    * @throws LogboomError DATA_CORRUPT naming file and offset
    */
-  async loadPositions(partition: PartitionId, segment: Segment, section: SegmentSection): Promise<void> {
+  async loadPositions(partition: PartitionId, segment: WalSegment, section: SegmentSection): Promise<void> {
     const { storedAt } = section;
     assert(storedAt !== undefined, () => `${segment.path}: positions of partition ${partition} are nowhere`);
     const bytes = Buffer.allocUnsafeSlow(section.positionBytes);
@@ -103,7 +103,7 @@ export class EntryReader {
     const bytes = Buffer.allocUnsafeSlow(span.endOffset - span.offset);
     await this.readBytes(segment, bytes, span.offset, { partition, lsn: span.entries[0]?.lsn ?? asLsn(0) });
     return span.entries.map(({ lsn, offset, dataBytes }) => {
-      const frame = readFrame(bytes, offset - span.offset, segment.id, this.crc32);
+      const frame = readWalFrame(bytes, offset - span.offset, segment.id, this.crc32);
       const head =
         frame?.type === FrameType.entry && frame.partition === partition ? decodeEntryHead(frame) : undefined;
       if (head?.lsn !== lsn || head.dataBytes !== dataBytes) {
@@ -119,7 +119,7 @@ export class EntryReader {
     });
   }
 
-  private async readBytes(segment: Segment, target: Buffer, offset: number, what: Wanted): Promise<void> {
+  private async readBytes(segment: WalSegment, target: Buffer, offset: number, what: Wanted): Promise<void> {
     for (let attempt = 0; ; attempt++) {
       try {
         await this.openSegments.with(segment, (file) => file.read(target, offset));
@@ -178,7 +178,7 @@ function addToSpans(spans: Span[], lsn: Lsn, { segment, offset, dataBytes }: Ent
 }
 
 function damaged(
-  segment: Segment,
+  segment: WalSegment,
   offset: number,
   { partition, lsn }: Wanted,
   what: string,

@@ -109,7 +109,7 @@ export const bodyBytes = {
   groupEnd: 24,
 } as const;
 
-export function writeUint64(target: Buffer, value: number, offset: number): number {
+export function writeUint64LE(target: Buffer, value: number, offset: number): number {
   assert(Number.isSafeInteger(value) && value >= 0, () => `number on disk: ${value} is not in [0, 2^53)`);
   target.writeUInt32LE(value >>> 0, offset);
   target.writeUInt32LE(Math.floor(value / 0x1_0000_0000), offset + 4);
@@ -117,13 +117,13 @@ export function writeUint64(target: Buffer, value: number, offset: number): numb
 }
 
 /** Returns NaN if the number is not a safe integer. */
-export function readUint64(source: Buffer, offset: number): number {
+export function readUint64LE(source: Buffer, offset: number): number {
   const high = source.readUInt32LE(offset + 4);
   return high < 0x20_0000 ? joinWords(high, source.readUInt32LE(offset)) : Number.NaN;
 }
 
 export function writeHardState(target: Buffer, { term, vote, commit }: HardState, offset: number): number {
-  return writeUint64(target, commit, writeUint64(target, vote, writeUint64(target, term, offset)));
+  return writeUint64LE(target, commit, writeUint64LE(target, vote, writeUint64LE(target, term, offset)));
 }
 
 export function writeConfState(target: Buffer, confState: ConfState, offset: number): number {
@@ -132,7 +132,7 @@ export function writeConfState(target: Buffer, confState: ConfState, offset: num
   for (const list of lists) at = target.writeUInt16LE(list.length, at);
   at = target.writeUInt32LE(confState.autoLeave ? 1 : 0, at);
   at = target.writeUInt32LE(0, at);
-  for (const list of lists) for (const id of list) at = writeUint64(target, id, at);
+  for (const list of lists) for (const id of list) at = writeUint64LE(target, id, at);
   return at;
 }
 
@@ -151,7 +151,7 @@ export interface RawFrame {
 }
 
 /** Returns the frame at `offset`, or undefined when no intact frame of this segment lies there. */
-export function readFrame(source: Buffer, offset: number, id: SegmentId, crc32: Crc32): RawFrame | undefined {
+export function readWalFrame(source: Buffer, offset: number, id: SegmentId, crc32: Crc32): RawFrame | undefined {
   if (offset + frameHeaderBytes > source.length) return undefined;
   if (source.readUInt32LE(offset + 20) !== id.tag) return undefined;
   const bodyLength = source.readUInt32LE(offset + 4);
@@ -190,9 +190,9 @@ export interface EntryHead {
 
 export function decodeEntryHead({ source, bodyOffset, bodyLength, kind }: RawFrame): EntryHead | undefined {
   if (bodyLength < entryBodyBytes || kind > 2) return undefined;
-  const lsn = readUint64(source, bodyOffset);
-  const term = readUint64(source, bodyOffset + 8);
-  const commit = readUint64(source, bodyOffset + 16);
+  const lsn = readUint64LE(source, bodyOffset);
+  const term = readUint64LE(source, bodyOffset + 8);
+  const commit = readUint64LE(source, bodyOffset + 16);
   if (!(lsn >= 1 && term >= 0 && commit <= lsn)) return undefined;
   return {
     lsn: asLsn(lsn),
@@ -220,7 +220,7 @@ class BodyReader {
   }
 
   uint64(): number {
-    const value = this.has(8) ? readUint64(this.frame.source, this.at) : Number.NaN;
+    const value = this.has(8) ? readUint64LE(this.frame.source, this.at) : Number.NaN;
     this.at += 8;
     if (Number.isNaN(value)) this.broken = true;
     return value;

@@ -11,10 +11,10 @@ import { bodyBytes, frameBytes, groupEndBytes } from './frame.js';
 import { GroupEncoder } from './group-encoder.js';
 import type { WalMetrics } from './metrics.js';
 import type { WalOptions } from './options.js';
-import type { Operation, PartitionTarget, Piece } from './pending.js';
+import type { Operation, PartitionTarget, OperationChunk } from './pending.js';
 import { withCommit } from './replay.js';
-import type { OpenSegments, Segment } from './segment.js';
-import { headerBlockBytes, trailerBytes } from './segment-format.js';
+import type { OpenSegments, WalSegment } from './segment.js';
+import { headerBlockBytes, walTrailerBytes } from './segment-format.js';
 import { ZerosAhead } from './zeros-ahead.js';
 
 export interface GroupCommitHost {
@@ -25,9 +25,9 @@ export interface GroupCommitHost {
   /** The partitions that exist according to the frames encoded so far. */
   writtenPartitions(): Iterable<PartitionTarget>;
   /** The next segment; undefined when there will be none. */
-  takeSegment(): Promise<Segment | undefined>;
+  takeSegment(): Promise<WalSegment | undefined>;
   /** The first group of `segment` is synced: no more groups are written to `sealed`. */
-  onRolled(segment: Segment, sealed: Segment | undefined): void;
+  onRolled(segment: WalSegment, sealed: WalSegment | undefined): void;
   /** A group is synced and its callbacks have run. */
   onSynced(): void;
   onFailure(error: unknown): void;
@@ -45,9 +45,9 @@ const reservedBytes = 2 * groupEndBytes;
 
 export class GroupCommit {
   private readonly host: GroupCommitHost;
-  private segment: Segment | undefined;
+  private segment: WalSegment | undefined;
   /** The segment being rolled to, until its first group is synced. */
-  private nextSegment: Segment | undefined;
+  private nextSegment: WalSegment | undefined;
   private queue: Operation[] = [];
   private queueHead = 0;
   private queuedUrgent = 0;
@@ -66,7 +66,7 @@ export class GroupCommit {
   private tailGuarded: boolean;
 
   /** @param tailGuarded whether the last group of `segment` is empty; a segment reserves space for only one such group */
-  constructor(host: GroupCommitHost, segment: Segment | undefined, tailGuarded: boolean) {
+  constructor(host: GroupCommitHost, segment: WalSegment | undefined, tailGuarded: boolean) {
     this.host = host;
     this.zerosAhead = new ZerosAhead(host.options);
     this.segment = segment;
@@ -74,13 +74,13 @@ export class GroupCommit {
   }
 
   /** The segment being written. */
-  get current(): Segment | undefined {
+  get current(): WalSegment | undefined {
     return this.segment;
   }
 
   /** Free bytes in the current segment or, during a roll, in the segment being rolled to. */
-  get roomBytes(): number {
-    return (this.nextSegment ?? this.segment)?.room ?? 0;
+  get freeBytes(): number {
+    return (this.nextSegment ?? this.segment)?.freeBytes ?? 0;
   }
 
   get pendingBytes(): number {
@@ -183,27 +183,27 @@ export class GroupCommit {
   /** This method is deliberately not `async`: promises are a main cost of a small group. */
   private writeGroup(): Promise<void> {
     const { segment } = this;
-    const pieces = segment === undefined || this.mustRoll ? [] : this.plan(segment.room - reservedBytes);
-    if (segment !== undefined && pieces.length > 0) return this.write(segment, pieces, undefined);
+    const chunks = segment === undefined || this.mustRoll ? [] : this.plan(segment.freeBytes - reservedBytes);
+    if (segment !== undefined && chunks.length > 0) return this.write(segment, chunks, undefined);
     return this.beginSegment(segment);
   }
 
-  private async beginSegment(segment: Segment | undefined): Promise<void> {
+  private async beginSegment(segment: WalSegment | undefined): Promise<void> {
     const next = await this.takeNext();
     if (next === undefined || this.ended) return this.abort();
-    const room = next.sizeBytes - headerBlockBytes - trailerBytes - reservedBytes - this.snapshotBytes();
-    const firstPieces = this.plan(room);
+    const remainingBytes = next.sizeBytes - headerBlockBytes - walTrailerBytes - reservedBytes - this.snapshotBytes();
+    const firstChunks = this.plan(remainingBytes);
     assert(
-      firstPieces.length > 0 || this.queueHead === this.queue.length,
+      firstChunks.length > 0 || this.queueHead === this.queue.length,
       () =>
-        `an operation of ${this.queue[this.queueHead]?.bytes ?? 0} bytes does not fit into an empty segment with ${room}`,
+        `an operation of ${this.queue[this.queueHead]?.bytes ?? 0} bytes does not fit into an empty segment with ${remainingBytes}`,
     );
     this.nextSegment = next;
-    await this.write(next, firstPieces, { previous: segment });
+    await this.write(next, firstChunks, { previous: segment });
     this.nextSegment = undefined;
   }
 
-  private async takeNext(): Promise<Segment | undefined> {
+  private async takeNext(): Promise<WalSegment | undefined> {
     const { clock } = this.host.environment;
     const startMs = clock.monotonicMs();
     const next = await this.host.takeSegment();
@@ -215,22 +215,22 @@ export class GroupCommit {
     return next;
   }
 
-  /** Dequeues the pieces that fit into one group. */
-  private plan(roomBytes: number): Piece[] {
-    const pieces: Piece[] = [];
-    let room = roomBytes;
+  /** Dequeues the chunks that fit into one group. */
+  private plan(freeBytes: number): OperationChunk[] {
+    const chunks: OperationChunk[] = [];
+    let remainingBytes = freeBytes;
     let soft = this.host.options.maxGroupBytes;
-    while (this.queueHead < this.queue.length && (soft > 0 || pieces.length === 0)) {
+    while (this.queueHead < this.queue.length && (soft > 0 || chunks.length === 0)) {
       const operation = this.queue[this.queueHead] as Operation;
-      const piece = operation.nextPiece(room, soft);
-      if (piece === undefined) break;
-      pieces.push(piece);
-      room -= piece.roomBytes;
-      soft -= piece.roomBytes;
-      if (!piece.last) break;
+      const chunk = operation.nextChunk(remainingBytes, soft);
+      if (chunk === undefined) break;
+      chunks.push(chunk);
+      remainingBytes -= chunk.requiredBytes;
+      soft -= chunk.requiredBytes;
+      if (!chunk.last) break;
       this.dequeue(operation);
     }
-    return pieces;
+    return chunks;
   }
 
   private dequeue(operation: Operation): void {
@@ -246,12 +246,12 @@ export class GroupCommit {
   }
 
   private async write(
-    segment: Segment,
-    pieces: readonly Piece[],
-    roll: { readonly previous: Segment | undefined } | undefined,
+    segment: WalSegment,
+    chunks: readonly OperationChunk[],
+    roll: { readonly previous: WalSegment | undefined } | undefined,
   ): Promise<void> {
     const number = segment.lastGroup + 1;
-    const encoder = this.encode(segment, number, pieces, roll);
+    const encoder = this.encode(segment, number, chunks, roll);
     const { parts, bytes } = encoder.end();
     const offset = segment.endOffset;
     const zeros = this.zerosAhead.after(segment, bytes);
@@ -275,7 +275,7 @@ export class GroupCommit {
       }
       metrics.fsyncSeconds.observe((clock.monotonicMs() - writtenMs) / 1000);
     } finally {
-      const closing = openSegments.letGo(segment);
+      const closing = openSegments.release(segment);
       if (closing !== undefined) await closing;
     }
     this.writingSinceMs = undefined;
@@ -284,51 +284,51 @@ export class GroupCommit {
     segment.lastGroup = number;
     this.segment = segment;
     // The state of the partitions at a segment's start may soon be its only copy.
-    this.tailGuarded = pieces.length === 0 && roll?.previous === undefined;
-    this.report(segment, offset, bytes, pieces);
+    this.tailGuarded = chunks.length === 0 && roll?.previous === undefined;
+    this.report(segment, offset, bytes, chunks);
     if (roll !== undefined) this.host.onRolled(segment, roll.previous);
     this.host.onSynced();
   }
 
   private encode(
-    segment: Segment,
+    segment: WalSegment,
     number: number,
-    pieces: readonly Piece[],
-    roll: { readonly previous: Segment | undefined } | undefined,
+    chunks: readonly OperationChunk[],
+    roll: { readonly previous: WalSegment | undefined } | undefined,
   ): GroupEncoder {
     let arenaBytes = groupEndBytes + (roll === undefined ? 0 : this.snapshotBytes());
-    for (const piece of pieces) arenaBytes += piece.arenaBytes;
+    for (const chunk of chunks) arenaBytes += chunk.arenaBytes;
     if (arenaBytes > this.arena.length) this.arena = Buffer.allocUnsafeSlow(2 ** Math.ceil(Math.log2(arenaBytes)));
     const encoder = new GroupEncoder(this.host.environment.crc32, segment.id, number, this.arena);
     if (roll !== undefined) this.encodeSnapshot(encoder, segment, roll.previous);
-    for (const piece of pieces) piece.encode(encoder);
-    for (const piece of pieces) encodeCommit(encoder, piece.operation.partition);
+    for (const chunk of chunks) chunk.encode(encoder);
+    for (const chunk of chunks) encodeCommit(encoder, chunk.operation.partition);
     return encoder;
   }
 
   /** The group is durable: updates the indexes, then runs the callbacks in the order of the operations. */
-  private report(segment: Segment, offset: number, bytes: number, pieces: readonly Piece[]): void {
+  private report(segment: WalSegment, offset: number, bytes: number, chunks: readonly OperationChunk[]): void {
     const { metrics } = this.host;
     let entries = 0;
-    for (const piece of pieces) {
-      entries += piece.entries;
-      this.applyToIndex(segment, offset, piece);
+    for (const chunk of chunks) {
+      entries += chunk.entries;
+      this.applyToIndex(segment, offset, chunk);
     }
     metrics.groups.add(1);
     metrics.groupBytes.observe(bytes);
     metrics.writtenBytes.add(bytes);
     metrics.entries.add(entries);
     metrics.pendingBytes.set(this.queuedBytes);
-    for (const { operation, last } of pieces) {
+    for (const { operation, last } of chunks) {
       if (last && !this.ended) operation.onDurable?.();
     }
   }
 
-  private applyToIndex(segment: Segment, offset: number, piece: Piece): void {
-    const { operation, last } = piece;
+  private applyToIndex(segment: WalSegment, offset: number, chunk: OperationChunk): void {
+    const { operation, last } = chunk;
     const { partition } = operation;
     const before = segment.index.get(partition.partitionId)?.encodedBytes ?? 0;
-    piece.durable(segment, offset);
+    chunk.durable(segment, offset);
     segment.indexBytes += (segment.index.get(partition.partitionId)?.encodedBytes ?? 0) - before;
     if (!last) return;
     this.queuedBytes -= operation.bytes;
@@ -344,7 +344,7 @@ export class GroupCommit {
     return bytes;
   }
 
-  private encodeSnapshot(encoder: GroupEncoder, segment: Segment, previous: Segment | undefined): void {
+  private encodeSnapshot(encoder: GroupEncoder, segment: WalSegment, previous: WalSegment | undefined): void {
     const partitions = [...this.host.writtenPartitions()];
     encoder.segmentStart({
       sequence: segment.sequence,

@@ -11,7 +11,7 @@ import {
   FrameType,
   writeConfState,
   writeHardState,
-  writeUint64,
+  writeUint64LE,
   type PartitionState,
   type SegmentId,
   type SegmentStart,
@@ -59,7 +59,7 @@ export class GroupEncoder {
     this.writeHeader(header, FrameType.entry, entry.kind, partition, length);
     const body = header + frameHeaderBytes;
     const { arena } = this;
-    writeUint64(arena, commit, writeUint64(arena, entry.term, writeUint64(arena, entry.lsn, body)));
+    writeUint64LE(arena, commit, writeUint64LE(arena, entry.term, writeUint64LE(arena, entry.lsn, body)));
     const padding = frameBytes(length) - frameHeaderBytes - length;
     if (data.length <= copiedDataBytesMax) {
       const copy = this.reserve(data.length + padding);
@@ -86,13 +86,13 @@ export class GroupEncoder {
 
   trimPoint(partition: PartitionId, { lsn, term, confState }: LogStart): void {
     this.frame(FrameType.trimPoint, partition, bodyBytes.trimPoint(confState), (at) =>
-      writeConfState(this.arena, confState, writeUint64(this.arena, term, writeUint64(this.arena, lsn, at))),
+      writeConfState(this.arena, confState, writeUint64LE(this.arena, term, writeUint64LE(this.arena, lsn, at))),
     );
   }
 
   created(partition: PartitionId, replicaId: ReplicaId, confState: LogStart['confState']): void {
     this.frame(FrameType.created, partition, bodyBytes.created(confState), (at) =>
-      writeConfState(this.arena, confState, writeUint64(this.arena, replicaId, at)),
+      writeConfState(this.arena, confState, writeUint64LE(this.arena, replicaId, at)),
     );
   }
 
@@ -102,16 +102,16 @@ export class GroupEncoder {
 
   reset(partition: PartitionId, { lsn, term, confState }: LogStart, hardState: HardState): void {
     this.frame(FrameType.reset, partition, bodyBytes.reset(confState), (start) => {
-      const at = writeUint64(this.arena, term, writeUint64(this.arena, lsn, start));
+      const at = writeUint64LE(this.arena, term, writeUint64LE(this.arena, lsn, start));
       return writeConfState(this.arena, confState, writeHardState(this.arena, hardState, at));
     });
   }
 
   partitionState(partition: PartitionId, state: PartitionState): void {
     this.frame(FrameType.partitionState, partition, bodyBytes.partitionState(state.confState), (start) => {
-      let at = writeHardState(this.arena, state.hardState, writeUint64(this.arena, state.replicaId, start));
+      let at = writeHardState(this.arena, state.hardState, writeUint64LE(this.arena, state.replicaId, start));
       for (const value of [state.trimPoint, state.trimTerm, state.lastLsn, state.lastTerm]) {
-        at = writeUint64(this.arena, value, at);
+        at = writeUint64LE(this.arena, value, at);
       }
       return writeConfState(this.arena, state.confState, at);
     });
@@ -119,7 +119,7 @@ export class GroupEncoder {
 
   segmentStart({ sequence, previous, partitions }: SegmentStart): void {
     this.frame(FrameType.segmentStart, 0, bodyBytes.segmentStart, (start) => {
-      let at = writeUint64(this.arena, sequence, start);
+      let at = writeUint64LE(this.arena, sequence, start);
       at = this.arena.writeUInt32LE(previous.id.seed, at);
       at = this.arena.writeUInt32LE(previous.id.tag, at);
       at = this.arena.writeUInt32LE(previous.lastGroup, at);

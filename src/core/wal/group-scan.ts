@@ -1,6 +1,6 @@
 /** Finds commit groups in the bytes of a segment. */
 import type { Crc32 } from '../../lib/base/ports/environment.js';
-import { decodeGroupEnd, frameHeaderBytes, FrameType, readFrame, type RawFrame, type SegmentId } from './frame.js';
+import { decodeGroupEnd, frameHeaderBytes, FrameType, readWalFrame, type RawFrame, type SegmentId } from './frame.js';
 
 export interface ScannedGroup {
   readonly frames: readonly RawFrame[];
@@ -21,7 +21,7 @@ export function scanGroup(
   const frames: RawFrame[] = [];
   let at = offset;
   for (;;) {
-    const frame = readFrame(source, at, id, crc32);
+    const frame = readWalFrame(source, at, id, crc32);
     if (frame === undefined || frame.group !== number) return { damagedAt: at };
     if (frame.type === FrameType.groupEnd) {
       const complete = groupEndFits(frame, frames, at - offset, id, crc32);
@@ -63,7 +63,7 @@ export function findLaterGroup(
   for (const at of frameCandidates(source, offset, id)) {
     const group = source.readUInt32LE(at + 16);
     if (group <= number) continue;
-    const frame = readFrame(source, at, id, crc32);
+    const frame = readWalFrame(source, at, id, crc32);
     if (frame !== undefined) return frame;
   }
   return undefined;

@@ -1,4 +1,4 @@
-/** Queued WAL writes: operations on partitions, and the pieces into which commit groups split them. */
+/** Queued WAL writes: operations on partitions, and the chunks into which commit groups split them. */
 import { assert } from '../../lib/base/assert.js';
 import { asLsn, type Lsn, type PartitionId } from '../../lib/base/ids.js';
 import type { ConfState, Entry, HardState, LogStart } from '../raft/types.js';
@@ -6,12 +6,12 @@ import { arenaBytesOfEntry, type GroupEncoder } from './group-encoder.js';
 import { bodyBytes, entryFrameBytes, frameBytes } from './frame.js';
 import type { EntryIndex } from './entry-index.js';
 import { initialState, type MutablePartitionState, withCommit } from './replay.js';
-import type { Segment } from './segment.js';
+import type { WalSegment } from './segment.js';
 import { entryPositionBytes, sectionHeadBytes, sectionOf, termRunBytes } from './segment-index.js';
 
-export interface PieceCost {
-  /** An upper bound on the piece's space in a segment: its frames, and their share of the footer. */
-  readonly roomBytes: number;
+export interface ChunkCost {
+  /** An upper bound on the chunk's space in a segment: its frames, and their share of the footer. */
+  readonly requiredBytes: number;
   readonly arenaBytes: number;
 }
 
@@ -33,15 +33,15 @@ export interface PartitionTarget {
   onResetDurable(lsn: Lsn): void;
 }
 
-/** The part of an operation that goes into one group. Frames are encoded in the order of the pieces. */
-export interface Piece extends PieceCost {
+/** The part of an operation that goes into one group. Frames are encoded in the order of the chunks. */
+export interface OperationChunk extends ChunkCost {
   readonly operation: Operation;
-  /** Whether this is the last piece of its operation. */
+  /** Whether this is the last chunk of its operation. */
   readonly last: boolean;
   readonly entries: number;
   encode(encoder: GroupEncoder): void;
   /** The group, which begins at `groupOffset`, is synced. */
-  durable(segment: Segment, groupOffset: number): void;
+  durable(segment: WalSegment, groupOffset: number): void;
 }
 
 export interface Operation {
@@ -51,8 +51,8 @@ export interface Operation {
   /** False if the operation may wait for a group that another operation triggers. */
   readonly urgent: boolean;
   readonly onDurable: (() => void) | undefined;
-  /** Returns the next piece that fits, or undefined when none does. A piece ends at about `softBytes`. */
-  nextPiece(roomBytes: number, softBytes: number): Piece | undefined;
+  /** Returns the next chunk that fits, or undefined when none does. A chunk ends at about `softBytes`. */
+  nextChunk(freeBytes: number, softBytes: number): OperationChunk | undefined;
 }
 
 /** Fixed overhead per operation that counts toward backpressure, in addition to its entries. */
@@ -95,37 +95,37 @@ export class PersistOperation implements Operation {
     this.bytes = bytes;
   }
 
-  nextPiece(roomBytes: number, softBytes: number): Piece | undefined {
+  nextChunk(freeBytes: number, softBytes: number): OperationChunk | undefined {
     const withHardState = !this.hardStateTaken;
     // Reserve space for the hard state now, and for a commit LSN at the end of the group.
-    let room = 2 * commitFrameBytes + sectionHeadBytes;
+    let requiredBytes = 2 * commitFrameBytes + sectionHeadBytes;
     let arenaBytes = 2 * commitFrameBytes;
-    if (room > roomBytes) return undefined;
+    if (requiredBytes > freeBytes) return undefined;
     const from = this.taken;
     let to = from;
     for (; to < this.entries.length; to++) {
       const entry = this.entries[to] as Entry;
       const newTerm = to === from || this.entries[to - 1]?.term !== entry.term;
       const frame = entryFrameBytes(entry.data.length);
-      const grown = room + frame + entryPositionBytes + (newTerm ? termRunBytes : 0);
-      if (grown > roomBytes || (grown > softBytes && to > from)) break;
-      room = grown;
+      const grown = requiredBytes + frame + entryPositionBytes + (newTerm ? termRunBytes : 0);
+      if (grown > freeBytes || (grown > softBytes && to > from)) break;
+      requiredBytes = grown;
       arenaBytes += arenaBytesOfEntry(entry.data.length);
     }
     if (to === from && this.entries.length > 0) return undefined;
     this.taken = to;
     this.hardStateTaken = true;
-    return new PersistPiece(this, withHardState ? this.hardState : undefined, this.entries.slice(from, to), {
-      roomBytes: room,
+    return new PersistChunk(this, withHardState ? this.hardState : undefined, this.entries.slice(from, to), {
+      requiredBytes,
       arenaBytes,
       last: to === this.entries.length,
     });
   }
 }
 
-class PersistPiece implements Piece {
+class PersistChunk implements OperationChunk {
   readonly operation: PersistOperation;
-  readonly roomBytes: number;
+  readonly requiredBytes: number;
   readonly arenaBytes: number;
   readonly last: boolean;
   private readonly hardState: HardState | undefined;
@@ -136,12 +136,12 @@ class PersistPiece implements Piece {
     operation: PersistOperation,
     hardState: HardState | undefined,
     entries: readonly Entry[],
-    cost: PieceCost & { readonly last: boolean },
+    cost: ChunkCost & { readonly last: boolean },
   ) {
     this.operation = operation;
     this.hardState = hardState;
     this.entryList = entries;
-    this.roomBytes = cost.roomBytes;
+    this.requiredBytes = cost.requiredBytes;
     this.arenaBytes = cost.arenaBytes;
     this.last = cost.last;
   }
@@ -173,7 +173,7 @@ class PersistPiece implements Piece {
     }
   }
 
-  durable(segment: Segment, groupOffset: number): void {
+  durable(segment: WalSegment, groupOffset: number): void {
     const { partition, validThrough } = this.operation;
     const [first] = this.entryList;
     const last = this.entryList.at(-1);
@@ -190,7 +190,7 @@ class PersistPiece implements Piece {
 }
 
 /** An operation of one frame. */
-abstract class SingleFrame implements Operation, Piece {
+abstract class SingleFrame implements Operation, OperationChunk {
   readonly partition: PartitionTarget;
   readonly onDurable: (() => void) | undefined;
   readonly bytes = operationBytes;
@@ -208,16 +208,16 @@ abstract class SingleFrame implements Operation, Piece {
     return this;
   }
 
-  get roomBytes(): number {
+  get requiredBytes(): number {
     return this.arenaBytes + sectionHeadBytes;
   }
 
-  nextPiece(roomBytes: number): Piece | undefined {
-    return this.roomBytes <= roomBytes ? this : undefined;
+  nextChunk(freeBytes: number): OperationChunk | undefined {
+    return this.requiredBytes <= freeBytes ? this : undefined;
   }
 
   abstract encode(encoder: GroupEncoder): void;
-  abstract durable(segment: Segment): void;
+  abstract durable(segment: WalSegment): void;
 }
 
 export class TrimOperation extends SingleFrame {
@@ -269,7 +269,7 @@ export class CreateOperation extends SingleFrame {
     this.partition.isWritten = true;
   }
 
-  override durable(segment: Segment): void {
+  override durable(segment: WalSegment): void {
     sectionOf(segment.index, this.partition.partitionId).forget();
   }
 }
@@ -283,7 +283,7 @@ export class RemoveOperation extends SingleFrame {
     this.partition.isWritten = false;
   }
 
-  override durable(segment: Segment): void {
+  override durable(segment: WalSegment): void {
     sectionOf(segment.index, this.partition.partitionId).forget();
     this.partition.index.clear();
   }
@@ -319,7 +319,7 @@ export class ResetOperation extends SingleFrame {
     encoder.reset(partition.partitionId, this.start, hardState);
   }
 
-  override durable(segment: Segment): void {
+  override durable(segment: WalSegment): void {
     sectionOf(segment.index, this.partition.partitionId).forget();
     this.partition.index.clear();
     this.partition.onResetDurable(this.start.lsn);

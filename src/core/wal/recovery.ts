@@ -23,53 +23,53 @@ import {
   frameBytes,
   FrameType,
   groupEndBytes,
-  readFrame,
+  readWalFrame,
   type PartitionState,
   type RawFrame,
   type SegmentStart,
 } from './frame.js';
 import { findLaterGroup, holdsFrameRemains, scanGroup } from './group-scan.js';
-import { Replay } from './replay.js';
-import { fileNames, Segment, walCorrupt, type OpenSegments } from './segment.js';
+import { SegmentReplay } from './replay.js';
+import { fileNames, WalSegment, walCorrupt, type OpenSegments } from './segment.js';
 import {
   decodeHeaderBlock,
   decodeSections,
   decodeTrailer,
   headerBlockBytes,
   segmentFormatVersion,
-  trailerBytes,
+  walTrailerBytes,
 } from './segment-format.js';
-import type { PositionMemory, SegmentIndex } from './segment-index.js';
+import type { PositionMemory, WalSegmentIndex } from './segment-index.js';
 
 export interface RecoveredLog {
   readonly state: PartitionState;
   readonly index: EntryIndex;
 }
 
-export interface Recovered {
+export interface RecoveredWal {
   /**
    * The segments in use, in ascending order. Writing continues in the last one. The list is empty if nothing was ever
    * synced.
    */
-  readonly segments: Segment[];
+  readonly segments: WalSegment[];
   /** A segment that the previous process prepared and did not use. */
-  readonly next: Segment | undefined;
+  readonly next: WalSegment | undefined;
   readonly spares: string[];
   readonly partitions: ReadonlyMap<PartitionId, RecoveredLog>;
   /** Sealed segments without an intact footer. */
-  readonly footerless: readonly Segment[];
+  readonly footerless: readonly WalSegment[];
   /** Bytes of the torn group that were truncated; 0 after a clean stop. */
   readonly cutBytes: number;
   /** Whether the last group is empty, as after a clean shutdown. */
   readonly isTailEmpty: boolean;
 }
 
-export async function recover(
+export async function recoverWal(
   environment: Environment,
   shared: { readonly openSegments: OpenSegments; readonly positions: PositionMemory },
   directory: string,
   segmentBytes: number,
-): Promise<Recovered> {
+): Promise<RecoveredWal> {
   return new Recovery(environment, shared, directory).run(segmentBytes);
 }
 
@@ -78,7 +78,7 @@ class Recovery {
   private readonly openSegments: OpenSegments;
   private readonly positions: PositionMemory;
   private readonly directory: string;
-  private readonly footerless: Segment[] = [];
+  private readonly footerless: WalSegment[] = [];
   private readonly cuts: (() => Promise<void>)[] = [];
   private cutBytes = 0;
   /** The last intact group of the last segment that was scanned. */
@@ -95,13 +95,13 @@ class Recovery {
     this.directory = directory;
   }
 
-  async run(segmentBytes: number): Promise<Recovered> {
+  async run(segmentBytes: number): Promise<RecoveredWal> {
     const names = await this.environment.disk.list(this.directory);
     const spares = await this.tidy(names, segmentBytes);
     const found = await this.openAll(names);
     let last = found.pop();
     let tail = last === undefined ? undefined : await this.scanTail(last);
-    let next: Segment | undefined;
+    let next: WalSegment | undefined;
     if (last !== undefined && last.lastGroup === 0) {
       // The previous process prepared this segment and did not use it: its first group was never synced.
       next = last;
@@ -169,8 +169,8 @@ class Recovery {
     }
   }
 
-  private async openAll(names: readonly string[]): Promise<Segment[]> {
-    const segments: Segment[] = [];
+  private async openAll(names: readonly string[]): Promise<WalSegment[]> {
+    const segments: WalSegment[] = [];
     for (const name of names) {
       const sequence = fileNames.sequenceOfSegment(name);
       if (sequence === undefined) continue;
@@ -184,7 +184,7 @@ class Recovery {
     return segments;
   }
 
-  private async openSegment(path: string, sequence: number): Promise<Segment> {
+  private async openSegment(path: string, sequence: number): Promise<WalSegment> {
     const file = await this.environment.disk.open(path, 'read-write');
     try {
       const header = decodeHeaderBlock(await readExactly(file, 0, headerBlockBytes), this.environment.crc32);
@@ -200,17 +200,17 @@ class Recovery {
       if (header.sequence !== sequence) throw walCorrupt(path, 24, `the header is that of segment ${header.sequence}`);
       const size = await file.sizeBytes();
       if (size < header.segmentBytes) throw walCorrupt(path, size, `the file should have ${header.segmentBytes} bytes`);
-      return new Segment(path, sequence, header.id, header.segmentBytes);
+      return new WalSegment(path, sequence, header.id, header.segmentBytes);
     } finally {
       await file.close();
     }
   }
 
   /** Replays a segment's intact groups and plans the truncation of a torn tail. Throws on corruption. */
-  private async scanTail(segment: Segment): Promise<Replay> {
+  private async scanTail(segment: WalSegment): Promise<SegmentReplay> {
     const { crc32 } = this.environment;
     const source = await this.openSegments.with(segment, (file) => readExactly(file, 0, segment.sizeBytes));
-    const replay = new Replay(segment);
+    const replay = new SegmentReplay(segment);
     for (;;) {
       const number = segment.lastGroup + 1;
       const group = scanGroup(source, segment.endOffset, number, segment.id, crc32);
@@ -230,7 +230,7 @@ class Recovery {
       segment.endOffset = group.endOffset;
     }
     replay.finish();
-    if (segment.lastGroup === 0) replay.start = startOf(readFrame(source, headerBlockBytes, segment.id, crc32));
+    if (segment.lastGroup === 0) replay.start = startOf(readWalFrame(source, headerBlockBytes, segment.id, crc32));
     this.planCut(segment, source);
     return replay;
   }
@@ -241,7 +241,7 @@ class Recovery {
    * and number. If it is torn too, its sectors could complete the old group. That needs a leftover frame header with
    * this segment's current tag, so without one nothing is overwritten.
    */
-  private planCut(segment: Segment, source: Buffer): void {
+  private planCut(segment: WalSegment, source: Buffer): void {
     const { endOffset } = segment;
     if (!holdsFrameRemains(source, endOffset, segment.id)) return;
     const cutBytes = segment.sizeBytes - endOffset;
@@ -260,7 +260,7 @@ class Recovery {
    * marks the pages clean, and another sync alone would write nothing. All earlier groups were synced before this one
    * was written.
    */
-  private async secure(last: Segment): Promise<void> {
+  private async secure(last: WalSegment): Promise<void> {
     const bytes = new Uint8Array(this.tailGroup);
     this.tailGroup = Buffer.alloc(0);
     await this.openSegments.with(last, async (file) => {
@@ -273,7 +273,7 @@ class Recovery {
    * Loads the sealed segments. Each one's end is recorded in its successor's first frame. Its index comes from its
    * footer, or is rebuilt by a scan.
    */
-  private async loadSealed(sealed: readonly Segment[], last: Segment | undefined): Promise<void> {
+  private async loadSealed(sealed: readonly WalSegment[], last: WalSegment | undefined): Promise<void> {
     for (const [position, segment] of sealed.entries()) {
       const successor = sealed[position + 1] ?? last;
       if (successor === undefined) return;
@@ -288,20 +288,20 @@ class Recovery {
     }
   }
 
-  private async readStart(segment: Segment): Promise<SegmentStart> {
+  private async readStart(segment: WalSegment): Promise<SegmentStart> {
     const bytes = await this.openSegments.with(segment, (file) =>
       readExactly(file, headerBlockBytes, frameBytes(bodyBytes.segmentStart)),
     );
-    const start = startOf(readFrame(bytes, 0, segment.id, this.environment.crc32));
+    const start = startOf(readWalFrame(bytes, 0, segment.id, this.environment.crc32));
     if (start === undefined) throw segment.corrupt(headerBlockBytes, 'the first frame is not intact');
     return start;
   }
 
-  private async readFooter(segment: Segment): Promise<SegmentIndex | undefined> {
+  private async readFooter(segment: WalSegment): Promise<WalSegmentIndex | undefined> {
     const { crc32 } = this.environment;
     return this.openSegments.with(segment, async (file) => {
-      const trailerOffset = segment.sizeBytes - trailerBytes;
-      const trailer = decodeTrailer(await readExactly(file, trailerOffset, trailerBytes), segment.id, crc32);
+      const trailerOffset = segment.sizeBytes - walTrailerBytes;
+      const trailer = decodeTrailer(await readExactly(file, trailerOffset, walTrailerBytes), segment.id, crc32);
       if (trailer?.lastGroup !== segment.lastGroup || trailer.endOffset !== segment.endOffset) return undefined;
       const sectionsOffset = trailerOffset - trailer.sectionsBytes;
       if (sectionsOffset < segment.endOffset) return undefined;
@@ -319,9 +319,9 @@ class Recovery {
     });
   }
 
-  private async scanSealed(segment: Segment): Promise<SegmentIndex> {
+  private async scanSealed(segment: WalSegment): Promise<WalSegmentIndex> {
     const source = await this.openSegments.with(segment, (file) => readExactly(file, 0, segment.endOffset));
-    const replay = new Replay(segment);
+    const replay = new SegmentReplay(segment);
     let offset = headerBlockBytes;
     for (let number = 1; number <= segment.lastGroup; number++) {
       const group = scanGroup(source, offset, number, segment.id, this.environment.crc32);
@@ -338,9 +338,9 @@ class Recovery {
 
   /** Puts the segments' indexes together, and checks that no entry above a trim point is missing. */
   private assemble(
-    sealed: readonly Segment[],
-    last: Segment | undefined,
-    tail: Replay | undefined,
+    sealed: readonly WalSegment[],
+    last: WalSegment | undefined,
+    tail: SegmentReplay | undefined,
   ): Map<PartitionId, RecoveredLog> {
     const indexes = new Map<PartitionId, EntryIndex>();
     if (last === undefined || tail === undefined) return new Map();
@@ -376,7 +376,11 @@ class Recovery {
 }
 
 /** Checks each partition's last LSN, as recorded at the start of the last segment, against the earlier segments. */
-function checkAgainstSnapshot(last: Segment, tail: Replay, indexes: ReadonlyMap<PartitionId, EntryIndex>): void {
+function checkAgainstSnapshot(
+  last: WalSegment,
+  tail: SegmentReplay,
+  indexes: ReadonlyMap<PartitionId, EntryIndex>,
+): void {
   for (const [partition, index] of indexes) {
     const lastLsn = tail.atStart.get(partition) ?? asLsn(0);
     if (!index.empty && index.last !== lastLsn) {
@@ -392,7 +396,7 @@ function startOf(frame: RawFrame | undefined): SegmentStart | undefined {
   return frame?.type === FrameType.segmentStart ? decodeSegmentStart(frame) : undefined;
 }
 
-function checkSuccession(segment: Segment, start: SegmentStart, before: Segment | undefined): void {
+function checkSuccession(segment: WalSegment, start: SegmentStart, before: WalSegment | undefined): void {
   if (start.sequence !== segment.sequence) {
     throw segment.corrupt(headerBlockBytes, `its first group is that of segment ${start.sequence}`);
   }

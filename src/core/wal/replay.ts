@@ -14,20 +14,20 @@ import {
   type SegmentStart,
 } from './frame.js';
 import type { HardState } from '../raft/types.js';
-import type { Segment } from './segment.js';
+import type { WalSegment } from './segment.js';
 import { sectionOf } from './segment-index.js';
 
 type Mutable<Type> = { -readonly [Key in keyof Type]: Type[Key] };
 export type MutablePartitionState = Mutable<PartitionState>;
 
-export class Replay {
-  private readonly segment: Segment;
+export class SegmentReplay {
+  private readonly segment: WalSegment;
   start: SegmentStart | undefined;
   readonly partitions = new Map<PartitionId, MutablePartitionState>();
   /** The last LSN of each partition at the start of the segment. */
   readonly atStart = new Map<PartitionId, Lsn>();
 
-  constructor(segment: Segment) {
+  constructor(segment: WalSegment) {
     this.segment = segment;
   }
 

@@ -4,8 +4,8 @@
  */
 import { asPartitionId } from '../../lib/base/ids.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
-import { readUint64, writeUint64, type SegmentId } from './frame.js';
-import { SegmentSection, type SegmentIndex } from './segment-index.js';
+import { readUint64LE, writeUint64LE, type SegmentId } from './frame.js';
+import { SegmentSection, type WalSegmentIndex } from './segment-index.js';
 
 export const segmentFormatVersion = 1;
 
@@ -29,7 +29,7 @@ export const headerBlockBytes = 4096;
  *            60 CRC-32 of bytes 0..59 u32                                     both CRCs seeded with the segment's seed
  * ```
  */
-export const trailerBytes = 64;
+export const walTrailerBytes = 64;
 
 const headerMagic = 'LOGBOOMW';
 const trailerMagic = 'LBWINDEX';
@@ -47,11 +47,11 @@ export function encodeHeaderBlock(header: Omit<SegmentHeader, 'version'>, crc32:
   let at = block.write(headerMagic, 0, 'latin1');
   at = block.writeUInt32LE(segmentFormatVersion, at);
   at = block.writeUInt32LE(headerBlockBytes, at);
-  at = writeUint64(block, header.segmentBytes, at);
-  at = writeUint64(block, header.sequence, at);
+  at = writeUint64LE(block, header.segmentBytes, at);
+  at = writeUint64LE(block, header.sequence, at);
   at = block.writeUInt32LE(header.id.seed, at);
   at = block.writeUInt32LE(header.id.tag, at);
-  writeUint64(block, header.madeAtMs, at);
+  writeUint64LE(block, header.madeAtMs, at);
   block.writeUInt32LE(crc32(block.subarray(0, -4)), headerBlockBytes - 4);
   return block;
 }
@@ -62,10 +62,10 @@ export function decodeHeaderBlock(block: Buffer, crc32: Crc32): SegmentHeader | 
   if (block.readUInt32LE(headerBlockBytes - 4) !== crc32(block.subarray(0, -4))) return undefined;
   return {
     version: block.readUInt32LE(8),
-    segmentBytes: readUint64(block, 16),
-    sequence: readUint64(block, 24),
+    segmentBytes: readUint64LE(block, 16),
+    sequence: readUint64LE(block, 24),
     id: { seed: block.readUInt32LE(32), tag: block.readUInt32LE(36) },
-    madeAtMs: readUint64(block, 40),
+    madeAtMs: readUint64LE(block, 40),
   };
 }
 
@@ -79,14 +79,14 @@ export interface FooterTrailer {
 
 /** Encodes the sections and the trailer, which must be written at the very end of the file. */
 export function encodeFooter(
-  index: SegmentIndex,
+  index: WalSegmentIndex,
   end: { readonly lastGroup: number; readonly endOffset: number },
   id: SegmentId,
   crc32: Crc32,
 ): Buffer {
   let sectionsBytes = 0;
   for (const section of index.values()) sectionsBytes += section.encodedBytes;
-  const footer = Buffer.alloc(sectionsBytes + trailerBytes);
+  const footer = Buffer.alloc(sectionsBytes + walTrailerBytes);
   let at = 0;
   for (const [partition, section] of index) at = section.encode(partition, footer, at, crc32);
   const trailer = footer.subarray(sectionsBytes);
@@ -98,15 +98,15 @@ export function encodeFooter(
   at = trailer.writeUInt32LE(end.lastGroup, at);
   at = trailer.writeUInt32LE(end.endOffset, at);
   trailer.writeUInt32LE(crc32(footer.subarray(0, sectionsBytes), id.seed), at);
-  trailer.writeUInt32LE(crc32(trailer.subarray(0, -4), id.seed), trailerBytes - 4);
+  trailer.writeUInt32LE(crc32(trailer.subarray(0, -4), id.seed), walTrailerBytes - 4);
   return footer;
 }
 
 /** Returns undefined when the segment was not sealed, or its trailer is corrupt or left from the file's previous use. */
 export function decodeTrailer(trailer: Buffer, id: SegmentId, crc32: Crc32): FooterTrailer | undefined {
-  if (trailer.length !== trailerBytes || trailer.toString('latin1', 0, 8) !== trailerMagic) return undefined;
+  if (trailer.length !== walTrailerBytes || trailer.toString('latin1', 0, 8) !== trailerMagic) return undefined;
   if (trailer.readUInt32LE(8) !== id.seed || trailer.readUInt32LE(12) !== id.tag) return undefined;
-  if (trailer.readUInt32LE(trailerBytes - 4) !== crc32(trailer.subarray(0, -4), id.seed)) return undefined;
+  if (trailer.readUInt32LE(walTrailerBytes - 4) !== crc32(trailer.subarray(0, -4), id.seed)) return undefined;
   return {
     sectionsBytes: trailer.readUInt32LE(16),
     sections: trailer.readUInt32LE(20),
@@ -122,9 +122,9 @@ export function decodeSections(
   trailer: FooterTrailer,
   id: SegmentId,
   crc32: Crc32,
-): SegmentIndex | undefined {
+): WalSegmentIndex | undefined {
   if (bytes.length !== trailer.sectionsBytes || crc32(bytes, id.seed) !== trailer.sectionsCrc) return undefined;
-  const index: SegmentIndex = new Map();
+  const index: WalSegmentIndex = new Map();
   let at = 0;
   while (at < bytes.length) {
     const decoded = SegmentSection.decode(bytes, at);

@@ -5,7 +5,7 @@
 import { assert } from '../../lib/base/assert.js';
 import { asLsn, asPartitionId, asTerm, type Lsn, type PartitionId, type Term } from '../../lib/base/ids.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
-import { readUint64, writeUint64 } from './frame.js';
+import { readUint64LE, writeUint64LE } from './frame.js';
 
 export interface TermRun {
   readonly from: Lsn;
@@ -101,14 +101,14 @@ export class SegmentSection {
   encode(partition: PartitionId, target: Buffer, start: number, crc32: Crc32): number {
     const { offsets, dataSizes } = this.present;
     let at = start + sectionHeadBytes;
-    for (const run of this.termRuns) at = writeUint64(target, run.term, writeUint64(target, run.from, at));
+    for (const run of this.termRuns) at = writeUint64LE(target, run.term, writeUint64LE(target, run.from, at));
     this.encodedAt = at;
     for (let slot = 0; slot < this.count; slot++) at = target.writeUInt32LE(offsets[slot] as number, at);
     for (let slot = 0; slot < this.count; slot++) at = target.writeUInt32LE(dataSizes[slot] as number, at);
     this.storedCrc = crc32(target.subarray(this.encodedAt, at));
     let head = target.writeUInt32LE(partition, start);
     head = target.writeUInt32LE(this.forgets ? 1 : 0, head);
-    head = writeUint64(target, this.first, head);
+    head = writeUint64LE(target, this.first, head);
     head = target.writeUInt32LE(this.count, head);
     head = target.writeUInt32LE(this.termRuns.length, head);
     head = target.writeUInt32LE(this.storedCrc, head);
@@ -125,7 +125,7 @@ export class SegmentSection {
     const section = new SegmentSection();
     const partition = asPartitionId(source.readUInt32LE(start));
     section.forgets = source.readUInt32LE(start + 4) === 1;
-    section.first = asLsn(readUint64(source, start + 8));
+    section.first = asLsn(readUint64LE(source, start + 8));
     section.count = source.readUInt32LE(start + 16);
     const runs = source.readUInt32LE(start + 20);
     section.storedCrc = source.readUInt32LE(start + 24);
@@ -133,7 +133,7 @@ export class SegmentSection {
     const end = at + termRunBytes * runs + entryPositionBytes * section.count;
     if (end > source.length || Number.isNaN(section.first)) return undefined;
     for (let run = 0; run < runs; run++, at += termRunBytes) {
-      const [from, term] = [readUint64(source, at), readUint64(source, at + 8)];
+      const [from, term] = [readUint64LE(source, at), readUint64LE(source, at + 8)];
       if (Number.isNaN(from + term)) return undefined;
       section.termRuns.push({ from: asLsn(from), term: asTerm(term) });
     }
@@ -197,9 +197,9 @@ function decodePositions(source: Buffer, start: number, count: number): Position
 }
 
 /** The sections of a segment, by partition. */
-export type SegmentIndex = Map<PartitionId, SegmentSection>;
+export type WalSegmentIndex = Map<PartitionId, SegmentSection>;
 
-export function sectionOf(index: SegmentIndex, partition: PartitionId): SegmentSection {
+export function sectionOf(index: WalSegmentIndex, partition: PartitionId): SegmentSection {
   let section = index.get(partition);
   if (section === undefined) {
     section = new SegmentSection();

@@ -10,7 +10,7 @@ import { sleep } from '../../lib/base/ports/clock.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import type { WalMetrics } from './metrics.js';
 import type { WalOptions } from './options.js';
-import { fileNames, newSegmentId, Segment, writeHeader, type OpenSegments } from './segment.js';
+import { fileNames, newSegmentId, WalSegment, writeSegmentHeader, type OpenSegments } from './segment.js';
 
 export interface SupplyHost {
   readonly environment: Environment;
@@ -31,7 +31,7 @@ const fillChunkBytes = 1024 * 1024;
 /** The fill stays this far ahead: the next segment is ready when the current one is 80% full. */
 const fillLead = 1.25;
 /** How often a paused fill checks how full the current segment is. */
-const fillLookMs = 20;
+const fillPollMs = 20;
 /**
  * The bytes of zeros per sync. The WAL's own syncs may queue behind that much, so the larger size is used only when the
  * segment is needed soon.
@@ -48,8 +48,8 @@ export class SegmentSupply {
   private readonly moving = new Set<string>();
   /** The spare and moving files that a purge has yet to delete or to fill with zeros. */
   private readonly old = new Set<string>();
-  private ready: Segment | undefined;
-  private waiter: ((segment: Segment | undefined) => void) | undefined;
+  private ready: WalSegment | undefined;
+  private waiter: ((segment: WalSegment | undefined) => void) | undefined;
   private readonly stopping = new AbortController();
   private wakeRetry: (() => void) | undefined;
   private hasLoggedUnreserved = false;
@@ -61,7 +61,7 @@ export class SegmentSupply {
   /** Directory changes run one after another. */
   private readonly directoryChanges = new Semaphore(1);
 
-  constructor(host: SupplyHost, spares: readonly string[], ready: Segment | undefined) {
+  constructor(host: SupplyHost, spares: readonly string[], ready: WalSegment | undefined) {
     this.host = host;
     this.spares = [...spares];
     this.ready = ready;
@@ -92,7 +92,7 @@ export class SegmentSupply {
   }
 
   /** Resolves with the next segment as soon as there is one, or with undefined if the supply has stopped or failed. */
-  take(): Promise<Segment | undefined> {
+  take(): Promise<WalSegment | undefined> {
     const { ready } = this;
     if (ready !== undefined || this.stopping.signal.aborted) {
       this.ready = undefined;
@@ -105,7 +105,7 @@ export class SegmentSupply {
   }
 
   /** Takes back a segment that nothing needs any more. Call in ascending order. */
-  recycle(segment: Segment): void {
+  recycle(segment: WalSegment): void {
     const name = fileNames.spare(segment.sequence);
     this.moving.add(name);
     if (segment.sequence <= this.oldThrough) this.old.add(name);
@@ -116,7 +116,7 @@ export class SegmentSupply {
       const isWanted = this.spares.length < sparesMax && segment.sizeBytes === options.segmentBytes;
       // The rename must be durable before the file gets a new header. Otherwise a crash could leave the new header
       // under the old segment's name.
-      const isKept = isWanted && (await this.renameIfRoom(segment.path, `${directory}/${name}`));
+      const isKept = isWanted && (await this.tryRename(segment.path, `${directory}/${name}`));
       if (!isKept) await environment.disk.removeFile(segment.path);
       await environment.disk.syncDirectory(directory);
       this.moving.delete(name);
@@ -175,7 +175,7 @@ export class SegmentSupply {
     this.steppedMs = this.host.environment.clock.monotonicMs();
   }
 
-  private give(segment: Segment | undefined): void {
+  private give(segment: WalSegment | undefined): void {
     const { waiter } = this;
     this.waiter = undefined;
     if (waiter !== undefined) waiter(segment);
@@ -183,7 +183,7 @@ export class SegmentSupply {
   }
 
   /** Returns false on a full disk: a directory may have to grow for a new name. */
-  private async renameIfRoom(from: string, to: string): Promise<boolean> {
+  private async tryRename(from: string, to: string): Promise<boolean> {
     try {
       await this.host.environment.disk.rename(from, to);
       return true;
@@ -211,12 +211,12 @@ export class SegmentSupply {
   }
 
   /** Returns undefined if the supply was stopped meanwhile. */
-  private async make(sequence: number): Promise<Segment | undefined> {
+  private async make(sequence: number): Promise<WalSegment | undefined> {
     const { environment, directory, metrics, openSegments } = this.host;
     const path = `${directory}/${fileNames.segment(sequence)}`;
     const spare = this.spares.pop();
     const staging = spare ?? fileNames.filling(sequence);
-    const segment = new Segment(path, sequence, newSegmentId(environment), this.host.options.segmentBytes);
+    const segment = new WalSegment(path, sequence, newSegmentId(environment), this.host.options.segmentBytes);
     if (spare !== undefined) this.moving.add(spare);
     try {
       if (!(await this.fill(staging, spare !== undefined, segment))) return undefined;
@@ -245,7 +245,7 @@ export class SegmentSupply {
   }
 
   /** Prepares a segment under its staging name: allocates its space, unless it is a spare, and syncs its header. */
-  private async fill(name: string, isSpare: boolean, segment: Segment): Promise<boolean> {
+  private async fill(name: string, isSpare: boolean, segment: WalSegment): Promise<boolean> {
     const { environment, directory } = this.host;
     const path = `${directory}/${name}`;
     const { sizeBytes: segmentBytes, sequence, id } = segment;
@@ -257,7 +257,7 @@ export class SegmentSupply {
       if (writtenBytes === undefined) return false;
       segment.reservedFrom = writtenBytes;
       // The header's sync also makes a space reservation durable.
-      await writeHeader(environment, file, { segmentBytes, sequence, id });
+      await writeSegmentHeader(environment, file, { segmentBytes, sequence, id });
       isWhole = true;
       return true;
     } finally {
@@ -338,7 +338,7 @@ export class SegmentSupply {
       const aheadMs = untilMs - clock.monotonicMs();
       const isHurried = fillLead * this.host.usedFraction() >= filledFraction;
       if (isHurried || this.waiter !== undefined || aheadMs <= 0) return isHurried;
-      await sleep(clock, Math.min(aheadMs, fillLookMs), this.stopping.signal);
+      await sleep(clock, Math.min(aheadMs, fillPollMs), this.stopping.signal);
     }
     return false;
   }

@@ -4,8 +4,8 @@ import type { Disk, DiskFile } from '../../lib/base/ports/disk.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { nextInteger } from '../../lib/base/ports/random.js';
 import type { SegmentId } from './frame.js';
-import { encodeHeaderBlock, headerBlockBytes, trailerBytes } from './segment-format.js';
-import type { SegmentIndex } from './segment-index.js';
+import { encodeHeaderBlock, headerBlockBytes, walTrailerBytes } from './segment-format.js';
+import type { WalSegmentIndex } from './segment-index.js';
 
 const segmentName = /^(\d{12})\.wal$/;
 const spareName = /^spare-(\d{12})\.wal$/;
@@ -39,7 +39,7 @@ export function newSegmentId({ random }: Environment): SegmentId {
  * Writes and syncs the header block; the file must not have a segment's name, and a crash must not be able to restore
  * such a name.
  */
-export async function writeHeader(
+export async function writeSegmentHeader(
   environment: Environment,
   file: DiskFile,
   header: { readonly segmentBytes: number; readonly sequence: number; readonly id: SegmentId },
@@ -49,7 +49,7 @@ export async function writeHeader(
   await file.datasync();
 }
 
-export class Segment {
+export class WalSegment {
   readonly path: string;
   readonly sequence: number;
   readonly id: SegmentId;
@@ -63,7 +63,7 @@ export class Segment {
    * The value affects only speed.
    */
   reservedFrom = 0;
-  index: SegmentIndex = new Map();
+  index: WalSegmentIndex = new Map();
   /** The bytes of the sections of `index`. */
   indexBytes = 0;
   /** The number of reads and writes in progress. The segment is not recycled while there are any. */
@@ -78,8 +78,8 @@ export class Segment {
   }
 
   /** The bytes left for frames and for their index entries in the footer. */
-  get room(): number {
-    return this.sizeBytes - this.endOffset - this.indexBytes - trailerBytes;
+  get freeBytes(): number {
+    return this.sizeBytes - this.endOffset - this.indexBytes - walTrailerBytes;
   }
 
   corrupt(offset: number, what: string): LogboomError {
@@ -104,10 +104,10 @@ export class OpenSegments {
   private readonly disk: Disk;
   private readonly max: number;
   /** The segments are ordered from least to most recently used. */
-  private readonly open = new Set<Segment>();
+  private readonly open = new Set<WalSegment>();
   /** The most recently used segment. Nearly every use is another write to the current segment. */
-  private lastUsed: Segment | undefined;
-  private readonly opening = new Map<Segment, Promise<DiskFile>>();
+  private lastUsed: WalSegment | undefined;
+  private readonly opening = new Map<WalSegment, Promise<DiskFile>>();
   private ended = false;
 
   constructor(disk: Disk, max: number) {
@@ -116,27 +116,27 @@ export class OpenSegments {
   }
 
   /** Runs `use` with the segment's file, which stays open and is not recycled until it is done. */
-  async with<Result>(segment: Segment, use: (file: DiskFile) => Promise<Result>): Promise<Result> {
+  async with<Result>(segment: WalSegment, use: (file: DiskFile) => Promise<Result>): Promise<Result> {
     const file = this.hold(segment);
     try {
       return await use(file instanceof Promise ? await file : file);
     } finally {
-      await this.letGo(segment);
+      await this.release(segment);
     }
   }
 
   /**
-   * Returns the segment's file, which stays open and is not recycled until `letGo`. Call `letGo` exactly once, even if
+   * Returns the segment's file, which stays open and is not recycled until `release`. Call `release` exactly once, even if
    * opening fails. Returns an open file directly, to spare the hot path a promise.
    */
-  hold(segment: Segment): DiskFile | Promise<DiskFile> {
+  hold(segment: WalSegment): DiskFile | Promise<DiskFile> {
     if (this.ended) throw new LogboomError('SHUTTING_DOWN', 'the write-ahead log has stopped');
     segment.users++;
     return segment.file ?? this.openFile(segment);
   }
 
   /** Returns a promise only if files may have to be closed. */
-  letGo(segment: Segment): Promise<void> | undefined {
+  release(segment: WalSegment): Promise<void> | undefined {
     segment.users--;
     if (this.lastUsed !== segment) {
       this.open.delete(segment);
@@ -146,7 +146,7 @@ export class OpenSegments {
     return this.open.size > this.max || this.ended ? this.closeIdle(this.ended ? 0 : this.max) : undefined;
   }
 
-  async close(segment: Segment): Promise<void> {
+  async close(segment: WalSegment): Promise<void> {
     this.open.delete(segment);
     if (this.lastUsed === segment) this.lastUsed = undefined;
     const { file } = segment;
@@ -160,7 +160,7 @@ export class OpenSegments {
     await this.closeIdle(0);
   }
 
-  private async openFile(segment: Segment): Promise<DiskFile> {
+  private async openFile(segment: WalSegment): Promise<DiskFile> {
     let opening = this.opening.get(segment);
     if (opening === undefined) {
       opening = this.disk.open(segment.path, 'read-write').finally(() => this.opening.delete(segment));

@@ -14,9 +14,9 @@ import { walMetrics, type WalMetrics } from './metrics.js';
 import { checkWalOptions, defaultWalOptions, maxEntryBytes, maxStateBytes, type WalOptions } from './options.js';
 import { WalPartition, type PartitionHost } from './partition-log.js';
 import { CreateOperation, RemoveOperation, type Operation } from './pending.js';
-import { recover, type Recovered } from './recovery.js';
+import { recoverWal, type RecoveredWal } from './recovery.js';
 import { initialState } from './replay.js';
-import { OpenSegments, type Segment } from './segment.js';
+import { OpenSegments, type WalSegment } from './segment.js';
 import { encodeFooter, headerBlockBytes } from './segment-format.js';
 import { PositionMemory } from './segment-index.js';
 import { SegmentSupply } from './segment-supply.js';
@@ -45,7 +45,7 @@ export class Wal implements WriteAheadLog {
   private readonly supply: SegmentSupply;
   private readonly groupCommit: GroupCommit;
   /** The segments in use, in ascending order. The last one is being written. */
-  private readonly segments: Segment[];
+  private readonly segments: WalSegment[];
   private readonly partitions = new Map<PartitionId, WalPartition>();
   /** Partitions whose creation or removal is not durable yet. */
   private readonly changing = new Set<WalPartition>();
@@ -73,7 +73,7 @@ export class Wal implements WriteAheadLog {
     const openSegments = new OpenSegments(environment.disk, complete.openFilesMax);
     const positions = new PositionMemory(complete.positionBytesMax);
     try {
-      const recovered = await recover(environment, { openSegments, positions }, directory, complete.segmentBytes);
+      const recovered = await recoverWal(environment, { openSegments, positions }, directory, complete.segmentBytes);
       const wal = new Wal(environment, complete, { directory, openSegments, positions, recovered });
       await wal.begin();
       return wal;
@@ -90,7 +90,7 @@ export class Wal implements WriteAheadLog {
       readonly directory: string;
       readonly openSegments: OpenSegments;
       readonly positions: PositionMemory;
-      readonly recovered: Recovered;
+      readonly recovered: RecoveredWal;
     },
   ) {
     const { recovered, openSegments, positions, directory } = start;
@@ -151,7 +151,7 @@ export class Wal implements WriteAheadLog {
   async createPartition(id: PartitionId, replicaId: ReplicaId, confState: ConfState): Promise<PartitionLog> {
     assert(!this.partitions.has(id), () => `partition ${id} exists`);
     const state = initialState(replicaId, confState);
-    this.checkStateRoom(state);
+    this.checkStateFits(state);
     const partition = new WalPartition(id, this.partitionHost, { state, index: new EntryIndex(), isNew: true });
     this.partitions.set(id, partition);
     this.changing.add(partition);
@@ -207,8 +207,8 @@ export class Wal implements WriteAheadLog {
   }
 
   get roomBytes(): number {
-    const { roomBytes, pendingBytes } = this.groupCommit;
-    return this.space === 'low' ? roomBytes - pendingBytes : Number.POSITIVE_INFINITY;
+    const { freeBytes, pendingBytes } = this.groupCommit;
+    return this.space === 'low' ? freeBytes - pendingBytes : Number.POSITIVE_INFINITY;
   }
 
   get segmentBytes(): number {
@@ -220,9 +220,9 @@ export class Wal implements WriteAheadLog {
   }
 
   get canAccept(): boolean {
-    const { roomBytes, pendingBytes } = this.groupCommit;
+    const { freeBytes, pendingBytes } = this.groupCommit;
     if (this.failure !== undefined || this.stopping !== undefined || this.space === 'low') return false;
-    const fits = this.supply.isReady || pendingBytes < roomBytes;
+    const fits = this.supply.isReady || pendingBytes < freeBytes;
     return fits && pendingBytes < this.options.maxPendingBytes;
   }
 
@@ -339,7 +339,7 @@ export class Wal implements WriteAheadLog {
   }
 
   /** Every segment begins with the state of all partitions. */
-  private checkStateRoom(added: PartitionState): void {
+  private checkStateFits(added: PartitionState): void {
     let bytes = frameBytes(bodyBytes.partitionState(added.confState));
     for (const { written } of this.partitions.values())
       bytes += frameBytes(bodyBytes.partitionState(written.confState));
@@ -352,7 +352,7 @@ export class Wal implements WriteAheadLog {
     );
   }
 
-  private onRolled(segment: Segment, sealed: Segment | undefined): void {
+  private onRolled(segment: WalSegment, sealed: WalSegment | undefined): void {
     this.segments.push(segment);
     this.supply.prepare(segment.sequence + 1);
     if (sealed !== undefined) this.seal(sealed);
@@ -361,7 +361,7 @@ export class Wal implements WriteAheadLog {
   }
 
   /** Writes the footer in the background. Nothing waits for it: without a footer, recovery scans the whole segment. */
-  private seal(segment: Segment): void {
+  private seal(segment: WalSegment): void {
     segment.users++;
     void this.sealing.run(async () => {
       try {
@@ -406,8 +406,8 @@ export class Wal implements WriteAheadLog {
   }
 
   /** Returns each partition with the oldest segment that it needs, oldest first. */
-  private oldestHolders(): { readonly partitionId: PartitionId; readonly segment: Segment }[] {
-    const holders: { partitionId: PartitionId; segment: Segment }[] = [];
+  private oldestHolders(): { readonly partitionId: PartitionId; readonly segment: WalSegment }[] {
+    const holders: { partitionId: PartitionId; segment: WalSegment }[] = [];
     for (const { partitionId, index } of this.partitions.values()) {
       const segment = index.oldestSegment;
       if (segment !== undefined) holders.push({ partitionId, segment });

@@ -7,7 +7,7 @@
  * and nothing valid lies beyond the group's end.
  */
 import type { WalOptions } from './options.js';
-import type { Segment } from './segment.js';
+import type { WalSegment } from './segment.js';
 
 /**
  * The number of consecutive small groups before zeros are written. Occasional small groups under heavy load need no
@@ -26,7 +26,7 @@ export class ZerosAhead {
   }
 
   /** Returns the zeros to write after the next group of `segment`, if any. Call it for every group. */
-  after(segment: Segment, groupBytes: number): Uint8Array | undefined {
+  after(segment: WalSegment, groupBytes: number): Uint8Array | undefined {
     this.smallInRow = groupBytes < this.smallBytes ? this.smallInRow + 1 : 0;
     const end = segment.endOffset + groupBytes;
     if (end <= segment.reservedFrom || this.smallInRow < smallInRowMin) return undefined;

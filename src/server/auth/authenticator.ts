@@ -3,7 +3,7 @@ import { LogboomError, outcomeUnknown } from '../../lib/base/errors.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import { NodePasses } from './node-passes.js';
-import { matchesPattern } from './stream-pattern.js';
+import { matchesStreamPattern } from './stream-pattern.js';
 import { digestOf } from './token-table.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Counter, Gauge } from '../../lib/base/ports/metrics.js';
@@ -257,7 +257,7 @@ class TokenCaller implements Caller {
       case 'cluster':
         return this.mayOnCluster(requirement.anyOf) ? undefined : clusterDenied(name, requirement.anyOf);
       case 'group':
-        return this.entry.agentGroups?.some((pattern) => matchesPattern(pattern, stream))
+        return this.entry.agentGroups?.some((pattern) => matchesStreamPattern(pattern, stream))
           ? undefined
           : groupDenied(name, stream);
       case 'stream':
@@ -270,7 +270,7 @@ class TokenCaller implements Caller {
 function isGranted({ grants }: TokenEntry, topic: string, anyOf: readonly StreamPermission[]): boolean {
   return grants.some(
     ({ streams, rights }) =>
-      rights.some((right) => anyOf.includes(right)) && streams.some((pattern) => matchesPattern(pattern, topic)),
+      rights.some((right) => anyOf.includes(right)) && streams.some((pattern) => matchesStreamPattern(pattern, topic)),
   );
 }
 

@@ -15,7 +15,7 @@ export function patternFault(pattern: string): string | undefined {
 }
 
 /** Backtracks only to the last `*`, so the time is bounded by the product of the two lengths. */
-export function matchesPattern(pattern: string, name: string): boolean {
+export function matchesStreamPattern(pattern: string, name: string): boolean {
   let inPattern = 0;
   let inName = 0;
   let lastStar = -1;

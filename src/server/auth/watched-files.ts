@@ -37,7 +37,8 @@ export class WatchedFiles<Content> {
   readonly #options: WatchedFilesOptions<Content>;
   readonly #reloads: Counter;
   #inForce: readonly Buffer[] = [];
-  #refused: { readonly bytes: readonly Buffer[] | undefined; readonly message: string; isTold: boolean } | undefined;
+  #refused:
+    { readonly bytes: readonly Buffer[] | undefined; readonly message: string; isReported: boolean } | undefined;
 
   constructor(environment: WatchEnvironment, options: WatchedFilesOptions<Content>) {
     this.#environment = environment;
@@ -76,15 +77,15 @@ export class WatchedFiles<Content> {
     } catch (error) {
       const message = error instanceof Error ? error.message : String(error);
       const isKnown = this.#refused?.message === message && isSame(bytes, this.#refused.bytes);
-      if (isKnown) this.#tell();
-      else this.#refused = { bytes, message, isTold: false };
+      if (isKnown) this.#reportRefusal();
+      else this.#refused = { bytes, message, isReported: false };
       return undefined;
     }
   }
 
-  #tell(): void {
-    if (this.#refused === undefined || this.#refused.isTold) return;
-    this.#refused.isTold = true;
+  #reportRefusal(): void {
+    if (this.#refused === undefined || this.#refused.isReported) return;
+    this.#refused.isReported = true;
     const { what } = this.#options;
     this.#reloads.add(1, { files: what, outcome: 'refused' });
     this.#environment.logger.error('security files not reloaded: the previous ones stay in effect', {

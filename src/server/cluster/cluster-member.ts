@@ -4,7 +4,7 @@ import { advertisedLinkAddress } from '../config/index.js';
 import { supportedFeatureLevel } from '../../core/metadata/index.js';
 import { ClusterView } from './common/cluster-view.js';
 import { appliedState, LocalReplicas } from './common/local-replicas.js';
-import { MetadataProposals, notLeader, reportMethod } from './common/metadata-proposals.js';
+import { MetadataProposals, notMetadataLeader, reportMethod } from './common/metadata-proposals.js';
 import { partitionsOf } from './common/partitions.js';
 import { metadataPlacement } from './common/replica-directory.js';
 import { asMetadataReplica, asStreamsReplica, holdsStreams, metadataPartition } from './common/replicas.js';
@@ -177,7 +177,7 @@ export class ClusterMember {
     return {
       state: () => {
         const state = this.view.leaderState;
-        if (state === undefined) throw notLeader();
+        if (state === undefined) throw notMetadataLeader();
         return state;
       },
       pending: () => this.#joins.pending,

@@ -19,7 +19,7 @@ import { begins, continues, traceRules } from '../../lib/parsers/traces.js';
 import type { LineRule } from '../../lib/parsers/traces.js';
 import { FieldError } from './field.js';
 import type { FieldPath } from './field.js';
-import type { EventTime, Multiline, Parser, PipelineSpec } from './pipeline.js';
+import type { EventTime, MultilineSpec, ParserSpec, PipelineSpec } from './pipeline.js';
 
 export type Parsing = Pick<PipelineSpec, 'multiline' | 'parser' | 'time' | 'drop' | 'mask'>;
 
@@ -101,13 +101,13 @@ export function compileParsing({ multiline, parser, time }: Parsing): CompiledPa
   };
 }
 
-function compileRule({ preset, start }: Multiline): LineRule {
+function compileRule({ preset, start }: MultilineSpec): LineRule {
   if (preset !== undefined) return traceRules[preset];
   const pattern = at(['multiline', 'start'], () => new Pattern(start ?? ''));
   return (_phase, bytes, from, to) => (pattern.test(bytes.toString('utf8', from, to)) ? begins : continues);
 }
 
-function compileParser(parser: Parser, zone: string | undefined): CompiledParser {
+function compileParser(parser: ParserSpec, zone: string | undefined): CompiledParser {
   switch (parser.type) {
     case 'json':
       return { parser: jsonFields(jsonNestingMax) };
@@ -135,7 +135,7 @@ function compileParser(parser: Parser, zone: string | undefined): CompiledParser
   }
 }
 
-function checkCsv({ columns, delimiter }: Parser & { type: 'csv' }): void {
+function checkCsv({ columns, delimiter }: ParserSpec & { type: 'csv' }): void {
   if (delimiter !== undefined && !/^[\t !#-~]$/.test(delimiter))
     throw new FieldError(['parser', 'csv', 'delimiter'], 'must be "tab" or one ASCII character other than a quote');
   const repeated = columns?.find((name, index) => columns.indexOf(name) < index);

@@ -7,8 +7,8 @@ export interface PipelineSpec {
   /** These labels are added to those of the pipeline's sources. */
   readonly labels: Readonly<Record<string, string>>;
   readonly source: FilesSource | ContainersSource | JournaldSource | ListenerSource;
-  readonly multiline?: Multiline | undefined;
-  readonly parser?: Parser | undefined;
+  readonly multiline?: MultilineSpec | undefined;
+  readonly parser?: ParserSpec | undefined;
   readonly time?: EventTime | undefined;
   /** A record that matches one of these regular expressions is not sent. */
   readonly drop?: readonly string[] | undefined;
@@ -81,7 +81,7 @@ export interface ListenerSource {
   readonly timeZone?: string | undefined;
 }
 
-export interface Multiline {
+export interface MultilineSpec {
   /** Exactly one of `preset` and `start` is set. */
   readonly preset?: 'java' | 'python' | 'go' | undefined;
   /** A regular expression that matches the first line of a record. */
@@ -90,7 +90,7 @@ export interface Multiline {
   readonly timeoutMs: number;
 }
 
-export type Parser =
+export type ParserSpec =
   /** `recordsField` is the key of the list of events in a wrapper. */
   | { readonly type: 'json'; readonly recordsField?: string | undefined }
   | { readonly type: 'logfmt' | 'syslog' }

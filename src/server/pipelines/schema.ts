@@ -2,7 +2,7 @@
 import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import { checkParsing } from './check-parsing.js';
 import { Field, FieldError } from './field.js';
-import type { EventTime, Mask, Multiline, Parser, PipelineSpec } from './pipeline.js';
+import type { EventTime, Mask, MultilineSpec, ParserSpec, PipelineSpec } from './pipeline.js';
 import { readContainersSource, readFilesSource, readJournaldSource, readListenerSource } from './sources.js';
 import { readLabels, readName, readPath, readTopic } from './values.js';
 import type { LocalPlace } from './values.js';
@@ -124,7 +124,7 @@ function readMask(field: Field): Mask {
 const presets = ['java', 'python', 'go'] as const;
 const multilineTimeoutMs = 1000;
 
-function readMultiline(field: Field): Multiline {
+function readMultiline(field: Field): MultilineSpec {
   if (!field.isMap) {
     if (/\W/.test(field.text())) field.refuseValue("is not a preset; write a pattern as {start: '...'}");
     return { preset: field.word(presets), timeoutMs: multilineTimeoutMs };
@@ -140,7 +140,7 @@ function readMultiline(field: Field): Multiline {
 const parserTypes = ['json', 'logfmt', 'csv', 'regex', 'nginx', 'apache', 'syslog', 'module'] as const;
 
 /** Accepts a parser's name, such as `json`, or a map with its options, such as `{nginx: FORMAT}`. */
-function readParser(field: Field, place: LocalPlace | undefined): Parser {
+function readParser(field: Field, place: LocalPlace | undefined): ParserSpec {
   const hint = 'write "parser: json", or "parser: {regex: PATTERN}"';
   const given = field.isMap ? field.fields(parserTypes, { type: hint }) : undefined;
   const [type, second] = given ? parserTypes.filter((key) => given[key]) : [field.word(parserTypes)];

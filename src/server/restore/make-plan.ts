@@ -46,7 +46,7 @@ export async function makePlan(
     salt: restoreSalt(clock.wallMs(), nextIdentity(random)),
     partitionCount: configuration.partitions,
     replicationFactor: replicationFactorOf(configuration),
-    nodes: nodesOf(configuration)
+    nodes: configuredNodes(configuration)
       .map(({ id, linkAddress }) => ({ id: asNodeId(id), linkAddress, incarnation: hex() }))
       .toSorted((one, other) => one.id - other.id),
     partitions,
@@ -116,7 +116,7 @@ async function planPartitions(
 }
 
 /** Returns the nodes of the new cluster: the configured list, or only this node. */
-export function nodesOf({ cluster, nodeId }: Configuration): Configuration['cluster']['nodes'] {
+export function configuredNodes({ cluster, nodeId }: Configuration): Configuration['cluster']['nodes'] {
   return cluster.nodes.length > 0 ? cluster.nodes : [{ id: nodeId, linkAddress: '' }];
 }
 

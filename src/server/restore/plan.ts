@@ -93,7 +93,7 @@ export function parsePlan(object: string, bytes: Uint8Array): RestorePlan {
 const checksum = (fields: object): string => createHash('sha256').update(JSON.stringify(fields)).digest('hex');
 
 /** Returns the new cluster's cluster.json, as if it had formed normally. Members report their names and addresses later. */
-export function recordOf(plan: RestorePlan): FormationRecord {
+export function formationRecordOf(plan: RestorePlan): FormationRecord {
   const { clusterId, createdUnixMs, partitionCount, replicationFactor, nodes } = plan;
   return {
     clusterId,

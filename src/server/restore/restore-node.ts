@@ -47,8 +47,8 @@ import { replicationFactorOf, type Configuration } from '../config/index.js';
 import { lockForRestore, restoredFile, writeIdentity } from '../cluster/common/data-directory.js';
 import { partitionManagerOptions } from '../cluster/common/partition-options.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../lib/platform/checksummed-json.js';
-import { makePlan, nodesOf, type PlanOptions } from './make-plan.js';
-import { claimName, encodePlan, parsePlan, planSchema, recordOf } from './plan.js';
+import { makePlan, configuredNodes, type PlanOptions } from './make-plan.js';
+import { claimName, encodePlan, parsePlan, planSchema, formationRecordOf } from './plan.js';
 import type { PlannedPartition, PlannedSnapshot, RestorePlan } from './plan.js';
 
 export interface RestoreOptions extends PlanOptions {
@@ -209,7 +209,11 @@ function checkConfiguration(configuration: Configuration, plan: RestorePlan): vo
     nodes.map(({ id, linkAddress }) => (linkAddress === '' ? `${id}` : `${id}@${linkAddress}`)).join(',');
   const factor = replicationFactorOf(configuration);
   const differences: [string, string | number, string | number][] = [
-    ['cluster.nodes', listOf(nodesOf(configuration).toSorted((one, other) => one.id - other.id)), listOf(plan.nodes)],
+    [
+      'cluster.nodes',
+      listOf(configuredNodes(configuration).toSorted((one, other) => one.id - other.id)),
+      listOf(plan.nodes),
+    ],
     ['partitions', partitions, plan.partitionCount],
     ['cluster.replicationFactor', factor, plan.replicationFactor],
   ];
@@ -282,7 +286,7 @@ class NodeRestore {
     signal.throwIfAborted();
     await beginLogs(this.#environment, this.#sizing.wal ?? {}, `${directory}/wal`, logs);
     await claim(this.#repository, this.#held, signal);
-    await writeFormationRecord(this.#environment, directory, recordOf(plan));
+    await writeFormationRecord(this.#environment, directory, formationRecordOf(plan));
     await this.#writeIdentity();
   }
 
@@ -368,7 +372,7 @@ class NodeRestore {
  * has none.
  */
 function placementOf(plan: RestorePlan, nodeId: NodeId, partitionId: PartitionId): ReplicaPlacement | undefined {
-  const partition = initialCommand(recordOf(plan)).partitions.find(({ id }) => id === partitionId);
+  const partition = initialCommand(formationRecordOf(plan)).partitions.find(({ id }) => id === partitionId);
   const own = partition?.replicas.find((replica) => replica.nodeId === nodeId);
   if (partition === undefined || own === undefined) return undefined;
   const voters = partition.replicas

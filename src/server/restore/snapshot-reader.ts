@@ -40,11 +40,11 @@ export async function readSnapshotStreams(
 type Chunk = Manifest['chunks'][number];
 
 /** Fetches one chunk at a time and caches the last one, because reads are mostly sequential. */
-function keepingLast<Entry>(fetch: (chunk: Chunk) => Promise<Entry[]>): (chunk: Chunk) => Promise<Entry[]> {
-  const turn = new Semaphore(1);
+function cachingLast<Entry>(fetch: (chunk: Chunk) => Promise<Entry[]>): (chunk: Chunk) => Promise<Entry[]> {
+  const fetchLock = new Semaphore(1);
   let last: { readonly chunk: Chunk; readonly entries: Entry[] } | undefined;
   return async (chunk) => {
-    const release = await turn.acquire(1);
+    const release = await fetchLock.acquire(1);
     try {
       if (last?.chunk !== chunk) last = { chunk, entries: await fetch(chunk) };
       return last.entries;
@@ -61,8 +61,8 @@ const hexOf = (key: Uint8Array): string => Buffer.from(key).toString('hex');
  * loading the streams looks up.
  */
 async function readerOf(archive: PartitionArchive, manifest: Manifest, signal: AbortSignal): Promise<StateReader> {
-  const indexOf = keepingLast((chunk) => readIndexEntries(archive, { ...manifest, chunks: [chunk] }, { signal }));
-  const recordsOf = keepingLast(async (chunk) =>
+  const indexOf = cachingLast((chunk) => readIndexEntries(archive, { ...manifest, chunks: [chunk] }, { signal }));
+  const recordsOf = cachingLast(async (chunk) =>
     chunk.kind === 'records' ? readRecordsEntries(archive, chunk, signal) : [],
   );
   const indexChunks = manifest.chunks.filter((chunk) => chunk.kind === 'index');

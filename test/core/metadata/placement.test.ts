@@ -8,7 +8,7 @@ import type {
   ClusterState,
   Liveness,
   Move,
-  NodeState,
+  MemberState,
   NodeView,
   PartitionView,
   SettingView,
@@ -20,7 +20,7 @@ const partitionIds = (count: number): PartitionId[] => Array.from({ length: coun
 
 interface MadeNode {
   readonly zone: number;
-  readonly state: NodeState;
+  readonly state: MemberState;
   /** `dead`: for longer than the delay; `silent`: for less; `short`: of space. */
   readonly life: 'alive' | 'short' | 'silent' | 'dead' | 'unknown';
 }
@@ -199,7 +199,7 @@ const world: fc.Arbitrary<World> = fc
     nodes: fc.array(
       fc.record({
         zone: fc.nat({ max: 2 }),
-        state: fc.constantFrom<NodeState>('active', 'active', 'active', 'active', 'draining'),
+        state: fc.constantFrom<MemberState>('active', 'active', 'active', 'active', 'draining'),
         life: fc.constantFrom<MadeNode['life']>(
           'alive',
           'alive',

@@ -3,7 +3,7 @@ import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { asNodeId, asPartitionId, asReplicaId } from '../../../src/lib/base/ids.js';
 import type { ReplicaId } from '../../../src/lib/base/ids.js';
-import { nextStep, placementReports } from '../../../src/core/metadata/index.js';
+import { nextReconcileStep, placementReports } from '../../../src/core/metadata/index.js';
 import type {
   ActualConfiguration,
   GroupStatus,
@@ -205,12 +205,13 @@ describe('the next step', () => {
       'wait: no-successor 1',
     ],
   ])('%s', (_name, desired, actual, known, expected) => {
-    expect(textOf(nextStep(desired, actual, known))).toBe(expected);
+    expect(textOf(nextReconcileStep(desired, actual, known))).toBe(expected);
   });
 
   test('a single voter stays alone until two others have the log: two voters would stop with either of them', () => {
     const grown = partition([replica(1), replica(2, 'joining'), replica(3, 'joining')]);
-    const next = (actual: ActualConfiguration, known: GroupStatus): string => textOf(nextStep(grown, actual, known));
+    const next = (actual: ActualConfiguration, known: GroupStatus): string =>
+      textOf(nextReconcileStep(grown, actual, known));
     expect(next(configuration([1], [2]), facts(1, [1, 2], [1]))).toBe('add-learner 3');
     expect(next(configuration([1], [2]), facts(1, [1, 2]))).toBe('add-learner 3');
     expect(next(configuration([1], [2, 3]), facts(1, [1, 2, 3], [1, 2]))).toBe('wait: catching-up 3');
@@ -218,14 +219,18 @@ describe('the next step', () => {
     expect(next(configuration([1], [2, 3]), facts(1, [1, 2, 3]))).toBe('add-voter 2');
     expect(next(configuration([1, 2], [3]), facts(1, [1, 2, 3]))).toBe('add-voter 3');
     const two = partition([replica(1), replica(2, 'joining')]);
-    expect(textOf(nextStep(two, configuration([1], [2]), facts(1, [1, 2])))).toBe('add-voter 2');
+    expect(textOf(nextReconcileStep(two, configuration([1], [2]), facts(1, [1, 2])))).toBe('add-voter 2');
   });
 
   test('a joint configuration is left before anything else', () => {
     const joint = { ...configuration([1, 2, 4]), votersOutgoing: [1, 2, 3].map(asReplicaId) };
-    expect(textOf(nextStep(swap, joint, facts(1, [1, 2, 3, 4])))).toBe('leave-joint');
-    expect(textOf(nextStep(swap, { ...joint, autoLeave: true }, facts(1, [1, 2])))).toBe('wait: change-pending');
-    expect(textOf(nextStep(swap, joint, { ...facts(1, [1]), changePending: true }))).toBe('wait: change-pending');
+    expect(textOf(nextReconcileStep(swap, joint, facts(1, [1, 2, 3, 4])))).toBe('leave-joint');
+    expect(textOf(nextReconcileStep(swap, { ...joint, autoLeave: true }, facts(1, [1, 2])))).toBe(
+      'wait: change-pending',
+    );
+    expect(textOf(nextReconcileStep(swap, joint, { ...facts(1, [1]), changePending: true }))).toBe(
+      'wait: change-pending',
+    );
   });
 });
 
@@ -328,7 +333,7 @@ function walk({ desired, actual, leaderPick, autoLeave, down }: Situation) {
     expect(steps, 'it comes to an end').toBeLessThan(60);
     if (conf.votersOutgoing.length > 0 && conf.autoLeave) conf = left(conf);
     const known = { leader, changePending: false, healthy, caughtUp: healthy, declined: new Set<ReplicaId>() };
-    const step = nextStep(desired, conf, known);
+    const step = nextReconcileStep(desired, conf, known);
     if (step.type === 'done' || step.type === 'wait') return { conf, leader, step, couldServe };
     if (step.type === 'change') conf = applied(conf, step, autoLeave);
     else if (step.type === 'leave-joint') conf = left(conf);
@@ -385,11 +390,11 @@ test('a replica counts as removed only when it was in the group: one that was no
   const never = partition([replica(1), replica(2), replica(3), replica(4, 'leaving')]);
   const before = configuration([1, 2, 3]);
   expect(placementReports(never, before, facts(1, [1, 2, 3]))).toEqual([]);
-  expect(textOf(nextStep(never, before, facts(1, [1, 2, 3])))).toBe('remove 4');
+  expect(textOf(nextReconcileStep(never, before, facts(1, [1, 2, 3])))).toBe('remove 4');
   const after = { ...before, highestReplicaId: 4 };
   expect(placementReports(never, after, facts(1, [1, 2, 3]))).toEqual([{ type: 'replica-removed', replicaId: 4 }]);
-  expect(textOf(nextStep(never, after, facts(1, [1, 2, 3])))).toBe('done');
+  expect(textOf(nextReconcileStep(never, after, facts(1, [1, 2, 3])))).toBe('done');
   // Not before a lower one that is wanted is in.
   const both = partition([replica(1), replica(2), replica(4, 'joining'), replica(5, 'leaving')]);
-  expect(textOf(nextStep(both, configuration([1, 2]), facts(1, [1, 2])))).toBe('add-learner 4');
+  expect(textOf(nextReconcileStep(both, configuration([1, 2]), facts(1, [1, 2])))).toBe('add-learner 4');
 });

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { RandomStream } from '../../../cluster-sim/engine/random.js';
 import { World } from '../../../cluster-sim/engine/world.js';
 import { SimulatedClock, settleLater } from '../../../cluster-sim/simulated-clock.js';
-import { Attempts, type Failure } from '../../../src/core/object-store/attempts.js';
+import { Attempts, type AttemptFailure } from '../../../src/core/object-store/attempts.js';
 import { isObjectStoreError, ObjectStoreError } from '../../../src/core/object-store/index.js';
 
 const limits = {
@@ -18,8 +18,8 @@ const limits = {
 
 const failed = new ObjectStoreError('UNAVAILABLE', 'it failed');
 const judge =
-  (passes: boolean) =>
-  (error: unknown): Failure => ({ error: error as ObjectStoreError, passes });
+  (isTransient: boolean) =>
+  (error: unknown): AttemptFailure => ({ error: error as ObjectStoreError, isTransient });
 
 function simulated<Result>(
   seed: number,
@@ -63,7 +63,7 @@ test('throttled attempts are counted apart from other failures, and never follow
     const at: number[] = [];
     const run = attempts().run(
       () => (at.push(world.nowMs), Promise.reject(failed)),
-      () => ({ error: failed, passes: true, isThrottled: at.length <= 6 }),
+      () => ({ error: failed, isTransient: true, isThrottled: at.length <= 6 }),
     );
     await expect(run).rejects.toBe(failed);
     expect(at).toHaveLength(6 + 5);

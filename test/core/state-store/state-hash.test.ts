@@ -16,7 +16,7 @@ const hash = (previous: StateHash, lsn: number, values: string[], index: IndexWr
   hashEffects(
     previous,
     asLsn(lsn),
-    values.map((value) => ({ lsn: asLsn(lsn), pieces: [bytes(value)] })),
+    values.map((value) => ({ lsn: asLsn(lsn), buffers: [bytes(value)] })),
     index,
     crc32,
   );
@@ -94,10 +94,10 @@ test('a CRC that the caller knows gives the same hash as none, and pieces the sa
   const lsn = asLsn(4);
   const hashOf = (write: Omit<RecordsWrite, 'lsn'>): StateHash =>
     hashEffects(initialStateHash, lsn, [{ lsn, ...write }], [], crc32);
-  const whole = hashOf({ pieces: [value] });
-  expect(hashOf({ pieces: [value], crc32: crc32(value) })).toEqual(whole);
-  expect(hashOf({ pieces: [value.subarray(0, 2), value.subarray(2)] })).toEqual(whole);
-  expect(hashOf({ pieces: [value.subarray(0, 2)] })).not.toEqual(whole);
+  const whole = hashOf({ buffers: [value] });
+  expect(hashOf({ buffers: [value], crc32: crc32(value) })).toEqual(whole);
+  expect(hashOf({ buffers: [value.subarray(0, 2), value.subarray(2)] })).toEqual(whole);
+  expect(hashOf({ buffers: [value.subarray(0, 2)] })).not.toEqual(whole);
 });
 
 test('the grouping of entries does not matter; what they do to one key does, in its order', () => {

@@ -407,7 +407,7 @@ describe.each([
     await apply(store, 10);
     expect(() => store.write(groupOf(5, 8))).toThrow(InvariantViolation);
     const batch = groupOf(10, 12);
-    expect(() => store.write({ ...batch, records: [{ lsn: asLsn(13), pieces: [bytes('x')] }] })).toThrow(
+    expect(() => store.write({ ...batch, records: [{ lsn: asLsn(13), buffers: [bytes('x')] }] })).toThrow(
       InvariantViolation,
     );
     await apply(store, 20);

@@ -20,7 +20,7 @@ const keyOf = (lsn: number): Uint8Array => Buffer.from(`batch ${String(lsn).padS
 const secrets = [11, 42].map(asLsn);
 const textOf = (lsn: Lsn): string => (secrets.includes(lsn) ? secret : `value ${lsn} `);
 const valueOf = (lsn: Lsn): Buffer => Buffer.alloc(lsn % 2 === 0 ? 1500 : 200, textOf(lsn));
-const recordsOf = (lsns: readonly Lsn[]) => lsns.map((lsn) => ({ lsn, pieces: [valueOf(lsn)] }));
+const recordsOf = (lsns: readonly Lsn[]) => lsns.map((lsn) => ({ lsn, buffers: [valueOf(lsn)] }));
 
 async function write(store: StateStore, to: number): Promise<void> {
   const lsns = range(store.appliedLsn + 1, to);

@@ -3,7 +3,7 @@ import type { ServerHttp2Stream } from 'node:http2';
 import type { AddressInfo } from 'node:net';
 import { describe, expect, it } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
-import type { CallContext, CallMethod } from '../../../src/core/transport/index.js';
+import type { PeerCallContext, CallMethod } from '../../../src/core/transport/index.js';
 import { connectAll, isConnected, startNode, statusOf, until, type TestNode } from './support/nodes.js';
 
 const echo: CallMethod = {
@@ -33,7 +33,7 @@ describe('calls with one answer', () => {
     expect(answers.map((answer, index) => Buffer.compare(answer, bytes(sizes[index] ?? 0)))).toEqual(
       sizes.map(() => 0),
     );
-    expect(statusOf(one, two).callsUnderWay).toBe(0);
+    expect(statusOf(one, two).callsInFlight).toBe(0);
   });
 
   it('wait for the first attempt to connect', async () => {
@@ -78,7 +78,7 @@ describe('calls with one answer', () => {
 
   it('end at their deadline and when the caller gives up, and tell the handler', async () => {
     const ended: string[] = [];
-    const hang = async (_request: Uint8Array, { signal }: CallContext): Promise<never> => {
+    const hang = async (_request: Uint8Array, { signal }: PeerCallContext): Promise<never> => {
       signal.addEventListener('abort', () => ended.push((signal.reason as LogboomError).reason));
       return never();
     };
@@ -149,7 +149,7 @@ describe('calls before membership', () => {
     const stranger = await startNode(1, { identity: { nodeId: undefined, clusterId: undefined } });
     const two = await startNode(2, { admit: () => new LogboomError('NODE_MISMATCH', 'nobody') });
     let seen: string | undefined;
-    const probe = async (_: Uint8Array, { hello }: CallContext): Promise<Uint8Array> => {
+    const probe = async (_: Uint8Array, { hello }: PeerCallContext): Promise<Uint8Array> => {
       seen = `${hello.incarnation} ${hello.clusterId}`;
       return bytes(2);
     };
@@ -212,6 +212,6 @@ describe('calls with many answers', () => {
     await stream.return();
     await until(() => source.ended, 'the handler to end');
     expect(source.made).toBeLessThan(1000);
-    expect(statusOf(one, two).callsUnderWay).toBe(0);
+    expect(statusOf(one, two).callsInFlight).toBe(0);
   });
 });

@@ -3,7 +3,7 @@ import { crc32 as nodeCrc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asLsn, asPartitionId, asReplicaId, asTerm } from '../../../src/lib/base/ids.js';
-import { messageBytes, type Message } from '../../../src/core/raft/index.js';
+import { raftMessageBytes, type Message } from '../../../src/core/raft/index.js';
 import { encodeError } from '../../../src/core/transport/common/error-codec.js';
 import {
   decodeMessages,
@@ -12,12 +12,12 @@ import {
   encodeMessages,
   encodePresence,
   FrameAssembler,
-  frameHeaderBytes,
+  linkFrameHeaderBytes,
   FrameKind,
   LinkFormatError,
-  type Delivery,
+  type PartitionMessage,
   type EncodedFrame,
-  type Frame,
+  type LinkFrame,
 } from '../../../src/core/transport/common/frame.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { rounds } from '../../support/rounds.js';
@@ -50,17 +50,17 @@ const message: fc.Arbitrary<Message> = fc.oneof(
     proposals: fc.array(fc.record({ kind, data }), { maxLength: 3 }),
   }),
 );
-const delivery: fc.Arbitrary<Delivery> = fc.record({ partitionId: number.map(asPartitionId), message });
+const delivery: fc.Arbitrary<PartitionMessage> = fc.record({ partitionId: number.map(asPartitionId), message });
 const deliveries = fc.array(delivery, { maxLength: 12 });
 
-const encode = (list: readonly Delivery[]): EncodedFrame =>
+const encode = (list: readonly PartitionMessage[]): EncodedFrame =>
   encodeMessages(
     crc32,
     list,
-    list.map((each) => messageBytes(each.message)),
+    list.map((each) => raftMessageBytes(each.message)),
   );
 const joined = ({ chunks }: EncodedFrame): Buffer => Buffer.concat(chunks);
-const assemble = (bytes: Uint8Array): Frame[] => new FrameAssembler(crc32, bytesMax).push(bytes);
+const assemble = (bytes: Uint8Array): LinkFrame[] => new FrameAssembler(crc32, bytesMax).push(bytes);
 
 /** Cuts bytes into pieces at places that repeat the pattern of `cuts`. */
 function pieces(bytes: Uint8Array, cuts: readonly number[]): Uint8Array[] {
@@ -140,7 +140,7 @@ describe('frames of messages', () => {
   });
 
   it.each([
-    ['length', (frame: Buffer) => frame.writeUInt32LE(frameHeaderBytes - 1, 4)],
+    ['length', (frame: Buffer) => frame.writeUInt32LE(linkFrameHeaderBytes - 1, 4)],
     ['length', (frame: Buffer) => frame.writeUInt32LE(bytesMax + 1, 4)],
     ['checksum', (frame: Buffer) => (frame[20]! ^= 1)],
     ['version', (frame: Buffer) => (frame[8] = 2)],
@@ -177,7 +177,7 @@ describe('frames of messages', () => {
 
 describe('golden files', () => {
   const error = new LogboomError('QUEUE_FULL', 'full', { facts: { limit: 12 }, retryAfterMs: 50 });
-  const two: Delivery[] = [
+  const two: PartitionMessage[] = [
     {
       partitionId: asPartitionId(300),
       message: {

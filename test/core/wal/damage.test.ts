@@ -2,7 +2,7 @@ import { crc32 } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import type { SimulatedDisk } from '../../../cluster-sim/simulated-disk.js';
 import { isLogboomError, type LogboomError } from '../../../src/lib/base/errors.js';
-import { trailerBytes } from '../../../src/core/wal/segment-format.js';
+import { walTrailerBytes } from '../../../src/core/wal/segment-format.js';
 import type { Wal } from '../../../src/core/wal/wal.js';
 import { describeLog, imageOptions, openCopy, scanSegment, segmentPaths, writeImage } from './support/image.js';
 import {
@@ -137,11 +137,11 @@ describe('sealed segments', async () => {
     const end = first.groups.at(-1)?.endOffset ?? 0;
     let damagedBytes = 0;
     for (let offset = first.bytes.length - 1; offset >= end; offset--) {
-      if (offset < first.bytes.length - trailerBytes && first.bytes[offset] === 0) continue;
+      if (offset < first.bytes.length - walTrailerBytes && first.bytes[offset] === 0) continue;
       damagedBytes++;
       expect(await openCopy(image, flip(first.path, offset), describeLog), `bit flipped at ${offset}`).toBe(whole);
     }
-    expect(damagedBytes).toBeGreaterThan(2 * trailerBytes);
+    expect(damagedBytes).toBeGreaterThan(2 * walTrailerBytes);
   });
 
   test('a footer that was damaged is written again', async () => {
@@ -164,7 +164,7 @@ describe('sealed segments', async () => {
     const end = first.groups.at(-1)?.endOffset ?? 0;
     for (let offset = 4096; offset < end; offset += 11) {
       const damage = (disk: SimulatedDisk): void => {
-        disk.flipBit(first.path, first.bytes.length - trailerBytes, 3);
+        disk.flipBit(first.path, first.bytes.length - walTrailerBytes, 3);
         disk.flipBit(first.path, offset, 5);
       };
       const error = await refusal(() => openCopy(image, damage, describeLog));

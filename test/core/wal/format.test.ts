@@ -14,7 +14,7 @@ import {
   decodeTrimPoint,
   frameBytes,
   FrameType,
-  readFrame,
+  readWalFrame,
   type RawFrame,
   type SegmentId,
 } from '../../../src/core/wal/frame.js';
@@ -26,9 +26,9 @@ import {
   decodeTrailer,
   encodeFooter,
   encodeHeaderBlock,
-  trailerBytes,
+  walTrailerBytes,
 } from '../../../src/core/wal/segment-format.js';
-import { sectionOf, type SegmentIndex } from '../../../src/core/wal/segment-index.js';
+import { sectionOf, type WalSegmentIndex } from '../../../src/core/wal/segment-index.js';
 import { entry } from './support/simulated.js';
 import { rounds } from '../../support/rounds.js';
 
@@ -167,7 +167,7 @@ describe('frames round trip', () => {
     );
     fc.assert(
       fc.property(sections, segmentIds, (list, segment) => {
-        const index: SegmentIndex = new Map();
+        const index: WalSegmentIndex = new Map();
         for (const { partition: of, forgets, first, terms } of list) {
           const section = sectionOf(index, of);
           if (forgets) section.forget();
@@ -176,13 +176,13 @@ describe('frames round trip', () => {
           terms.forEach((step, at) => section.append(asLsn(first + at), asTerm((term += step)), 4096 + 64 * at, at));
         }
         const footer = encodeFooter(index, { lastGroup: 3, endOffset: 5000 }, segment, crc32);
-        const trailer = decodeTrailer(footer.subarray(-trailerBytes), segment, crc32);
+        const trailer = decodeTrailer(footer.subarray(-walTrailerBytes), segment, crc32);
         expect(trailer).toMatchObject({ lastGroup: 3, endOffset: 5000, sections: index.size });
         if (trailer === undefined) return;
-        const decoded = decodeSections(footer.subarray(0, -trailerBytes), trailer, segment, crc32);
+        const decoded = decodeSections(footer.subarray(0, -walTrailerBytes), trailer, segment, crc32);
         expect([...(decoded?.keys() ?? [])]).toEqual([...index.keys()]);
         for (const [of, section] of index) {
-          const other = sectionOf(decoded as SegmentIndex, of);
+          const other = sectionOf(decoded as WalSegmentIndex, of);
           expect([other.first, other.count, other.forgets, other.termRuns]).toEqual([
             section.first,
             section.count,
@@ -212,7 +212,7 @@ describe('the frame decoder takes nothing that was not written', () => {
       fc.property(fc.uint8Array({ maxLength: 400 }), fc.integer({ min: 0, max: 100 }), (bytes, offset) => {
         const source = Buffer.from(bytes);
         if (source.length >= offset + 24) source.writeUInt32LE(id.tag, offset + 20);
-        expect(readFrame(source, offset, id, crc32)).toBeUndefined();
+        expect(readWalFrame(source, offset, id, crc32)).toBeUndefined();
         expect(scanGroup(source, 0, 1, id, crc32)).toHaveProperty('damagedAt');
         expect(findLaterGroup(source, 0, 0, id, crc32)).toBeUndefined();
       }),
@@ -238,7 +238,7 @@ describe('the frame decoder takes nothing that was not written', () => {
         source.writeUInt32LE(id.tag, 20);
         source.set(body, 24);
         source.writeUInt32LE(crc32(source.subarray(4, 24 + body.length), id.seed), 0);
-        const frame = readFrame(source, 0, id, crc32);
+        const frame = readWalFrame(source, 0, id, crc32);
         expect(frame).toBeDefined();
         for (const decode of decoders) expect(() => decode(frame as RawFrame)).not.toThrow();
       }),
@@ -250,9 +250,9 @@ describe('the frame decoder takes nothing that was not written', () => {
     fc.assert(
       fc.property(segmentIds, (other) => {
         fc.pre(other.seed !== id.seed || other.tag !== id.tag);
-        expect(readFrame(valid, 0, other, crc32)).toBeUndefined();
+        expect(readWalFrame(valid, 0, other, crc32)).toBeUndefined();
         // Even if the tag were the same.
-        if (other.seed !== id.seed) expect(readFrame(valid, 0, { ...other, tag: id.tag }, crc32)).toBeUndefined();
+        if (other.seed !== id.seed) expect(readWalFrame(valid, 0, { ...other, tag: id.tag }, crc32)).toBeUndefined();
         expect(findLaterGroup(valid, 0, 0, other, crc32)).toBeUndefined();
       }),
     );
@@ -331,7 +331,7 @@ describe('golden files', () => {
     ));
 
   test('a footer', () => {
-    const index: SegmentIndex = new Map();
+    const index: WalSegmentIndex = new Map();
     sectionOf(index, partition).append(asLsn(5), asTerm(1), 4096, 10);
     sectionOf(index, partition).append(asLsn(6), asTerm(2), 4160, 0);
     sectionOf(index, asPartitionId(8)).forget();

@@ -4,7 +4,7 @@ import { settleLater } from '../../../cluster-sim/simulated-clock.js';
 import { asLsn, asTerm, type Lsn, type Term } from '../../../src/lib/base/ids.js';
 import { sleep } from '../../../src/lib/base/ports/clock.js';
 import { EntryIndex, TermRuns } from '../../../src/core/wal/entry-index.js';
-import { Segment } from '../../../src/core/wal/segment.js';
+import { WalSegment } from '../../../src/core/wal/segment.js';
 import { SegmentSection } from '../../../src/core/wal/segment-index.js';
 import type { PartitionLog } from '../../../src/core/wal/types.js';
 import { Wal } from '../../../src/core/wal/wal.js';
@@ -181,11 +181,11 @@ describe('the index against a plain map', () => {
         const index = new EntryIndex();
         const runs = new TermRuns([]);
         const naive = new Map<number, { segment: number; offset: number; dataBytes: number; term: number }>();
-        let [segment, section] = [new Segment('/1', 1, { seed: 0, tag: 1 }, 4096), new SegmentSection()];
+        let [segment, section] = [new WalSegment('/1', 1, { seed: 0, tag: 1 }, 4096), new SegmentSection()];
         let [last, term, offset, floor] = [0, 1, 0, 0];
         for (const { back, count, newTerm, newSegment, drop } of list) {
           if (newSegment) {
-            segment = new Segment(`/${segment.sequence + 1}`, segment.sequence + 1, { seed: 0, tag: 1 }, 4096);
+            segment = new WalSegment(`/${segment.sequence + 1}`, segment.sequence + 1, { seed: 0, tag: 1 }, 4096);
             section = new SegmentSection();
           }
           const first = Math.max(floor + 1, last + 1 - back);
@@ -230,10 +230,10 @@ describe('the index against a plain map', () => {
     const runs = new TermRuns([{ from: 5 as Lsn, term: 1 as Term }]);
     expect(() => runs.at(lsn(4))).toThrow('nothing known');
     expect(() =>
-      index.append(new Segment('/1', 1, { seed: 0, tag: 1 }, 1), new SegmentSection(), lsn(1), lsn(2)),
+      index.append(new WalSegment('/1', 1, { seed: 0, tag: 1 }, 1), new SegmentSection(), lsn(1), lsn(2)),
     ).not.toThrow();
     expect(() =>
-      index.append(new Segment('/1', 1, { seed: 0, tag: 1 }, 1), new SegmentSection(), lsn(4), lsn(4)),
+      index.append(new WalSegment('/1', 1, { seed: 0, tag: 1 }, 1), new SegmentSection(), lsn(4), lsn(4)),
     ).toThrow('after 2');
   });
 });

@@ -33,8 +33,8 @@ test('small numbers are small integers to V8 wherever LSNs and the like are read
   expect(isSmall(bigEndian.readUint64(big, 0))).toBe(true);
 
   const little = Buffer.alloc(8);
-  littleEndian.writeUint64(little, 5, 0);
-  expect(isSmall(littleEndian.readUint64(little, 0))).toBe(true);
+  littleEndian.writeUint64LE(little, 5, 0);
+  expect(isSmall(littleEndian.readUint64LE(little, 0))).toBe(true);
 
   const message = new ProtobufReader(new ProtobufWriter().uint64(1, 5).finish());
   expect(message.next()).toBe(true);

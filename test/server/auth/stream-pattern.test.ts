@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { matchesPattern, patternFault } from '../../../src/server/auth/stream-pattern.js';
+import { matchesStreamPattern, patternFault } from '../../../src/server/auth/stream-pattern.js';
 import { isSoak } from '../../support/rounds.js';
 
 describe('a pattern and a name', () => {
@@ -28,7 +28,7 @@ describe('a pattern and a name', () => {
     ['Web', 'web', false],
     ['zeitung-ü*', 'zeitung-über', true],
   ])('%s %s: %s', (pattern, name, expected) => {
-    expect(matchesPattern(pattern, name)).toBe(expected);
+    expect(matchesStreamPattern(pattern, name)).toBe(expected);
   });
 
   /** Tries every way to share the name among the stars. */
@@ -49,7 +49,7 @@ describe('a pattern and a name', () => {
       fc.property(pattern, name, (one, other) => {
         const expected = naive(one, other);
         if (expected) matches++;
-        expect(matchesPattern(one, other)).toBe(expected);
+        expect(matchesStreamPattern(one, other)).toBe(expected);
       }),
       { numRuns: 5000 },
     );
@@ -58,7 +58,7 @@ describe('a pattern and a name', () => {
 
   test('take time in proportion to their lengths, not more, when they nearly match', () => {
     const startedMs = performance.now();
-    expect(matchesPattern(`${'a*'.repeat(120)}b`, 'a'.repeat(255))).toBe(false);
+    expect(matchesStreamPattern(`${'a*'.repeat(120)}b`, 'a'.repeat(255))).toBe(false);
     if (isSoak) expect(performance.now() - startedMs).toBeLessThan(10_000);
   });
 });

@@ -2,14 +2,14 @@
 import type { ErrorFacts, Reason } from '../../../lib/base/errors.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import type { Lsn, NodeId, PartitionId } from '../../../lib/base/ids.js';
-import type { Draft } from '../common/cluster-table.js';
+import type { TableDraft } from '../common/cluster-table.js';
 import type { NodeView, PartitionView, RefusedResult } from '../common/types.js';
 
 export interface ApplyContext {
   readonly lsn: Lsn;
   /** Entry time: the leader's timestamp, but never earlier than the time of the last change. */
   readonly timeMs: number;
-  readonly draft: Draft;
+  readonly draft: TableDraft;
 }
 
 export interface Accepted {
@@ -17,7 +17,7 @@ export interface Accepted {
   readonly nodeId?: NodeId;
   readonly partitionId?: PartitionId;
 }
-export type Verdict = Accepted | RefusedResult;
+export type CommandVerdict = Accepted | RefusedResult;
 
 export const accepted: Accepted = { type: 'accepted' };
 export const acceptedNode = (node: NodeView): Accepted => ({ type: 'accepted', nodeId: node.id });
@@ -66,5 +66,5 @@ export interface CommandDefinition<Command> {
   encode(command: Command): readonly HeaderField[];
   /** @throws InvariantViolation */
   decode(header: HeaderReader): Command;
-  apply(command: Command, context: ApplyContext): Verdict;
+  apply(command: Command, context: ApplyContext): CommandVerdict;
 }

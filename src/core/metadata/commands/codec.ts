@@ -5,7 +5,7 @@ import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
 import { firstFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import { readHeader } from '../../../lib/base/header-reader.js';
 import { refused } from './apply-context.js';
-import type { ApplyContext, CommandDefinition, Verdict } from './apply-context.js';
+import type { ApplyContext, CommandDefinition, CommandVerdict } from './apply-context.js';
 import type { MetadataCommand } from './commands.js';
 import { drainNode } from './drain-node.js';
 import { initializeCluster } from './initialize-cluster.js';
@@ -91,7 +91,7 @@ export function decodeCommand(entry: Uint8Array): StampedCommand {
   return { timeMs, command };
 }
 
-export function applyCommand(command: MetadataCommand, context: ApplyContext): Verdict {
+export function applyCommand(command: MetadataCommand, context: ApplyContext): CommandVerdict {
   if (context.draft.cluster === undefined && command.type !== 'initialize-cluster') {
     return refused('CLUSTER_NOT_FORMED', 'The cluster is not initialized yet.');
   }

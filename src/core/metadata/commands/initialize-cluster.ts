@@ -5,13 +5,13 @@ import { settingProblem } from '../common/settings.js';
 import { slotsOfPattern } from '../common/slots.js';
 import type { RefusedResult } from '../common/types.js';
 import { accepted, refused } from './apply-context.js';
-import type { ApplyContext, CommandDefinition, Verdict } from './apply-context.js';
+import type { ApplyContext, CommandDefinition, CommandVerdict } from './apply-context.js';
 import type { InitialPartition, InitializeClusterCommand } from './commands.js';
 import {
   decodeDescription,
   descriptionRefusal,
   encodeDescription,
-  invalid,
+  invalidField,
   newNode,
   textRefusal,
 } from './node-description.js';
@@ -71,7 +71,7 @@ function decodeInitialPartition(header: HeaderReader): InitialPartition {
   return { id, replicas };
 }
 
-function create(command: InitializeClusterCommand, context: ApplyContext): Verdict {
+function create(command: InitializeClusterCommand, context: ApplyContext): CommandVerdict {
   const { draft, timeMs } = context;
   draft.putCluster({
     clusterId: command.clusterId,
@@ -102,8 +102,8 @@ function create(command: InitializeClusterCommand, context: ApplyContext): Verdi
 }
 
 function clusterRefusal(command: InitializeClusterCommand): RefusedResult | undefined {
-  if (command.clusterId === '') return invalid('cluster_id', 'a cluster has an id');
-  if (command.featureLevel < 1) return invalid('feature_level', 'the first is 1');
+  if (command.clusterId === '') return invalidField('cluster_id', 'a cluster has an id');
+  if (command.featureLevel < 1) return invalidField('feature_level', 'the first is 1');
   const factorProblem = settingProblem('replication-factor', String(command.replicationFactor), command.featureLevel);
   if (factorProblem !== undefined) return refused('CONFIGURATION_INVALID', factorProblem);
   // A single node may have a higher replication factor, which takes effect when other nodes join.
@@ -122,7 +122,7 @@ function nodesRefusal({ nodes, featureLevel }: InitializeClusterCommand): Refuse
   if (nodes.length > metadataLimits.nodesMax) {
     return refused('NODE_LIMIT_REACHED', `A cluster has at most ${metadataLimits.nodesMax} nodes.`);
   }
-  if (new Set(nodes.map((node) => node.id)).size < nodes.length) return invalid('nodes', 'two have the same id');
+  if (new Set(nodes.map((node) => node.id)).size < nodes.length) return invalidField('nodes', 'two have the same id');
   for (const node of nodes) {
     const refusal = descriptionRefusal(node);
     if (refusal !== undefined) return refusal;
@@ -140,33 +140,34 @@ function nodesRefusal({ nodes, featureLevel }: InitializeClusterCommand): Refuse
 function partitionsRefusal(command: InitializeClusterCommand): RefusedResult | undefined {
   const { partitions, slotPattern } = command;
   const ids = new Set(partitions.map((partition) => partition.id));
-  if (ids.size < partitions.length) return invalid('partitions', 'two have the same id');
+  if (ids.size < partitions.length) return invalidField('partitions', 'two have the same id');
   if (ids.size > metadataLimits.partitionsMax) {
-    return invalid('partitions', `there are at most ${metadataLimits.partitionsMax}, not ${ids.size}`);
+    return invalidField('partitions', `there are at most ${metadataLimits.partitionsMax}, not ${ids.size}`);
   }
-  if (!ids.has(metadataPartitionId)) return invalid('partitions', 'partition 0 is missing');
-  if (slotPattern.length < 1 || slotPattern.length > slotCount) return invalid('slot_pattern', '1 to 4096 partitions');
+  if (!ids.has(metadataPartitionId)) return invalidField('partitions', 'partition 0 is missing');
+  if (slotPattern.length < 1 || slotPattern.length > slotCount)
+    return invalidField('slot_pattern', '1 to 4096 partitions');
   if (!slotPattern.every((id) => id !== metadataPartitionId && ids.has(id))) {
-    return invalid('slot_pattern', 'it names partitions that do not exist, or partition 0, which has no streams');
+    return invalidField('slot_pattern', 'it names partitions that do not exist, or partition 0, which has no streams');
   }
   const nodeIds = new Set<number>(command.nodes.map((node) => node.id));
   for (const { id, replicas } of partitions) {
-    if (id > metadataLimits.partitionIdMax) return invalid('partitions', `there can be no partition ${id}`);
+    if (id > metadataLimits.partitionIdMax) return invalidField('partitions', `there can be no partition ${id}`);
     // Every node needs the metadata, and all initial members are voters of its group.
     const replicasMax = id === metadataPartitionId ? command.nodes.length : command.replicationFactor;
     if (replicas.length < 1 || replicas.length > replicasMax) {
-      return invalid('partitions', `partition ${id} has ${replicas.length} replicas`);
+      return invalidField('partitions', `partition ${id} has ${replicas.length} replicas`);
     }
     const onNodes = new Set(replicas.map((replica) => replica.nodeId));
     const replicaIds = new Set(replicas.map((replica) => replica.replicaId));
     if (onNodes.size < replicas.length || replicaIds.size < replicas.length || replicaIds.has(0)) {
-      return invalid('partitions', `the replicas of partition ${id} need nodes and ids of their own`);
+      return invalidField('partitions', `the replicas of partition ${id} need nodes and ids of their own`);
     }
     if (![...onNodes].every((nodeId) => nodeIds.has(nodeId))) {
-      return invalid('partitions', `partition ${id} has replicas on nodes that are not in the list`);
+      return invalidField('partitions', `partition ${id} has replicas on nodes that are not in the list`);
     }
     if (Math.max(...replicaIds) > metadataLimits.initialReplicaIdMax)
-      return invalid('partitions', 'a replica id is too large');
+      return invalidField('partitions', 'a replica id is too large');
   }
   return undefined;
 }

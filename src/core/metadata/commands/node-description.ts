@@ -38,13 +38,13 @@ export function decodeDescription(header: HeaderReader): NodeDescription {
 /** Returns a rejection if the description cannot be stored in the table, otherwise undefined. */
 export function descriptionRefusal(node: NodeDescription): RefusedResult | undefined {
   const { nodeIdMax, addressesMax } = metadataLimits;
-  if (node.id < 1 || node.id > nodeIdMax) return invalid('id', `a node id is 1 to ${nodeIdMax}, not ${node.id}`);
+  if (node.id < 1 || node.id > nodeIdMax) return invalidField('id', `a node id is 1 to ${nodeIdMax}, not ${node.id}`);
   if (node.featureLevel < 1 || node.featureLevel > 0xffff) {
-    return invalid('feature_level', `a node supports feature level 1 to 65535, not ${node.featureLevel}`);
+    return invalidField('feature_level', `a node supports feature level 1 to 65535, not ${node.featureLevel}`);
   }
-  if (node.incarnation === '') return invalid('incarnation', 'a node has an incarnation');
+  if (node.incarnation === '') return invalidField('incarnation', 'a node has an incarnation');
   if (node.advertisedAddresses.length > addressesMax) {
-    return invalid('advertised_addresses', `a node has at most ${addressesMax} addresses`);
+    return invalidField('advertised_addresses', `a node has at most ${addressesMax} addresses`);
   }
   for (const [field, text] of [
     ['name', node.name],
@@ -65,12 +65,12 @@ export function descriptionRefusal(node: NodeDescription): RefusedResult | undef
 export function textRefusal(field: string, text: string): RefusedResult | undefined {
   const utf8 = encodeUtf8(text);
   if (utf8.length > metadataLimits.textBytesMax) {
-    return invalid(field, `${utf8.length} bytes, at most ${metadataLimits.textBytesMax} are allowed`);
+    return invalidField(field, `${utf8.length} bytes, at most ${metadataLimits.textBytesMax} are allowed`);
   }
-  return decodeUtf8(utf8) === text ? undefined : invalid(field, 'not valid Unicode');
+  return decodeUtf8(utf8) === text ? undefined : invalidField(field, 'not valid Unicode');
 }
 
-export function invalid(field: string, problem: string): RefusedResult {
+export function invalidField(field: string, problem: string): RefusedResult {
   return refused('INVALID_ARGUMENT', `${field}: ${problem}.`, { field });
 }
 

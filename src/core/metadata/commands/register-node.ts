@@ -1,7 +1,7 @@
 import { metadataLimits } from '../common/limits.js';
 import type { NodeView, RefusedResult } from '../common/types.js';
 import { acceptedNode, refused } from './apply-context.js';
-import type { ApplyContext, CommandDefinition, Verdict } from './apply-context.js';
+import type { ApplyContext, CommandDefinition, CommandVerdict } from './apply-context.js';
 import type { RegisterNodeCommand } from './commands.js';
 import {
   decodeDescription,
@@ -57,7 +57,11 @@ export const registerNode: CommandDefinition<RegisterNodeCommand> = {
   },
 };
 
-function join({ node }: RegisterNodeCommand, retiredIncarnations: readonly string[], context: ApplyContext): Verdict {
+function join(
+  { node }: RegisterNodeCommand,
+  retiredIncarnations: readonly string[],
+  context: ApplyContext,
+): CommandVerdict {
   const nodes = context.draft.nodes();
   const present = nodes.filter((one) => one.state !== 'removed').length;
   if (present >= metadataLimits.nodesMax || nodes.length >= metadataLimits.nodeRecordsMax) {

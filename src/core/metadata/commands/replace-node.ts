@@ -10,7 +10,7 @@ import {
   newNode,
 } from './node-description.js';
 import { incarnationMismatch, retired } from './register-node.js';
-import { countRefusal, makeAnew, quorumRefusal } from './replica-edits.js';
+import { countRefusal, withRebuiltReplica, quorumRefusal } from './replica-edits.js';
 
 export const replaceNode: CommandDefinition<ReplaceNodeCommand> = {
   type: 6,
@@ -56,7 +56,7 @@ export const replaceNode: CommandDefinition<ReplaceNodeCommand> = {
 function withoutOld(partition: PartitionView, nodeId: number): PartitionView {
   return partition.replicas
     .filter((replica) => replica.nodeId === nodeId)
-    .reduce((edited, replica) => makeAnew(edited, replica), partition);
+    .reduce((edited, replica) => withRebuiltReplica(edited, replica), partition);
 }
 
 function removedRefusal(nodeId: number): RefusedResult {

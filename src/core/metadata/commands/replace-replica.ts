@@ -1,7 +1,7 @@
 import { acceptedPartition, nodeNotFound, partitionNotFound } from './apply-context.js';
 import type { CommandDefinition } from './apply-context.js';
 import type { ReplaceReplicaCommand } from './commands.js';
-import { countRefusal, findReplica, makeAnew, quorumRefusal, replicaNotFound } from './replica-edits.js';
+import { countRefusal, findReplica, withRebuiltReplica, quorumRefusal, replicaNotFound } from './replica-edits.js';
 
 export const replaceReplica: CommandDefinition<ReplaceReplicaCommand> = {
   type: 8,
@@ -22,7 +22,7 @@ export const replaceReplica: CommandDefinition<ReplaceReplicaCommand> = {
     if (draft.node(replica.nodeId) === undefined) return nodeNotFound(replica.nodeId);
     const refusal = quorumRefusal(partition, (one) => one === replica) ?? countRefusal(partition, 1);
     if (refusal !== undefined) return refusal;
-    draft.putPartition(makeAnew(partition, replica));
+    draft.putPartition(withRebuiltReplica(partition, replica));
     return acceptedPartition(partition);
   },
 };

@@ -49,7 +49,7 @@ export function countRefusal(partition: PartitionView, added: number): RefusedRe
 }
 
 /** Marks a replica as lost. If it was still desired, adds a replacement with a new id on the same node. */
-export function makeAnew(partition: PartitionView, replica: ReplicaView): PartitionView {
+export function withRebuiltReplica(partition: PartitionView, replica: ReplicaView): PartitionView {
   if (!isDesired(replica)) return withState(partition, replica, 'lost');
   const fresh: ReplicaView = { ...replica, replicaId: asReplicaId(partition.nextReplicaId), state: 'joining' };
   return {

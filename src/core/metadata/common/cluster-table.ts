@@ -54,7 +54,7 @@ export class ClusterTable {
   }
 
   /** Writes a command's changes under the next table version. */
-  commit(draft: Draft, timeMs: number, transaction: StateTransaction): void {
+  commit(draft: TableDraft, timeMs: number, transaction: StateTransaction): void {
     const { cluster, nodes, partitions, settings, slots } = draft.changes;
     assert(cluster !== undefined, () => 'a change of a cluster that was not initialized');
     for (const [id, node] of nodes) {
@@ -102,7 +102,7 @@ export class ClusterTable {
  * One command's view of the table, with its pending changes. Nothing is written until the command has succeeded, so a
  * rejected command changes nothing, however far it got. Putting an identical value does not count as a change.
  */
-export class Draft {
+export class TableDraft {
   /** The table version of everything that this command changes. */
   readonly nextVersion: number;
   readonly #contents: TableContents;

@@ -6,7 +6,7 @@ import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
  * A `draining` node gets no new replicas, and its replicas move away. The entry of a `removed` node is kept so that its
  * data directory cannot rejoin.
  */
-export type NodeState = 'active' | 'draining' | 'removed';
+export type MemberState = 'active' | 'draining' | 'removed';
 
 /** A node's description of itself, which it registers when it joins and again at every start. */
 export interface NodeDescription {
@@ -28,7 +28,7 @@ export interface NodeDescription {
 }
 
 export interface NodeView extends NodeDescription {
-  readonly state: NodeState;
+  readonly state: MemberState;
   /** The LSN, in partition 0, and entry time of the command that brought the node into its state. */
   readonly stateLsn: number;
   readonly stateSinceMs: number;

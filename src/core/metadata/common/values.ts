@@ -9,7 +9,7 @@ import { slotCount } from './limits.js';
 import { patternOfSlots, slotsOfPattern } from './slots.js';
 import type {
   ClusterRecord,
-  NodeState,
+  MemberState,
   NodeView,
   PartitionView,
   ReplicaRole,
@@ -18,7 +18,7 @@ import type {
 } from './types.js';
 
 const version = 1;
-const nodeStates: readonly NodeState[] = ['active', 'draining', 'removed'];
+const nodeStates: readonly MemberState[] = ['active', 'draining', 'removed'];
 const roles: readonly ReplicaRole[] = ['voter', 'learner'];
 const replicaStates: readonly ReplicaState[] = ['joining', 'settled', 'leaving', 'lost'];
 

@@ -47,7 +47,7 @@ class MetadataPlanner {
   }
 
   next(): Move | undefined {
-    return this.#newNode() ?? this.#moreVoters() ?? this.#makeRoom() ?? this.#lastButOne();
+    return this.#newNode() ?? this.#moreVoters() ?? this.#dropDeadLearner() ?? this.#dropDrainingVoter();
   }
 
   /** Adds a learner on a node that has no metadata replica. */
@@ -86,7 +86,7 @@ class MetadataPlanner {
    * At the replica limit, removes a learner on a dead node. Otherwise that node could not be replaced with a new disk,
    * which needs one more replica. Dead voters are replaced anyway.
    */
-  #makeRoom(): Move | undefined {
+  #dropDeadLearner(): Move | undefined {
     const { replicas } = this.#partition;
     if (replicas.length < metadataLimits.replicasPerPartitionMax) return undefined;
     // This includes a learner that is still joining: its node may have lost its disk a second time.
@@ -98,7 +98,7 @@ class MetadataPlanner {
    * Removes one of two voters while its draining, otherwise empty node is still a member. After the node's removal, its
    * process may exit before the group has dropped the voter, which would leave the other voter without a quorum.
    */
-  #lastButOne(): Move | undefined {
+  #dropDrainingVoter(): Move | undefined {
     const { replicas } = this.#partition;
     const voters = replicas.filter(isVoter);
     const isMovable = voters.every(({ state }) => state === 'settled') && this.#hasMajority(voters);

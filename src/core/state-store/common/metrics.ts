@@ -67,7 +67,7 @@ export function stateStoreMetrics(metrics: Metrics): StateStoreMetrics {
 export interface FlushSchedulerMetrics {
   readonly dirtyBytes: Gauge;
   readonly started: Counter;
-  readonly roomWaitSeconds: Histogram;
+  readonly writeStallSeconds: Histogram;
 }
 
 export function flushSchedulerMetrics(metrics: Metrics): FlushSchedulerMetrics {
@@ -77,7 +77,7 @@ export function flushSchedulerMetrics(metrics: Metrics): FlushSchedulerMetrics {
       'logboom_state_store_flushes_started_total',
       'Flushes that the scheduler started, by reason.',
     ),
-    roomWaitSeconds: metrics.histogram(
+    writeStallSeconds: metrics.histogram(
       'logboom_state_store_room_wait_seconds',
       'Duration of write stalls, in which applies wait because the node has too many unflushed bytes.',
       latencyBoundsSeconds,

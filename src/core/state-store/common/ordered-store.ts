@@ -44,7 +44,7 @@ export interface OrderedStore {
    * then. The call and each step also persist earlier writes. Only a StoreFailure makes the database unusable. A
    * database without files needs no purge.
    */
-  planPurge?(ranges: readonly KeyRange[]): Promise<PurgeStep[]>;
+  planPurge?(ranges: readonly InclusiveKeyRange[]): Promise<PurgeStep[]>;
   /** Estimates the bytes that a range takes on disk. Unflushed writes do not count. */
   approximateBytes(from: Uint8Array, to: Uint8Array): Promise<number>;
   /** Closes without a flush, so unflushed writes are lost as in a crash. Closing twice is harmless. */
@@ -52,7 +52,7 @@ export interface OrderedStore {
 }
 
 /** Both ends are included. */
-export interface KeyRange {
+export interface InclusiveKeyRange {
   readonly from: Uint8Array;
   readonly to: Uint8Array;
 }

@@ -8,7 +8,7 @@ import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { joinWords } from '../../../lib/base/whole-numbers.js';
 import { memtableEntryCharge } from './ordered-store.js';
-import { bytesOfAll } from './pieces.js';
+import { bytesOfAll } from './buffers.js';
 import type { StateHash } from './types.js';
 
 export type DatabaseName = 'records' | 'index';
@@ -24,8 +24,8 @@ const lsnKeyBytes = 9;
 
 /** Stored size (key and value) of a deletion request, a records value and an index write. */
 export const deletionEntryBytes = lsnKeyBytes + checksumBytes;
-export const recordsEntryBytes = (valueBytes: number): number => lsnKeyBytes + checksumBytes + valueBytes;
-export const indexEntryBytes = (key: Uint8Array, value: Uint8Array | undefined): number =>
+export const storedRecordsBytes = (valueBytes: number): number => lsnKeyBytes + checksumBytes + valueBytes;
+export const storedIndexBytes = (key: Uint8Array, value: Uint8Array | undefined): number =>
   1 + key.length + (value === undefined ? 0 : checksumBytes + value.length);
 
 /** The key is `01 | lsn u64`. Keys ascend, so tables do not overlap and are written only once. */
@@ -80,13 +80,13 @@ export function seal(crc32: Crc32, key: Uint8Array, value: Uint8Array): Uint8Arr
 }
 
 /** Works like `seal`, for a value in several buffers whose CRC is known. */
-export function sealAll(crc32: Crc32, key: Uint8Array, pieces: readonly Uint8Array[], valueCrc: number): Uint8Array {
-  const sealed = Buffer.allocUnsafe(checksumBytes + bytesOfAll(pieces));
+export function sealAll(crc32: Crc32, key: Uint8Array, buffers: readonly Uint8Array[], valueCrc: number): Uint8Array {
+  const sealed = Buffer.allocUnsafe(checksumBytes + bytesOfAll(buffers));
   sealed.writeUInt32BE(crc32(key, valueCrc), 0);
   let at = checksumBytes;
-  for (const piece of pieces) {
-    sealed.set(piece, at);
-    at += piece.length;
+  for (const buffer of buffers) {
+    sealed.set(buffer, at);
+    at += buffer.length;
   }
   return sealed;
 }

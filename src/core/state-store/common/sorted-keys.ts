@@ -104,9 +104,9 @@ function merged(chunk: readonly string[], fresh: readonly string[], from: number
 /** Splits an overfull chunk into half-full ones. */
 function split(keys: string[]): string[][] {
   if (keys.length <= chunkKeysMax) return [keys];
-  const pieces: string[][] = [];
-  for (let at = 0; at < keys.length; at += chunkKeysMax / 2) pieces.push(keys.slice(at, at + chunkKeysMax / 2));
-  return pieces;
+  const chunks: string[][] = [];
+  for (let at = 0; at < keys.length; at += chunkKeysMax / 2) chunks.push(keys.slice(at, at + chunkKeysMax / 2));
+  return chunks;
 }
 
 function lowerBound(keys: readonly string[], key: string): number {

@@ -14,7 +14,7 @@ export interface AppliedBatch {
 export interface RecordsWrite {
   readonly lsn: Lsn;
   /** The value is the concatenation of these buffers. */
-  readonly pieces: readonly Uint8Array[];
+  readonly buffers: readonly Uint8Array[];
   /** The CRC-32 of the value if already known, so that a large value is checksummed once for both hash and store. */
   readonly crc32?: number;
 }

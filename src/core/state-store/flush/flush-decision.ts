@@ -109,7 +109,7 @@ export function chooseFlushes(
 ): ChosenFlush[] {
   // Fast path, taken on nearly every apply: nothing is due, so nothing needs sorting.
   if (!isAnyDue(candidates, options, nowMs)) return [];
-  const underWay = candidates.filter(({ flushingBytes }) => flushingBytes !== undefined).length;
+  const inProgress = candidates.filter(({ flushingBytes }) => flushingBytes !== undefined).length;
   const eligible = candidates.filter(
     ({ dirtyBytes, flushingBytes, resting }) => dirtyBytes > 0 && flushingBytes === undefined && !resting,
   );
@@ -130,7 +130,7 @@ export function chooseFlushes(
   for (const candidate of byBytes) if (isFull(candidate, options)) choose(candidate, 'bytes');
   for (const candidate of byBytes) if (excess > 0) choose(candidate, 'budget');
   for (const candidate of byAge) if (isOld(candidate, options, nowMs)) choose(candidate, 'age');
-  return [...chosen].slice(0, Math.max(0, options.concurrentMax - underWay)).map(([id, reason]) => ({ id, reason }));
+  return [...chosen].slice(0, Math.max(0, options.concurrentMax - inProgress)).map(([id, reason]) => ({ id, reason }));
 }
 
 /** Whether some store may be due for a flush, judged without comparing stores. */

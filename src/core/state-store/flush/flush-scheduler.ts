@@ -26,7 +26,7 @@ export interface FlushTarget {
  * `awaitRoom` polls all stores at most this often, and otherwise only the caller's. It runs on every apply, so a full
  * poll each time would cost too much.
  */
-const lookIntervalMs = 10;
+const pollIntervalMs = 10;
 /**
  * The poll interval while a flush is due or running. Polling is needed even without applies, because flushes that the
  * scheduler did not start also free memory.
@@ -62,7 +62,7 @@ export class FlushScheduler {
   #candidates: FlushCandidate[] = [];
   #demands = 0;
   #timer: Timer | undefined;
-  #lookedAtMs = Number.NEGATIVE_INFINITY;
+  #polledAtMs = Number.NEGATIVE_INFINITY;
   /** The unflushed bytes of all stores, as of the last poll. */
   #dirtyBytes = 0;
   #waiters: (() => void)[] = [];
@@ -109,19 +109,19 @@ export class FlushScheduler {
   remove(id: PartitionId): void {
     this.#entries.delete(id);
     this.#candidates = this.#candidates.filter((candidate) => candidate.id !== id);
-    this.#look();
+    this.#poll();
   }
 
   /** Polls the stores periodically until `stop`. */
   run(): void {
     if (this.#stopped) return;
-    this.#look();
+    this.#poll();
     this.#timer = this.#clock.setTimer(untilNextRoundMs(this.#clock, this.#intervalMs), () => this.run());
   }
 
   get #intervalMs(): number {
     const isBusy =
-      !this.#hasRoom() ||
+      !this.#hasCapacity() ||
       this.#dirtyBytes > this.#options.budgetBytes ||
       this.#candidates.some(
         ({ flushingBytes, demand, resting }) => flushingBytes !== undefined || demand !== undefined || resting,
@@ -135,7 +135,7 @@ export class FlushScheduler {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
     entry.demand ??= ++this.#demands;
-    this.#look();
+    this.#poll();
   }
 
   /**
@@ -145,17 +145,17 @@ export class FlushScheduler {
    */
   awaitRoom(id: PartitionId): Promise<void> | undefined {
     const startedMs = this.#clock.monotonicMs();
-    if (startedMs - this.#lookedAtMs >= lookIntervalMs) this.#look();
+    if (startedMs - this.#polledAtMs >= pollIntervalMs) this.#poll();
     else {
-      this.#lookAt(id);
-      if (!this.#hasRoom()) this.#look();
+      this.#pollStore(id);
+      if (!this.#hasCapacity()) this.#poll();
     }
-    return this.#hasRoom() ? undefined : this.#awaitRoom(startedMs);
+    return this.#hasCapacity() ? undefined : this.#awaitCapacity(startedMs);
   }
 
-  async #awaitRoom(startedMs: number): Promise<void> {
-    while (!this.#hasRoom()) await new Promise<void>((resolve) => this.#waiters.push(resolve));
-    this.#metrics.roomWaitSeconds.observe((this.#clock.monotonicMs() - startedMs) / 1000);
+  async #awaitCapacity(startedMs: number): Promise<void> {
+    while (!this.#hasCapacity()) await new Promise<void>((resolve) => this.#waiters.push(resolve));
+    this.#metrics.writeStallSeconds.observe((this.#clock.monotonicMs() - startedMs) / 1000);
   }
 
   /** Starts no further flush, releases waiting applies, and waits for the running flushes. */
@@ -166,12 +166,12 @@ export class FlushScheduler {
     for (const { flushing } of this.#entries.values()) await flushing;
   }
 
-  #hasRoom(): boolean {
+  #hasCapacity(): boolean {
     return this.#stopped || this.#dirtyBytes <= this.#options.hardLimitBytes;
   }
 
   /** Refreshes one store's bytes between polls, because a replay can write far more in one interval than any client. */
-  #lookAt(id: PartitionId): void {
+  #pollStore(id: PartitionId): void {
     const entry = this.#entries.get(id);
     if (entry === undefined) return;
     const { dirtyBytes } = entry.target.stats();
@@ -179,9 +179,9 @@ export class FlushScheduler {
     entry.candidate.dirtyBytes = dirtyBytes;
   }
 
-  #look(): void {
+  #poll(): void {
     const nowMs = this.#clock.monotonicMs();
-    this.#lookedAtMs = nowMs;
+    this.#polledAtMs = nowMs;
     let dirtyBytes = 0;
     for (const entry of this.#entries.values()) {
       dirtyBytes += updateCandidate(entry, nowMs);
@@ -189,7 +189,7 @@ export class FlushScheduler {
     }
     this.#dirtyBytes = dirtyBytes;
     this.#metrics.dirtyBytes.set(this.#dirtyBytes);
-    if (this.#hasRoom()) this.#wakeWaiters();
+    if (this.#hasCapacity()) this.#wakeWaiters();
     if (this.#stopped) return;
     for (const { id, reason } of chooseFlushes(this.#candidates, this.#options, nowMs)) {
       const entry = this.#entries.get(id);
@@ -212,7 +212,7 @@ export class FlushScheduler {
     }
     entry.flushing = undefined;
     entry.candidate.share = drawShare(this.#random);
-    this.#look();
+    this.#poll();
   }
 
   #wakeWaiters(): void {

@@ -3,11 +3,11 @@ import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { IndexEntry, IndexWrite } from '../../../lib/base/state-machine.js';
 import { keyString } from '../common/key-strings.js';
 import { memtableEntryCharge, type StoreEntry } from '../common/ordered-store.js';
-import { bytesOfAll } from '../common/pieces.js';
+import { bytesOfAll } from '../common/buffers.js';
 import {
   type AppliedMark,
   deletionEntryBytes,
-  indexEntryBytes,
+  storedIndexBytes,
   logicalIndexKey,
   markCharge,
 } from '../common/sealed-values.js';
@@ -41,7 +41,7 @@ const recordsOverheadBytes = 128;
  * The index writes of consecutive batches, written to the database together. Only the newest write to each key is kept.
  * The database holds a consistent state only once a whole generation is written.
  */
-export class Generation {
+export class IndexGeneration {
   readonly number: number;
   readonly sinceMs: number;
   readonly index = new Map<string, IndexWrite>();
@@ -95,7 +95,7 @@ export class Generation {
 
 /**
  * Buffers the writes that are applied but not yet in the databases: records values by LSN, and index writes in
- * {@link Generation}s. Readers check the buffer first. A value is removed only once its database has it, and a
+ * {@link IndexGeneration}s. Readers check the buffer first. A value is removed only once its database has it, and a
  * generation once the index has all of it. So a reader never misses a write.
  */
 export class HeldWrites {
@@ -103,7 +103,7 @@ export class HeldWrites {
   /** The records not yet in the database, in LSN order. */
   readonly #records = new Map<Lsn, RecordsWrite>();
   /** The generations, oldest first. Only the newest may still take batches. */
-  readonly #generations: Generation[] = [];
+  readonly #generations: IndexGeneration[] = [];
   #number = 0;
   #recordsBytes = 0;
   #newestRecordsLsn = asLsn(0);
@@ -169,10 +169,10 @@ export class HeldWrites {
     return this.#newestRecordsLsn;
   }
 
-  #begin(nowMs: number, mark: AppliedMark): Generation {
+  #begin(nowMs: number, mark: AppliedMark): IndexGeneration {
     const last = this.#generations.at(-1);
     if (last !== undefined) last.isCut = true;
-    const generation = new Generation(++this.#number, nowMs, mark);
+    const generation = new IndexGeneration(++this.#number, nowMs, mark);
     this.#generations.push(generation);
     return generation;
   }
@@ -188,7 +188,7 @@ export class HeldWrites {
   }
 
   /** Closes and returns the oldest generation, the next one to be written to the index database. */
-  cutOldest(): Generation | undefined {
+  cutOldest(): IndexGeneration | undefined {
     const [oldest] = this.#generations;
     if (oldest !== undefined) oldest.isCut = true;
     return oldest;
@@ -286,9 +286,9 @@ export class HeldWrites {
   }
 }
 
-const heldBytesOf = ({ pieces }: RecordsWrite): number => bytesOfAll(pieces) + recordsOverheadBytes;
+const heldBytesOf = ({ buffers }: RecordsWrite): number => bytesOfAll(buffers) + recordsOverheadBytes;
 
-const indexCharge = ({ key, value }: IndexWrite): number => memtableEntryCharge(indexEntryBytes(key, value));
+const indexCharge = ({ key, value }: IndexWrite): number => memtableEntryCharge(storedIndexBytes(key, value));
 const requestCharge = memtableEntryCharge(deletionEntryBytes);
 
 /** Returns an upper bound of the memtable bytes that the index part of a batch takes, without the mark. */

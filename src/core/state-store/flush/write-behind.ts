@@ -4,9 +4,9 @@ import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
 import type { IndexWrite } from '../../../lib/base/state-machine.js';
-import { type Generation, type HeldBatch, HeldWrites } from './held-writes.js';
+import { type IndexGeneration, type HeldBatch, HeldWrites } from './held-writes.js';
 import type { OrderedStore, StoreOperation } from '../common/ordered-store.js';
-import { bytesOfAll } from '../common/pieces.js';
+import { bytesOfAll } from '../common/buffers.js';
 import type { RecordsStore } from '../records/records-store.js';
 import {
   type DatabaseName,
@@ -14,7 +14,7 @@ import {
   encodeMark,
   indexKey,
   markKey,
-  recordsEntryBytes,
+  storedRecordsBytes,
   seal,
 } from '../common/sealed-values.js';
 
@@ -51,7 +51,7 @@ const portionOperations = 1024;
  *
  * Invariant: the index is never durable ahead of the records.
  *
- * A group writes its records first, and then its index writes (a {@link Generation}) with its applied LSN. So the index
+ * A group writes its records first, and then its index writes (a {@link IndexGeneration}) with its applied LSN. So the index
  * database never points to a value that the records database lacks. A partly written generation is never visible:
  * readers use its copy in memory until its last write, and views and flushes start only between generations.
  *
@@ -91,8 +91,8 @@ export class WriteBehind {
   /** A requested flush. It starts once generation `after` is in the index database. */
   #next: { after: number; readonly promise: Promise<Lsn>; readonly follow: (flush: Promise<Lsn>) => void } | undefined;
   /** Pending views. Each is taken when generation `after` is the last one in the index database. */
-  #viewers: { readonly after: number; readonly look: () => void; readonly reject: (error: Error) => void }[] = [];
-  #roomWaiters: (() => void)[] = [];
+  #viewers: { readonly after: number; readonly capture: () => void; readonly reject: (error: Error) => void }[] = [];
+  #capacityWaiters: (() => void)[] = [];
   #afterFlush: (() => Promise<void>) | undefined;
   /** An upper bound on the bytes in the index memtable. */
   #memtableBytes = 0;
@@ -133,15 +133,15 @@ export class WriteBehind {
    * Returns a promise only if the buffer is over its limit. It resolves when the buffer has space or the store has
    * failed.
    */
-  room(): Promise<void> | undefined {
-    if (this.#hasRoom()) return undefined;
+  awaitCapacity(): Promise<void> | undefined {
+    if (this.#hasCapacity()) return undefined;
     return new Promise((resolve) => {
-      this.#roomWaiters.push(resolve);
+      this.#capacityWaiters.push(resolve);
       this.#schedule();
     });
   }
 
-  #hasRoom(): boolean {
+  #hasCapacity(): boolean {
     return this.#failure !== undefined || this.held.bytes <= this.#options.heldBytesMax;
   }
 
@@ -177,19 +177,19 @@ export class WriteBehind {
    * Calls `capture` when the index database holds exactly the writes added before this call, and the records database
    * holds at least those.
    */
-  view<View>(look: () => View): Promise<View> {
+  view<View>(capture: () => View): Promise<View> {
     return new Promise((resolve, reject) => {
       if (this.#failure !== undefined) return reject(this.#failure);
       const after = this.held.cut();
-      if (after === undefined) return resolve(look());
-      const lookNow = (): void => {
+      if (after === undefined) return resolve(capture());
+      const captureNow = (): void => {
         try {
-          resolve(look());
+          resolve(capture());
         } catch (error) {
           reject(errorOf(error));
         }
       };
-      this.#viewers.push({ after, look: lookNow, reject });
+      this.#viewers.push({ after, capture: captureNow, reject });
       this.#schedule();
     });
   }
@@ -205,7 +205,7 @@ export class WriteBehind {
   }
 
   #isUrgent(): boolean {
-    if (this.held.recordsBytes >= groupBytes || this.#roomWaiters.length > 0) return true;
+    if (this.held.recordsBytes >= groupBytes || this.#capacityWaiters.length > 0) return true;
     if (this.#flushing !== undefined) return false;
     return this.#next !== undefined || this.#viewers.length > 0 || this.held.indexCharge >= groupBytes;
   }
@@ -258,14 +258,14 @@ export class WriteBehind {
       } finally {
         release();
       }
-      const bytes = writes.reduce((sum, { pieces }) => sum + recordsEntryBytes(bytesOfAll(pieces)), 0);
+      const bytes = writes.reduce((sum, { buffers }) => sum + storedRecordsBytes(bytesOfAll(buffers)), 0);
       this.#events.onWritten('records', bytes);
       this.held.releaseRecords(writes);
       this.#wakeWaiters();
     }
   }
 
-  async #writeIndex(generation: Generation): Promise<void> {
+  async #writeIndex(generation: IndexGeneration): Promise<void> {
     this.#memtableBytes += generation.charge;
     let operations: StoreOperation[] = [];
     let bytes = 0;
@@ -293,12 +293,12 @@ export class WriteBehind {
    * The index database now holds a consistent state. This method is synchronous, so waiting views are taken, and a
    * waiting flush starts, before the next generation is written.
    */
-  #generationWritten({ number }: Generation): void {
+  #generationWritten({ number }: IndexGeneration): void {
     this.held.release();
     this.#wakeWaiters();
     const viewers = this.#viewers;
     this.#viewers = viewers.filter(({ after }) => after > number);
-    for (const { after, look } of viewers) if (after <= number) look();
+    for (const { after, capture } of viewers) if (after <= number) capture();
     if (this.#next !== undefined && this.#next.after <= number) void this.#flush();
   }
 
@@ -346,9 +346,9 @@ export class WriteBehind {
   }
 
   #wakeWaiters(): void {
-    if (this.#roomWaiters.length === 0 || !this.#hasRoom()) return;
-    const waiters = this.#roomWaiters;
-    this.#roomWaiters = [];
+    if (this.#capacityWaiters.length === 0 || !this.#hasCapacity()) return;
+    const waiters = this.#capacityWaiters;
+    this.#capacityWaiters = [];
     for (const resolve of waiters) resolve();
   }
 
@@ -398,7 +398,7 @@ function indexOperation(crc32: Crc32, { key: logical, value }: IndexWrite): Stor
 }
 
 /** Yields the generation's index operations, with the applied mark last. */
-function* operationsOf(crc32: Crc32, { index, requests, mark }: Generation): Generator<StoreOperation> {
+function* operationsOf(crc32: Crc32, { index, requests, mark }: IndexGeneration): Generator<StoreOperation> {
   for (const write of index.values()) yield indexOperation(crc32, write);
   for (const [lsn, what] of requests) {
     const key = deletionKey(lsn);

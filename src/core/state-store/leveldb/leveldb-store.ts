@@ -5,7 +5,7 @@ import { assert } from '../../../lib/base/assert.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Disk } from '../../../lib/base/ports/disk.js';
 import {
-  type KeyRange,
+  type InclusiveKeyRange,
   type OrderedStore,
   type OrderedStoreOptions,
   type OrderedStoreProvider,
@@ -25,7 +25,7 @@ type Database = ClassicLevel<Uint8Array, Uint8Array>;
 type DatabaseSnapshot = ReturnType<Database['snapshot']>;
 
 /** These must be the real disk and clock, because LevelDB itself bypasses the ports. */
-interface Surroundings {
+interface StoreEnvironment {
   readonly disk: Disk;
   readonly clock: Clock;
 }
@@ -47,28 +47,28 @@ const openTablesMax = 500;
 const openDirectories = new Set<string>();
 
 export class LevelDbProvider implements OrderedStoreProvider {
-  readonly #surroundings: Surroundings;
+  readonly #environment: StoreEnvironment;
   readonly #tableCheck: TableCheck | undefined;
 
-  constructor(surroundings: Surroundings, tableCheck?: TableCheck) {
-    this.#surroundings = surroundings;
+  constructor(environment: StoreEnvironment, tableCheck?: TableCheck) {
+    this.#environment = environment;
     this.#tableCheck = tableCheck;
   }
 
   get fileSystem(): Disk {
-    return this.#surroundings.disk;
+    return this.#environment.disk;
   }
 
   /** @param directory an absolute path */
   async open(directory: string, options: OrderedStoreOptions): Promise<OrderedStore> {
     assert(directory.startsWith('/'), () => `the directory of a database is absolute, this one is ${directory}`);
-    const { disk } = this.#surroundings;
+    const { disk } = this.#environment;
     if (openDirectories.has(directory)) throw new StoreFailure(`${directory} is open already in this process`);
     openDirectories.add(directory);
     const close = (): void => void openDirectories.delete(directory);
     try {
       await disk.removeTree(stagingOf(directory));
-      if (!(await disk.exists(directory))) await create(this.#surroundings, directory, options);
+      if (!(await disk.exists(directory))) await create(this.#environment, directory, options);
       await syncName(disk, directory);
       await deleteLogs(disk, directory);
       const check = await this.#tableCheck?.begin(directory);
@@ -81,7 +81,7 @@ export class LevelDbProvider implements OrderedStoreProvider {
         await database.close();
         throw error;
       }
-      const store = new LevelDbStore(this.#surroundings, database, directory, async () => {
+      const store = new LevelDbStore(this.#environment, database, directory, async () => {
         await check?.closed();
         close();
       });
@@ -107,11 +107,11 @@ const parentOf = (path: string): string => path.slice(0, path.lastIndexOf('/')) 
  * corrupt. The first flush does sync a manifest. The database is therefore created in a staging directory, flushed, and
  * then renamed. The final path holds either a complete database or none.
  */
-async function create(surroundings: Surroundings, path: string, options: OrderedStoreOptions): Promise<void> {
-  const { disk } = surroundings;
+async function create(environment: StoreEnvironment, path: string, options: OrderedStoreOptions): Promise<void> {
+  const { disk } = environment;
   const staging = stagingOf(path);
   await makeDirectoryDurably(disk, parentOf(path));
-  const store = new LevelDbStore(surroundings, await openDatabase(staging, options, true), staging);
+  const store = new LevelDbStore(environment, await openDatabase(staging, options, true), staging);
   try {
     await store.flush();
   } finally {
@@ -174,7 +174,7 @@ async function openDatabase(path: string, options: OrderedStoreOptions, create: 
  * - The remaining logs are deleted before LevelDB can replay them.
  */
 class LevelDbStore implements OrderedStore {
-  readonly #surroundings: Surroundings;
+  readonly #environment: StoreEnvironment;
   readonly #disk: Disk;
   readonly #database: Database;
   readonly #path: string;
@@ -184,9 +184,9 @@ class LevelDbStore implements OrderedStore {
   #failed: StoreFailure | undefined;
   #closing: Promise<void> | undefined;
 
-  constructor(surroundings: Surroundings, database: Database, path: string, onClose?: () => Promise<void>) {
-    this.#surroundings = surroundings;
-    this.#disk = surroundings.disk;
+  constructor(environment: StoreEnvironment, database: Database, path: string, onClose?: () => Promise<void>) {
+    this.#environment = environment;
+    this.#disk = environment.disk;
     this.#database = database;
     this.#path = path;
     this.#onClose = onClose;
@@ -333,7 +333,7 @@ class LevelDbStore implements OrderedStore {
   }
 
   async #writeTable(newestBefore: number): Promise<void> {
-    const sync = new TableSync(this.#surroundings, this.#path, newestBefore);
+    const sync = new TableSync(this.#environment, this.#path, newestBefore);
     try {
       await this.#database.compactRange(belowEveryKey, belowEveryKey);
     } finally {
@@ -350,7 +350,7 @@ class LevelDbStore implements OrderedStore {
     }
   }
 
-  planPurge(ranges: readonly KeyRange[]): Promise<PurgeStep[]> {
+  planPurge(ranges: readonly InclusiveKeyRange[]): Promise<PurgeStep[]> {
     const database = {
       disk: this.#disk,
       path: this.#path,

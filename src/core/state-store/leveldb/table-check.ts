@@ -23,7 +23,7 @@ const readBytes = 1 << 20;
 const progressEveryMs = 10_000;
 const advice = 'See "The process ends with SIGBUS" in docs/operate/recovery.md';
 
-interface Surroundings {
+interface StoreEnvironment {
   readonly disk: Disk;
   readonly clock: Clock;
   readonly logger: Logger;
@@ -40,7 +40,7 @@ export interface DatabaseCheck {
 }
 
 export class TableCheck {
-  readonly #surroundings: Surroundings;
+  readonly #environment: StoreEnvironment;
   #waitMsLeft: number;
   #hasWarned = false;
   /** Databases are read one after another. */
@@ -48,8 +48,8 @@ export class TableCheck {
   #tablesLeft = 0;
   #reportedMs = 0;
 
-  constructor(surroundings: Surroundings, waitMsMax = defaultWaitMsMax) {
-    this.#surroundings = surroundings;
+  constructor(environment: StoreEnvironment, waitMsMax = defaultWaitMsMax) {
+    this.#environment = environment;
     this.#waitMsLeft = waitMsMax;
   }
 
@@ -59,7 +59,7 @@ export class TableCheck {
    * @throws StoreCorruption when a table cannot be read
    */
   async begin(directory: string): Promise<DatabaseCheck> {
-    const { disk } = this.#surroundings;
+    const { disk } = this.#environment;
     const marker = `${directory}/${markerName}`;
     const wasUnclosed = await disk.exists(marker);
     const unread = wasUnclosed ? await this.#readAtStart(directory) : [];
@@ -83,7 +83,7 @@ export class TableCheck {
    * time ran out.
    */
   async #readAtStart(directory: string): Promise<string[]> {
-    const { disk, clock, logger } = this.#surroundings;
+    const { disk, clock, logger } = this.#environment;
     if (!this.#hasWarned) {
       logger.warn(
         `unclean shutdown; checking the LevelDB tables. If it ended with SIGBUS (exit code 135), the disk could not read one. ${advice}`,
@@ -103,7 +103,7 @@ export class TableCheck {
   }
 
   #readLater(paths: readonly string[], closed: AbortSignal): void {
-    const { disk, clock, logger } = this.#surroundings;
+    const { disk, clock, logger } = this.#environment;
     if (this.#tablesLeft === 0) this.#reportedMs = -Infinity;
     this.#tablesLeft += paths.length;
     void this.#background.run(async () => {
@@ -126,7 +126,7 @@ export class TableCheck {
   #reportProgress(nowMs: number): void {
     if (nowMs - this.#reportedMs < progressEveryMs) return;
     this.#reportedMs = nowMs;
-    this.#surroundings.logger.info('LevelDB table check continues in the background', {
+    this.#environment.logger.info('LevelDB table check continues in the background', {
       tablesLeft: this.#tablesLeft,
     });
   }

@@ -7,7 +7,7 @@
  * that table.
  */
 import { type Disk, DiskError } from '../../../lib/base/ports/disk.js';
-import type { KeyRange, OrderedStore, PurgeStep } from '../common/ordered-store.js';
+import type { InclusiveKeyRange, OrderedStore, PurgeStep } from '../common/ordered-store.js';
 import { fileNumber } from './table-sync.js';
 
 export interface PurgedDatabase extends Pick<OrderedStore, 'flush' | 'compactRange'> {
@@ -21,7 +21,7 @@ export interface PurgedDatabase extends Pick<OrderedStore, 'flush' | 'compactRan
   scansEnded(): Promise<unknown>;
 }
 
-interface Table extends KeyRange {
+interface Table extends InclusiveKeyRange {
   readonly level: number;
   readonly number: number;
   readonly bytes: number;
@@ -34,10 +34,13 @@ interface Table extends KeyRange {
 const stepMax = { bytes: 64 << 20, tables: 64 };
 const attemptsMax = 10;
 /** A failed compaction would fail the store, so a step begins only with this multiple of its size in free space. */
-const roomFactor = 2;
+const freeSpaceFactor = 2;
 
 /** See {@link OrderedStore.planPurge}. */
-export async function planTablePurge(database: PurgedDatabase, ranges: readonly KeyRange[]): Promise<PurgeStep[]> {
+export async function planTablePurge(
+  database: PurgedDatabase,
+  ranges: readonly InclusiveKeyRange[],
+): Promise<PurgeStep[]> {
   await database.scansEnded();
   // This also waits for a compaction that has begun while older snapshots were open.
   await database.flush();
@@ -46,7 +49,7 @@ export async function planTablePurge(database: PurgedDatabase, ranges: readonly 
 }
 
 /** Groups the tables that overlap the ranges. A group has no other table between its own, because that would be rewritten too. */
-function groupsOf(tables: readonly Table[], ranges: readonly KeyRange[]): Table[][] {
+function groupsOf(tables: readonly Table[], ranges: readonly InclusiveKeyRange[]): Table[][] {
   const groups: Table[][] = [];
   let group: Table[] = [];
   for (const table of tables.toSorted((a, b) => Buffer.compare(a.from, b.from))) {
@@ -60,18 +63,18 @@ function groupsOf(tables: readonly Table[], ranges: readonly KeyRange[]): Table[
 async function rewrite(database: PurgedDatabase, group: readonly Table[]): Promise<void> {
   const bounds = group.flatMap(({ from, to }) => [from, to]).sort((a, b) => Buffer.compare(a, b));
   const range = { from: bounds[0] as Uint8Array, to: bounds.at(-1) as Uint8Array };
-  const look = (): { bytes: number; lastLevel: number; old: Table[] } => {
+  const inspect = (): { bytes: number; lastLevel: number; old: Table[] } => {
     const tables = tablesOf(database).filter((table) => overlap(table, range));
     const old = tables.filter(({ number }) => group.some((table) => table.number === number));
     return { bytes: bytesOf(tables), lastLevel: tables.reduce((last, { level }) => Math.max(last, level), 1), old };
   };
   for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
-    const { bytes, lastLevel, old } = look();
-    if ((await database.disk.freeBytes(database.path)) < roomFactor * bytes)
-      throw new DiskError('ENOSPC', database.path, `rewriting its tables needs ${roomFactor * bytes} free bytes`);
+    const { bytes, lastLevel, old } = inspect();
+    if ((await database.disk.freeBytes(database.path)) < freeSpaceFactor * bytes)
+      throw new DiskError('ENOSPC', database.path, `rewriting its tables needs ${freeSpaceFactor * bytes} free bytes`);
     if (old.length > 0) await database.writeAgain(old.flatMap(({ from, to }) => [from, to]));
     await database.compactRange(range.from, range.to);
-    const after = look();
+    const after = inspect();
     // LevelDB may have moved a table below the level at which this compaction ended.
     if (after.old.length === 0 && after.lastLevel <= lastLevel) return;
   }
@@ -117,7 +120,7 @@ const keyOf = (printed: string): Uint8Array =>
     'latin1',
   );
 
-const overlap = (a: KeyRange, b: KeyRange): boolean =>
+const overlap = (a: InclusiveKeyRange, b: InclusiveKeyRange): boolean =>
   Buffer.compare(a.from, b.to) <= 0 && Buffer.compare(b.from, a.to) <= 0;
 
 const bytesOf = (tables: readonly Table[]): number => tables.reduce((sum, { bytes }) => sum + bytes, 0);

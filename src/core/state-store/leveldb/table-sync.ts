@@ -2,9 +2,9 @@ import { backoffMs } from '../../../lib/async/backoff.js';
 import { type Clock, sleep } from '../../../lib/base/ports/clock.js';
 import type { Disk, DiskFile } from '../../../lib/base/ports/disk.js';
 
-const lookMs = 4;
+const pollMs = 4;
 /** LevelDB writes one table at a time for all databases; polling backs off while it writes another one. */
-const lookMsMax = 64;
+const pollMsMax = 64;
 /** A portion takes about a millisecond of disk time, which is how long other writes wait behind one sync. */
 const portionBytes = 1 << 20;
 
@@ -21,9 +21,9 @@ export class TableSync {
    * @param directory the database's directory
    * @param newestBefore the number of the newest file of any kind before the table was begun
    */
-  constructor(surroundings: { readonly disk: Disk; readonly clock: Clock }, directory: string, newestBefore: number) {
+  constructor(environment: { readonly disk: Disk; readonly clock: Clock }, directory: string, newestBefore: number) {
     // If anything but a sync fails, LevelDB's own sync does all the work. `end` reports a failed sync.
-    this.#run(surroundings, directory, newestBefore).catch(() => {});
+    this.#run(environment, directory, newestBefore).catch(() => {});
   }
 
   /**
@@ -41,13 +41,13 @@ export class TableSync {
     const { signal } = this.#written;
     let table: DiskFile | undefined;
     let syncedBytes = 0;
-    let pauseMs = lookMs;
-    let looks = 1;
+    let pauseMs = pollMs;
+    let polls = 1;
     try {
       for (await sleep(clock, pauseMs, signal); !signal.aborted; await sleep(clock, pauseMs, signal)) {
         table ??= await openNewest(disk, directory, newestBefore);
-        looks += 1;
-        pauseMs = table === undefined ? backoffMs({ minMs: lookMs, maxMs: lookMsMax }, looks) : lookMs;
+        polls += 1;
+        pauseMs = table === undefined ? backoffMs({ minMs: pollMs, maxMs: pollMsMax }, polls) : pollMs;
         const bytes = (await table?.sizeBytes()) ?? 0;
         if (table === undefined || bytes - syncedBytes < portionBytes || signal.aborted) continue;
         this.#newestSync = table.datasync();

@@ -4,7 +4,7 @@ import { type Disk, DiskError, type DiskFile } from '../../../lib/base/ports/dis
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { BlobSizes } from '../common/options.js';
-import { bytesOfAll } from '../common/pieces.js';
+import { bytesOfAll } from '../common/buffers.js';
 import type { RecordsWrite } from '../common/types.js';
 import {
   blobLsnsMax,
@@ -44,7 +44,7 @@ const copyStepBytes = 1 << 20;
  * Free bytes required per byte copied. The last free space is needed by the flushes that allow whole files to be
  * deleted, and other partitions may be copying too.
  */
-const copyRoomFactor = 4;
+const copySpaceFactor = 4;
 
 /**
  * The blob files of one records database. Each is named after its first LSN. A value is in the last file that begins at
@@ -145,8 +145,8 @@ export class BlobFiles {
     let offset = file.bytes + bytesOfAll(buffers);
     for (const value of values) {
       if (!spans(file, value.lsn)) break;
-      const bytes = bytesOfAll(value.pieces);
-      buffers.push(...value.pieces);
+      const bytes = bytesOfAll(value.buffers);
+      buffers.push(...value.buffers);
       extents.push({ offset, bytes });
       offset += bytes;
       file.endLsn = asLsn(value.lsn + 1);
@@ -255,7 +255,7 @@ export class BlobFiles {
   async compact(file: BlobFile, live: readonly Extent[]): Promise<void> {
     const { disk, directory } = this.#parts;
     const [path, staging] = [this.#pathOf(file, 'blob'), this.#pathOf(file, 'compacting')];
-    if ((await disk.freeBytes(directory)) < copyRoomFactor * compactedBytes(live))
+    if ((await disk.freeBytes(directory)) < copySpaceFactor * compactedBytes(live))
       throw new DiskError('ENOSPC', staging, 'there is not enough free space to compact the blob file');
     try {
       const isDone = await BlobReader.with(this.#parts, path, async (reader) => {

@@ -84,7 +84,7 @@ export function decodeHeader(crc32: Crc32, header: Buffer): Extent[] | undefined
 }
 
 /** Returns an extent's position in a file whose header lists `kept`, or undefined if the extent was not kept. */
-export function positionOf(kept: readonly Extent[], wanted: Extent): number | undefined {
+export function extentPosition(kept: readonly Extent[], wanted: Extent): number | undefined {
   if (kept.length === 0) return wanted.offset;
   let position = headerBytesOf(kept.length);
   for (const extent of kept) {

@@ -7,7 +7,7 @@ import {
   type Extent,
   fixedHeaderBytes,
   joinExtents,
-  positionOf,
+  extentPosition,
 } from './blob-format.js';
 
 /**
@@ -52,14 +52,14 @@ export class BlobReader {
 
   /** Returns the extents that are fully present in a file of this size. */
   present(extents: readonly Extent[], fileBytes: number): Extent[] {
-    return extents.filter((extent) => (positionOf(this.#kept, extent) ?? fileBytes) + extent.bytes <= fileBytes);
+    return extents.filter((extent) => (extentPosition(this.#kept, extent) ?? fileBytes) + extent.bytes <= fileBytes);
   }
 
   /** Adjacent extents are read in one call. Returns undefined for each extent that the file does not have. */
   async read(extents: readonly Extent[]): Promise<(Uint8Array | undefined)[]> {
     const runs: (Extent & { readonly content: Buffer })[] = [];
     for (const run of joinExtents(extents)) {
-      const position = positionOf(this.#kept, run);
+      const position = extentPosition(this.#kept, run);
       if (position === undefined) continue;
       const content = Buffer.allocUnsafe(run.bytes);
       runs.push({ offset: run.offset, bytes: await this.#file.read(content, position), content });

@@ -10,7 +10,7 @@ import {
   StoreFailure,
   type StoreOperation,
 } from '../common/ordered-store.js';
-import { bytesOfAll, crc32OfAll } from '../common/pieces.js';
+import { bytesOfAll, crc32OfAll } from '../common/buffers.js';
 import { lsnOfRecordsKey, recordsKey, sealAll, unsealed } from '../common/sealed-values.js';
 import type { PurgeStage, RecordsWrite } from '../common/types.js';
 import { BlobCollector } from './blob-collector.js';
@@ -105,12 +105,12 @@ export class RecordsStore {
     const files = this.#blobs?.files;
     const operations: StoreOperation[] = [];
     const blobs: RecordsWrite[] = [];
-    for (const { lsn, pieces, crc32: valueCrc = crc32OfAll(crc32, pieces) } of writes) {
+    for (const { lsn, buffers, crc32: valueCrc = crc32OfAll(crc32, buffers) } of writes) {
       const key = recordsKey(lsn);
-      if (files === undefined || bytesOfAll(pieces) < this.#blobBytesMin)
-        operations.push({ type: 'put', key, value: sealAll(crc32, key, pieces, valueCrc) });
+      if (files === undefined || bytesOfAll(buffers) < this.#blobBytesMin)
+        operations.push({ type: 'put', key, value: sealAll(crc32, key, buffers, valueCrc) });
       // Compute only the checksum prefix, so that the buffers are not copied.
-      else blobs.push({ lsn, pieces: [sealAll(crc32, key, [], valueCrc), ...pieces] });
+      else blobs.push({ lsn, buffers: [sealAll(crc32, key, [], valueCrc), ...buffers] });
     }
     if (files !== undefined && blobs.length > 0) {
       for (const [at, extent] of (await onDisk(files.append(blobs))).entries()) {

@@ -5,7 +5,7 @@ import { LinkFormatError } from './frame.js';
 /** `not-sent` means that the request was certainly not executed. */
 export type CallOutcome = 'not-sent' | 'unknown';
 
-export function unreachable(detail: string, outcome: CallOutcome, cause?: unknown): LogboomError {
+export function nodeUnreachable(detail: string, outcome: CallOutcome, cause?: unknown): LogboomError {
   return new LogboomError('NODE_UNREACHABLE', detail, {
     facts: { outcome },
     ...(cause === undefined ? {} : { cause }),
@@ -18,15 +18,15 @@ export function linkFailure(error: unknown, outcome: CallOutcome): LogboomError 
   if (error instanceof LinkFormatError) {
     return new LogboomError('LINK_CORRUPT', error.message, { facts: { fault: error.fault, outcome }, cause: error });
   }
-  return unreachable(error instanceof Error ? error.message : String(error), outcome, error);
+  return nodeUnreachable(error instanceof Error ? error.message : String(error), outcome, error);
 }
 
 /** Transient failures, such as a broken connection or a peer that is shutting down. */
-const passing: readonly Reason[] = ['NODE_UNREACHABLE', 'LINK_CORRUPT', 'SHUTTING_DOWN', 'QUEUE_FULL'];
+const transientReasons: readonly Reason[] = ['NODE_UNREACHABLE', 'LINK_CORRUPT', 'SHUTTING_DOWN', 'QUEUE_FULL'];
 
 /** Whether one of the two nodes rejected the other. */
 export function isRefusal({ reason }: LogboomError): boolean {
-  return !passing.includes(reason);
+  return !transientReasons.includes(reason);
 }
 
 export function tooLarge(what: string, bytesMax: number): LogboomError {

@@ -27,12 +27,12 @@ export const FrameKind = { messages: 1, payload: 2, end: 3, error: 4, presence: 
 export type FrameKind = (typeof FrameKind)[keyof typeof FrameKind];
 
 export const frameVersion = 1;
-export const frameHeaderBytes = 16;
+export const linkFrameHeaderBytes = 16;
 /** The CRC itself is not covered. */
 const crcBytes = 4;
 const frameKinds: readonly number[] = Object.values(FrameKind);
 
-export interface Frame {
+export interface LinkFrame {
   readonly kind: FrameKind;
   /** The number of Raft messages in the body, which is 0 for other kinds. */
   readonly count: number;
@@ -46,7 +46,7 @@ export interface EncodedFrame {
 }
 
 /** A Raft message and the group it belongs to. */
-export interface Delivery {
+export interface PartitionMessage {
   readonly partitionId: PartitionId;
   readonly message: WireMessage;
 }
@@ -86,7 +86,7 @@ class ChunkSink implements ByteSink {
   #block = takeBlock();
   /** The start of the block's bytes that are not in a chunk yet. */
   #start = 0;
-  #at = frameHeaderBytes;
+  #at = linkFrameHeaderBytes;
   #bytesBefore = 0;
 
   /** The header is written at the start of the first chunk. */
@@ -126,7 +126,7 @@ class ChunkSink implements ByteSink {
   /** Finishes the frame. Nothing may be written afterwards. */
   end(): void {
     this.#flush();
-    if (this.#block.length - this.#at >= frameHeaderBytes) restOfBlock = this.#block.subarray(this.#at);
+    if (this.#block.length - this.#at >= linkFrameHeaderBytes) restOfBlock = this.#block.subarray(this.#at);
   }
 
   #flush(): void {
@@ -151,7 +151,11 @@ export function deliveryBytes(partitionId: PartitionId, messageBytes: number): n
 }
 
 /** @param sizes the encoded sizes of the messages, in the same order */
-export function encodeMessages(crc32: Crc32, deliveries: readonly Delivery[], sizes: readonly number[]): EncodedFrame {
+export function encodeMessages(
+  crc32: Crc32,
+  deliveries: readonly PartitionMessage[],
+  sizes: readonly number[],
+): EncodedFrame {
   const sink = new ChunkSink();
   for (const [index, { partitionId, message }] of deliveries.entries()) {
     const size = sizes[index] ?? 0;
@@ -182,7 +186,7 @@ export function encodePresence(crc32: Crc32, epoch: number): EncodedFrame {
  *
  * @throws LinkFormatError
  */
-export function decodePresence({ body }: Frame): number {
+export function decodePresence({ body }: LinkFrame): number {
   const cursor = { bytes: new Uint8Array(body.buffer, body.byteOffset, body.byteLength), at: 0 };
   const epoch = takeVarint(cursor);
   if (cursor.at !== body.length) {
@@ -212,7 +216,7 @@ function finish(crc32: Crc32, sink: ChunkSink, kind: FrameKind, count: number): 
 export class FrameAssembler {
   readonly #crc32: Crc32;
   readonly #frameBytesMax: number;
-  readonly #header = Buffer.alloc(frameHeaderBytes);
+  readonly #header = Buffer.alloc(linkFrameHeaderBytes);
   #headerFilled = 0;
   #frame: Buffer | undefined;
   #filled = 0;
@@ -228,8 +232,8 @@ export class FrameAssembler {
    *
    * @throws LinkFormatError; nothing may be pushed afterwards
    */
-  push(chunk: Uint8Array): Frame[] {
-    const frames: Frame[] = [];
+  push(chunk: Uint8Array): LinkFrame[] {
+    const frames: LinkFrame[] = [];
     let rest = asBuffer(chunk);
     while (rest.length > 0) {
       const whole = this.#wholeFrame(rest);
@@ -250,17 +254,17 @@ export class FrameAssembler {
   }
 
   #wholeFrame(bytes: Buffer): Buffer | undefined {
-    if (this.#headerFilled > 0 || this.#frame !== undefined || bytes.length < frameHeaderBytes) return undefined;
+    if (this.#headerFilled > 0 || this.#frame !== undefined || bytes.length < linkFrameHeaderBytes) return undefined;
     const length = this.#lengthOf(bytes);
     return length <= bytes.length ? bytes.subarray(0, length) : undefined;
   }
 
   /** Consumes the bytes that belong to the incomplete frame, and returns the rest. */
-  #collect(bytes: Buffer, frames: Frame[]): Buffer {
+  #collect(bytes: Buffer, frames: LinkFrame[]): Buffer {
     if (this.#frame === undefined) {
       const taken = bytes.copy(this.#header, this.#headerFilled);
       this.#headerFilled += taken;
-      if (this.#headerFilled < frameHeaderBytes) return bytes.subarray(taken);
+      if (this.#headerFilled < linkFrameHeaderBytes) return bytes.subarray(taken);
       this.#frame = Buffer.allocUnsafeSlow(this.#lengthOf(this.#header));
       this.#filled = this.#header.copy(this.#frame);
       this.#headerFilled = 0;
@@ -271,7 +275,7 @@ export class FrameAssembler {
     return this.#completed(frames, bytes.subarray(taken));
   }
 
-  #completed(frames: Frame[], rest: Buffer): Buffer {
+  #completed(frames: LinkFrame[], rest: Buffer): Buffer {
     if (this.#frame !== undefined && this.#filled === this.#frame.length) {
       frames.push(this.#check(this.#frame));
       this.#frame = undefined;
@@ -282,13 +286,13 @@ export class FrameAssembler {
 
   #lengthOf(header: Buffer): number {
     const length = header.readUInt32LE(4);
-    if (length < frameHeaderBytes || length > this.#frameBytesMax) {
+    if (length < linkFrameHeaderBytes || length > this.#frameBytesMax) {
       throw new LinkFormatError('length', `a frame of ${length} bytes; at most ${this.#frameBytesMax} are allowed`);
     }
     return length;
   }
 
-  #check(frame: Buffer): Frame {
+  #check(frame: Buffer): LinkFrame {
     const crc = this.#crc32(frame.subarray(crcBytes));
     if (crc !== frame.readUInt32LE(0)) throw new LinkFormatError('checksum', 'a frame fails its checksum');
     const [version, kind, count] = [frame.readUInt8(8), frame.readUInt8(9), frame.readUInt32LE(12)];
@@ -296,10 +300,10 @@ export class FrameAssembler {
     if (!frameKinds.includes(kind)) throw new LinkFormatError('kind', `a frame of kind ${kind}`);
     if (frame.readUInt16LE(10) !== 0) throw new LinkFormatError('header', 'reserved bytes of a frame are set');
     if (kind !== FrameKind.messages && count !== 0) throw new LinkFormatError('header', `a count in kind ${kind}`);
-    if (kind === FrameKind.end && frame.length > frameHeaderBytes) {
+    if (kind === FrameKind.end && frame.length > linkFrameHeaderBytes) {
       throw new LinkFormatError('header', 'an end frame has a body');
     }
-    return { kind: kind as FrameKind, count, body: frame.subarray(frameHeaderBytes) };
+    return { kind: kind as FrameKind, count, body: frame.subarray(linkFrameHeaderBytes) };
   }
 }
 
@@ -308,8 +312,8 @@ export class FrameAssembler {
  *
  * @throws LinkFormatError
  */
-export function decodeMessages(frame: Frame): Delivery[] {
-  const deliveries: Delivery[] = [];
+export function decodeMessages(frame: LinkFrame): PartitionMessage[] {
+  const deliveries: PartitionMessage[] = [];
   const bytes = new Uint8Array(frame.body.buffer, frame.body.byteOffset, frame.body.byteLength);
   const cursor = { bytes, at: 0 };
   for (let left = frame.count; left > 0; left -= 1) {

@@ -1,6 +1,6 @@
 import type { PartitionId } from '../../../lib/base/ids.js';
-import { messageBytes, type WireMessage } from '../../raft/index.js';
-import { deliveryBytes, type Delivery } from './frame.js';
+import { raftMessageBytes, type WireMessage } from '../../raft/index.js';
+import { deliveryBytes, type PartitionMessage } from './frame.js';
 
 export interface QueueLimits {
   readonly messagesMax: number;
@@ -8,8 +8,8 @@ export interface QueueLimits {
 }
 
 /** Messages for one frame, with their own encoded sizes. */
-export interface Batch {
-  readonly deliveries: readonly Delivery[];
+export interface MessageBatch {
+  readonly deliveries: readonly PartitionMessage[];
   readonly sizes: readonly number[];
 }
 
@@ -19,7 +19,7 @@ export interface Batch {
  */
 export class OutgoingQueue {
   readonly #limits: QueueLimits;
-  readonly #items: { readonly delivery: Delivery; readonly size: number; readonly bytes: number }[] = [];
+  readonly #items: { readonly delivery: PartitionMessage; readonly size: number; readonly bytes: number }[] = [];
   /** Items before this index have been taken. */
   #head = 0;
   #bytes = 0;
@@ -50,7 +50,7 @@ export class OutgoingQueue {
    * the first drop until the queue is less than half full.
    */
   offer(partitionId: PartitionId, message: WireMessage): 'queued' | 'dropped' | 'dropped-first' {
-    const size = messageBytes(message);
+    const size = raftMessageBytes(message);
     const bytes = deliveryBytes(partitionId, size);
     const { messagesMax, bytesMax } = this.#limits;
     const isFull = this.length >= messagesMax || this.#bytes + bytes > bytesMax;
@@ -69,8 +69,8 @@ export class OutgoingQueue {
   }
 
   /** Takes messages of about `bytesTarget`, at least one while there is one. */
-  take(bytesTarget: number): Batch {
-    const deliveries: Delivery[] = [];
+  take(bytesTarget: number): MessageBatch {
+    const deliveries: PartitionMessage[] = [];
     const sizes: number[] = [];
     let bytes = 0;
     for (; this.#head < this.#items.length; this.#head += 1) {

@@ -3,7 +3,7 @@ import type { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { WireMessage } from '../../raft/index.js';
-import type { Delivery } from './frame.js';
+import type { PartitionMessage } from './frame.js';
 import type { Hello, LinkIdentity, MemberHello } from './identity.js';
 import type { LinkMetrics } from './metrics.js';
 import type { LinkOptions } from './options.js';
@@ -49,7 +49,7 @@ export interface LinkHost {
    * Receives messages, in order. The entries' data are views of the received bytes. If this returns a promise, nothing
    * more is read from the peer until it resolves. It must not reject.
    */
-  deliver(from: NodeId, deliveries: readonly Delivery[]): void | Promise<void>;
+  deliver(from: NodeId, deliveries: readonly PartitionMessage[]): void | Promise<void>;
   /** A node heartbeat arrived from a peer. */
   onNodeHeartbeat(from: NodeId, epoch: number): void;
   /**
@@ -59,7 +59,7 @@ export interface LinkHost {
   onUnreachable(nodeId: NodeId, partitions: LossScope): void;
 }
 
-export interface CallContext {
+export interface PeerCallContext {
   readonly hello: Hello;
   /**
    * The signal aborts when the caller is gone, its deadline has passed or this node stops; `reason` is the
@@ -86,12 +86,12 @@ interface CallMethodBase {
 export type CallMethod =
   | (CallMethodBase & {
       readonly kind: 'unary';
-      handle(request: Uint8Array, context: CallContext): Promise<Uint8Array>;
+      handle(request: Uint8Array, context: PeerCallContext): Promise<Uint8Array>;
     })
   | (CallMethodBase & {
       /** The next message is pulled when the connection has accepted the previous one. */
       readonly kind: 'stream';
-      handle(request: Uint8Array, context: CallContext): AsyncIterable<Uint8Array>;
+      handle(request: Uint8Array, context: PeerCallContext): AsyncIterable<Uint8Array>;
     });
 
 export interface CallOptions {
@@ -123,7 +123,7 @@ export interface PeerStatus {
   readonly lastRefusal: LinkFailure | undefined;
   readonly queueMessages: number;
   readonly queueBytes: number;
-  readonly callsUnderWay: number;
+  readonly callsInFlight: number;
   readonly sentMessages: number;
   readonly sentBytes: number;
   readonly receivedMessages: number;

@@ -3,7 +3,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import { decodeError } from '../common/error-codec.js';
-import { linkFailure, unreachable } from '../common/failures.js';
+import { linkFailure, nodeUnreachable } from '../common/failures.js';
 import { FrameAssembler, FrameKind } from '../common/frame.js';
 import {
   hellosDisagree,
@@ -15,9 +15,9 @@ import {
 } from '../common/identity.js';
 import type { OutgoingQueue } from '../common/outgoing-queue.js';
 import type { LinkParts, NodeAddress } from '../common/types.js';
-import { MessageWriter } from './message-writer.js';
+import { PeerMessageWriter } from './message-writer.js';
 import { SessionWatch } from './session-watch.js';
-import { formatAddress, messagesPath, openSession } from './sessions.js';
+import { formatNodeAddress, messagesPath, openSession } from './sessions.js';
 
 export interface ConnectionEvents {
   onOpen(hello: MemberHello): void;
@@ -28,10 +28,10 @@ export interface ConnectionEvents {
 }
 
 /** Size limit for the response on the message stream, which is at most an error. */
-const answerBytesMax = 65_536;
+const responseBytesMax = 65_536;
 
 /** One connection attempt to a peer, and the resulting session. An instance is not reused after it ends. */
-export class Connection {
+export class PeerConnection {
   readonly session: ClientHttp2Session;
   readonly #destroy: () => void;
   readonly #parts: LinkParts;
@@ -39,7 +39,7 @@ export class Connection {
   readonly #toNodeId: NodeId;
   readonly #events: ConnectionEvents;
   readonly #stream: ClientHttp2Stream;
-  readonly #writer: MessageWriter;
+  readonly #writer: PeerMessageWriter;
   readonly #watch: SessionWatch;
   readonly #connectTimer: Timer;
   #isOpen = false;
@@ -62,16 +62,16 @@ export class Connection {
     this.#destroy = destroy;
     const headers = { ...helloHeaders(parts.host.identity(), peer.nodeId), [processHeader]: parts.processId };
     this.#stream = this.session.request({ ':method': 'POST', ':path': messagesPath, ...headers }, { endStream: false });
-    this.#writer = new MessageWriter(this.#stream, queue, crc32, options, (messages, bytes) =>
+    this.#writer = new PeerMessageWriter(this.#stream, queue, crc32, options, (messages, bytes) =>
       events.onWritten(messages, bytes),
     );
     const watchEvents = {
       onRoundTrip: (roundTripMs: number) => events.onRoundTrip(roundTripMs),
-      onDead: (detail: string) => this.#end(unreachable(`${this.#name}: ${detail}`, 'unknown')),
+      onDead: (detail: string) => this.#end(nodeUnreachable(`${this.#name}: ${detail}`, 'unknown')),
     };
     this.#watch = new SessionWatch(this.session, clock, options, watchEvents, { outflow: this.#writer });
     this.#connectTimer = clock.setTimer(options.connectTimeoutMs, () =>
-      this.#end(unreachable(`${this.#name} did not answer within ${options.connectTimeoutMs} ms`, 'not-sent')),
+      this.#end(nodeUnreachable(`${this.#name} did not answer within ${options.connectTimeoutMs} ms`, 'not-sent')),
     );
     this.#listen();
   }
@@ -99,7 +99,7 @@ export class Connection {
   }
 
   get #name(): string {
-    return `node ${this.#toNodeId} at ${formatAddress(this.#address)}`;
+    return `node ${this.#toNodeId} at ${formatNodeAddress(this.#address)}`;
   }
 
   #end(error: LogboomError): void {
@@ -111,7 +111,7 @@ export class Connection {
   #listen(): void {
     const broke = (error: unknown): void => {
       const detail = error instanceof Error ? error.message : 'the connection was closed';
-      this.#end(unreachable(`${this.#name}: ${detail}`, 'unknown', error));
+      this.#end(nodeUnreachable(`${this.#name}: ${detail}`, 'unknown', error));
     };
     this.session.on('error', broke);
     this.session.on('close', () => broke(undefined));
@@ -121,8 +121,8 @@ export class Connection {
     this.#stream.on('error', broke);
     this.#stream.on('close', () => broke(undefined));
     this.#stream.on('response', (headers) => this.#onResponse(headers));
-    const assembler = new FrameAssembler(this.#parts.environment.crc32, answerBytesMax);
-    this.#stream.on('data', (chunk: Buffer) => this.#onAnswer(assembler, chunk));
+    const assembler = new FrameAssembler(this.#parts.environment.crc32, responseBytesMax);
+    this.#stream.on('data', (chunk: Buffer) => this.#onResponseData(assembler, chunk));
     this.#stream.on('end', () => broke(new Error('the peer ended the stream of messages')));
   }
 
@@ -155,12 +155,12 @@ export class Connection {
   #otherNode(actual: NodeId | undefined): LogboomError {
     return new LogboomError(
       'NODE_MISMATCH',
-      `the node at ${formatAddress(this.#address)} is node ${actual ?? 'without an id'}, not node ${this.#toNodeId}`,
+      `the node at ${formatNodeAddress(this.#address)} is node ${actual ?? 'without an id'}, not node ${this.#toNodeId}`,
       { facts: { expected: this.#toNodeId, actual: actual ?? '' } },
     );
   }
 
-  #onAnswer(assembler: FrameAssembler, chunk: Buffer): void {
+  #onResponseData(assembler: FrameAssembler, chunk: Buffer): void {
     try {
       for (const { kind, body } of assembler.push(chunk)) {
         if (kind === FrameKind.error) this.#end(decodeError(body));

@@ -1,5 +1,5 @@
 import type { Http2Stream } from 'node:http2';
-import { LinkFormatError, type EncodedFrame, type Frame, type FrameAssembler } from '../common/frame.js';
+import { LinkFormatError, type EncodedFrame, type LinkFrame, type FrameAssembler } from '../common/frame.js';
 
 /**
  * Writes frames as one batch, and calls `onTaken` when the connection has accepted them. Returns false if the caller
@@ -7,18 +7,18 @@ import { LinkFormatError, type EncodedFrame, type Frame, type FrameAssembler } f
  */
 export function writeFrames(stream: Http2Stream, frames: readonly EncodedFrame[], onTaken?: () => void): boolean {
   const chunks = frames.flatMap((frame) => frame.chunks);
-  let hasRoom = true;
+  let isWritable = true;
   stream.cork();
   for (const [index, chunk] of chunks.entries()) {
     const isLast = index === chunks.length - 1;
-    hasRoom = isLast && onTaken !== undefined ? stream.write(chunk, onTaken) : stream.write(chunk);
+    isWritable = isLast && onTaken !== undefined ? stream.write(chunk, onTaken) : stream.write(chunk);
   }
   stream.uncork();
-  return hasRoom;
+  return isWritable;
 }
 
 /** Resolves when the stream takes more, or is closed. */
-export function roomIn(stream: Http2Stream): Promise<void> {
+export function untilWritable(stream: Http2Stream): Promise<void> {
   return new Promise((resolve) => {
     if (stream.closed || stream.destroyed) return resolve();
     const finish = (): void => {
@@ -35,7 +35,7 @@ export function roomIn(stream: Http2Stream): Promise<void> {
  * Returns the first frame of a stream; rejects with an error of `assembler`, or when the stream ends first. Later data
  * is read and discarded, so that the end of the stream is noticed.
  */
-export function readFirstFrame(stream: Http2Stream, assembler: FrameAssembler): Promise<Frame> {
+export function readFirstFrame(stream: Http2Stream, assembler: FrameAssembler): Promise<LinkFrame> {
   return new Promise((resolve, reject) => {
     const finish = (work: () => void): void => {
       stream.off('data', onData);
@@ -60,9 +60,9 @@ export function readFirstFrame(stream: Http2Stream, assembler: FrameAssembler): 
 }
 
 /** Reads a stream's frames on demand. Reads ahead by at most the rest of the last chunk. */
-export class FrameReader {
+export class LinkFrameReader {
   readonly #stream: Http2Stream;
-  #frames: Frame[] = [];
+  #frames: LinkFrame[] = [];
   #failure: Error | undefined;
   #hasEnded = false;
   #isDiscarding = false;
@@ -81,7 +81,7 @@ export class FrameReader {
   }
 
   /** Returns the next frame, or undefined at the end. Rejects with the stream's error, or the one passed to `fail`. */
-  async next(): Promise<Frame | undefined> {
+  async next(): Promise<LinkFrame | undefined> {
     for (;;) {
       if (this.#failure !== undefined) throw this.#failure;
       const frame = this.#frames.shift();

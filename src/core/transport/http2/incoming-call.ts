@@ -5,20 +5,20 @@ import { linkFailure, tooLarge } from '../common/failures.js';
 import {
   encodeFrame,
   FrameAssembler,
-  frameHeaderBytes,
+  linkFrameHeaderBytes,
   FrameKind,
   LinkFormatError,
   type EncodedFrame,
 } from '../common/frame.js';
 import type { Hello } from '../common/identity.js';
-import type { CallContext, CallMethod, LinkParts } from '../common/types.js';
-import { readFirstFrame, roomIn, writeFrames } from './frame-stream.js';
+import type { PeerCallContext, CallMethod, LinkParts } from '../common/types.js';
+import { readFirstFrame, untilWritable, writeFrames } from './frame-stream.js';
 import { timeoutHeader } from './sessions.js';
 
 const nothing = new Uint8Array(0);
 
 /** One call from another node, from its admission to the end of its response. */
-export class IncomingCall {
+export class IncomingPeerCall {
   readonly #parts: LinkParts;
   readonly #stream: ServerHttp2Stream;
   readonly #name: string;
@@ -39,7 +39,7 @@ export class IncomingCall {
   async serve(
     hello: Hello,
     headers: IncomingHttpHeaders,
-    isCertifiedFor: CallContext['isCertifiedFor'],
+    isCertifiedFor: PeerCallContext['isCertifiedFor'],
   ): Promise<string> {
     const timeoutMs = readTimeout(headers);
     const timer =
@@ -55,7 +55,7 @@ export class IncomingCall {
     this.#stream.once('end', onGone);
     this.#stream.once('close', onGone);
     try {
-      await this.#answer({ hello, signal: this.#abort.signal, timeoutMs, isCertifiedFor });
+      await this.#respond({ hello, signal: this.#abort.signal, timeoutMs, isCertifiedFor });
     } catch (error) {
       this.#fail(this.#failure(error));
     } finally {
@@ -71,20 +71,20 @@ export class IncomingCall {
     this.#abort.abort(reason);
   }
 
-  async #answer(context: CallContext): Promise<void> {
+  async #respond(context: PeerCallContext): Promise<void> {
     const { crc32 } = this.#parts.environment;
     const method = this.#method;
     const request = await this.#request();
     const end = encodeFrame(crc32, FrameKind.end, nothing);
     if (method.kind === 'unary') {
-      const answer = await method.handle(request, context);
+      const response = await method.handle(request, context);
       context.signal.throwIfAborted();
-      return this.#finish([encodeFrame(crc32, FrameKind.payload, answer), end]);
+      return this.#finish([encodeFrame(crc32, FrameKind.payload, response), end]);
     }
     for await (const message of method.handle(request, context)) {
       context.signal.throwIfAborted();
-      const hasRoom = writeFrames(this.#stream, [encodeFrame(crc32, FrameKind.payload, message)]);
-      if (!hasRoom) await roomIn(this.#stream);
+      const isWritable = writeFrames(this.#stream, [encodeFrame(crc32, FrameKind.payload, message)]);
+      if (!isWritable) await untilWritable(this.#stream);
       context.signal.throwIfAborted();
     }
     context.signal.throwIfAborted();
@@ -93,7 +93,7 @@ export class IncomingCall {
 
   async #request(): Promise<Uint8Array> {
     const { requestBytesMax } = this.#method;
-    const assembler = new FrameAssembler(this.#parts.environment.crc32, requestBytesMax + frameHeaderBytes);
+    const assembler = new FrameAssembler(this.#parts.environment.crc32, requestBytesMax + linkFrameHeaderBytes);
     try {
       const { kind, body } = await readFirstFrame(this.#stream, assembler);
       if (kind !== FrameKind.payload) throw new LinkFormatError('kind', `a frame of kind ${kind} as a request`);

@@ -6,11 +6,11 @@ import {
   decodePresence,
   encodeFrame,
   FrameAssembler,
-  frameHeaderBytes,
+  linkFrameHeaderBytes,
   FrameKind,
   LinkFormatError,
 } from '../common/frame.js';
-import type { Frame } from '../common/frame.js';
+import type { LinkFrame } from '../common/frame.js';
 import type { MemberHello } from '../common/identity.js';
 import type { LinkParts } from '../common/types.js';
 import { writeFrames } from './frame-stream.js';
@@ -25,7 +25,7 @@ export class IncomingMessages {
   readonly #assembler: FrameAssembler;
   readonly #onReceived: (messages: number, bytes: number) => void;
   /** Received frames wait here while an earlier frame is being delivered. */
-  #pending: Frame[] = [];
+  #pending: LinkFrame[] = [];
   #isDelivering = false;
   /** After a malformed frame, the rest of the stream cannot be parsed. */
   #isBroken = false;
@@ -89,7 +89,7 @@ export class IncomingMessages {
     }
   }
 
-  #handOn(frame: Frame): void | Promise<void> {
+  #handOn(frame: LinkFrame): void | Promise<void> {
     if (frame.kind === FrameKind.presence) {
       this.#parts.host.onNodeHeartbeat(this.#hello.nodeId, decodePresence(frame));
       return;
@@ -98,7 +98,7 @@ export class IncomingMessages {
       throw new LinkFormatError('kind', `a frame of kind ${frame.kind} in a stream of messages`);
     }
     const deliveries = decodeMessages(frame);
-    this.#onReceived(deliveries.length, frame.body.length + frameHeaderBytes);
+    this.#onReceived(deliveries.length, frame.body.length + linkFrameHeaderBytes);
     return this.#parts.host.deliver(this.#hello.nodeId, deliveries);
   }
 

@@ -17,14 +17,14 @@ import { hellosDisagree, helloHeaders, isMember, readHello, type Hello, type Mem
 import { LogRate } from '../../../lib/base/log-rate.js';
 import type { CallMethod, LinkParts, NodeAddress } from '../common/types.js';
 import { certificateRefusal, isCertifiedFor as isNameCertified } from './certified-names.js';
-import { IncomingCall } from './incoming-call.js';
+import { IncomingPeerCall } from './incoming-call.js';
 import { IncomingMessages } from './incoming-messages.js';
 import type { Received } from './peer-link.js';
 import { SessionWatch } from './session-watch.js';
 import {
   afterThisEvent,
   callPathPrefix,
-  formatAddress,
+  formatNodeAddress,
   makeServer,
   messagesPath,
   tlsOptions,
@@ -62,7 +62,7 @@ export class LinkServer {
   /** The newest stream of messages of each peer. */
   readonly #streams = new Map<NodeId, IncomingMessages>();
   readonly #received = new Map<NodeId, { messages: number; bytes: number }>();
-  readonly #calls = new Set<IncomingCall>();
+  readonly #calls = new Set<IncomingPeerCall>();
   readonly #refusalLog: LogRate;
   #isDraining = false;
   #onCallsDone: (() => void) | undefined;
@@ -276,11 +276,11 @@ export class LinkServer {
     }
     if (method.access === 'members') state.isAdmitted = true;
     this.#greet(stream, hello);
-    void this.#serve(new IncomingCall(this.#parts, stream, name, method), state, name, hello, headers);
+    void this.#serve(new IncomingPeerCall(this.#parts, stream, name, method), state, name, hello, headers);
   }
 
   async #serve(
-    call: IncomingCall,
+    call: IncomingPeerCall,
     state: IncomingSession,
     method: string,
     hello: Hello,
@@ -345,7 +345,7 @@ function shuttingDown(): LogboomError {
 }
 
 function listenError(error: Error, address: NodeAddress): LogboomError {
-  const at = formatAddress(address);
+  const at = formatNodeAddress(address);
   const options = { facts: { address: at }, cause: error };
   return 'code' in error && error.code === 'EADDRINUSE'
     ? new LogboomError(

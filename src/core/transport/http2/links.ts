@@ -3,7 +3,7 @@ import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import type { WireMessage } from '../../raft/index.js';
-import { unreachable } from '../common/failures.js';
+import { nodeUnreachable } from '../common/failures.js';
 import { linkMetrics } from '../common/metrics.js';
 import { resolveLinkOptions } from '../common/options.js';
 import type {
@@ -189,5 +189,5 @@ export class Links implements NodeLinks {
 }
 
 function unknownPeer(nodeId: NodeId): LogboomError {
-  return unreachable(`node ${nodeId} is not a peer of this node`, 'not-sent');
+  return nodeUnreachable(`node ${nodeId} is not a peer of this node`, 'not-sent');
 }

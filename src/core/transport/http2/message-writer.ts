@@ -11,7 +11,7 @@ import type { Outflow } from './session-watch.js';
  * frames are written without waiting for that write. Messages that the connection cannot accept stay in the queue, so
  * memory is bounded by `writeAheadBytes`, one frame, and the queue's own limits.
  */
-export class MessageWriter implements Outflow {
+export class PeerMessageWriter implements Outflow {
   readonly #stream: ClientHttp2Stream;
   readonly #queue: OutgoingQueue;
   readonly #crc32: Crc32;

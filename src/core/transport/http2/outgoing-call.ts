@@ -3,10 +3,10 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import { decodeError } from '../common/error-codec.js';
 import { linkFailure, tooLarge, type CallOutcome } from '../common/failures.js';
-import { encodeFrame, FrameAssembler, frameHeaderBytes, FrameKind, LinkFormatError } from '../common/frame.js';
+import { encodeFrame, FrameAssembler, linkFrameHeaderBytes, FrameKind, LinkFormatError } from '../common/frame.js';
 import { helloHeaders } from '../common/identity.js';
 import type { CallOptions, LinkParts } from '../common/types.js';
-import { FrameReader, writeFrames } from './frame-stream.js';
+import { LinkFrameReader, writeFrames } from './frame-stream.js';
 import { callPathPrefix, destroySoon, NGHTTP2_REFUSED_STREAM, timeoutHeader } from './sessions.js';
 
 export interface OutgoingCall {
@@ -20,13 +20,13 @@ export interface OutgoingCall {
 /** Makes a unary call, and returns its single response message. */
 export async function callOnce(parts: LinkParts, session: ClientHttp2Session, call: OutgoingCall): Promise<Uint8Array> {
   const timeoutMs = call.options.timeoutMs ?? parts.options.callDeadlineMs;
-  let answer: Uint8Array | undefined;
+  let response: Uint8Array | undefined;
   for await (const message of callMany(parts, session, { ...call, options: { ...call.options, timeoutMs } })) {
-    if (answer !== undefined) throw new LogboomError('LINK_CORRUPT', `${call.method} returned more than one message`);
-    answer = message;
+    if (response !== undefined) throw new LogboomError('LINK_CORRUPT', `${call.method} returned more than one message`);
+    response = message;
   }
-  if (answer === undefined) throw new LogboomError('LINK_CORRUPT', `${call.method} returned no message`);
-  return answer;
+  if (response === undefined) throw new LogboomError('LINK_CORRUPT', `${call.method} returned no message`);
+  return response;
 }
 
 /**
@@ -44,7 +44,7 @@ export async function* callMany(
   const { crc32 } = parts.environment;
   const responseBytesMax = call.options.responseBytesMax ?? parts.options.callResponseBytesMax;
   const stream = openCall(parts, session, call);
-  const reader = new FrameReader(stream, new FrameAssembler(crc32, responseBytesMax + frameHeaderBytes));
+  const reader = new LinkFrameReader(stream, new FrameAssembler(crc32, responseBytesMax + linkFrameHeaderBytes));
   const stopWatching = watchLimits(parts, call, (failure) => reader.fail(failure));
   let status: number | undefined;
   stream.once('response', (headers) => (status = headers[':status']));
@@ -60,7 +60,7 @@ export async function* callMany(
       yield body;
     }
   } catch (error) {
-    throw answerFailure(call.method, error, outcomeOf(stream), responseBytesMax);
+    throw responseFailure(call.method, error, outcomeOf(stream), responseBytesMax);
   } finally {
     stopWatching();
     stream.end();
@@ -78,7 +78,7 @@ const notLinks = (status: number | undefined): string =>
   `this is not a peer port (HTTP status ${status}); is it the gRPC port? By default the peer port is the gRPC ` +
   'port + 2';
 
-function answerFailure(method: string, error: unknown, outcome: CallOutcome, bytesMax: number): LogboomError {
+function responseFailure(method: string, error: unknown, outcome: CallOutcome, bytesMax: number): LogboomError {
   const isTooLarge = error instanceof LinkFormatError && error.fault === 'length';
   return isTooLarge ? tooLarge(`the answer of ${method}`, bytesMax) : linkFailure(error, outcome);
 }

@@ -3,15 +3,15 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Timer } from '../../../lib/base/ports/clock.js';
 import type { WireMessage } from '../../raft/index.js';
-import { isRefusal, unreachable } from '../common/failures.js';
+import { isRefusal, nodeUnreachable } from '../common/failures.js';
 import type { MemberHello } from '../common/identity.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { OutgoingQueue } from '../common/outgoing-queue.js';
 import type { CallOptions, LinkFailure, LinkParts, NodeAddress, PeerStatus } from '../common/types.js';
 import { CallBudget } from './call-budget.js';
-import { Connection } from './connection.js';
+import { PeerConnection } from './connection.js';
 import { callMany, callOnce, type OutgoingCall } from './outgoing-call.js';
-import { formatAddress } from './sessions.js';
+import { formatNodeAddress } from './sessions.js';
 
 /** Traffic received from the peer. `LinkServer` handles that direction and counts it. */
 export interface Received {
@@ -34,7 +34,7 @@ export class PeerLink {
   readonly #failureLog: LogRate;
   #address: NodeAddress;
   #state: PeerStatus['state'] = 'waiting';
-  #connection: Connection | undefined;
+  #connection: PeerConnection | undefined;
   #retryTimer: Timer | undefined;
   #failedAttempts = 0;
   #openedMs = 0;
@@ -79,7 +79,7 @@ export class PeerLink {
     this.#address = address;
     if (this.#state === 'stopped') return;
     this.#failedAttempts = 0;
-    this.#onEnd(unreachable(`node ${this.nodeId} has moved to ${formatAddress(address)}`, 'unknown'), 0);
+    this.#onEnd(nodeUnreachable(`node ${this.nodeId} has moved to ${formatNodeAddress(address)}`, 'unknown'), 0);
   }
 
   send(partitionId: PartitionId, messages: readonly WireMessage[]): void {
@@ -90,7 +90,7 @@ export class PeerLink {
       if (outcome === 'dropped-first') isFirstLoss = true;
     }
     if (messages.every(saysCommitOnly)) this.#writeSoon();
-    else this.#writeThisTurn();
+    else this.#writeInMicrotask();
     if (isFirstLoss) this.#parts.host.onUnreachable(this.nodeId, [partitionId]);
   }
 
@@ -104,12 +104,12 @@ export class PeerLink {
     const startMs = clock.monotonicMs();
     try {
       const timeoutMs = options.timeoutMs ?? this.#parts.options.callDeadlineMs;
-      const answer = await this.#counted(method, request, { ...options, timeoutMs }, (connection, call) =>
+      const response = await this.#counted(method, request, { ...options, timeoutMs }, (connection, call) =>
         callOnce(this.#parts, connection.session, call),
       );
       this.#parts.metrics.callSeconds.observe((clock.monotonicMs() - startMs) / 1000);
       this.#countCall(method, undefined);
-      return answer;
+      return response;
     } catch (error) {
       this.#countCall(method, error);
       throw error;
@@ -142,7 +142,7 @@ export class PeerLink {
       lastRefusal: this.#lastRefusal,
       queueMessages: this.#queue.length,
       queueBytes: this.#queue.bytes,
-      callsUnderWay: this.#budget.calls,
+      callsInFlight: this.#budget.calls,
       sentMessages: this.#sentMessages,
       sentBytes: this.#sentBytes,
       receivedMessages: received.messages,
@@ -174,12 +174,12 @@ export class PeerLink {
     this.#connection?.close();
     this.#connection = undefined;
     this.#queue.clear();
-    this.#tellWaiting(new LogboomError('SHUTTING_DOWN', `the connection to node ${this.nodeId} is closed`));
+    this.#notifyWaiting(new LogboomError('SHUTTING_DOWN', `the connection to node ${this.nodeId} is closed`));
     this.sampleMetrics();
   }
 
   /** Defers the write to a microtask, so that messages sent in the same turn of the event loop share a frame. */
-  #writeThisTurn(): void {
+  #writeInMicrotask(): void {
     this.#commitTimer?.cancel();
     this.#commitTimer = undefined;
     if (this.#isWriteDue || this.#connection?.isOpen !== true) return;
@@ -194,14 +194,14 @@ export class PeerLink {
   #writeSoon(): void {
     if (this.#isWriteDue || this.#commitTimer !== undefined || this.#connection?.isOpen !== true) return;
     const { environment, options } = this.#parts;
-    this.#commitTimer = environment.clock.setTimer(options.commitDelayMs, () => this.#writeThisTurn());
+    this.#commitTimer = environment.clock.setTimer(options.commitDelayMs, () => this.#writeInMicrotask());
   }
 
   #connect(): void {
     this.#retryTimer = undefined;
     this.#state = 'connecting';
     const peer = { nodeId: this.nodeId, address: this.#address };
-    this.#connection = new Connection(this.#parts, peer, this.#queue, {
+    this.#connection = new PeerConnection(this.#parts, peer, this.#queue, {
       onOpen: (hello) => this.#onOpen(hello),
       onEnd: (error) => this.#onEnd(error),
       onRoundTrip: (roundTripMs) => {
@@ -218,8 +218,8 @@ export class PeerLink {
     this.#state = 'connected';
     this.#hello = hello;
     this.#openedMs = environment.clock.monotonicMs();
-    environment.logger.info('peer connected', { peer: this.nodeId, address: formatAddress(this.#address) });
-    this.#tellWaiting(undefined);
+    environment.logger.info('peer connected', { peer: this.nodeId, address: formatNodeAddress(this.#address) });
+    this.#notifyWaiting(undefined);
     this.sampleMetrics();
   }
 
@@ -253,7 +253,7 @@ export class PeerLink {
     );
     const hadWork = wasConnected || this.#queue.length > 0;
     this.#queue.clear();
-    this.#tellWaiting(unreachable(error.message, 'not-sent', error));
+    this.#notifyWaiting(nodeUnreachable(error.message, 'not-sent', error));
     this.sampleMetrics();
     // Messages in flight are lost too, and their partitions are unknown.
     if (hadWork) host.onUnreachable(this.nodeId, 'all');
@@ -267,14 +267,14 @@ export class PeerLink {
     const heldBack = rate.take(clock.monotonicMs());
     if (heldBack === undefined) return;
     const { reason, message: detail } = error;
-    logger.warn(message, { peer: this.nodeId, address: formatAddress(this.#address), reason, detail, heldBack });
+    logger.warn(message, { peer: this.nodeId, address: formatNodeAddress(this.#address), reason, detail, heldBack });
   }
 
   async #counted<T>(
     method: string,
     request: Uint8Array,
     options: CallOptions,
-    run: (connection: Connection, call: OutgoingCall) => Promise<T>,
+    run: (connection: PeerConnection, call: OutgoingCall) => Promise<T>,
   ): Promise<T> {
     const release = this.#budget.enter(this.nodeId, request.length);
     try {
@@ -290,7 +290,7 @@ export class PeerLink {
     method: string,
     request: Uint8Array,
     options: CallOptions,
-  ): Promise<OutgoingCall & { connection: Connection }> {
+  ): Promise<OutgoingCall & { connection: PeerConnection }> {
     const { clock } = this.#parts.environment;
     const startMs = clock.monotonicMs();
     if (this.#state === 'connecting') await this.#connected(method, options);
@@ -305,7 +305,7 @@ export class PeerLink {
     if (this.#state === 'stopped')
       return new LogboomError('SHUTTING_DOWN', `the connection to node ${this.nodeId} is closed`);
     const detail = this.#lastFailure?.error.message ?? 'not connected yet';
-    return unreachable(`no connection to node ${this.nodeId}: ${detail}`, 'not-sent', this.#lastFailure?.error);
+    return nodeUnreachable(`no connection to node ${this.nodeId}: ${detail}`, 'not-sent', this.#lastFailure?.error);
   }
 
   #connected(method: string, { timeoutMs, signal }: CallOptions): Promise<void> {
@@ -331,8 +331,8 @@ export class PeerLink {
     });
   }
 
-  #tellWaiting(failure: LogboomError | undefined): void {
-    for (const tell of this.#waiting.splice(0)) tell(failure);
+  #notifyWaiting(failure: LogboomError | undefined): void {
+    for (const notify of this.#waiting.splice(0)) notify(failure);
   }
 
   #countCall(method: string, failure: unknown): void {

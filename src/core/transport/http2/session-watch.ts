@@ -2,7 +2,7 @@ import type { Http2Session } from 'node:http2';
 import { untilNextRoundMs, type Clock, type Timer } from '../../../lib/base/ports/clock.js';
 import type { LinkOptions } from '../common/options.js';
 
-export interface SessionEvents {
+export interface SessionWatchEvents {
   onRoundTrip(roundTripMs: number): void;
   /** This is called at most once. */
   onDead(detail: string): void;
@@ -32,7 +32,7 @@ export class SessionWatch {
   readonly #session: Http2Session;
   readonly #clock: Clock;
   readonly #options: LinkOptions;
-  readonly #events: SessionEvents;
+  readonly #events: SessionWatchEvents;
   readonly #extras: SessionWatchExtras;
   #timer: Timer | undefined;
   /**
@@ -49,7 +49,7 @@ export class SessionWatch {
     session: Http2Session,
     clock: Clock,
     options: LinkOptions,
-    events: SessionEvents,
+    events: SessionWatchEvents,
     extras: SessionWatchExtras = {},
   ) {
     this.#session = session;

@@ -121,7 +121,7 @@ export function makeServer({ options, tls }: LinkParts): Http2Server | Http2Secu
 }
 
 /** Formats an address as `127.0.0.1:7400` or `[::1]:7400`. */
-export function formatAddress({ host, port }: NodeAddress): string {
+export function formatNodeAddress({ host, port }: NodeAddress): string {
   return host.includes(':') ? `[${host}]:${port}` : `${host}:${port}`;
 }
 

@@ -127,10 +127,10 @@ export async function writeFormationRecord(parts: Parts, directory: string, reco
 }
 
 /** Returns the nodes that are known without the metadata. */
-export const nodesOf = ({ members, seat }: FormationRecord): readonly NodeDescription[] => seat?.nodes ?? members;
+export const recordedNodes = ({ members, seat }: FormationRecord): readonly NodeDescription[] => seat?.nodes ?? members;
 
 export function memberOf(record: FormationRecord, nodeId: NodeId): NodeDescription | undefined {
-  return nodesOf(record).find(({ id }) => id === nodeId);
+  return recordedNodes(record).find(({ id }) => id === nodeId);
 }
 
 /** Returns a node's metadata replica assignment according to the table, or undefined if it has none. */

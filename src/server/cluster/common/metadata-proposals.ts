@@ -47,7 +47,7 @@ export class MetadataProposals {
   async propose(command: MetadataCommand): Promise<AppliedResult> {
     const { replicas, clock, view } = this.#parts;
     const replica = replicas.metadata;
-    if (replica?.isLeader !== true) throw notLeader();
+    if (replica?.isLeader !== true) throw notMetadataLeader();
     const entry = encodeCommand(command, { timeMs: clock.wallMs(), featureLevel: view.featureLevel });
     return expectApplied((await replica.propose(entry)).result);
   }
@@ -56,7 +56,7 @@ export class MetadataProposals {
   async report(reports: readonly ReplicaReport[]): Promise<void> {
     if (this.isLeader) return this.#proposeAll(reports);
     const nodeId = this.#parts.view.metadataLeader;
-    if (nodeId === undefined || nodeId === this.#parts.nodeId) throw notLeader();
+    if (nodeId === undefined || nodeId === this.#parts.nodeId) throw notMetadataLeader();
     await this.#parts.links.call(nodeId, reportMethod, new TextEncoder().encode(JSON.stringify(reports)));
   }
 
@@ -87,7 +87,7 @@ function decode(request: Uint8Array): ReplicaReport[] {
   }
 }
 
-export function notLeader(): LogboomError {
+export function notMetadataLeader(): LogboomError {
   return new LogboomError('NOT_LEADER', 'this node does not currently know the metadata leader', {
     retryAfterMs: 100,
     facts: { partition: 0 },

@@ -74,7 +74,7 @@ export async function initializeMetadata(parts: ClusterStartParts): Promise<void
 
 /** Returns the members that do not report the formation record, each with the reason. */
 async function missingMembers({ record, others, ask }: ClusterStartParts): Promise<readonly MissingMember[]> {
-  const answers = await Promise.all(
+  const results = await Promise.all(
     others.map(async (node): Promise<MissingMember | undefined> => {
       const name = `node ${node.id} (${node.linkAddress})`;
       const state = await ask(node).catch(() => undefined);
@@ -86,7 +86,7 @@ async function missingMembers({ record, others, ask }: ClusterStartParts): Promi
       return { isNew, because: `${name} ${problem}` };
     }),
   );
-  return answers.filter((answer) => answer !== undefined);
+  return results.filter((result) => result !== undefined);
 }
 
 function explain(missing: readonly MissingMember[], isEmpty: boolean): string {

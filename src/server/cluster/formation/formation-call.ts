@@ -22,7 +22,7 @@ const stateSchema: z.ZodType<FormationState> = z.object({
   promisedTo: z.int().transform(asNodeId).optional(),
 });
 const promiseSchema = z.object({ listed: listSchema });
-const promiseAnswerSchema = z.object({ because: z.string().optional() });
+const promiseResponseSchema = z.object({ because: z.string().optional() });
 const initSchema = z.object({ chosen: z.array(z.int()).max(64) });
 const outcomeSchema: z.ZodType<InitOutcome> = z.union([
   z.object({ record: formationRecordSchema }),
@@ -50,8 +50,8 @@ export function formationHandler(own: () => FormationState): CallMethod {
 }
 
 /** @throws LogboomError LINK_CORRUPT, like every decoder here */
-export const decodeFormationState = (answer: Uint8Array): FormationState =>
-  decode(stateSchema, answer, "node's formation state");
+export const decodeFormationState = (response: Uint8Array): FormationState =>
+  decode(stateSchema, response, "node's formation state");
 
 /** @param give resolves with undefined if the promise is given, otherwise with the reason */
 export function promiseHandler(
@@ -71,8 +71,8 @@ export function promiseHandler(
 }
 
 export const encodePromiseRequest = (listed: readonly ListedNode[]): Uint8Array => encode({ listed });
-export const decodePromiseAnswer = (answer: Uint8Array): string | undefined =>
-  decode(promiseAnswerSchema, answer, 'formation promise response').because;
+export const decodePromiseResponse = (response: Uint8Array): string | undefined =>
+  decode(promiseResponseSchema, response, 'formation promise response').because;
 
 export function initHandler(
   init: (chosen: readonly number[], signal: AbortSignal) => Promise<InitOutcome>,
@@ -87,8 +87,8 @@ export function initHandler(
 }
 
 export const encodeInitRequest = (chosen: readonly number[]): Uint8Array => encode({ chosen });
-export const decodeInitOutcome = (answer: Uint8Array): InitOutcome =>
-  decode(outcomeSchema, answer, 'cluster init response');
+export const decodeInitOutcome = (response: Uint8Array): InitOutcome =>
+  decode(outcomeSchema, response, 'cluster init response');
 
 /** Parses `HOST:PORT`, which the configuration has already validated. */
 export function nodeAddress(address: string): NodeAddress {

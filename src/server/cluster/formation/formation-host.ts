@@ -2,7 +2,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import {
-  decodePromiseAnswer,
+  decodePromiseResponse,
   encodePromiseRequest,
   initHandler,
   initMethod,
@@ -12,7 +12,7 @@ import {
   type InitOutcome,
 } from './formation-call.js';
 import { FormationPromise } from './formation-promise.js';
-import { choiceProblem, listText } from './formation-verdict.js';
+import { choiceProblem, formatNodeList } from './formation-verdict.js';
 import { joinFormation } from './formation.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { ListedNode } from '../../config/index.js';
@@ -77,7 +77,7 @@ export class FormationHost {
       ask: (node) => links.askFormation(node),
       promise,
       askPromise: async ({ linkAddress }) =>
-        decodePromiseAnswer(await links.callAt(linkAddress, promiseMethod, encodePromiseRequest(listed))),
+        decodePromiseResponse(await links.callAt(linkAddress, promiseMethod, encodePromiseRequest(listed))),
       inits: this.#inits,
       autoJoin,
       signal,
@@ -93,8 +93,8 @@ export class FormationHost {
   async #give(founder: NodeId, theirs: readonly ListedNode[]): Promise<string | undefined> {
     const { self, listed } = this.#parts.own();
     if (this.#isMember || this.#promise === undefined) return `node ${self.id} already belongs to a cluster`;
-    const isSame = listText(theirs) === listText(listed) && listed.some(({ id }) => id === founder);
-    if (!isSame) return `node ${self.id} has a different list of nodes in cluster.nodes: ${listText(listed)}`;
+    const isSame = formatNodeList(theirs) === formatNodeList(listed) && listed.some(({ id }) => id === founder);
+    if (!isSame) return `node ${self.id} has a different list of nodes in cluster.nodes: ${formatNodeList(listed)}`;
     return this.#promise.give(founder);
   }
 

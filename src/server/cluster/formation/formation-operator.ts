@@ -67,8 +67,8 @@ export class FormationOperator {
         const options = { timeoutMs: pollTimeoutMs };
         const address = nodeAddress(node.linkAddress);
         try {
-          const answer = await this.#links.callAt(address, formationMethod, new Uint8Array(0), options);
-          return { node, state: decodeFormationState(answer) };
+          const response = await this.#links.callAt(address, formationMethod, new Uint8Array(0), options);
+          return { node, state: decodeFormationState(response) };
         } catch (error) {
           return { node, failure: error instanceof Error ? error.message : String(error) };
         }

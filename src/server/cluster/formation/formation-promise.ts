@@ -41,7 +41,7 @@ export function judgePromise({ id, promisedTo, isFounding }: PromiseState, found
  * Whether a founder has yielded to a node with a lower id, and so will never found a cluster itself. One that has
  * forgotten its promise does not count.
  */
-export function hasGivenWay({ self, record, promisedTo }: FormationState): boolean {
+export function hasYielded({ self, record, promisedTo }: FormationState): boolean {
   return record === undefined && promisedTo !== undefined && promisedTo < self.id;
 }
 
@@ -121,7 +121,7 @@ export class FormationPromise {
     const holder = listed.find((node) => node.id === before);
     if (verdict === 'refuse' || holder === undefined) return `${promised}: ${remedy}`;
     try {
-      return hasGivenWay(await ask(holder)) ? undefined : `${promised}, which has not yielded to another node yet`;
+      return hasYielded(await ask(holder)) ? undefined : `${promised}, which has not yielded to another node yet`;
     } catch {
       return `${promised}, which does not answer: ${remedy}`;
     }

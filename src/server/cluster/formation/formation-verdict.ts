@@ -54,42 +54,44 @@ export function choiceProblem(listed: readonly ListedNode[], chosen: readonly nu
 }
 
 /**
- * @param answers the responses of all listed nodes except `own`
+ * @param responses the responses of all listed nodes except `own`
  * @param chosen ids of the nodes that an operator chose as initial members, a majority of the list, or undefined for
  *   all
  */
 export function judgeFormation(
   own: FormationState,
-  answers: readonly FormationAnswer[],
+  responses: readonly FormationAnswer[],
   chosen?: readonly number[],
 ): FormationVerdict {
-  const formed = answers.flatMap((answer) =>
-    'state' in answer && answer.state.record !== undefined ? [{ ...answer.state, record: answer.state.record }] : [],
+  const formed = responses.flatMap((response) =>
+    'state' in response && response.state.record !== undefined
+      ? [{ ...response.state, record: response.state.record }]
+      : [],
   );
   // An adopted record is as good as the founder's. But each node has its own configured list, so prefer a holder that
   // lists this node.
   const holder = formed.find(({ listed }) => listed.some(({ id }) => id === own.self.id)) ?? formed[0];
   if (holder !== undefined) return judgeRecord(own, holder, holder.record);
   // Check all responses, not only the chosen nodes': this node may itself respond under an entry that was not chosen.
-  const misnumbered = misnumberedNodes(answers, own.self.incarnation);
+  const misnumbered = misnumberedNodes(responses, own.self.incarnation);
   if (misnumbered !== undefined) return { type: 'wait', because: misnumbered };
   const taking = own.listed.filter(({ id }) => chosen?.includes(id) ?? true);
   const founder = taking[0];
   if (founder === undefined || founder.id !== own.self.id) {
     const because = `waiting for node ${founder?.id} (${founder?.linkAddress}), which forms the cluster once all nodes are up`;
-    return { type: 'wait', because: `${because}${advice(own, answers)}` };
+    return { type: 'wait', because: `${because}${advice(own, responses)}` };
   }
   const members = [own.self];
-  for (const answer of answers) {
-    const { id, linkAddress } = answer.node;
+  for (const response of responses) {
+    const { id, linkAddress } = response.node;
     if (!taking.some((node) => node.id === id)) continue;
-    if ('failure' in answer) {
-      const because = `node ${id} (${linkAddress}) does not answer: ${answer.failure}`;
-      return { type: 'wait', because: `${because}${chosen === undefined ? advice(own, answers) : ''}` };
+    if ('failure' in response) {
+      const because = `node ${id} (${linkAddress}) does not answer: ${response.failure}`;
+      return { type: 'wait', because: `${because}${chosen === undefined ? advice(own, responses) : ''}` };
     }
-    const difference = differenceOf(own, answer.state);
+    const difference = differenceOf(own, response.state);
     if (difference !== undefined) return { type: 'wait', because: `node ${id} (${linkAddress}) ${difference}` };
-    members.push(answer.state.self);
+    members.push(response.state.self);
   }
   return { type: 'form', members: members.toSorted((left, right) => left.id - right.id) };
 }
@@ -100,10 +102,10 @@ export function judgeFormation(
  *
  * @param incarnation the incarnation of the node that asks, which may have reached itself
  */
-export function misnumberedNodes(answers: readonly FormationAnswer[], incarnation?: string): string | undefined {
-  const problems = answers.flatMap((answer) => {
-    if ('failure' in answer || answer.state.self.id === answer.node.id) return [];
-    const { node, state } = answer;
+export function misnumberedNodes(responses: readonly FormationAnswer[], incarnation?: string): string | undefined {
+  const problems = responses.flatMap((response) => {
+    if ('failure' in response || response.state.self.id === response.node.id) return [];
+    const { node, state } = response;
     const who = state.self.incarnation === incarnation ? ', which is this node,' : '';
     return [`node ${node.id} (${node.linkAddress})${who} says that it is node ${state.self.id}`];
   });
@@ -112,8 +114,8 @@ export function misnumberedNodes(answers: readonly FormationAnswer[], incarnatio
 }
 
 /** Suggests `cluster init` if some nodes are missing and the others form a majority. */
-function advice({ listed }: FormationState, answers: readonly FormationAnswer[]): string {
-  const silent = answers.filter((answer) => 'failure' in answer).map(({ node }) => node.id);
+function advice({ listed }: FormationState, responses: readonly FormationAnswer[]): string {
+  const silent = responses.filter((response) => 'failure' in response).map(({ node }) => node.id);
   if (silent.length === 0 || listed.length - silent.length < majorityOf(listed)) return '';
   const which = `${silent.length === 1 ? 'node' : 'nodes'} ${silent.join(', ')}`;
   return `. To form the cluster without ${which}, run "logboom cluster init" with the configuration of this node`;
@@ -141,8 +143,8 @@ function judgeRecord(own: FormationState, holder: FormationState, record: Format
 
 /** Describes how another empty node's configuration differs from this node's. Returns undefined if they match. */
 function differenceOf(own: FormationState, other: FormationState): string | undefined {
-  const list = listText(other.listed);
-  if (list !== listText(own.listed)) return `has a different list of nodes in cluster.nodes: ${list}`;
+  const list = formatNodeList(other.listed);
+  if (list !== formatNodeList(own.listed)) return `has a different list of nodes in cluster.nodes: ${list}`;
   if (other.partitionCount !== own.partitionCount)
     return `has partitions set to ${other.partitionCount}, but this node has ${own.partitionCount}`;
   if (other.replicationFactor !== own.replicationFactor) {
@@ -151,5 +153,5 @@ function differenceOf(own: FormationState, other: FormationState): string | unde
   return undefined;
 }
 
-export const listText = (listed: readonly ListedNode[]): string =>
+export const formatNodeList = (listed: readonly ListedNode[]): string =>
   listed.map(({ id, linkAddress }) => `${id}@${linkAddress}`).join(', ');

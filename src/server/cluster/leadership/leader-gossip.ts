@@ -48,7 +48,7 @@ export interface LeaderGossipParts {
 }
 
 /** A peer's last announcement, decoded and as received. */
-interface Heard {
+interface ReceivedAnnouncement {
   readonly text: string;
   readonly mayLead: boolean;
   readonly isShortOfSpace: boolean;
@@ -56,7 +56,7 @@ interface Heard {
 }
 
 /** The last announcement sent to a peer. */
-interface Told {
+interface SentAnnouncement {
   readonly text: string;
   readonly connection: unknown;
   readonly atMs: number;
@@ -65,8 +65,8 @@ interface Told {
 export class LeaderGossip {
   readonly #parts: LeaderGossipParts;
   readonly #stopping = new AbortController();
-  readonly #heard = new Map<NodeId, Heard>();
-  readonly #told = new Map<NodeId, Told>();
+  readonly #received = new Map<NodeId, ReceivedAnnouncement>();
+  readonly #sent = new Map<NodeId, SentAnnouncement>();
   readonly #watchers = new Set<() => void>();
   #wake: (() => void) | undefined;
   #isDue = false;
@@ -107,17 +107,17 @@ export class LeaderGossip {
 
   /** Returns true for a node that has announced nothing yet. */
   mayLead(nodeId: NodeId): boolean {
-    return this.#heard.get(nodeId)?.mayLead ?? true;
+    return this.#received.get(nodeId)?.mayLead ?? true;
   }
 
   /** Returns false for a node that has announced nothing yet. */
   isShortOfSpace(nodeId: NodeId): boolean {
-    return this.#heard.get(nodeId)?.isShortOfSpace ?? false;
+    return this.#received.get(nodeId)?.isShortOfSpace ?? false;
   }
 
   #newest(partitionId: PartitionId): (Led & { readonly nodeId: NodeId }) | undefined {
     let newest: (Led & { readonly nodeId: NodeId }) | undefined;
-    for (const [nodeId, { led }] of this.#heard) {
+    for (const [nodeId, { led }] of this.#received) {
       const found = led.get(partitionId);
       if (found !== undefined && found.term > (newest?.term ?? -1)) newest = { ...found, nodeId };
     }
@@ -137,15 +137,15 @@ export class LeaderGossip {
       access: 'members',
       requestBytesMax,
       handle: async (request, { hello }) => {
-        if (hello.nodeId !== undefined) this.#onTold(hello.nodeId, new TextDecoder().decode(request));
+        if (hello.nodeId !== undefined) this.#onAnnouncement(hello.nodeId, new TextDecoder().decode(request));
         return new Uint8Array(0);
       },
     };
   }
 
-  #onTold(nodeId: NodeId, text: string): void {
-    if (this.#heard.get(nodeId)?.text === text) return;
-    this.#heard.set(nodeId, { text, ...decode(text) });
+  #onAnnouncement(nodeId: NodeId, text: string): void {
+    if (this.#received.get(nodeId)?.text === text) return;
+    this.#received.set(nodeId, { text, ...decode(text) });
     for (const watcher of [...this.#watchers]) watcher();
   }
 
@@ -153,13 +153,13 @@ export class LeaderGossip {
     const { signal } = this.#stopping;
     while (!signal.aborted) {
       this.#isDue = false;
-      this.#tell();
+      this.#announce();
       await this.#pause();
     }
   }
 
   /** Sends the announcement to each peer that has not been sent it recently on its current connection. */
-  #tell(): void {
+  #announce(): void {
     const { environment, led, mayLead, isShortOfSpace, peers, call } = this.#parts;
     const leads = led().map(({ partitionId, term, waitsFor }) => [partitionId, term, waitsFor]);
     if (!mayLead()) leads.push([leadsNoMore, 0, '']);
@@ -168,13 +168,13 @@ export class LeaderGossip {
     const request = new TextEncoder().encode(text);
     const nowMs = environment.clock.monotonicMs();
     for (const [nodeId, connection] of peers()) {
-      const told = this.#told.get(nodeId);
-      const isTold = told?.text === text && told.connection === connection && nowMs - told.atMs < repeatMs;
-      if (isTold) continue;
-      this.#told.set(nodeId, { text, connection, atMs: nowMs });
+      const sent = this.#sent.get(nodeId);
+      const isSent = sent?.text === text && sent.connection === connection && nowMs - sent.atMs < repeatMs;
+      if (isSent) continue;
+      this.#sent.set(nodeId, { text, connection, atMs: nowMs });
       // The call is not awaited, because an unresponsive node must not delay the next announcement to the others.
       call(nodeId, request).catch((error: unknown) => {
-        this.#told.delete(nodeId);
+        this.#sent.delete(nodeId);
         if (!isLogboomError(error)) environment.logger.error('leader announcement failed', { peer: nodeId, error });
       });
     }
@@ -190,7 +190,7 @@ export class LeaderGossip {
   }
 }
 
-function decode(text: string): Omit<Heard, 'text'> {
+function decode(text: string): Omit<ReceivedAnnouncement, 'text'> {
   const list = JSON.parse(text) as [PartitionId, number, string][];
   const led = new Map(list.map(([partitionId, term, waitsFor]) => [partitionId, { partitionId, term, waitsFor }]));
   return { mayLead: !led.delete(leadsNoMore), isShortOfSpace: led.delete(shortOfSpace), led };

@@ -47,7 +47,7 @@ export interface RemoteNode {
   readonly address: string;
 }
 
-export type Route = { readonly type: 'local' } | ({ readonly type: 'remote' } & RemoteNode);
+export type LeaderRoute = { readonly type: 'local' } | ({ readonly type: 'remote' } & RemoteNode);
 
 /** The part of a call that routing uses. */
 export interface RoutedCall {
@@ -56,13 +56,13 @@ export interface RoutedCall {
   readonly isForwarded: boolean;
 }
 
-export interface Carriers<Answer> {
-  readonly local: () => Promise<Answer>;
+export interface RouteExecutors<Result> {
+  readonly local: () => Promise<Result>;
   /** Throws NOT_LEADER when the request was certainly not carried out. */
-  readonly remote: (node: RemoteNode) => Promise<Answer>;
+  readonly remote: (node: RemoteNode) => Promise<Result>;
 }
 
-export const isSameRoute = (one: Route, other: Route | undefined): boolean =>
+export const isSameRoute = (one: LeaderRoute, other: LeaderRoute | undefined): boolean =>
   other?.type === 'remote' && one.type === 'remote' ? one.nodeId === other.nodeId : one.type === other?.type;
 
 export class Leaders {
@@ -80,7 +80,7 @@ export class Leaders {
   }
 
   /** Returns undefined if no leader is known. */
-  routeOf(partitionId: PartitionId): Route | undefined {
+  routeOf(partitionId: PartitionId): LeaderRoute | undefined {
     const replica = this.#view.replicaOf(partitionId);
     if (replica?.isLeader === true) return { type: 'local' };
     // Prefer the local replica to gossip, which still names the previous leader during an election.
@@ -113,7 +113,7 @@ export class Leaders {
    *
    * @throws LogboomError NOT_LEADER with a hint; PARTITION_NOT_FOUND; any error of the executors
    */
-  async run<Answer>(partitionId: PartitionId, call: RoutedCall, carriers: Carriers<Answer>): Promise<Answer> {
+  async run<Result>(partitionId: PartitionId, call: RoutedCall, executors: RouteExecutors<Result>): Promise<Result> {
     // An unknown partition never gets a leader, so do not wait for an election.
     if (!this.#view.hasPartition(partitionId)) {
       throw new LogboomError('PARTITION_NOT_FOUND', `the cluster has no partition ${partitionId}`, {
@@ -126,7 +126,7 @@ export class Leaders {
         ? await this.arrived(partitionId, call.signal)
         : await this.await(partitionId, call.signal, untilMs);
       try {
-        return await (route.type === 'local' ? carriers.local() : carriers.remote(route));
+        return await (route.type === 'local' ? executors.local() : executors.remote(route));
       } catch (error) {
         const mayWait = !call.isForwarded && this.#clock.monotonicMs() < untilMs;
         if (!isLogboomError(error, 'NOT_LEADER') || !mayWait) throw error;
@@ -146,7 +146,7 @@ export class Leaders {
     partitionId: PartitionId,
     signal: AbortSignal,
     untilMs = this.#clock.monotonicMs() + leaderWaitMs,
-  ): Promise<Route> {
+  ): Promise<LeaderRoute> {
     for (;;) {
       if (signal.aborted) throw signal.reason;
       const route = this.routeOf(partitionId);
@@ -167,7 +167,7 @@ export class Leaders {
     partitionId: PartitionId,
     signal: AbortSignal,
     untilMs = this.#clock.monotonicMs() + becomingWaitMs,
-  ): Promise<Route> {
+  ): Promise<LeaderRoute> {
     for (;;) {
       if (signal.aborted) throw signal.reason;
       const replica = this.#view.replicaOf(partitionId);

@@ -128,7 +128,7 @@ class Lead implements LeadingReplica {
       this.#term = new AbortController();
       void this.#confirm(this.#term.signal);
     }
-    this.#tell();
+    this.#notify();
   }
 
   async #confirm(signal: AbortSignal): Promise<void> {
@@ -137,7 +137,7 @@ class Lead implements LeadingReplica {
         await this.#replica.awaitLinearizable(signal);
         if (signal.aborted) return;
         this.#isConfirmed = true;
-        return this.#tell();
+        return this.#notify();
       } catch (error) {
         // Any other error means that the replica has stopped. Its health status gives the reason.
         if (!isLogboomError(error)) return;
@@ -146,7 +146,7 @@ class Lead implements LeadingReplica {
     }
   }
 
-  #tell(): void {
+  #notify(): void {
     for (const watcher of [...this.#watchers]) watcher();
   }
 }

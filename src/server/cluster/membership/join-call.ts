@@ -21,26 +21,26 @@ export type JoinTrust = 'shared' | 'certificate';
 const requestSchema = z.object({ node: nodeDescriptionSchema, trust: z.enum(['shared', 'certificate']) });
 export type JoinRequest = z.infer<typeof requestSchema>;
 
-const answerSchema = z.discriminatedUnion('type', [
+const responseSchema = z.discriminatedUnion('type', [
   z.object({ type: z.literal('welcome'), record: formationRecordSchema }),
   z.object({ type: z.literal('wait'), because: z.string() }),
 ]);
-export type JoinAnswer =
+export type JoinResponse =
   { readonly type: 'welcome'; readonly record: FormationRecord } | { readonly type: 'wait'; readonly because: string };
 
 const encode = (value: object): Uint8Array => new TextEncoder().encode(JSON.stringify(value));
 
 export const encodeJoinRequest = (node: NodeDescription, trust: JoinTrust = 'certificate'): Uint8Array =>
   encode({ node, trust });
-export const encodeJoinAnswer = (answer: JoinAnswer): Uint8Array => encode(answer);
+export const encodeJoinResponse = (response: JoinResponse): Uint8Array => encode(response);
 
-/** @throws LogboomError LINK_CORRUPT, as `decodeJoinAnswer` */
+/** @throws LogboomError LINK_CORRUPT, as `decodeJoinResponse` */
 export function decodeJoinRequest(bytes: Uint8Array): JoinRequest {
   return decode(requestSchema, bytes, 'join request');
 }
 
-export function decodeJoinAnswer(bytes: Uint8Array): JoinAnswer {
-  return decode(answerSchema, bytes, 'join response');
+export function decodeJoinResponse(bytes: Uint8Array): JoinResponse {
+  return decode(responseSchema, bytes, 'join response');
 }
 
 function decode<Value>(schema: z.ZodType<Value>, bytes: Uint8Array, what: string): Value {

@@ -2,7 +2,7 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { memberOf, writeFormationRecord } from '../common/formation-record.js';
-import { decodeJoinAnswer, encodeJoinRequest } from './join-call.js';
+import { decodeJoinResponse, encodeJoinRequest } from './join-call.js';
 import type { Reason } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { NodeDescription } from '../../../core/metadata/index.js';
@@ -65,9 +65,9 @@ async function askAny({ addresses, ask, self }: JoinClientParts, sinceMs: number
   let because = 'there is no address of a cluster member to contact';
   for (const address of addresses) {
     try {
-      const answer = decodeJoinAnswer(await ask(address, encodeJoinRequest(self)));
-      if (answer.type === 'wait') return answer.because;
-      if (memberOf(answer.record, self.id)?.incarnation === self.incarnation) return answer.record;
+      const response = decodeJoinResponse(await ask(address, encodeJoinRequest(self)));
+      if (response.type === 'wait') return response.because;
+      if (memberOf(response.record, self.id)?.incarnation === self.incarnation) return response.record;
       because = `${address}: the cluster's member list does not include this node`;
     } catch (error) {
       if (!isLogboomError(error)) throw error;

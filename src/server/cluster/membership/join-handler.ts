@@ -8,14 +8,14 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { seatIn } from '../common/formation-record.js';
 import {
-  decodeJoinAnswer,
+  decodeJoinResponse,
   decodeJoinRequest,
-  encodeJoinAnswer,
+  encodeJoinResponse,
   encodeJoinRequest,
   joinForwardedMethod,
   joinRequestBytesMax,
 } from './join-call.js';
-import { notLeader } from '../common/metadata-proposals.js';
+import { notMetadataLeader } from '../common/metadata-proposals.js';
 import { metadataPartition } from '../common/replicas.js';
 import { metadataLimits, presentNodes } from '../../../core/metadata/index.js';
 import type { NodeId } from '../../../lib/base/ids.js';
@@ -23,7 +23,7 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { ClusterState, NodeDescription, NodeView, ReplicaView } from '../../../core/metadata/index.js';
 import type { CallMethod } from '../../../core/transport/index.js';
-import type { JoinAnswer, JoinRequest, JoinTrust } from './join-call.js';
+import type { JoinResponse, JoinRequest, JoinTrust } from './join-call.js';
 import type { MetadataProposals } from '../common/metadata-proposals.js';
 import type { ClusterView } from '../common/cluster-view.js';
 import type { ClusterLinks } from '../peers/cluster-links.js';
@@ -43,7 +43,7 @@ const awaitRequestMs = 3000;
 const checkEveryMs = 100;
 
 /** A node that has recently asked to join and has not been admitted. */
-export interface PendingNode {
+export interface PendingJoin {
   readonly node: NodeDescription;
   /** The operator command that would admit the node. */
   readonly kind: 'add' | 'replace' | 'none';
@@ -68,7 +68,7 @@ export interface JoinHandlerParts {
 export class JoinHandler {
   readonly #parts: JoinHandlerParts;
   /** The map is keyed by incarnation, to distinguish two nodes that ask for the same id. */
-  readonly #pending = new Map<string, PendingNode & { readonly seenMs: number }>();
+  readonly #pending = new Map<string, PendingJoin & { readonly seenMs: number }>();
 
   /** The time of each arriving node's last request. */
   readonly #arriving = new Map<NodeId, number>();
@@ -78,7 +78,7 @@ export class JoinHandler {
   }
 
   /** Only the metadata leader knows the pending nodes. */
-  get pending(): readonly PendingNode[] {
+  get pending(): readonly PendingJoin[] {
     const nowMs = this.#parts.clock.monotonicMs();
     for (const [key, { seenMs }] of this.#pending) if (nowMs - seenMs > pendingMs) this.#pending.delete(key);
     return [...this.#pending.values()].map(({ node, kind, because }) => ({ node, kind, because }));
@@ -105,7 +105,7 @@ export class JoinHandler {
         if (node.id !== hello.nodeId || node.incarnation !== hello.incarnation) {
           throw new LogboomError('INVALID_ARGUMENT', 'the request describes a node other than its sender');
         }
-        return encodeJoinAnswer(await this.#passOn(node, this.#trustOf(node, isCertifiedFor)));
+        return encodeJoinResponse(await this.#passOn(node, this.#trustOf(node, isCertifiedFor)));
       },
     };
   }
@@ -116,7 +116,7 @@ export class JoinHandler {
       kind: 'unary',
       access: 'members',
       requestBytesMax: joinRequestBytesMax,
-      handle: async (request) => encodeJoinAnswer(await this.#decide(decodeJoinRequest(request))),
+      handle: async (request) => encodeJoinResponse(await this.#decide(decodeJoinRequest(request))),
     };
   }
 
@@ -146,25 +146,25 @@ export class JoinHandler {
   }
 
   /** Drops expired requests, and then the oldest if the list is still full. A node that is still waiting asks again. */
-  #makeRoom(): void {
+  #evictPending(): void {
     const [first] = this.pending.length < pendingMax ? [] : this.#pending.keys();
     if (first !== undefined) this.#pending.delete(first);
   }
 
-  #await(node: NodeDescription, kind: PendingNode['kind'], because: string): JoinAnswer {
-    this.#makeRoom();
+  #await(node: NodeDescription, kind: PendingJoin['kind'], because: string): JoinResponse {
+    this.#evictPending();
     this.#pending.set(node.incarnation, { node, kind, because, seenMs: this.#parts.clock.monotonicMs() });
     return { type: 'wait', because };
   }
 
   /** Returns the waiting node's description. Waits briefly if its request has not arrived yet. */
-  async #asked(nodeId: NodeId, kind: PendingNode['kind']): Promise<NodeDescription> {
+  async #asked(nodeId: NodeId, kind: PendingJoin['kind']): Promise<NodeDescription> {
     const { clock, proposals } = this.#parts;
     const untilMs = clock.monotonicMs() + awaitRequestMs;
     while (!this.pending.some((one) => one.node.id === nodeId && one.kind === kind) && clock.monotonicMs() < untilMs) {
       await sleep(clock, checkEveryMs);
       // The node's requests now go to the new leader.
-      if (!proposals.isLeader) throw notLeader();
+      if (!proposals.isLeader) throw notMetadataLeader();
     }
     return this.#waiting(nodeId, kind);
   }
@@ -172,11 +172,11 @@ export class JoinHandler {
   /** Fails on a new leader that has not applied the entries of earlier terms yet. @throws LogboomError NOT_LEADER */
   #known(): ClusterState {
     const state = this.#parts.view.leaderState;
-    if (state === undefined) throw notLeader();
+    if (state === undefined) throw notMetadataLeader();
     return state;
   }
 
-  #waiting(nodeId: NodeId, kind: PendingNode['kind']): NodeDescription {
+  #waiting(nodeId: NodeId, kind: PendingJoin['kind']): NodeDescription {
     const isRemoved = this.#known().nodes.get(nodeId)?.state === 'removed';
     if (isRemoved && this.#holdsMetadata(nodeId)) {
       throw new LogboomError('PLACEMENT_IN_PROGRESS', `node ${nodeId} cannot join yet: ${formerText}`, {
@@ -207,7 +207,7 @@ export class JoinHandler {
     );
   }
 
-  async #passOn(node: NodeDescription, trust: JoinTrust): Promise<JoinAnswer> {
+  async #passOn(node: NodeDescription, trust: JoinTrust): Promise<JoinResponse> {
     const { enrollment, proposals, view, nodeId, links } = this.#parts;
     if (enrollment.record === undefined) {
       throw new LogboomError('CLUSTER_NOT_FORMED', 'this node does not belong to a cluster yet', {
@@ -216,19 +216,19 @@ export class JoinHandler {
     }
     if (proposals.isLeader) return this.#decide({ node, trust });
     const to = view.metadataLeader;
-    if (to === undefined || to === nodeId) throw notLeader();
+    if (to === undefined || to === nodeId) throw notMetadataLeader();
     try {
-      return decodeJoinAnswer(await links.call(to, joinForwardedMethod, encodeJoinRequest(node, trust)));
+      return decodeJoinResponse(await links.call(to, joinForwardedMethod, encodeJoinRequest(node, trust)));
     } catch (error) {
       // The leader may reject this node itself, for example because it was removed. That error says nothing about the
       // joining node, which would exit if it received it.
       const isOwn = isLogboomError(error) && error.facts['node'] === nodeId && node.id !== nodeId;
-      throw isOwn ? notLeader() : error;
+      throw isOwn ? notMetadataLeader() : error;
     }
   }
 
   /** @throws LogboomError the reason why the node is not admitted */
-  async #decide(request: JoinRequest): Promise<JoinAnswer> {
+  async #decide(request: JoinRequest): Promise<JoinResponse> {
     try {
       return await this.#judge(request);
     } catch (error) {
@@ -237,10 +237,10 @@ export class JoinHandler {
     }
   }
 
-  async #judge({ node, trust }: JoinRequest): Promise<JoinAnswer> {
+  async #judge({ node, trust }: JoinRequest): Promise<JoinResponse> {
     const { proposals, view, enrollment } = this.#parts;
     const [state, formed] = [view.leaderState, enrollment.record];
-    if (!proposals.isLeader || state === undefined || formed === undefined) throw notLeader();
+    if (!proposals.isLeader || state === undefined || formed === undefined) throw notMetadataLeader();
     const known = state.nodes.get(node.id);
     const isNew = known === undefined || (known.state === 'removed' && known.incarnation !== node.incarnation);
     if (isNew) return this.#newNode(node, trust, formed.clusterId);
@@ -271,7 +271,7 @@ export class JoinHandler {
     return replicas.some((replica) => replica.nodeId === nodeId && isMeant(replica));
   }
 
-  async #newNode(node: NodeDescription, trust: JoinTrust, clusterId: string): Promise<JoinAnswer> {
+  async #newNode(node: NodeDescription, trust: JoinTrust, clusterId: string): Promise<JoinResponse> {
     const before = this.#otherNodeOf(node);
     if (before !== undefined) throw renumbered(node, before);
     if (this.#isFull) return this.#await(node, 'none', fullText);
@@ -297,7 +297,7 @@ export class JoinHandler {
     return state && presentNodes(state).find((known) => known.incarnation === incarnation);
   }
 
-  #otherIncarnation(known: NodeView, node: NodeDescription): JoinAnswer {
+  #otherIncarnation(known: NodeView, node: NodeDescription): JoinResponse {
     if (this.#parts.nodeId === node.id || this.#parts.links.connected.includes(node.id)) {
       throw new LogboomError(
         'NODE_INCARNATION_MISMATCH',

@@ -5,7 +5,7 @@ import { z } from 'zod';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { nodeDescriptionSchema } from '../common/formation-record.js';
-import { notLeader } from '../common/metadata-proposals.js';
+import { notMetadataLeader } from '../common/metadata-proposals.js';
 import type { NodeId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { NodeDescription, NodeView, UpdateNodeCommand } from '../../../core/metadata/index.js';
@@ -62,7 +62,7 @@ export function registrationHandler(parts: () => Omit<RegistrationParts, 'self'>
     requestBytesMax,
     async handle(request, { hello }) {
       const known = parts();
-      if (known?.proposals.isLeader !== true) throw notLeader();
+      if (known?.proposals.isLeader !== true) throw notMetadataLeader();
       const node = decodeDescription(request);
       if (node === undefined || node.id !== hello.nodeId || node.incarnation !== hello.incarnation) {
         throw new LogboomError('INVALID_ARGUMENT', 'the request describes a node other than its sender');

@@ -39,7 +39,7 @@ export interface ScaleOutParts {
 
 export class ScaleOut {
   readonly #parts: ScaleOutParts;
-  readonly #underWay = new Set<PartitionId>();
+  readonly #snapshotsInProgress = new Set<PartitionId>();
   #askedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ScaleOutParts) {
@@ -84,8 +84,8 @@ export class ScaleOut {
 
   #archive(replica: ScaleOutReplica): void {
     const { partitionId } = replica;
-    if (this.#underWay.has(partitionId)) return;
-    this.#underWay.add(partitionId);
+    if (this.#snapshotsInProgress.has(partitionId)) return;
+    this.#snapshotsInProgress.add(partitionId);
     void replica
       .snapshot()
       .catch((error: unknown) => {
@@ -95,7 +95,7 @@ export class ScaleOut {
           error,
         });
       })
-      .finally(() => this.#underWay.delete(partitionId));
+      .finally(() => this.#snapshotsInProgress.delete(partitionId));
   }
 }
 

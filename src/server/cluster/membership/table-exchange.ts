@@ -84,8 +84,8 @@ export class TableExchange {
     const request = new Uint8Array(versionBytes);
     viewOf(request).setBigUint64(0, BigInt(view.state?.tableVersion ?? 0));
     try {
-      const answer = await ask(address, request);
-      if (answer.length > 0 && !signal.aborted) onTable(decodePartitionTable(answer));
+      const response = await ask(address, request);
+      if (response.length > 0 && !signal.aborted) onTable(decodePartitionTable(response));
       this.#wasAnswered = true;
     } catch (error) {
       if (!isLogboomError(error)) throw error;

@@ -2,7 +2,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { linkListenAddress } from '../../config/index.js';
 import { decodeFormationState, formationHandler, formationMethod, nodeAddress } from '../formation/formation-call.js';
-import { memberOf, nodesOf } from '../common/formation-record.js';
+import { memberOf, recordedNodes } from '../common/formation-record.js';
 import { encodePeerCall, peerSnapshotHandler, peerSnapshotMethod } from './peer-call.js';
 import { PeerAddresses } from './peer-addresses.js';
 import { ReplicaDirectory } from '../common/replica-directory.js';
@@ -14,7 +14,7 @@ import type { AskOptions, NodeHeartbeatTransport, ReplicaTransport } from '../..
 import type { WireMessage } from '../../../core/raft/types.js';
 import type {
   CallMethod,
-  Delivery,
+  PartitionMessage,
   LinkHost,
   LinkIdentity,
   LossScope,
@@ -95,7 +95,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
   joined(record: FormationRecord): void {
     this.#record = record;
     this.#directory = new ReplicaDirectory(record, this.#state);
-    if (this.#state === undefined) this.#setPeers(nodesOf(record));
+    if (this.#state === undefined) this.#setPeers(recordedNodes(record));
   }
 
   /** Messages are delivered to these replicas from here on. */
@@ -245,7 +245,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
    * Delivers a message only if the metadata places its sender on the node that it came from, and its recipient on this
    * node. Any other message is dropped, as if the network had lost it.
    */
-  deliver(from: NodeId, deliveries: readonly Delivery[]): void {
+  deliver(from: NodeId, deliveries: readonly PartitionMessage[]): void {
     const { self } = this.#parts;
     for (const { partitionId, message } of deliveries) {
       const isKnown =

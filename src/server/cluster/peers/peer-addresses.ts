@@ -10,7 +10,7 @@ export class PeerAddresses {
   readonly #self: NodeId;
   readonly #listed: ReadonlyMap<number, string>;
   readonly #used = new Map<NodeId, string>();
-  #told = new Map<NodeId, string>();
+  #registered = new Map<NodeId, string>();
 
   constructor(self: NodeId, listed: readonly ListedNode[]) {
     this.#self = self;
@@ -23,21 +23,21 @@ export class PeerAddresses {
    */
   known(nodes: readonly Pick<NodeDescription, 'id' | 'linkAddress'>[]): { id: NodeId; address: string }[] {
     const known = nodes.map(({ id, linkAddress }) => {
-      const before = this.#told.get(id);
+      const before = this.#registered.get(id);
       const hasMoved = before !== undefined && before !== linkAddress;
       const address = hasMoved ? linkAddress : (this.#used.get(id) ?? this.#listed.get(id) ?? linkAddress);
       this.#used.set(id, address);
       return { id, address };
     });
-    this.#told = new Map(nodes.map(({ id, linkAddress }) => [id, linkAddress]));
+    this.#registered = new Map(nodes.map(({ id, linkAddress }) => [id, linkAddress]));
     return known;
   }
 
   /** Switches to the node's other address and returns it. Returns undefined if only one is known. */
   other(nodeId: NodeId): string | undefined {
-    const [listed, told] = [this.#listed.get(nodeId), this.#told.get(nodeId)];
+    const [listed, registered] = [this.#listed.get(nodeId), this.#registered.get(nodeId)];
     const used = this.#used.get(nodeId);
-    const other = [listed, told].find((address) => address !== undefined && address !== used);
+    const other = [listed, registered].find((address) => address !== undefined && address !== used);
     if (other !== undefined) this.#used.set(nodeId, other);
     return other;
   }
@@ -45,6 +45,6 @@ export class PeerAddresses {
   /** The known addresses of all other nodes. */
   get all(): readonly string[] {
     const listed = [...this.#listed].filter(([id]) => id !== this.#self).map(([, address]) => address);
-    return [...new Set([...this.#told.values(), ...listed])];
+    return [...new Set([...this.#registered.values(), ...listed])];
   }
 }

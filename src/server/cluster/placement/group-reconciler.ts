@@ -1,7 +1,7 @@
 /** Reconciles every group that this node leads with its placement in the metadata, and reports the progress. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { Rounds } from '../../../lib/async/rounds.js';
-import { nextStep, placementReports } from '../../../core/metadata/index.js';
+import { nextReconcileStep, placementReports } from '../../../core/metadata/index.js';
 import { actualConfiguration, groupStatus, MemberActivity } from './group-status.js';
 import { TransferPauses } from '../leadership/transfer-pauses.js';
 import type { PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
@@ -122,7 +122,7 @@ export class GroupReconciler {
     if (desired === undefined) return false;
     const actual = actualConfiguration(raftStatus, replica.highestReplicaId);
     const facts = { ...groupStatus(raftStatus, group.activity, nowMs), declined: this.#pauses.of(partitionId) };
-    const step = nextStep(desired, actual, facts);
+    const step = nextReconcileStep(desired, actual, facts);
     group.waitsFor = step.type === 'wait' ? step : undefined;
     this.#carryOut(replica, group, step, nowMs);
     const reports = placementReports(desired, actual, facts);
@@ -158,7 +158,7 @@ export class GroupReconciler {
           partition: partitionId,
           to: step.to,
         });
-        this.#handOver(replica, step.to);
+        this.#transferLeadership(replica, step.to);
         return;
     }
   }
@@ -175,7 +175,7 @@ export class GroupReconciler {
     return false;
   }
 
-  #handOver(replica: NodeReplica, to: ReplicaId): void {
+  #transferLeadership(replica: NodeReplica, to: ReplicaId): void {
     const { environment, electionTimeoutMs } = this.#parts;
     const { partitionId } = replica;
     replica.handOver(to, { timeoutMs: 2 * electionTimeoutMs }).then(

@@ -8,7 +8,7 @@ interface Seen {
   readonly mayLead: boolean;
 }
 
-export class NodeLiveness {
+export class LivenessTracker {
   readonly #seen = new Map<NodeId, Seen>();
 
   /** Forgets all nodes, so that a new leader treats every node as last seen when its leadership began. */

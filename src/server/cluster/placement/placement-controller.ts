@@ -10,7 +10,7 @@ import {
   presentNodes,
   verdictOn,
 } from '../../../core/metadata/index.js';
-import { NodeLiveness } from './node-liveness.js';
+import { LivenessTracker } from './node-liveness.js';
 import { TransferPauses } from '../leadership/transfer-pauses.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -56,7 +56,7 @@ interface Situation {
 export class PlacementController {
   readonly #parts: PlacementControllerParts;
   readonly #rounds: Rounds;
-  readonly #liveness = new NodeLiveness();
+  readonly #liveness = new LivenessTracker();
   #lastTransferMs = Number.NEGATIVE_INFINITY;
   readonly #pauses: TransferPauses;
   #atRest: Situation | undefined;

@@ -77,8 +77,9 @@ export class ReplicaReconciler {
   async #failed(error: unknown, state: ClusterState): Promise<void> {
     const { clock, logger } = this.#parts.environment;
     const { signal } = this.#stopping;
-    const passes = isDiskError(error) || (isLogboomError(error) && error.retryable && error.reason !== 'SHUTTING_DOWN');
-    if (signal.aborted || !passes) throw error;
+    const isTransient =
+      isDiskError(error) || (isLogboomError(error) && error.retryable && error.reason !== 'SHUTTING_DOWN');
+    if (signal.aborted || !isTransient) throw error;
     logger.error('an assigned replica cannot be created or removed yet', {
       error: String(error),
       retryInMs: tryAgainMs,

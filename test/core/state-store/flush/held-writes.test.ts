@@ -117,7 +117,7 @@ test('what does not fit one memtable together is of two generations, and one wri
 test('records leave in their order, in portions', () => {
   const held = new HeldWrites(roomy);
   for (let lsn = 1; lsn <= 50; lsn += 1) {
-    held.add({ ...nothing, records: [{ lsn: asLsn(lsn), pieces: [new Uint8Array(100)] }] }, 0, 0);
+    held.add({ ...nothing, records: [{ lsn: asLsn(lsn), buffers: [new Uint8Array(100)] }] }, 0, 0);
   }
   expect(held.peekRecords(asLsn(50), 1, 10).map(({ lsn }) => lsn)).toEqual([1]);
   expect(held.peekRecords(asLsn(3), 1 << 20, 10).map(({ lsn }) => lsn)).toEqual([1, 2, 3]);

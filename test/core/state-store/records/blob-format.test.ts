@@ -10,7 +10,7 @@ import {
   encodePointer,
   joinExtents,
   parseBlobName,
-  positionOf,
+  extentPosition,
 } from '../../../../src/core/state-store/records/blob-format.js';
 import { recordsKey, seal, unsealed } from '../../../../src/core/state-store/common/sealed-values.js';
 import { crc32 } from '../support.js';
@@ -54,8 +54,9 @@ test('whatever extents are kept, also overlapping ones, each is found by its old
     fc.property(fc.array(anyExtent, { minLength: 1 }), (live) => {
       const kept = joinExtents(live);
       const compacted = Buffer.concat([encodeHeader(crc32, kept), ...kept.map((each) => cut(each))]);
-      for (const each of live) expect(cut({ ...each, offset: positionOf(kept, each)! }, compacted)).toEqual(cut(each));
-      expect(positionOf(kept, { offset: 240, bytes: 1 })).toBeUndefined();
+      for (const each of live)
+        expect(cut({ ...each, offset: extentPosition(kept, each)! }, compacted)).toEqual(cut(each));
+      expect(extentPosition(kept, { offset: 240, bytes: 1 })).toBeUndefined();
     }),
   );
 });

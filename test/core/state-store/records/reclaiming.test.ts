@@ -21,7 +21,7 @@ async function filled(count: number, valueBytes: number, sizes?: typeof smallSiz
   for (let at = 0; at < count; at += 100) {
     const lsns = all.slice(at, at + 100);
     await store.write({
-      records: lsns.map((lsn) => ({ lsn, pieces: [value] })),
+      records: lsns.map((lsn) => ({ lsn, buffers: [value] })),
       index: lsns.map((lsn) => ({ key: keyOf(lsn), value: entry })),
       appliedLsn: lsns.at(-1) as Lsn,
       stateHash: initialStateHash,

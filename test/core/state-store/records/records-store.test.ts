@@ -74,7 +74,7 @@ const isSound = (lsn: Lsn, sealed: Uint8Array | undefined): boolean =>
 
 async function put(store: RecordsStore, lsns: readonly Lsn[]): Promise<void> {
   for (let at = 0; at < lsns.length; at += 5)
-    await store.put(lsns.slice(at, at + 5).map((lsn) => ({ lsn, pieces: [valueOf(lsn)] })));
+    await store.put(lsns.slice(at, at + 5).map((lsn) => ({ lsn, buffers: [valueOf(lsn)] })));
 }
 
 test('large and small values are read alike, in any order, and a scan counts the bytes of blobs', async () => {

@@ -7,7 +7,7 @@ import type { Message } from '../../../../src/core/raft/index.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
 import {
   Links,
-  type Delivery,
+  type PartitionMessage,
   type LinkIdentity,
   type LinkOptions,
   type LinksConfiguration,
@@ -33,7 +33,7 @@ export const quickOptions: Partial<LinkOptions> = {
 export interface TestNode {
   readonly id: NodeId;
   readonly links: Links;
-  readonly delivered: { from: NodeId; delivery: Delivery }[];
+  readonly delivered: { from: NodeId; delivery: PartitionMessage }[];
   readonly signsOfLife: { from: NodeId; epoch: number }[];
   readonly losses: { node: NodeId; partitions: LossScope }[];
   readonly warnings: string[];

@@ -7,7 +7,7 @@ import { ArrivedAppends } from '../../../../src/server/api/forwarding/arrived-ap
 import { encodeAppendSessionOk } from '../../../../src/server/api/wire/responses.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { streamCodecs } from '../../../support/proto-codecs.js';
-import type { Route } from '../../../../src/server/cluster/leadership/leaders.js';
+import type { LeaderRoute } from '../../../../src/server/cluster/leadership/leaders.js';
 import type { SessionAppends, SessionRequest } from '../../../../src/server/api/common/session-appends.js';
 
 const varint = (number: number): Uint8Array => new ProtobufWriter().uint64(1, number).finish().subarray(1);
@@ -27,7 +27,7 @@ class Setup {
   #previous: Promise<void> = Promise.resolve();
 
   constructor() {
-    const arriving = new Promise<Route>((resolve, reject) => {
+    const arriving = new Promise<LeaderRoute>((resolve, reject) => {
       this.serve = () => {
         this.isServing = true;
         resolve({ type: 'local' });

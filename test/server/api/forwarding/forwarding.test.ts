@@ -15,7 +15,7 @@ import { Forwarding } from '../../../../src/server/api/forwarding/forwarding.js'
 import { makeNodeChannels } from '../../../../src/server/api/forwarding/node-channels.js';
 import { RemoteCalls } from '../../../../src/server/api/forwarding/remote-calls.js';
 import { Semaphore, waitingReads } from '../../../../src/lib/async/semaphore.js';
-import type { Carriers, Leaders } from '../../../../src/server/cluster/leadership/leaders.js';
+import type { RouteExecutors, Leaders } from '../../../../src/server/cluster/leadership/leaders.js';
 import type { ForwardedMethod, ForwardingParts } from '../../../../src/server/api/forwarding/forwarding.js';
 import type { CallContext } from '../../../../src/server/api/common/context.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -28,7 +28,7 @@ test('an append that was passed on counted as in flight until its client took th
   const held = new Set<string>();
   const forwarding = new Forwarding({
     leaders: {
-      run: (_partition: unknown, _call: unknown, { remote }: Carriers<Buffer>) =>
+      run: (_partition: unknown, _call: unknown, { remote }: RouteExecutors<Buffer>) =>
         remote({ nodeId: asNodeId(2), address: 'n2:7400' }),
     },
     remote: { unary: async () => Buffer.from('there') },
@@ -55,7 +55,8 @@ test('a read that comes back to this node, which has come to lead, does not wait
   const budget = new Semaphore(100, waitingReads(10));
   const forwarding = new Forwarding({
     leaders: {
-      run: (_partition: unknown, _call: unknown, { remote, local }: Carriers<Buffer>) => remote(node).catch(local),
+      run: (_partition: unknown, _call: unknown, { remote, local }: RouteExecutors<Buffer>) =>
+        remote(node).catch(local),
     },
     remote: { unary: () => Promise.reject(new LogboomError('NOT_LEADER', 'gone')) },
     partitionOf: () => asPartitionId(1),
@@ -89,7 +90,7 @@ test.each([
     const forwarding = new Forwarding({
       leaders: {
         routeOf: () => ({ type: 'remote', ...node }),
-        run: (_partition: unknown, _call: unknown, { remote }: Carriers<Buffer>) => remote(node),
+        run: (_partition: unknown, _call: unknown, { remote }: RouteExecutors<Buffer>) => remote(node),
       },
       remote: { unary: async () => Buffer.from('there') },
       clock: new ManualClock(),
@@ -119,7 +120,7 @@ test('a tail that was passed on to a leader that does not answer was waited for 
   const leaders = {
     watch: () => () => {},
     routeOf: () => ({ type: 'remote', ...node }),
-    run: (_partition: unknown, _call: unknown, { remote }: Carriers<void>) => remote(node),
+    run: (_partition: unknown, _call: unknown, { remote }: RouteExecutors<void>) => remote(node),
   } as unknown as Leaders;
   const forwarding = new Forwarding({
     leaders,

@@ -12,7 +12,7 @@ import { ManualClock } from '../../../support/manual-clock.js';
 import type { PartitionId } from '../../../../src/lib/base/ids.js';
 import type { Clock } from '../../../../src/lib/base/ports/clock.js';
 import type { RemoteCalls } from '../../../../src/server/api/forwarding/remote-calls.js';
-import type { Leaders, Route } from '../../../../src/server/cluster/leadership/leaders.js';
+import type { Leaders, LeaderRoute } from '../../../../src/server/cluster/leadership/leaders.js';
 import type { AppendTurn, SessionAppends, SessionRequest } from '../../../../src/server/api/common/session-appends.js';
 
 /** The session that the other node would see. */
@@ -30,7 +30,7 @@ class FakeCall extends EventEmitter {
 }
 
 class Setup {
-  readonly routes = new Map<number, Route>();
+  readonly routes = new Map<number, LeaderRoute>();
   readonly calls = new Map<number, FakeCall>();
   readonly admission = new AppendAdmission({ inFlightBytesMax: 1000, inFlightItemsMax: 10 });
   readonly appends: RoutedAppends;
@@ -40,7 +40,7 @@ class Setup {
   constructor(clock: Clock = nodeEnvironmentParts.clock) {
     const leaders = {
       routeOf: (id: PartitionId) => this.routes.get(id),
-      await: async (id: PartitionId) => this.routes.get(id) as Route,
+      await: async (id: PartitionId) => this.routes.get(id) as LeaderRoute,
       watch: (_id: PartitionId, onChange: () => void) => {
         this.#watchers.push(onChange);
         return () => {};

@@ -15,7 +15,7 @@ import { TestPartition } from '../../../core/streams/support/partition.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { streamCodecs } from '../../../support/proto-codecs.js';
 import type { Environment } from '../../../../src/lib/base/ports/environment.js';
-import type { Leaders, Route } from '../../../../src/server/cluster/leadership/leaders.js';
+import type { Leaders, LeaderRoute } from '../../../../src/server/cluster/leadership/leaders.js';
 import type { Router } from '../../../../src/server/api/common/routing.js';
 import type { RemoteCalls } from '../../../../src/server/api/forwarding/remote-calls.js';
 import type { CallContext } from '../../../../src/server/api/common/context.js';
@@ -310,7 +310,7 @@ describe('a replica that is behind', () => {
 describe('a read with a bound', () => {
   const { encodeRequest } = streamCodecs('Read');
   const request = (bound: object = stale): Buffer => encodeRequest({ stream: 's', ...bound });
-  const elsewhere: Route = { type: 'remote', nodeId: asNodeId(2), address: 'n2:7400' };
+  const elsewhere: LeaderRoute = { type: 'remote', nodeId: asNodeId(2), address: 'n2:7400' };
 
   /** Which node answers; the leader is another one. */
   function forwardOf({ hasReplica = true, hasLeader = true } = {}) {

@@ -1,7 +1,7 @@
 /** A cluster of a majority of a list: who may form it, and that one list never gives two. */
 import { describe, expect, test } from 'vitest';
 import { asNodeId } from '../../../../src/lib/base/ids.js';
-import { hasGivenWay, judgePromise } from '../../../../src/server/cluster/formation/formation-promise.js';
+import { hasYielded, judgePromise } from '../../../../src/server/cluster/formation/formation-promise.js';
 import { choiceProblem, judgeFormation } from '../../../../src/server/cluster/formation/formation-verdict.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { Formation, listOf, stateOf } from '../support/formation.js';
@@ -68,10 +68,10 @@ describe('a promise', () => {
   });
 
   test('only who has promised to a lower one has given way for good', () => {
-    expect(hasGivenWay(stateOf(2, { promisedTo: one }))).toBe(true);
-    expect(hasGivenWay(stateOf(2, { promisedTo: two }))).toBe(false);
+    expect(hasYielded(stateOf(2, { promisedTo: one }))).toBe(true);
+    expect(hasYielded(stateOf(2, { promisedTo: two }))).toBe(false);
     // Its disk was lost: nobody knows what it founded.
-    expect(hasGivenWay(stateOf(2))).toBe(false);
+    expect(hasYielded(stateOf(2))).toBe(false);
   });
 });
 

@@ -6,7 +6,7 @@ import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { LeaderGossip } from '../../../../src/server/cluster/leadership/leader-gossip.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import type { NodeId } from '../../../../src/lib/base/ids.js';
-import type { CallContext } from '../../../../src/core/transport/index.js';
+import type { PeerCallContext } from '../../../../src/core/transport/index.js';
 import type { Led } from '../../../../src/server/cluster/leadership/leader-gossip.js';
 
 const [n2, n3] = [2, 3].map(asNodeId) as [NodeId, NodeId];
@@ -92,7 +92,7 @@ test('what another node says of itself is known, and who watches hears of news o
   other.watch(() => (changes += 1));
   const { handler } = other;
   if (handler.kind !== 'unary') throw new Error('it is a call with one answer');
-  const context = { hello: { nodeId: n2 } } as unknown as CallContext;
+  const context = { hello: { nodeId: n2 } } as unknown as PeerCallContext;
   await handler.handle(newest, context);
   await handler.handle(newest, context);
   expect([other.leaderOf(asPartitionId(2)), other.termOf(asPartitionId(2)), other.leaderOf(asPartitionId(3))]).toEqual([

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { asNodeId } from '../../../../src/lib/base/ids.js';
 import { expectApplied } from '../../../../src/core/metadata/index.js';
-import { decodeJoinAnswer, encodeJoinRequest } from '../../../../src/server/cluster/membership/join-call.js';
+import { decodeJoinResponse, encodeJoinRequest } from '../../../../src/server/cluster/membership/join-call.js';
 import { JoinHandler } from '../../../../src/server/cluster/membership/join-handler.js';
 import { Cluster, describeNode, initialize } from '../../../core/metadata/support/cluster.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -80,7 +80,7 @@ async function ask(
     hello: { nodeId: node.id, incarnation: node.incarnation },
     isCertifiedFor: certifiedFor && ((host: string) => certifiedFor.includes(host)),
   };
-  return decodeJoinAnswer(await handler.handle(encodeJoinRequest(node), caller));
+  return decodeJoinResponse(await handler.handle(encodeJoinRequest(node), caller));
 }
 
 test('where links are plain, whoever reaches them joins', async () => {

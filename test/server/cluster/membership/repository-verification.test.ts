@@ -13,7 +13,7 @@ import { Cluster, clusterId, describeNode, initialize } from '../../../core/meta
 import { ManualClock } from '../../../support/manual-clock.js';
 import type { MetadataCommand } from '../../../../src/core/metadata/index.js';
 import type { MetadataProposals } from '../../../../src/server/cluster/common/metadata-proposals.js';
-import type { CallContext } from '../../../../src/core/transport/index.js';
+import type { PeerCallContext } from '../../../../src/core/transport/index.js';
 
 describe('the record of which repository a node sees', () => {
   const shared = 'a'.repeat(32);
@@ -64,7 +64,7 @@ describe('the record of which repository a node sees', () => {
       call: async (_to: number, request: Uint8Array) =>
         handler.handle(request, {
           hello: { nodeId: self.id, incarnation: self.incarnation },
-        } as unknown as CallContext),
+        } as unknown as PeerCallContext),
     };
     const handler = registrationHandler(() => ({ ...common, proposals: leading }));
     const proposals = isLeader ? leading : ({ isLeader } as MetadataProposals);

@@ -2,10 +2,10 @@ import { assert } from '../../lib/base/assert.js';
 import { asLsn, noReplica, type Lsn, type ReplicaId, type Term } from '../../lib/base/ids.js';
 import { nextInteger } from '../../lib/base/ports/random.js';
 import { OwnAppends, UncommittedBytes } from './durability.js';
-import { Outbox } from './messages.js';
+import { RaftOutbox } from './messages.js';
 import { RaftLog } from './raft-log.js';
 import { leaseTicksFor, ReadIndex } from './read-index.js';
-import { Tracker } from './tracker.js';
+import { ProgressTracker } from './tracker.js';
 import {
   defaultRaftLimits,
   type ConfirmedRead,
@@ -21,7 +21,7 @@ import {
 /**
  * The replica's state, shared by all parts of the core, and the few updates that must change several fields together.
  */
-export class ReplicaState {
+export class RaftState {
   readonly id: ReplicaId;
   readonly options: RaftOptions;
   readonly limits: RaftLimits;
@@ -30,8 +30,8 @@ export class ReplicaState {
   readonly leases: boolean;
 
   readonly log: RaftLog;
-  readonly tracker: Tracker;
-  readonly outbox: Outbox;
+  readonly tracker: ProgressTracker;
+  readonly outbox: RaftOutbox;
   readonly reads: ReadIndex;
   readonly ownAppends: OwnAppends;
   readonly uncommitted = new UncommittedBytes();
@@ -40,7 +40,7 @@ export class ReplicaState {
   /** The replica's own vote, not counted yet. A vote counts when it is durable, a pre-vote at the next output. */
   selfVote: 'none' | 'pre-vote' | 'vote' = 'none';
   /** The LSN in this replica's last response that accepted an append from the current leader. */
-  answeredLsn: Lsn = asLsn(0);
+  acknowledgedLsn: Lsn = asLsn(0);
   storageFault: StorageFault | undefined;
   /** A snapshot install that the host was asked for and has not finished. */
   installing: LogStart | undefined;
@@ -88,8 +88,8 @@ export class ReplicaState {
     const commit = hardState.commit > applied ? hardState.commit : applied;
     const { inflightMessagesMax, inflightBytesMax, messageBytesMax } = this.limits;
     this.log = new RaftLog(options.log, commit, applied, messageBytesMax);
-    this.tracker = new Tracker(options.confState, this.log.lastLsn, inflightMessagesMax, inflightBytesMax);
-    this.outbox = new Outbox(this.id);
+    this.tracker = new ProgressTracker(options.confState, this.log.lastLsn, inflightMessagesMax, inflightBytesMax);
+    this.outbox = new RaftOutbox(this.id);
     this.reads = new ReadIndex(this.#leaseTicks());
     this.ownAppends = new OwnAppends(options.acknowledgeEachAppend ?? false);
     this.#term = hardState.term;
@@ -155,7 +155,7 @@ export class ReplicaState {
     this.selfVote = 'none';
     this.quiet = false;
     this.asksLeader = false;
-    this.answeredLsn = asLsn(0);
+    this.acknowledgedLsn = asLsn(0);
     this.electionElapsed = 0;
     this.electionTimeout = this.options.electionTicks + nextInteger(this.options.random, this.options.electionTicks);
     this.tracker.resetVotes();
