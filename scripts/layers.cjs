@@ -293,7 +293,7 @@ const rooms = {
     'patterns',
     'follow',
   ],
-  export: ['files', 'archive', 'common', 'places', 'shard', 'control'],
+  export: ['files', 'archive', 'common', 'locations', 'shard', 'control'],
   alerts: ['common', 'rules', 'delivery', 'search', 'state', 'evaluation', 'methods'],
   erasure: ['common', 'search', 'removal'],
   sql: ['common', 'postgres', 'catalog', 'syntax', 'dialect', 'encoding', 'child', 'feed'],

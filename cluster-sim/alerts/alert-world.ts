@@ -1,7 +1,7 @@
 /** What the engine of alerts has around it: receivers with faults of their own, and stand-ins for search and templates. */
 import { sleep, type Clock } from '../../src/lib/base/ports/clock.js';
 import type { AlertPorts } from '../../src/services/alerts/alerts.js';
-import type { Notice, Receiver, RuleLanguage } from '../../src/services/alerts/common/ports.js';
+import type { AlertNotification, Receiver, RuleLanguage } from '../../src/services/alerts/common/ports.js';
 import type { RandomStream } from '../engine/random.js';
 import type { ExportSurroundings } from '../exports/export-world.js';
 import type { AlertPlan } from '../plan.js';
@@ -79,7 +79,7 @@ export class AlertWorld {
     return sinceMs;
   }
 
-  async #send(clock: Clock, name: string, notices: readonly Notice[], signal: AbortSignal): Promise<void> {
+  async #send(clock: Clock, name: string, notices: readonly AlertNotification[], signal: AbortSignal): Promise<void> {
     signal.throwIfAborted();
     const fault = this.#faultOf(name);
     if (fault !== undefined) this.#cluster.count(`notifications that ${fault}`);
@@ -103,7 +103,7 @@ export class AlertWorld {
     return random.pick(['were refused', 'hung', 'lost their answer'] as const);
   }
 
-  #hear(receiver: string, notice: Notice): void {
+  #hear(receiver: string, notice: AlertNotification): void {
     const { alertname = '' } = notice.labels;
     if (alertname in logRules) this.matches.heard(receiver, notice);
     else if (alertname === metricRule.alert) this.series.heard(receiver, notice);

@@ -1,5 +1,5 @@
 /** Checks that the alerts of log rules count each matching record once, at every receiver. */
-import type { Notice } from '../../src/services/alerts/common/ports.js';
+import type { AlertNotification } from '../../src/services/alerts/common/ports.js';
 import type { Verdict } from '../checkers/verdict.js';
 import type { LogRule } from './rules.js';
 
@@ -47,7 +47,7 @@ export class MatchBook {
     this.#owed.set(alert, (this.#owed.get(alert) ?? new Set<string>()).add(place));
   }
 
-  heard(receiver: string, { rule, labels, state, firedUnixMs, value }: Notice): void {
+  heard(receiver: string, { rule, labels, state, firedUnixMs, value }: AlertNotification): void {
     const alert = `${rule} ${labels['kind']}`;
     const times = this.#heard.get(`${receiver} ${alert}`) ?? new Map<number, Time>();
     this.#heard.set(`${receiver} ${alert}`, times);

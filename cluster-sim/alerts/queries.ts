@@ -3,12 +3,18 @@ import { isLogboomError } from '../../src/lib/base/errors.js';
 import { shardIndexOf, shardName } from '../../src/lib/base/shards.js';
 import type { Stream } from '../../src/lib/proto/generated/logboom/v1/streams.js';
 import type { AlertPorts } from '../../src/services/alerts/alerts.js';
-import type { AlertQueries, Matches, Position, RulePlan, ShardEnds } from '../../src/services/alerts/common/queries.js';
+import type {
+  AlertQueries,
+  RuleMatches,
+  RulePosition,
+  RulePlan,
+  ShardEnds,
+} from '../../src/services/alerts/common/queries.js';
 import {
   erasedLsnReader,
   pageScanner,
   readLine,
-  type Match,
+  type MatchBatches,
   type MatchInput,
 } from '../../src/services/alerts/search/pages.js';
 import { replaySeries } from '../../src/services/alerts/search/replay.js';
@@ -30,7 +36,7 @@ const answerWithinMs = 4000;
 const batchesMax = 8;
 
 export function simulatedQueries(parts: Parts, watcher: QueryWatcher): AlertQueries {
-  const match: Match = (input) => Promise.resolve(matchBatches(input, watcher));
+  const match: MatchBatches = (input) => Promise.resolve(matchBatches(input, watcher));
   const seriesOf = async (signal: AbortSignal): Promise<string[]> => {
     const { ends, gaps } = await listShards(parts, [levelTopic], signal);
     if (gaps[0] !== undefined) throw gaps[0].error;
@@ -75,7 +81,7 @@ function planOf(expr: string): RulePlan {
 }
 
 async function listShards(parts: Parts, topics: readonly string[], signal: AbortSignal): Promise<ShardEnds> {
-  const ends = new Map<string, Position>();
+  const ends = new Map<string, RulePosition>();
   const gaps: ShardEnds['gaps'][number][] = [];
   const get = async (topic: string, index: number): Promise<Stream | undefined> => {
     const context = { signal, deadlineUnixMs: parts.environment.clock.wallMs() + answerWithinMs };
@@ -98,7 +104,7 @@ async function listShards(parts: Parts, topics: readonly string[], signal: Abort
   return { ends, gaps };
 }
 
-function matchBatches(input: MatchInput, watcher: QueryWatcher): Awaited<ReturnType<Match>> {
+function matchBatches(input: MatchInput, watcher: QueryWatcher): Awaited<ReturnType<MatchBatches>> {
   const { topic, shard, batches, range, rules } = input;
   const records = batches
     .slice(0, batchesMax)
@@ -110,7 +116,7 @@ function matchBatches(input: MatchInput, watcher: QueryWatcher): Awaited<ReturnT
     )
     .filter(({ seq }) => range.fromSeq <= seq && seq < range.toSeq);
   const results = rules.map(({ expr }) =>
-    records.flatMap((sample): Matches[] => {
+    records.flatMap((sample): RuleMatches[] => {
       const { seq, line, timeUnixMs } = sample;
       const kind = kindOf(line);
       if (kind === undefined) return [];

@@ -2,7 +2,7 @@
 import { sleep, type Clock } from '../../src/lib/base/ports/clock.js';
 import type { ExportPorts } from '../../src/services/export/common/ports.js';
 import { indexName, ownPrefix } from '../../src/services/export/files/names.js';
-import type { FileShard, FileWriter } from '../../src/services/export/files/types.js';
+import type { FileShard, ExportFileWriter } from '../../src/services/export/files/types.js';
 import type { Verdict } from '../checkers/verdict.js';
 import { valuesOf } from '../clients/records.js';
 import type { RandomStream } from '../engine/random.js';
@@ -100,7 +100,7 @@ export class ExportWorld {
   }
 }
 
-function writerOf({ shard, epoch }: FileShard, fromSeq: number, work: () => Promise<void>): FileWriter {
+function writerOf({ shard, epoch }: FileShard, fromSeq: number, work: () => Promise<void>): ExportFileWriter {
   const values: string[] = [];
   let lastAppendMs = 0;
   return {

@@ -37,6 +37,6 @@ export const alertMutants = {
   'failover-starts-for-again': {
     description: 'only the time that the evaluating node has watched counts toward `for`',
     provenBy: 'alerts-outlast-failovers',
-    patches: [replace(metricRules, 'sinceOf.get(fingerprintOf(each.source)) ?? span.fromMs', 'watchedSinceMs')],
+    patches: [replace(metricRules, 'sinceOf.get(labelFingerprint(each.source)) ?? span.fromMs', 'watchedSinceMs')],
   },
 } satisfies Record<string, ProvenMutant>;

@@ -296,7 +296,7 @@ export const sourceMutants = {
     patches: [
       replace(
         'src/services/export/control/export-table.ts',
-        'state.progress.revision !== stateOf(table, definition, stream).progress.revision + 1',
+        'state.progress.revision !== shardStateOf(table, definition, stream).progress.revision + 1',
         'false',
       ),
     ],

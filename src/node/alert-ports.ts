@@ -5,7 +5,7 @@ import type { Configuration } from '../server/config/index.js';
 import type { AlertPorts } from '../services/alerts/alerts.js';
 import { configuredReceivers } from '../services/alerts/delivery/receivers.js';
 import { ruleLanguage } from '../services/alerts/rules/language.js';
-import type { Surroundings } from '../services/alerts/rules/templates.js';
+import type { TemplateGlobals } from '../services/alerts/rules/templates.js';
 import { nodeQueries } from '../services/alerts/search/node-queries.js';
 
 /** @param apiUrl of this node's HTTP API, if it listens */
@@ -14,7 +14,7 @@ export function alertPortsOf(
   workers: Workers,
   apiUrl: () => string | undefined,
 ): AlertPorts {
-  const surroundings = (): Surroundings => ({
+  const surroundings = (): TemplateGlobals => ({
     externalLabels: alerts.externalLabels,
     externalUrl: (alerts.externalUrl || reachable(apiUrl() ?? 'http://localhost')).replace(/\/+$/, ''),
   });

@@ -7,13 +7,13 @@ import { sleep } from '../lib/base/ports/clock.js';
 import { shuttingDown } from '../server/api/common/admission.js';
 import { openClusterAccess } from './cluster-access.js';
 import { advertisedLinkAddress } from '../server/config/index.js';
-import { Alerts, type AlertPorts } from '../services/alerts/alerts.js';
+import { AlertService, type AlertPorts } from '../services/alerts/alerts.js';
 import type { ErasureSearch } from '../services/erasure/common/ports.js';
-import { Erasures } from '../services/erasure/erasures.js';
+import { ErasureService } from '../services/erasure/erasures.js';
 import { PassSharing } from '../server/api/common/pass-sharing.js';
-import { Exports } from '../services/export/exports.js';
+import { ExportService } from '../services/export/exports.js';
 import { FreeSpaceMonitor } from './free-space-monitor.js';
-import { Groups } from '../services/groups/groups.js';
+import { GroupService } from '../services/groups/groups.js';
 import { Health } from './health.js';
 import { formatAddress, reachableAddress } from '../lib/platform/listen.js';
 import { NodeStorage } from './node-storage.js';
@@ -84,7 +84,7 @@ export class NodeServer {
   #services: Services | undefined;
   #api: Api | undefined;
   #nodeServices: NodeServices | undefined;
-  #groups: Groups | undefined;
+  #groups: GroupService | undefined;
   #archives: ArchiveService | undefined;
   #sql: SqlService | undefined;
   #grpc: ServesGrpc | undefined;
@@ -126,7 +126,7 @@ export class NodeServer {
     return opened(this.#api);
   }
 
-  get groups(): Groups {
+  get groups(): GroupService {
     return opened(this.#groups);
   }
 
@@ -235,8 +235,8 @@ export class NodeServer {
     const { nodeId } = this.#storage.directory.identity;
     const { readBudget } = parts.services;
     const pass = new PassSharing({ ...parts.cluster, clock: parts.environment.clock, authenticator, nodeId });
-    this.#groups = this.#run(new Groups(parts));
-    const exports = exportPorts && this.#run(new Exports({ ...parts, ...this.#groups.shared, ...exportPorts }));
+    this.#groups = this.#run(new GroupService(parts));
+    const exports = exportPorts && this.#run(new ExportService({ ...parts, ...this.#groups.shared, ...exportPorts }));
     this.#archives = exports && startArchives?.({ ...parts, catalog: exports.catalog, readBudget });
     const search = startSearch && this.#run(startSearch(parts));
     this.#storage.addPurgedPart((lsns) => search?.purge(lsns) ?? { isDone: true, waitsFor: '' });
@@ -246,9 +246,9 @@ export class NodeServer {
       ExportService: exports,
       QueryService: search,
       SqlService: this.#sql,
-      AlertService: alertPorts && this.#run(new Alerts({ ...parts, ports: alertPorts, pass, authenticator })),
+      AlertService: alertPorts && this.#run(new AlertService({ ...parts, ports: alertPorts, pass, authenticator })),
       ErasureService: this.#run(
-        new Erasures({
+        new ErasureService({
           ...parts,
           node: { id: nodeId, name },
           clusterId: () => this.clusterId,

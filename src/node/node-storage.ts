@@ -64,7 +64,7 @@ export interface NodeStorageParts {
   readonly holdsOf?: RetentionOptions['holdsOf'];
 }
 
-const makeRoomEveryMs = 2000;
+const reclaimEveryMs = 2000;
 
 export class NodeStorage {
   readonly sealing: Sealing;
@@ -200,7 +200,7 @@ export class NodeStorage {
           this.#retention.add(retention),
           this.sealing.add(replica, () => releaseNow(replica, retention)),
         ];
-        const release = oneAtATime(replica, () => makeRoom(replica, retention));
+        const release = oneAtATime(replica, () => reclaimSpace(replica, retention));
         this.#releases.add(release);
         return async () => {
           this.#releases.delete(release);
@@ -216,11 +216,11 @@ export class NodeStorage {
     this.#stops.push(() => this.#retention.stop());
     this.sealing.run();
     this.#stops.push(() => this.sealing.stop());
-    const makingRoom = new Rounds(environment.clock, makeRoomEveryMs, () => {
+    const reclaiming = new Rounds(environment.clock, reclaimEveryMs, () => {
       if (this.#manager?.walHealth.isOutOfSpace === true) for (const release of this.#releases) release();
     });
-    makingRoom.run('later');
-    this.#stops.push(() => makingRoom.stop());
+    reclaiming.run('later');
+    this.#stops.push(() => reclaiming.stop());
     return member;
   }
 
@@ -282,17 +282,17 @@ async function releaseNow(replica: OwnStreamsReplica, retention: RetentionTask):
 }
 
 /** While appends are refused, a deletion or a shorter retention waits for no timer, and little garbage is tolerated. */
-async function makeRoom(replica: OwnStreamsReplica, retention: RetentionTask): Promise<void> {
+async function reclaimSpace(replica: OwnStreamsReplica, retention: RetentionTask): Promise<void> {
   await retention.catchUp();
   await releaseNow(replica, retention);
 }
 
 /** A call during a run does nothing. A store that fails or closes is reported elsewhere, and the next call tries again. */
 function oneAtATime(replica: OwnStreamsReplica, work: () => Promise<void>): () => void {
-  let underWay: Promise<void> | undefined;
+  let inProgress: Promise<void> | undefined;
   return () => {
-    underWay ??= work()
+    inProgress ??= work()
       .catch((error: unknown) => (error instanceof InvariantViolation ? replica.fail(error) : undefined))
-      .finally(() => (underWay = undefined));
+      .finally(() => (inProgress = undefined));
   };
 }

@@ -11,14 +11,14 @@ import { nextIdentity } from '../lib/base/ports/random.js';
 /** Writes cost more than reads, and leave versions behind in some buckets, so they are rare while they succeed. */
 const pauseMs = { well: 300_000, failing: 20_000 };
 
-type Surroundings = Pick<Environment, 'clock' | 'random' | 'logger'>;
+type CheckEnvironment = Pick<Environment, 'clock' | 'random' | 'logger'>;
 
 export class WriteCheck {
-  readonly #environment: Surroundings;
+  readonly #environment: CheckEnvironment;
   #rounds: Rounds | undefined;
   #problem = '';
 
-  constructor(environment: Surroundings) {
+  constructor(environment: CheckEnvironment) {
     this.#environment = environment;
   }
 

@@ -7,9 +7,9 @@ import { isUnlisted, shardIndexOf, shardName, systemStreams, topicOfStream } fro
 import { restoredHoldBytes } from '../core/retention/retention-task.js';
 import type { StreamView } from '../core/streams/index.js';
 import { topicIdsOf } from '../server/api/topics/shard-sync.js';
-import { definitionsOf } from '../services/export/control/export-table.js';
+import { exportDefinitionsOf } from '../services/export/control/export-table.js';
 import { seqIn } from '../services/groups/shards/positions.js';
-import { topicsOf, type GroupEntries } from '../services/groups/table/group-entries.js';
+import { topicsOfGroup, type GroupEntries } from '../services/groups/table/group-entries.js';
 
 export interface RestoreNotice {
   readonly code:
@@ -108,7 +108,7 @@ function missingShards({ streams }: RestoredState): RestoreNotice[] {
 }
 
 function lostTopics({ streams, groups }: RestoredState): RestoreNotice[] {
-  const used = [...groups.groupNames(), ...groups.exportGroups].flatMap((name) => topicsOf(groups.group(name)));
+  const used = [...groups.groupNames(), ...groups.exportGroups].flatMap((name) => topicsOfGroup(groups.group(name)));
   return [...new Set(used)]
     .filter((topic) => !streams.has(topic))
     .map((topic) => ({
@@ -203,7 +203,7 @@ function groupsThatRepeat({ streams, groups }: RestoredState): RestoreNotice[] {
 
 /** The files are newer than any snapshot, so only the running export can tell which of them are concerned. */
 function exportsThatRepeat({ streams, groups }: RestoredState): RestoreNotice[] {
-  return definitionsOf({ entries: groups }).map(({ name, topic, location }) => ({
+  return exportDefinitionsOf({ entries: groups }).map(({ name, topic, location }) => ({
     code: 'EXPORT_ROLLED_BACK',
     subject: name,
     what: `export ${name} keeps in ${location} the records of topic ${topic} that are lost now; those that are sent again will be there twice`,

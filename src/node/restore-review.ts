@@ -6,7 +6,7 @@ import { editsOf } from '../server/api/streams/system-stream.js';
 import type { Configuration } from '../server/config/index.js';
 import type { RestorePlan } from '../server/restore/plan.js';
 import { readSnapshotStreams } from '../server/restore/snapshot-reader.js';
-import { GroupEntries, type Value } from '../services/groups/table/group-entries.js';
+import { GroupEntries, type GroupTableValue } from '../services/groups/table/group-entries.js';
 import { noticesOf, unexamined, type RestoredStream, type RestoreNotice } from './restore-notices.js';
 
 /** A snapshot that cannot be read is a notice too: it must not keep a node from restoring the others. */
@@ -37,7 +37,7 @@ export async function reviewRestore(
 
 async function replay(payloads: AsyncIterable<Uint8Array>, groups: GroupEntries): Promise<void> {
   for await (const payload of payloads) {
-    for (const [key, value] of editsOf<Value>(payload)) {
+    for (const [key, value] of editsOf<GroupTableValue>(payload)) {
       if (value === undefined) groups.delete(key);
       else groups.set(key, value);
     }

@@ -9,7 +9,7 @@ export type Init<Value> = Value extends Uint8Array | string | number | boolean |
     ? readonly Init<Item>[]
     : { readonly [Name in keyof Value]?: Init<Value[Name]> | undefined };
 
-export interface Codec<Value> {
+export interface MessageCodec<Value> {
   /** @throws ProtobufError when a value does not fit its field */
   encode(value: Init<Value>): Buffer;
   /** Fields that were not set have their defaults. Bytes fields may be views of `bytes`. @throws ProtobufError */
@@ -25,7 +25,7 @@ export interface GeneratedMessage<Value> {
   fromPartial(value: never): Value;
 }
 
-export function codecOf<Value>(message: GeneratedMessage<Value>): Codec<Value> {
+export function codecOf<Value>(message: GeneratedMessage<Value>): MessageCodec<Value> {
   return {
     encode: (value) => asBuffer(checked(() => message.encode(message.fromPartial(value as never)).finish())),
     decode: (bytes) => checked(() => message.decode(bytes)),
@@ -37,7 +37,7 @@ export function codecOf<Value>(message: GeneratedMessage<Value>): Codec<Value> {
  * for a field that is not set, and `''` for 0: a caller's mistake would turn a conditional delete into an unconditional
  * one.
  */
-export function requestCodecOf<Value>(message: GeneratedMessage<Value>): Codec<Value> {
+export function requestCodecOf<Value>(message: GeneratedMessage<Value>): MessageCodec<Value> {
   const codec = codecOf(message);
   return {
     ...codec,

@@ -1,5 +1,5 @@
 /** Every method of proto/logboom/v1 by its name, with its path and the codecs of its messages. */
-import { codecOf, requestCodecOf, type Codec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
+import { codecOf, requestCodecOf, type MessageCodec, type GeneratedMessage, type Init, type ValueOf } from './codec.js';
 import { AgentServiceDefinition } from './generated/logboom/v1/agents.js';
 import { AlertServiceDefinition } from './generated/logboom/v1/alerts.js';
 import { ClusterServiceDefinition } from './generated/logboom/v1/cluster.js';
@@ -72,8 +72,8 @@ export interface Method<Request = unknown, Response = unknown> {
   readonly kind: 'unary' | 'serverStream' | 'bidi';
   /** Whether the method carries records. */
   readonly isHot: boolean;
-  readonly request: Codec<Request>;
-  readonly response: Codec<Response>;
+  readonly request: MessageCodec<Request>;
+  readonly response: MessageCodec<Response>;
 }
 
 function methodOf(service: string, definition: Definition): Method {

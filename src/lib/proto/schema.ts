@@ -3,11 +3,11 @@ import { ProtobufError, ProtobufReader, ProtobufWriter, readVarint32, skipVarint
 import { asBuffer } from '../base/byte-buffer.js';
 
 /** Scalar and message types, by the names of the protocol buffer language; `enum` values are numbers. */
-export type Kind = 'string' | 'bytes' | 'bool' | 'uint32' | 'uint64' | 'int32' | 'int64' | 'enum' | 'message';
-export type Label = 'plain' | 'optional' | 'repeated' | 'map';
+export type ProtoKind = 'string' | 'bytes' | 'bool' | 'uint32' | 'uint64' | 'int32' | 'int64' | 'enum' | 'message';
+export type ProtoLabel = 'plain' | 'optional' | 'repeated' | 'map';
 
 interface Scalar<Value> {
-  readonly kind: Kind;
+  readonly kind: ProtoKind;
   readonly wireType: number;
   readonly initial: Value;
   read(reader: ProtobufReader): Value;
@@ -15,23 +15,23 @@ interface Scalar<Value> {
 }
 
 /** One field. Values that are equal to `initial()` are not written, as proto3 has it, unless presence is tracked. */
-export interface Field<Value> {
+export interface SchemaField<Value> {
   readonly number: number;
-  readonly kind: Kind;
-  readonly label: Label;
+  readonly kind: ProtoKind;
+  readonly label: ProtoLabel;
   initial(): Value;
   read(reader: ProtobufReader, previous: Value): Value;
   write(writer: ProtobufWriter, value: Value): void;
 }
 
-type Fields = Readonly<Record<string, Field<unknown>>>;
-type ValueOf<F> = F extends Field<infer Value> ? Value : never;
+type Fields = Readonly<Record<string, SchemaField<unknown>>>;
+type ValueOf<F> = F extends SchemaField<infer Value> ? Value : never;
 /** A decoded message: every field is there, with its default when it was not set. */
 type Decoded<F> = { readonly [Name in keyof F]: ValueOf<F[Name]> };
 /** A message to encode: fields may be left out. */
 type Encodable<F> = { readonly [Name in keyof F]?: ValueOf<F[Name]> | undefined };
 
-export interface Message<F> {
+export interface ProtoMessage<F> {
   readonly fields: F;
   /** @throws ProtobufError when a number is out of range */
   encode(value: Encodable<F>): Buffer;
@@ -40,9 +40,9 @@ export interface Message<F> {
   write(value: Encodable<F>): ProtobufWriter;
   read(reader: ProtobufReader): Decoded<F>;
 }
-export type MessageValue<M> = M extends Message<infer F> ? Decoded<F> : never;
+export type MessageValue<M> = M extends ProtoMessage<infer F> ? Decoded<F> : never;
 
-export function message<F extends Fields>(fields: F): Message<F> {
+export function message<F extends Fields>(fields: F): ProtoMessage<F> {
   const entries = Object.entries(fields);
   const byNumber = new Map(entries.map(([name, field]) => [field.number, { name, field }]));
   const write = (value: Encodable<F>): ProtobufWriter => {
@@ -111,7 +111,7 @@ const signedType = (kind: 'int32' | 'int64'): Scalar<number> => ({
   write: (writer, number, value) => writer.int64(number, value),
 });
 
-function plain<Value>(number: number, scalar: Scalar<Value>): Field<Value> {
+function plain<Value>(number: number, scalar: Scalar<Value>): SchemaField<Value> {
   return {
     number,
     kind: scalar.kind,
@@ -124,7 +124,7 @@ function plain<Value>(number: number, scalar: Scalar<Value>): Field<Value> {
   };
 }
 
-function present<Value>(number: number, scalar: Scalar<Value>): Field<Value | undefined> {
+function present<Value>(number: number, scalar: Scalar<Value>): SchemaField<Value | undefined> {
   return {
     number,
     kind: scalar.kind,
@@ -137,7 +137,7 @@ function present<Value>(number: number, scalar: Scalar<Value>): Field<Value | un
   };
 }
 
-function list<Value>(number: number, scalar: Scalar<Value>): Field<readonly Value[]> {
+function list<Value>(number: number, scalar: Scalar<Value>): SchemaField<readonly Value[]> {
   return {
     number,
     kind: scalar.kind,
@@ -170,7 +170,7 @@ function unpack(bytes: Uint8Array): number[] {
   return values;
 }
 
-function embedded<F>(inner: Message<F>): Scalar<Decoded<F>> {
+function embedded<F>(inner: ProtoMessage<F>): Scalar<Decoded<F>> {
   return {
     kind: 'message',
     wireType: WireType.lengthDelimited,
@@ -192,7 +192,7 @@ export const field = {
   int32: (number: number) => plain(number, signedType('int32')),
   int64: (number: number) => plain(number, signedType('int64')),
   enum: (number: number) => plain(number, unsignedType('enum')),
-  message: <F>(number: number, inner: Message<F>) => present(number, embedded(inner)),
+  message: <F>(number: number, inner: ProtoMessage<F>) => present(number, embedded(inner)),
   optionalString: (number: number) => present(number, stringType),
   optionalBool: (number: number) => present(number, boolType),
   optionalBytes: (number: number) => present(number, bytesType),
@@ -201,8 +201,8 @@ export const field = {
   optionalInt64: (number: number) => present(number, signedType('int64')),
   strings: (number: number) => list(number, stringType),
   enums: (number: number) => list(number, unsignedType('enum')),
-  messages: <F>(number: number, inner: Message<F>) => list(number, embedded(inner)),
-  stringMap: (number: number): Field<Readonly<Record<string, string>>> => ({
+  messages: <F>(number: number, inner: ProtoMessage<F>) => list(number, embedded(inner)),
+  stringMap: (number: number): SchemaField<Readonly<Record<string, string>>> => ({
     number,
     kind: 'message',
     label: 'map',

@@ -2,7 +2,7 @@ import { timerMsMax } from '../../lib/async/deadlines.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Clock, Timer } from '../../lib/base/ports/clock.js';
 import { ProtobufError } from '../../lib/base/protobuf.js';
-import type { Codec } from '../../lib/proto/codec.js';
+import type { MessageCodec } from '../../lib/proto/codec.js';
 import { callerGaveUp, deadlinePassed, type IncomingCall } from './common/calls.js';
 import type { RequestContext } from './api.js';
 
@@ -68,7 +68,7 @@ export class LocalCall implements IncomingCall {
 }
 
 /** @throws LogboomError INVALID_ARGUMENT; BATCH_TOO_LARGE for a request that the leader's gRPC server would not take */
-export function encodeRequest(codec: Codec<unknown>, request: object, bytesMax: number): Buffer {
+export function encodeRequest(codec: MessageCodec<unknown>, request: object, bytesMax: number): Buffer {
   let bytes: Buffer;
   try {
     bytes = codec.encode(request);

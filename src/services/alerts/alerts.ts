@@ -22,13 +22,13 @@ import type { Receiver, RuleLanguage } from './common/ports.js';
 import type { AlertQueries } from './common/queries.js';
 import { alertMetrics } from './evaluation/metrics.js';
 import { type EngineParts } from './evaluation/parts.js';
-import { Term } from './evaluation/term.js';
+import { AlertEngine } from './evaluation/engine.js';
 import { applyRuleGroups, deleteRuleGroups } from './methods/changes.js';
-import { findingsOf } from './methods/findings.js';
+import { alertFindings } from './methods/findings.js';
 import { listAlerts, listRuleGroups } from './methods/listing.js';
 import { testRule } from './methods/rule-test.js';
 import type { PageParts } from './search/pages.js';
-import { AlertEntries, type Value } from './state/entries.js';
+import { AlertEntries, type AlertTableValue } from './state/entries.js';
 
 export interface AlertPorts {
   readonly language: RuleLanguage;
@@ -36,7 +36,7 @@ export interface AlertPorts {
   readonly queries: (parts: NodeServiceParts & PageParts) => AlertQueries;
 }
 
-export interface AlertsParts extends NodeServiceParts {
+export interface AlertServiceParts extends NodeServiceParts {
   readonly ports: AlertPorts;
   readonly pass: PassSharing;
   readonly authenticator: Authenticator;
@@ -44,18 +44,18 @@ export interface AlertsParts extends NodeServiceParts {
 
 const roundMs = 500;
 
-export class Alerts implements NodeService<'AlertService'> {
+export class AlertService implements NodeService<'AlertService'> {
   readonly methods: ServiceMethods<'AlertService'>;
   readonly findings: FetchFindings;
-  readonly #parts: AlertsParts;
-  readonly #table: SystemTable<Value, AlertEntries>;
+  readonly #parts: AlertServiceParts;
+  readonly #table: SystemTable<AlertTableValue, AlertEntries>;
   readonly #engine: EngineParts;
   readonly #rounds: Rounds;
   readonly #stopping = new AbortController();
-  readonly #term: LeaderTerm<Term>;
+  readonly #term: LeaderTerm<AlertEngine>;
   #evaluating: Promise<void> | undefined;
 
-  constructor(parts: AlertsParts) {
+  constructor(parts: AlertServiceParts) {
     this.#parts = parts;
     const { environment, services, ports, pass } = parts;
     this.#table = new SystemTable(systemStreams.alerts, services.tableParts, {
@@ -73,7 +73,7 @@ export class Alerts implements NodeService<'AlertService'> {
     this.methods = this.#methods();
     this.#rounds = new Rounds(environment.clock, roundMs, () => this.#round());
     this.#term = new LeaderTerm(systemStreams.alerts, parts, {
-      begin: () => new Term(this.#engine),
+      begin: () => new AlertEngine(this.#engine),
       onEnded: () => (this.#evaluating = undefined),
     });
     this.findings = serveLeaderFindings(parts, {
@@ -97,7 +97,7 @@ export class Alerts implements NodeService<'AlertService'> {
 
   async #ownFindings(): Promise<Finding[]> {
     const term = this.#term.current();
-    return term === undefined ? [] : findingsOf(term, (await this.#table.readApplied()).entries);
+    return term === undefined ? [] : alertFindings(term, (await this.#table.readApplied()).entries);
   }
 
   #methods(): ServiceMethods<'AlertService'> {

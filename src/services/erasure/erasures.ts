@@ -15,31 +15,31 @@ import {
   type NodeService,
   type NodeServiceParts,
 } from '../../server/api/node-service.js';
-import { erasuresOf, isOpen, type StoredErasure, type Value } from './common/table.js';
+import { erasuresOf, isOpen, type StoredErasure, type ErasureTableValue } from './common/table.js';
 import { erase, listErasures, type MethodParts } from './methods.js';
-import { Coordinator, type CoordinatorParts } from './removal/coordinator.js';
+import { ErasureCoordinator, type ErasureCoordinatorParts } from './removal/coordinator.js';
 import { serveSteps } from './removal/steps.js';
 
-export type ErasuresParts = NodeServiceParts &
-  Omit<CoordinatorParts, 'table' | 'steps' | 'stopIfBroken'> &
+export type ErasureServiceParts = NodeServiceParts &
+  Omit<ErasureCoordinatorParts, 'table' | 'steps' | 'stopIfBroken'> &
   Pick<MethodParts, 'search'>;
 
 const roundMs = 500;
 const stuckMs = 10 * 60_000;
 
-export class Erasures implements NodeService<'ErasureService'> {
+export class ErasureService implements NodeService<'ErasureService'> {
   readonly methods: ServiceMethods<'ErasureService'>;
   readonly findings: FetchFindings;
-  readonly #parts: ErasuresParts & CoordinatorParts;
+  readonly #parts: ErasureServiceParts & ErasureCoordinatorParts;
   readonly #rounds: Rounds;
   readonly #open: Gauge;
   readonly #oldestSeconds: Gauge;
-  readonly #term: LeaderTerm<Coordinator>;
+  readonly #term: LeaderTerm<ErasureCoordinator>;
 
-  constructor(parts: ErasuresParts) {
+  constructor(parts: ErasureServiceParts) {
     const { environment, services, cluster, search } = parts;
     const { featureLevel } = cluster;
-    const table = new SystemTable<Value>(systemStreams.erasures, services.tableParts, {
+    const table = new SystemTable<ErasureTableValue>(systemStreams.erasures, services.tableParts, {
       newEntries: () => new Map(),
       waitingMax: 1000,
     });
@@ -49,7 +49,7 @@ export class Erasures implements NodeService<'ErasureService'> {
       steps: serveSteps(parts),
       stopIfBroken: (error) => this.#term.stopIfBroken(error),
     };
-    this.#term = new LeaderTerm(systemStreams.erasures, parts, { begin: () => new Coordinator(this.#parts) });
+    this.#term = new LeaderTerm(systemStreams.erasures, parts, { begin: () => new ErasureCoordinator(this.#parts) });
     const methodParts: MethodParts = {
       ...{ environment, table, search, clusterId: parts.clusterId },
       coordinator: () => this.#term.require(),

@@ -10,12 +10,12 @@ import type { Caller } from '../../server/auth/authenticator.js';
 import { limits } from './common/limits.js';
 import type { ErasureSearch, ShardPositions } from './common/ports.js';
 import { erasureOf, erasuresOf, inChunks, isOpen, type StoredErasure, type TopicCount } from './common/table.js';
-import type { Coordinator, CoordinatorParts } from './removal/coordinator.js';
+import type { ErasureCoordinator, ErasureCoordinatorParts } from './removal/coordinator.js';
 
-export interface MethodParts extends Pick<CoordinatorParts, 'environment' | 'table' | 'clusterId'> {
+export interface MethodParts extends Pick<ErasureCoordinatorParts, 'environment' | 'table' | 'clusterId'> {
   readonly search: ErasureSearch | undefined;
   /** @throws LogboomError NOT_LEADER, SHUTTING_DOWN */
-  readonly coordinator: () => Coordinator;
+  readonly coordinator: () => ErasureCoordinator;
   readonly audit: Pick<Audit, 'record'>;
 }
 
@@ -120,13 +120,16 @@ function shownCounts(
   };
 }
 
-function messageOf(coordinator: Coordinator, caller: Caller, erasure: StoredErasure): Init<messages.Erasure> {
+function messageOf(coordinator: ErasureCoordinator, caller: Caller, erasure: StoredErasure): Init<messages.Erasure> {
   const { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports } = erasure;
   const fields = { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports };
   return { ...fields, ...shownCounts(caller, erasure), ...stateOf(coordinator, erasure) };
 }
 
-function stateOf(coordinator: Coordinator, erasure: StoredErasure): Pick<messages.Erasure, 'state' | 'waitsFor'> {
+function stateOf(
+  coordinator: ErasureCoordinator,
+  erasure: StoredErasure,
+): Pick<messages.Erasure, 'state' | 'waitsFor'> {
   if (erasure.isInterrupted)
     return { state: 'interrupted', waitsFor: 'Some of its matches can still be read. Ask again.' };
   if (!isOpen(erasure)) return { state: 'done', waitsFor: '' };

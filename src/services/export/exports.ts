@@ -16,33 +16,33 @@ import {
 } from '../../server/api/node-service.js';
 import type { SharedGroupParts } from '../groups/groups.js';
 import type { ExportCatalog } from './archive/types.js';
-import { orderSchema, reportSchema, stepSchema, type Step } from './common/calls.js';
+import { pollRequestSchema, reportSchema, stepSchema, type StepRequest } from './common/calls.js';
 import type { ExportPorts } from './common/ports.js';
 import { Catalog } from './control/catalog.js';
 import { Creation } from './control/creation.js';
 import { Driver } from './control/driver.js';
 import { stepEdits } from './control/export-table.js';
-import { findingsOf } from './control/findings.js';
-import { OperatorMethods } from './control/methods.js';
-import { ShardPoller } from './control/survey.js';
-import { Places } from './places/places.js';
+import { exportFindings } from './control/findings.js';
+import { ExportMethods } from './control/methods.js';
+import { ShardPoller } from './control/shard-poller.js';
+import { ExportStores } from './locations/stores.js';
 import { Exporter } from './shard/exporter.js';
 
-export type ExportsParts = NodeServiceParts & SharedGroupParts & ExportPorts;
+export type ExportServiceParts = NodeServiceParts & SharedGroupParts & ExportPorts;
 
 const roundMs = 1000;
 
-export class Exports implements NodeService<'ExportService'> {
+export class ExportService implements NodeService<'ExportService'> {
   readonly methods: ServiceMethods<'ExportService'>;
   readonly findings: FetchFindings;
   readonly catalog: ExportCatalog;
-  readonly #parts: ExportsParts;
+  readonly #parts: ExportServiceParts;
   readonly #stopping = new AbortController();
-  readonly #places: Places;
+  readonly #stores: ExportStores;
   readonly #exporter: Exporter;
   readonly #rounds: Rounds;
 
-  constructor(given: ExportsParts) {
+  constructor(given: ExportServiceParts) {
     const parts = { ...given, ...given.cluster, router: given.services.router };
     this.#parts = parts;
     const { environment, configuration, router, term } = parts;
@@ -50,29 +50,29 @@ export class Exports implements NodeService<'ExportService'> {
     const { signal } = this.#stopping;
     // Every shard that waits for a slot listens to this signal.
     setMaxListeners(0, signal);
-    const places = new Places(parts, signal);
+    const stores = new ExportStores(parts, signal);
     const step = this.#serveSteps();
-    const save = (request: Step): Promise<boolean> => orAborted(step(term.partitionId, request, signal), signal);
-    const exporter = new Exporter({ ...parts, ...configuration.export, places, save, signal });
-    const order = serveLeaderCall(parts, {
+    const save = (request: StepRequest): Promise<boolean> => orAborted(step(term.partitionId, request, signal), signal);
+    const exporter = new Exporter({ ...parts, ...configuration.export, stores, save, signal });
+    const pollLeader = serveLeaderCall(parts, {
       name: 'export-shards',
-      request: orderSchema,
+      request: pollRequestSchema,
       answer: z.array(reportSchema),
       handle: (...call) => exporter.handle(...call),
     });
     const shared = {
       ...parts,
-      places,
+      stores,
       signal,
-      poller: new ShardPoller(router, order),
+      poller: new ShardPoller(router, pollLeader),
       isCoordinator: () => term.isLeader,
       requireCoordinator: () => this.#requireCoordinator(),
       partitionId: () => term.partitionId,
     };
     const driver = new Driver(shared);
-    this.#places = places;
+    this.#stores = stores;
     this.#exporter = exporter;
-    this.methods = new OperatorMethods({ ...shared, clock, creation: new Creation(shared) });
+    this.methods = new ExportMethods({ ...shared, clock, creation: new Creation(shared) });
     this.catalog = new Catalog(shared);
     this.#rounds = new Rounds(clock, roundMs, () => driver.round());
     this.findings = serveLeaderFindings(parts, {
@@ -83,7 +83,7 @@ export class Exports implements NodeService<'ExportService'> {
       featureLevel: secondFeatureLevel,
       collect: () => {
         this.#requireCoordinator();
-        return driver.descriptions.flatMap((each) => findingsOf(each, clock.wallMs()));
+        return driver.descriptions.flatMap((each) => exportFindings(each, clock.wallMs()));
       },
     });
   }
@@ -96,7 +96,7 @@ export class Exports implements NodeService<'ExportService'> {
     this.#stopping.abort(shuttingDown());
     await this.#rounds.stop();
     await this.#exporter.stop();
-    await this.#places.close();
+    await this.#stores.close();
   }
 
   #requireCoordinator(): void {
@@ -104,7 +104,7 @@ export class Exports implements NodeService<'ExportService'> {
     if (!term.isLeader) throw term.notLeader();
   }
 
-  #serveSteps(): LeaderCall<Step, boolean> {
+  #serveSteps(): LeaderCall<StepRequest, boolean> {
     const { table, environment } = this.#parts;
     return serveLeaderCall(this.#parts.cluster, {
       name: 'export-step',

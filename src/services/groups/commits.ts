@@ -2,10 +2,10 @@
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { shardName, topicShardsMax } from '../../lib/base/shards.js';
 import type { CommitResult, GroupCheckpoint } from '../../lib/proto/generated/logboom/v1/groups.js';
-import type { Coordinator } from './members/coordinator.js';
+import type { NativeCoordinator } from './members/coordinator.js';
 import { seqIn } from './shards/positions.js';
-import { isReport, requireReport, type ShardAnswer } from './shards/shard-probe.js';
-import { leaseOf, type Draft } from './table/draft.js';
+import { isReport, requireReport, type ProbeResult } from './shards/shard-probe.js';
+import { leaseOf, type GroupDraft } from './table/draft.js';
 import { commitsMax, groupLimits, invalid, requireTopicName, requireWithin } from './table/limits.js';
 
 export interface Commit {
@@ -24,7 +24,7 @@ export interface Commits {
   readonly group: string;
   readonly commits: readonly Commit[];
   /** Throws to refuse the whole request. */
-  readonly admit: (draft: Draft) => void;
+  readonly admit: (draft: GroupDraft) => void;
 }
 
 const metadataBytesMax = 4096;
@@ -34,7 +34,7 @@ const metadataBytesMax = 4096;
  * and as an append
  */
 export async function storeCommits(
-  coordinator: Coordinator,
+  coordinator: NativeCoordinator,
   { group, commits, admit }: Commits,
   signal: AbortSignal,
 ): Promise<CommitResult[]> {
@@ -55,7 +55,7 @@ export async function storeCommits(
         return { reason: error.reason, message: error.message };
       }
     });
-    draft.requireRoom(streams);
+    draft.requireCapacity(streams);
     return results;
   });
 }
@@ -64,7 +64,7 @@ export async function storeCommits(
  * Refreshes the cached state of the shard if the commit is ahead of it. Returns an error if the commit cannot be
  * validated.
  */
-async function lookUp({ shards }: Coordinator, checkpoint: GroupCheckpoint): Promise<LogboomError | undefined> {
+async function lookUp({ shards }: NativeCoordinator, checkpoint: GroupCheckpoint): Promise<LogboomError | undefined> {
   const { topic, shard, nextSeq, streamEpoch, metadata } = checkpoint;
   try {
     requireTopicName(topic);
@@ -86,7 +86,7 @@ async function lookUp({ shards }: Coordinator, checkpoint: GroupCheckpoint): Pro
 }
 
 /** Drafts the checkpoint, or throws why it is refused. */
-function judge(draft: Draft, stream: string, commit: Commit, answer: ShardAnswer | undefined): void {
+function judge(draft: GroupDraft, stream: string, commit: Commit, answer: ProbeResult | undefined): void {
   const { checkpoint, lease, allowBeyondEnd = false } = commit;
   if (lease !== undefined && isFenced(draft, stream, lease)) throw fenced(stream);
   const shard = requireReport(stream, answer);
@@ -112,7 +112,7 @@ function judge(draft: Draft, stream: string, commit: Commit, answer: ShardAnswer
   draft.set('checkpoint', stream, metadata === '' ? position : { ...position, metadata });
 }
 
-function isFenced(draft: Draft, stream: string, { member, generation }: NonNullable<Commit['lease']>): boolean {
+function isFenced(draft: GroupDraft, stream: string, { member, generation }: NonNullable<Commit['lease']>): boolean {
   const stored = leaseOf(draft.state, draft.name, stream);
   return stored?.member !== member || stored.generation !== generation;
 }

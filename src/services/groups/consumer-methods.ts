@@ -128,7 +128,7 @@ export class ConsumerMethods {
       if (coordinator.membersOf(group).length > 0)
         throw groupInUse(group, 'has native members; stop them, or use another group');
       const generation = draft.beginExternalGeneration();
-      draft.requireRoom();
+      draft.requireCapacity();
       this.#expiry.noteUse(group);
       return generation;
     });

@@ -8,12 +8,12 @@ import { LeaderTerm } from '../../server/api/leader-term.js';
 import type { NodeServiceParts } from '../../server/api/node-service.js';
 import { otherTopicsDenied, rightsToSee } from './access.js';
 import type { ExternalMember, ExternalMembership } from './external-groups.js';
-import { Coordinator, type CoordinatorParts } from './members/coordinator.js';
+import { NativeCoordinator, type NativeCoordinatorParts } from './members/coordinator.js';
 import { leaseOf, type GroupsState } from './table/draft.js';
-import { topicsOf } from './table/group-entries.js';
+import { topicsOfGroup } from './table/group-entries.js';
 import { requireGroupName } from './table/limits.js';
 
-export type CoordinationParts = NodeServiceParts & CoordinatorParts;
+export type CoordinationParts = NodeServiceParts & NativeCoordinatorParts;
 
 /** A group as the coordinator knows it at one moment. */
 export interface GroupView {
@@ -27,31 +27,31 @@ export interface GroupView {
 }
 
 export class Coordination {
-  readonly term: LeaderTerm<Coordinator>;
+  readonly term: LeaderTerm<NativeCoordinator>;
   readonly #parts: CoordinationParts;
   #external: ExternalMembership | undefined;
 
   constructor(parts: CoordinationParts) {
     this.#parts = parts;
     this.term = new LeaderTerm(systemStreams.groups, parts, {
-      begin: () => new Coordinator(parts),
+      begin: () => new NativeCoordinator(parts),
       onEnded: () => this.#external?.forgetAll(),
       outlastsDrain: true,
     });
   }
 
   /** The coordinator is undefined unless this node leads `@groups`. */
-  get coordinator(): Coordinator | undefined {
+  get coordinator(): NativeCoordinator | undefined {
     return this.term.current();
   }
 
   /** @throws LogboomError NOT_LEADER */
-  require(): Coordinator {
+  require(): NativeCoordinator {
     return this.term.require();
   }
 
   /** @throws LogboomError GROUP_NAME_INVALID, FEATURE_LEVEL_UNSUPPORTED, NOT_LEADER */
-  toChange(group: string): Coordinator {
+  toChange(group: string): NativeCoordinator {
     requireGroupName(group);
     requireFeatureLevel('a consumer group', secondFeatureLevel, this.#parts.cluster.featureLevel());
     return this.require();
@@ -84,7 +84,7 @@ export class Coordination {
     const stored = entries.group(group);
     if (topics.every((topic) => stored.checkpointTopics.has(topic) || stored.subscribed.has(topic))) return;
     const members = [...this.require().membersOf(group), ...this.externalMembers(group)];
-    const own = new Set([...topicsOf(stored), ...members.flatMap((member) => member.topics)]);
+    const own = new Set([...topicsOfGroup(stored), ...members.flatMap((member) => member.topics)]);
     if (topics.every((topic) => own.has(topic))) return;
     if (![...own].every((topic) => caller.mayOn(topic, rightsToSee))) throw otherTopicsDenied(group, 'read');
   }
@@ -108,7 +108,7 @@ export class Coordination {
     for (const { memberId, shards } of external) {
       for (const { topic, shard } of shards) owners.set(shardName(topic, shard), memberId);
     }
-    const topics = [...new Set([...topicsOf(stored), ...members.flatMap((member) => member.topics)])].sort();
+    const topics = [...new Set([...topicsOfGroup(stored), ...members.flatMap((member) => member.topics)])].sort();
     const otherwise = external.length > 0 ? GroupProtocol.GROUP_PROTOCOL_KAFKA : GroupProtocol.GROUP_PROTOCOL_NONE;
     const protocol = native.length > 0 ? GroupProtocol.GROUP_PROTOCOL_NATIVE : otherwise;
     return { name, protocol, members, topics, owners };

@@ -5,8 +5,8 @@
 import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Coordination } from './coordination.js';
-import type { Coordinator } from './members/coordinator.js';
-import type { Draft, GroupsState, GroupTable } from './table/draft.js';
+import type { NativeCoordinator } from './members/coordinator.js';
+import type { GroupDraft, GroupsState, GroupTable } from './table/draft.js';
 
 export interface ExpiryParts {
   readonly environment: Environment;
@@ -19,7 +19,7 @@ export interface ExpiryParts {
 
 /** The uses of groups that this node has seen since it began to coordinate. Times are monotonic. */
 interface Term {
-  readonly coordinator: Coordinator;
+  readonly coordinator: NativeCoordinator;
   readonly beganMs: number;
   readonly usedMs: Map<string, number>;
   /** The groups whose last use may be later than their stored time. */
@@ -83,7 +83,7 @@ export class Expiry {
    * Decides again, because the group may have been used meanwhile. A group that is too large for one change is removed
    * in several sweeps.
    */
-  #plan(term: Term, draft: Draft): Step | undefined {
+  #plan(term: Term, draft: GroupDraft): Step | undefined {
     const step = draft.state.entries.hasGroup(draft.name) ? this.#stepOf(term, draft.name, draft.state) : undefined;
     const timeMs = draft.nowUnixMs + Math.ceil(aheadPart * this.#parts.expiryMs);
     if (step === 'renew') draft.set('used', 'until', { timeMs, tableEpoch: draft.state.epoch });

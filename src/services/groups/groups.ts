@@ -21,7 +21,7 @@ import { OperatorMethods } from './operator-methods.js';
 import type { NodeService, NodeServiceParts } from '../../server/api/node-service.js';
 import { ShardProbe } from './shards/shard-probe.js';
 import type { GroupTable } from './table/draft.js';
-import { GroupEntries, topicsOf } from './table/group-entries.js';
+import { GroupEntries, topicsOfGroup } from './table/group-entries.js';
 import { groupLimits, requireGroupName } from './table/limits.js';
 
 /** The parts of consumer groups that exports use, because they store their positions in `@groups` too. */
@@ -34,7 +34,7 @@ export interface SharedGroupParts {
 const tickMs = 1000;
 const lagMs = 10_000;
 
-export class Groups implements NodeService<'GroupService'> {
+export class GroupService implements NodeService<'GroupService'> {
   readonly methods: ServiceMethods<'GroupService'>;
   readonly external: ExternalGroups;
   readonly holds: Holds;
@@ -123,7 +123,7 @@ export class Groups implements NodeService<'GroupService'> {
           requireOnTopics(caller, topics, 'read');
           if (caller.isUnlimited || coordination.coordinator === undefined) return;
           // A member can be chosen to assign all shards, so it needs all of the group's topics.
-          requireToRead(caller, group, topicsOf((await table.readApplied()).entries.group(group)));
+          requireToRead(caller, group, topicsOfGroup((await table.readApplied()).entries.group(group)));
         }),
       beginGeneration: (group, context) =>
         this.#call('GroupHeartbeat', context, (call) => consumers.beginGeneration(group, call)),

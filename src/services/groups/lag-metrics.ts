@@ -4,7 +4,7 @@ import type { Coordination, GroupView } from './coordination.js';
 import { measureLag, totalLag } from './lag.js';
 import type { ShardProbe } from './shards/shard-probe.js';
 import type { GroupsState } from './table/draft.js';
-import { topicsOf } from './table/group-entries.js';
+import { topicsOfGroup } from './table/group-entries.js';
 
 /** The number of group-topic pairs bounds the series, and the number of their checkpoints bounds the work of a round. */
 const reportedMax = { pairs: 500, checkpoints: 10_000 };
@@ -82,17 +82,17 @@ export class LagMetrics {
   /** Groups with members come first. `leftOut` counts pairs. */
   #choose(state: GroupsState, names: readonly string[]): { groups: GroupView[]; leftOut: number } {
     const active = new Set(names.filter((name) => this.#coordination.hasMembers(name)));
-    const room = { ...reportedMax };
+    const remaining = { ...reportedMax };
     const groups: GroupView[] = [];
     let leftOut = 0;
     for (const name of new Set([...active, ...names])) {
       const stored = state.entries.group(name);
-      const group = room.pairs > 0 && room.checkpoints > 0 ? this.#coordination.view(state, name) : undefined;
+      const group = remaining.pairs > 0 && remaining.checkpoints > 0 ? this.#coordination.view(state, name) : undefined;
       const topics: string[] = [];
-      for (const topic of group?.topics ?? topicsOf(stored)) {
-        room.pairs -= 1;
-        room.checkpoints -= stored.checkpointTopics.get(topic) ?? 1;
-        if (room.pairs >= 0 && room.checkpoints >= 0) topics.push(topic);
+      for (const topic of group?.topics ?? topicsOfGroup(stored)) {
+        remaining.pairs -= 1;
+        remaining.checkpoints -= stored.checkpointTopics.get(topic) ?? 1;
+        if (remaining.pairs >= 0 && remaining.checkpoints >= 0) topics.push(topic);
         else leftOut += 1;
       }
       if (group !== undefined) groups.push({ ...group, topics });

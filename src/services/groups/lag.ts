@@ -5,7 +5,7 @@ import { shardIndexOf, shardName, topicOfStream } from '../../lib/base/shards.js
 import type { GroupCheckpoint, GroupShard } from '../../lib/proto/generated/logboom/v1/groups.js';
 import type { GroupView } from './coordination.js';
 import { seqIn, type ShardFacts } from './shards/positions.js';
-import { isReport, type Question, type ShardAnswer, type ShardProbe } from './shards/shard-probe.js';
+import { isReport, type ProbeRequest, type ProbeResult, type ShardProbe } from './shards/shard-probe.js';
 import type { GroupEntries, CommittedPosition } from './table/group-entries.js';
 
 export interface Lag {
@@ -58,7 +58,7 @@ interface Row {
 }
 
 /** The measurement pauses after this many rows, so that no turn of the event loop is long. */
-const rowsPerTurn = 1000;
+const rowsPerBatch = 1000;
 
 /** Returns, for each group, the shards of its topics, ascending. A topic that does not exist has none. */
 export async function measureLag(
@@ -69,7 +69,7 @@ export async function measureLag(
 ): Promise<GroupShard[][]> {
   // A partition that has failed to respond is not waited for a second time.
   const failures = new Map<PartitionId, LogboomError>();
-  const ask = async (questions: readonly Question[]): Promise<ShardAnswer[]> => {
+  const ask = async (questions: readonly ProbeRequest[]): Promise<ProbeResult[]> => {
     const failed = questions.map(({ stream }) =>
       failures.size > 0 ? failures.get(probe.partitionOf(stream)) : undefined,
     );
@@ -77,7 +77,7 @@ export async function measureLag(
     const answers = await probe.ask(asked, signal, isConfirmed);
     let next = 0;
     return questions.map(({ stream }, index) => {
-      const answer = failed[index] ?? (answers[next++] as ShardAnswer);
+      const answer = failed[index] ?? (answers[next++] as ProbeResult);
       if (isLogboomError(answer)) failures.set(probe.partitionOf(stream), answer);
       return answer;
     });
@@ -87,7 +87,7 @@ export async function measureLag(
       rows.map(({ stream, stored }) => ({ stream, lagOf: stored ? { seq: stored.seq, epoch: stored.epoch } : null })),
     );
     for (const [index, row] of rows.entries()) {
-      const answer = answers[index] as ShardAnswer;
+      const answer = answers[index] as ProbeResult;
       if (answer !== 'missing') row.into.push(shardOf(row, answer));
     }
   };
@@ -104,7 +104,7 @@ export async function measureLag(
       const { checkpoint } = entries.group(name);
       for (const stream of streamsOf(topic, firstOf.get(topic), checkpoint))
         rows.push({ stream, stored: checkpoint.get(stream), memberId: owners.get(stream) ?? '', into });
-      if (rows.length < rowsPerTurn) continue;
+      if (rows.length < rowsPerBatch) continue;
       await measure(rows.splice(0));
       await probe.pause(signal);
     }
@@ -114,14 +114,14 @@ export async function measureLag(
 }
 
 /** If the first shard has not reported the shard count, the result has that shard and those with checkpoints. */
-function streamsOf(topic: string, first: ShardAnswer | undefined, checkpoints: ReadonlyMap<string, unknown>): string[] {
+function streamsOf(topic: string, first: ProbeResult | undefined, checkpoints: ReadonlyMap<string, unknown>): string[] {
   if (first === 'missing') return [];
   if (isReport(first)) return Array.from({ length: first.shardCount }, (_, index) => shardName(topic, index));
   const known = new Set([topic, ...[...checkpoints.keys()].filter((stream) => topicOfStream(stream) === topic)]);
   return [...known].sort((one, other) => shardIndexOf(one) - shardIndexOf(other));
 }
 
-function shardOf({ stream, stored, memberId }: Row, answer: Exclude<ShardAnswer, 'missing'>): GroupShard {
+function shardOf({ stream, stored, memberId }: Row, answer: Exclude<ProbeResult, 'missing'>): GroupShard {
   const [topic, shard] = [topicOfStream(stream), shardIndexOf(stream)];
   if (!isReport(answer)) {
     const unknown = { firstSeq: 0, endSeq: 0, lagRecords: 0, lagMs: 0, lostRecords: 0, error: answer.message };

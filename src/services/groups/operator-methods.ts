@@ -11,9 +11,9 @@ import type { TopicShards } from './external-groups.js';
 import { measureLag, totalLag } from './lag.js';
 import { seqIn } from './shards/positions.js';
 import { requireReport, type ShardProbe, type ShardReport } from './shards/shard-probe.js';
-import { leaseOf, requireRoomFor, type Draft, type GroupsState } from './table/draft.js';
+import { leaseOf, requireCapacityFor, type GroupDraft, type GroupsState } from './table/draft.js';
 import { commitsMax, groupInUse, groupNotFound, invalid, requireGroupName } from './table/limits.js';
-import { requireRoom, requireTopicName, requireWithin } from './table/limits.js';
+import { requireCapacity, requireTopicName, requireWithin } from './table/limits.js';
 
 const pageSize = { default: 100, max: 1000 };
 
@@ -78,8 +78,8 @@ export class OperatorMethods {
       const holds = new Map(draft.stored.hold);
       if (bytes > 0 && !holds.has(topic)) {
         this.#coordination.requireToAddTopics(caller, draft.state, group, [topic]);
-        requireRoomFor(entries, group, [topic], 0);
-        requireRoom('holds', entries.counts.hold, 1);
+        requireCapacityFor(entries, group, [topic], 0);
+        requireCapacity('holds', entries.counts.hold, 1);
       }
       if (bytes !== (holds.get(topic) ?? 0)) draft.set('hold', topic, bytes === 0 ? undefined : bytes);
       return { holds: holdsOf(holds.set(topic, bytes), caller) };
@@ -111,7 +111,7 @@ export class OperatorMethods {
       const planned = targets.map(({ stream, shard, seq }) => resetShard(draft, stream, shard, seq));
       if (request.shards.length === 0) noteShardCounts(draft, streams);
       draft.endExternalGeneration();
-      draft.requireRoom(streams);
+      draft.requireCapacity(streams);
       if (dryRun) draft.edits.clear();
       return planned;
     });
@@ -238,16 +238,16 @@ function targetOf(stream: string, shard: ShardReport, { seq, end }: messages.Res
  * Stores the shard counts as a first member does, so that the shards which these topics gain from now on are read from
  * their beginning.
  */
-function noteShardCounts(draft: Draft, streams: readonly string[]): void {
+function noteShardCounts(draft: GroupDraft, streams: readonly string[]): void {
   // The last shard of each topic counts.
   const counts = new Map(streams.map((stream) => [topicOfStream(stream), shardIndexOf(stream) + 1]));
   const added = [...counts].filter(([topic]) => !draft.stored.subscribed.has(topic));
-  requireRoom('subscriptions', draft.state.entries.counts.subscribed, added.length);
+  requireCapacity('subscriptions', draft.state.entries.counts.subscribed, added.length);
   for (const [topic, count] of added) draft.set('subscribed', topic, count);
 }
 
 /** The owner keeps the shard under a new generation, which fences the commits that it has in flight. */
-function resetShard(draft: Draft, stream: string, shard: ShardReport, seq: number): messages.CheckpointReset {
+function resetShard(draft: GroupDraft, stream: string, shard: ShardReport, seq: number): messages.CheckpointReset {
   const oldNextSeq = seqIn(shard, draft.checkpoint(stream));
   draft.set('checkpoint', stream, { seq, epoch: shard.epoch, timeMs: draft.nowUnixMs });
   const lease = leaseOf(draft.state, draft.name, stream);

@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
 import * as tables from '../../../src/lib/proto/hot-messages.js';
-import type { Field } from '../../../src/lib/proto/schema.js';
+import type { SchemaField } from '../../../src/lib/proto/schema.js';
 import { definition } from '../../client/fake-server.js';
 import { decodeColdRequest } from '../../../src/server/api/wire/cold-requests.js';
 import { ProtobufError } from '../../../src/lib/base/protobuf.js';
@@ -31,7 +31,8 @@ describe('tables of messages', () => {
   test.each(names)('%s is as proto/ has it', (name) => {
     const proto = types.get(typeNameOf(name));
     expect(proto, `message ${typeNameOf(name)}`).toBeDefined();
-    const fields = (tables as unknown as Record<string, { fields: Record<string, Field<unknown>> }>)[name]!.fields;
+    const fields = (tables as unknown as Record<string, { fields: Record<string, SchemaField<unknown>> }>)[name]!
+      .fields;
     const described = Object.entries(fields).map(([field, { number, kind, label }]) => ({
       field,
       number,

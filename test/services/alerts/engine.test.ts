@@ -1,7 +1,7 @@
 /** The states of alerts, their delivery and their failovers, in simulated time. */
 import { describe, expect, test } from 'vitest';
 import { postedAlert } from '../../../src/services/alerts/delivery/bodies.js';
-import { fingerprintOf, namesIn } from '../../../src/services/alerts/common/labels.js';
+import { labelFingerprint, templateLabelNames } from '../../../src/services/alerts/common/labels.js';
 import { AlertWorld } from './world.js';
 
 const expr = 'count_over_time({topic="t"}[1m])';
@@ -12,8 +12,11 @@ test('a fingerprint is the FNV-1a hash of the sorted labels, and templates tell 
   let hash = 0xcbf29ce484222325n;
   const bytes = ['a', 'ü', 'b', '2'].flatMap((text) => [...Buffer.from(text), 255]);
   for (const byte of bytes) hash = BigInt.asUintN(64, (hash ^ BigInt(byte)) * 0x100000001b3n);
-  expect(fingerprintOf({ b: '2', a: 'ü' })).toBe(hash.toString(16).padStart(16, '0'));
-  expect(namesIn({ a: 'x.y {{ $labels.app }}.z{{ index .Labels "host" }}', b: 'plain.text' })).toEqual(['app', 'host']);
+  expect(labelFingerprint({ b: '2', a: 'ü' })).toBe(hash.toString(16).padStart(16, '0'));
+  expect(templateLabelNames({ a: 'x.y {{ $labels.app }}.z{{ index .Labels "host" }}', b: 'plain.text' })).toEqual([
+    'app',
+    'host',
+  ]);
 });
 
 test('alerts that went quiet while the clock was a year ahead resolve after it is set right', async () => {

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { InvariantViolation } from '../../../src/lib/base/assert.js';
-import { Draft } from '../../../src/services/alerts/state/draft.js';
+import { AlertDraft } from '../../../src/services/alerts/state/draft.js';
 import { AlertWorld } from './world.js';
 
 const logRule = { alert: 'L', expr: '{topic="t"} |= "boom"' };
@@ -41,7 +41,7 @@ test.each([
 test('an alert only moves forward, ends once, and belongs to one rule', async () => {
   const world = await worldWithMatch();
   await world.pass(2);
-  const draft = new Draft(world.table.state, 9, ['a']);
+  const draft = new AlertDraft(world.table.state, 9, ['a']);
   const alert = [...draft.entries.alerts.values()][0]!;
   const rule = draft.entries.ruleOf(alert)!;
   expect(() => draft.update({ ...rule, id: 7 }, alert)).toThrow('is changed by rule 7');

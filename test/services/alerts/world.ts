@@ -13,13 +13,13 @@ import type { AlertRule, RuleGroup, RuleStatus } from '../../../src/lib/proto/ge
 import { methods } from '../../../src/lib/proto/methods.js';
 import type { CallContext } from '../../../src/server/api/common/context.js';
 import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
-import type { LabelSet, Notice, Receiver } from '../../../src/services/alerts/common/ports.js';
-import type { AlertQueries, Matches, ScannedRule } from '../../../src/services/alerts/common/queries.js';
+import type { LabelSet, AlertNotification, Receiver } from '../../../src/services/alerts/common/ports.js';
+import type { AlertQueries, RuleMatches, ScannedRule } from '../../../src/services/alerts/common/queries.js';
 import { alertMetrics } from '../../../src/services/alerts/evaluation/metrics.js';
 import type { EngineParts } from '../../../src/services/alerts/evaluation/parts.js';
-import { Term } from '../../../src/services/alerts/evaluation/term.js';
+import { AlertEngine } from '../../../src/services/alerts/evaluation/engine.js';
 import { applyRuleGroups } from '../../../src/services/alerts/methods/changes.js';
-import { findingsOf } from '../../../src/services/alerts/methods/findings.js';
+import { alertFindings } from '../../../src/services/alerts/methods/findings.js';
 import { listAlerts, listRuleGroups } from '../../../src/services/alerts/methods/listing.js';
 import { checkRulesTask, expandTask } from '../../../src/services/alerts/rules/tasks.js';
 import { replaySeries } from '../../../src/services/alerts/search/replay.js';
@@ -29,7 +29,7 @@ import {
   type AlertsState,
   type AlertTable,
   type StateChange,
-  type Value,
+  type AlertTableValue,
 } from '../../../src/services/alerts/state/entries.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
@@ -48,7 +48,7 @@ export class MemoryTable implements AlertTable {
     if (JSON.stringify([...edits]).length > this.changeBytesMax) throw new LogboomError('BATCH_TOO_LARGE', 'too large');
     for (const [key, value] of edits) {
       if (value === undefined) this.state.entries.delete(key);
-      else this.state.entries.set(key, JSON.parse(JSON.stringify(value)) as Value);
+      else this.state.entries.set(key, JSON.parse(JSON.stringify(value)) as AlertTableValue);
     }
     this.state = { ...this.state, revision: this.state.revision + edits.size };
     if (!this.losesAnswer) return result;
@@ -59,9 +59,9 @@ export class MemoryTable implements AlertTable {
 
 export class TestReceiver implements Receiver {
   readonly resendMs = 60_000;
-  readonly taken: (Notice & { readonly atMs: number })[] = [];
+  readonly taken: (AlertNotification & { readonly atMs: number })[] = [];
   readonly name: string;
-  refuses: (notice: Notice) => boolean = () => false;
+  refuses: (notice: AlertNotification) => boolean = () => false;
   readonly #clock: ManualClock;
 
   constructor(name: string, clock: ManualClock) {
@@ -77,7 +77,7 @@ export class TestReceiver implements Receiver {
     );
   }
 
-  async send(notices: readonly Notice[]): Promise<void> {
+  async send(notices: readonly AlertNotification[]): Promise<void> {
     if (notices.some(this.refuses)) throw new Error('it is away');
     this.taken.push(...notices.map((notice) => ({ ...notice, atMs: this.#clock.nowMs })));
   }
@@ -103,7 +103,7 @@ export class AlertWorld {
   /** A test fails unless it has removed these messages. */
   readonly brokenInvariants: string[] = [];
   readonly #parts: EngineParts;
-  #term: Term;
+  #term: AlertEngine;
 
   constructor() {
     const surroundings = { externalLabels: {}, externalUrl: '' };
@@ -175,11 +175,11 @@ export class AlertWorld {
   }
 
   findings(): string[] {
-    return findingsOf(this.#term, this.table.state.entries).map(({ code }) => code);
+    return alertFindings(this.#term, this.table.state.entries).map(({ code }) => code);
   }
 
-  #lead(): Term {
-    const term = new Term(this.#parts);
+  #lead(): AlertEngine {
+    const term = new AlertEngine(this.#parts);
     void term.run();
     return term;
   }
@@ -237,7 +237,7 @@ export class AlertWorld {
   }
 
   /** A line matches if it has the text of the query's last filter. It is its own label `line`. */
-  #match({ expr }: ScannedRule, stream: string, fromSeq: number, toSeq: number): Matches[] {
+  #match({ expr }: ScannedRule, stream: string, fromSeq: number, toSeq: number): RuleMatches[] {
     const [topic, shard, text] = [topicOfStream(stream), shardIndexOf(stream), expr.split('"').at(-2)!];
     return this.shards
       .get(stream)!

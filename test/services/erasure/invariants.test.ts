@@ -2,8 +2,8 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { Replica } from '../../../src/core/partition/replica/replica.js';
 import { InvariantViolation } from '../../../src/lib/base/assert.js';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
-import type { StoredErasure, Value } from '../../../src/services/erasure/common/table.js';
-import { Coordinator, type CoordinatorParts } from '../../../src/services/erasure/removal/coordinator.js';
+import type { StoredErasure, ErasureTableValue } from '../../../src/services/erasure/common/table.js';
+import { ErasureCoordinator, type ErasureCoordinatorParts } from '../../../src/services/erasure/removal/coordinator.js';
 import { Removal } from '../../../src/services/erasure/removal/removal.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { startTestNode } from '../../support/test-node.js';
@@ -20,7 +20,7 @@ function coordinatorOf(
   faults: { table?: object; steps?: object; exportedFiles?: unknown } = {},
 ) {
   const violations: string[] = [];
-  const read = async () => ({ entries: new Map<string, Value>([['e', stored]]) });
+  const read = async () => ({ entries: new Map<string, ErasureTableValue>([['e', stored]]) });
   const done = async () => ({ isDone: true, waitsFor: '', markLsn: 1, purgeLsn: 2 });
   const parts = {
     ...faults,
@@ -32,7 +32,7 @@ function coordinatorOf(
     steps: { advance: done, purge: done, forget: done, catchUp: done, ...faults.steps },
     stopIfBroken: (error: unknown) => error instanceof InvariantViolation && violations.push(error.message),
   };
-  return { coordinator: new Coordinator(parts as unknown as CoordinatorParts), violations };
+  return { coordinator: new ErasureCoordinator(parts as unknown as ErasureCoordinatorParts), violations };
 }
 
 test('no node purges a partition whose LSN is unknown', async () => {

@@ -1,7 +1,7 @@
 /** Which locations `export.allowedLocations` lets through. Nothing is opened here. */
 import { expect, test } from 'vitest';
 import { loadConfiguration } from '../../../src/server/config/index.js';
-import { parseLocation, requireAllowed } from '../../../src/services/export/places/allowed.js';
+import { parseLocation, requireAllowed } from '../../../src/services/export/locations/allowed.js';
 
 const options = '?endpoint=http://127.0.0.1:9000&region=here';
 const entries = ['/srv/logs', `s3://bucket/logs${options}`, 's3://whole'].map(parseLocation);

@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { exportsLocation } from '../../../cluster-sim/exports/export-world.js';
 import { makePlan } from '../../../cluster-sim/faults/make-plan.js';
-import { Places, unusable } from '../../../src/services/export/places/places.js';
+import { ExportStores, unusable } from '../../../src/services/export/locations/stores.js';
 import { append, simulate } from '../groups/support.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 
@@ -17,7 +17,7 @@ test.each([true, false])('a refused creation whose deletions arrive late does no
       late += 1;
       return { kind: 'happen-later', delayMs: 5000 };
     };
-    const open = vi.spyOn(Places.prototype, 'open').mockRejectedValueOnce(unusable('not mounted'));
+    const open = vi.spyOn(ExportStores.prototype, 'open').mockRejectedValueOnce(unusable('not mounted'));
     onTestFinished(() => open.mockRestore());
     await expect(call('CreateExport', { definition })).rejects.toThrow('cannot use the location: not mounted');
     expect(late).toBe(1);
@@ -32,7 +32,7 @@ test.each([true, false])('a refused creation whose deletions arrive late does no
 test('a node of release 0.2.0, which knows no trial marker, can still refuse a location', () =>
   simulate(async ({ call }) => {
     const open = vi
-      .spyOn(Places.prototype, 'open')
+      .spyOn(ExportStores.prototype, 'open')
       .mockImplementation((_place, _access, _signal, kind) =>
         Promise.reject(
           kind === 'trial' ? new LogboomError('UNIMPLEMENTED', 'no such method') : unusable('not mounted'),

@@ -2,11 +2,11 @@
 import { expect, test } from 'vitest';
 import { MemoryObjectStore } from '../../../cluster-sim/memory-object-store.js';
 import { asSeq } from '../../../src/lib/base/ids.js';
-import { encodeIndexEntry, type Piece } from '../../../src/services/export/files/index-entry.js';
+import { encodeIndexEntry, type FilePiece } from '../../../src/services/export/files/index-entry.js';
 import { indexName, objectName } from '../../../src/services/export/files/names.js';
 import type { FileSpec } from '../../../src/services/export/files/types.js';
 import { historiesOf } from '../../../src/services/export/shard/histories.js';
-import { recover } from '../../../src/services/export/shard/recovery.js';
+import { recoverPosition } from '../../../src/services/export/shard/recovery.js';
 
 const spec: FileSpec = {
   format: 'csv',
@@ -39,11 +39,11 @@ test.each([
   for (const [, epoch, from, to, mark] of objects.matchAll(/(\d+):(\d+)-(\d+)([?!]?)/g)) {
     const shard = { shard: 0, epoch: Number(epoch) };
     const range = { fromSeq: Number(from), toSeq: Number(to) };
-    const piece = { ...range, rows: Number(mark !== '!') } as Piece;
+    const piece = { ...range, rows: Number(mark !== '!') } as FilePiece;
     const { bytes, checksum } = encodeIndexEntry({ version: 1, object: '', forks: [], pieces: [piece] });
     store.put(indexName(shard, { ...range, lastAppendMs: 0, checksum }), [bytes]);
     if (mark === '') store.put(objectName(spec, shard, range, 0), []);
   }
-  const found = await recover(store, spec, histories, 5, new AbortController().signal);
+  const found = await recoverPosition(store, spec, histories, 5, new AbortController().signal);
   expect({ seq: found.seq, intentTo: found.intent?.toSeq, holes: found.holes }).toEqual({ seq, intentTo, holes });
 });

@@ -2,10 +2,10 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import type { Environment } from '../../../src/lib/base/ports/environment.js';
-import { Coordinator, type Heartbeat } from '../../../src/services/groups/members/coordinator.js';
+import { NativeCoordinator, type MemberHeartbeat } from '../../../src/services/groups/members/coordinator.js';
 import type { ShardProbe } from '../../../src/services/groups/shards/shard-probe.js';
 import type { GroupsState, GroupTable } from '../../../src/services/groups/table/draft.js';
-import { GroupEntries, keyOf } from '../../../src/services/groups/table/group-entries.js';
+import { GroupEntries, groupKeyOf } from '../../../src/services/groups/table/group-entries.js';
 import { groupLimits } from '../../../src/services/groups/table/limits.js';
 import type { AssignedShard } from '../../../src/lib/proto/generated/logboom/v1/groups.js';
 
@@ -30,7 +30,7 @@ function memoryTable(entries: GroupEntries): GroupTable {
 /** Every topic exists, with one shard. Time stands still. */
 class Rig {
   readonly asked: string[] = [];
-  readonly coordinator: Coordinator;
+  readonly coordinator: NativeCoordinator;
 
   constructor(entries = new GroupEntries()) {
     const ask: ShardProbe['ask'] = (questions) => {
@@ -42,11 +42,16 @@ class Rig {
       metrics: { counter: () => ({}) },
     } as unknown as Environment;
     const probe = { ask, partitionOf: () => 1 } as unknown as ShardProbe;
-    this.coordinator = new Coordinator({ environment, table: memoryTable(entries), probe });
+    this.coordinator = new NativeCoordinator({ environment, table: memoryTable(entries), probe });
     onTestFinished(() => this.coordinator.end(new LogboomError('NOT_LEADER', 'the test is over', { retryAfterMs: 1 })));
   }
 
-  beat(group: string, topics: readonly string[], owned: Heartbeat['owned'] = [], id = 'a'): Promise<AssignedShard[]> {
+  beat(
+    group: string,
+    topics: readonly string[],
+    owned: MemberHeartbeat['owned'] = [],
+    id = 'a',
+  ): Promise<AssignedShard[]> {
     const heartbeat = { id, clientId: '', topics, isFromNewest: false, timeoutMs: 10_000, owned, waitMs: 0 };
     return this.coordinator.heartbeat(group, heartbeat, this.coordinator.signal, () => {});
   }
@@ -86,7 +91,7 @@ test.each([
     const value = kind === 'subscribed' ? 1 : { seq: 0, epoch: 1, timeMs: 0 };
     const room = 2;
     for (let index = 0; index < groupLimits[limit] - room; index++)
-      entries.set(keyOf(kind, `t${index}`, `g${index % groups}`), value);
+      entries.set(groupKeyOf(kind, `t${index}`, `g${index % groups}`), value);
     const rig = new Rig(entries);
     const joins = [...'abcde'].map((id) =>
       rig.beat(isOneGroup ? 'g0' : id, [id], [], id).then(

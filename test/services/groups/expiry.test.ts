@@ -3,8 +3,8 @@ import { expect, test } from 'vitest';
 import type { Environment } from '../../../src/lib/base/ports/environment.js';
 import type { Coordination } from '../../../src/services/groups/coordination.js';
 import { Expiry } from '../../../src/services/groups/expiry.js';
-import { Draft, type GroupTable } from '../../../src/services/groups/table/draft.js';
-import { exportGroupOf, GroupEntries, keyOf } from '../../../src/services/groups/table/group-entries.js';
+import { GroupDraft, type GroupTable } from '../../../src/services/groups/table/draft.js';
+import { exportGroupOf, GroupEntries, groupKeyOf } from '../../../src/services/groups/table/group-entries.js';
 import { groupLimits } from '../../../src/services/groups/table/limits.js';
 import { startTestNode } from '../../support/test-node.js';
 import { callsOf, commitAlone, TestMember, type Call } from './support.js';
@@ -49,7 +49,7 @@ class Rig {
   readonly #coordination = { coordinator: {}, hasMembers: (name: string) => this.withMembers.has(name) };
 
   constructor(expiryMs: number, groups: readonly string[]) {
-    for (const group of groups) this.entries.set(keyOf('checkpoint', 't', group), { seq: 0, epoch: 1, timeMs: 0 });
+    for (const group of groups) this.entries.set(groupKeyOf('checkpoint', 't', group), { seq: 0, epoch: 1, timeMs: 0 });
     const clock = { wallMs: () => this.wallMs, monotonicMs: () => this.#monotonicMs };
     this.expiry = new Expiry({
       environment: { clock, logger: { info: () => {} } } as unknown as Environment,
@@ -62,8 +62,13 @@ class Rig {
   }
 
   failOver(): void {
-    const change = <Result>(name: string, _signal: unknown, plan: (draft: Draft) => Result): Promise<Result> => {
-      const draft = new Draft({ epoch: this.epoch, revision: 0, entries: this.entries }, name, this.wallMs, 2 ** 20);
+    const change = <Result>(name: string, _signal: unknown, plan: (draft: GroupDraft) => Result): Promise<Result> => {
+      const draft = new GroupDraft(
+        { epoch: this.epoch, revision: 0, entries: this.entries },
+        name,
+        this.wallMs,
+        2 ** 20,
+      );
       const result = plan(draft);
       for (const [key, value] of draft.edits) {
         if (value === undefined) this.entries.delete(key);
@@ -90,7 +95,7 @@ class Rig {
 test('one sweep removes as many empty groups as there can be, and keeps their highest generation', async () => {
   const rig = new Rig(0, ['kept']);
   for (let generation = 1; generation < groupLimits.groups; generation += 1)
-    rig.entries.set(keyOf('generation', 'external', `viewer-${generation}`), { generation, tableEpoch: 1 });
+    rig.entries.set(groupKeyOf('generation', 'external', `viewer-${generation}`), { generation, tableEpoch: 1 });
   await rig.expiry.sweep();
   expect(rig.entries.groupNames()).toEqual(['kept']);
   expect(rig.entries.group('').generation.get('external')?.generation).toBe(groupLimits.groups - 1);
@@ -108,7 +113,7 @@ test('the time since the last use counts across coordinators, and is seldom writ
     expect(await rig.pass(1)).toEqual(['member', 'commits']);
   }
   expect(await rig.pass(1.1)).toEqual([]);
-  expect([...rig.entries.keys()]).toEqual([keyOf('checkpoint', 't', exportGroupOf('archive'))]);
+  expect([...rig.entries.keys()]).toEqual([groupKeyOf('checkpoint', 't', exportGroupOf('archive'))]);
 });
 
 test('consumers have time to return after an outage, and a clock that jumps expires none that was just used', async () => {
@@ -135,7 +140,7 @@ test('the age of a snapshot does not count against the groups that are restored 
 
 test('a new coordinator keeps the subscription of a member that waits for its topic', async () => {
   const rig = new Rig(0, []);
-  for (const group of ['returns', 'leaves', 'gone']) rig.entries.set(keyOf('subscribed', 'missing', group), 0);
+  for (const group of ['returns', 'leaves', 'gone']) rig.entries.set(groupKeyOf('subscribed', 'missing', group), 0);
   rig.expiry.noteUse('leaves');
   expect(await rig.pass(0.1)).toEqual(['returns', 'gone']);
   rig.withMembers.add('returns');

@@ -1,18 +1,18 @@
 /** The limits of the table of groups, which a change is checked against before it is stored. */
 import { expect, test } from 'vitest';
-import { Draft } from '../../../src/services/groups/table/draft.js';
-import { GroupEntries, keyOf } from '../../../src/services/groups/table/group-entries.js';
+import { GroupDraft } from '../../../src/services/groups/table/draft.js';
+import { GroupEntries, groupKeyOf } from '../../../src/services/groups/table/group-entries.js';
 import { groupLimits } from '../../../src/services/groups/table/limits.js';
 
 const checkpoint = { seq: 0, epoch: 1, timeMs: 0 };
-const draftOf = (entries: GroupEntries, group: string, bytesMax = 1 << 20): Draft =>
-  new Draft({ epoch: 1, revision: 0, entries }, group, 0, bytesMax);
+const draftOf = (entries: GroupEntries, group: string, bytesMax = 1 << 20): GroupDraft =>
+  new GroupDraft({ epoch: 1, revision: 0, entries }, group, 0, bytesMax);
 
 function filled(groups: number, topics: number, metadata = ''): GroupEntries {
   const entries = new GroupEntries();
   for (let group = 0; group < groups; group++) {
     for (let topic = 0; topic < topics; topic++)
-      entries.set(keyOf('checkpoint', `t${topic}`, `g${group}`), { ...checkpoint, metadata });
+      entries.set(groupKeyOf('checkpoint', `t${topic}`, `g${group}`), { ...checkpoint, metadata });
   }
   return entries;
 }
@@ -27,12 +27,12 @@ test.each([
   const commit = (name: string, stream: string) => (): void => {
     const draft = draftOf(entries, name);
     draft.set('checkpoint', stream, { ...checkpoint, seq: 1, metadata: 'm' });
-    draft.requireRoom([stream]);
+    draft.requireCapacity([stream]);
   };
   const refusal = { reason: 'GROUP_LIMIT_REACHED', facts: expect.objectContaining({ limit }) as object };
   expect(commit(group, 'other')).toThrow(expect.objectContaining(refusal));
   expect(commit('g0', 't0')).not.toThrow();
-  entries.delete(keyOf('checkpoint', 't0', 'g0'));
+  entries.delete(groupKeyOf('checkpoint', 't0', 'g0'));
   expect(commit(group, 'other')).not.toThrow();
 });
 

@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { Draft } from '../../../src/services/groups/table/draft.js';
+import { GroupDraft } from '../../../src/services/groups/table/draft.js';
 import { loadConfiguration, restoreNode, withRepository } from '../../../src/node/index.js';
 import { startSecuredNode } from '../../support/secured-node.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
@@ -178,7 +178,7 @@ test('a broken invariant of the coordinator stops its partition', async () => {
   const { node } = await startTestNode();
   const call = callsOf(() => node.api);
   await call('CreateTopic', { name: 't' });
-  const forgetful = vi.spyOn(Draft.prototype, 'set').mockReturnValue();
+  const forgetful = vi.spyOn(GroupDraft.prototype, 'set').mockReturnValue();
   onTestFinished(() => forgetful.mockRestore());
   expect(await reasonOf(new TestMember(call, 'a').beat())).toBe('NOT_LEADER');
   const { findings } = await call('Diagnose', {});

@@ -8,7 +8,7 @@ import type { Cause } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Method } from '../../../lib/proto/methods.js';
 
 /** A healthy node responds within milliseconds, and a slow one must not delay the reports of the others. */
-const answerMs = 1000;
+const timeoutMs = 1000;
 
 export interface ClusterNodesParts {
   readonly nodeId: NodeId;
@@ -30,7 +30,7 @@ export interface PlacedReplica {
 }
 
 /** A node's response, or the reason why there is none. */
-export type NodeAnswer<Answer> =
+export type NodeResponse<Answer> =
   | { readonly node: NodeView; readonly answer: Answer }
   | { readonly node: NodeView; readonly failure: string; readonly details?: Cause['details'] };
 
@@ -74,7 +74,7 @@ export class ClusterNodes {
   }
 
   /** Calls the method on every other node, with the caller's token. Each node reports only on itself. */
-  ask<Answer>(method: Method<unknown, Answer>, context: CallContext): Promise<NodeAnswer<Answer>[]> {
+  ask<Answer>(method: Method<unknown, Answer>, context: CallContext): Promise<NodeResponse<Answer>[]> {
     return Promise.all(this.known.map((node) => this.#askOne(node, method, context)));
   }
 
@@ -82,10 +82,10 @@ export class ClusterNodes {
     node: NodeView,
     method: Method<unknown, Answer>,
     context: CallContext,
-  ): Promise<NodeAnswer<Answer>> {
+  ): Promise<NodeResponse<Answer>> {
     const [address] = node.advertisedAddresses;
     if (address === undefined) return { node, failure: 'it has no address' };
-    const call = { path: method.path, authorization: context.authorization, timeoutMs: answerMs };
+    const call = { path: method.path, authorization: context.authorization, timeoutMs };
     const probed = await this.#parts.remote.probe({ nodeId: node.id, address }, call);
     if ('failure' in probed) {
       const { failure, isCertificate = false } = probed;

@@ -14,7 +14,7 @@ import type { Leaders } from '../../cluster/leadership/leaders.js';
 import { metadataPartition } from '../../cluster/common/replicas.js';
 import { encodeClusterDescription } from '../wire/cluster-description.js';
 import type { NodeView } from '../../../core/metadata/index.js';
-import type { ClusterNodes, NodeAnswer } from './cluster-nodes.js';
+import type { ClusterNodes, NodeResponse } from './cluster-nodes.js';
 import { sealingMessage } from './sealing-message.js';
 import type { Router } from '../common/routing.js';
 import type { CallContext, MessageSink } from '../common/context.js';
@@ -51,7 +51,7 @@ export interface NodeFacts {
   readonly disconnectedPeers: readonly number[];
 }
 
-export interface ClusterParts {
+export interface ClusterMethodsParts {
   readonly configuration: Configuration;
   readonly partitions: Partitions;
   readonly router: Router;
@@ -65,17 +65,17 @@ export interface ClusterParts {
 
 type Known<Message, Fields extends keyof Message> = Init<Message> & Pick<Message, Fields>;
 type NodeMessage = Known<messages.Node, 'id'>;
-type ReplicaAnswer = Known<messages.Replica, 'replicaId'>;
-type PartitionAnswer = Omit<messages.Partition, 'replicas'> & { readonly replicas: readonly ReplicaAnswer[] };
+type ReplicaMessage = Known<messages.Replica, 'replicaId'>;
+type PartitionMessage = Omit<messages.Partition, 'replicas'> & { readonly replicas: readonly ReplicaMessage[] };
 type Description = Omit<Init<messages.DescribeClusterResponse>, 'nodes'> & { readonly nodes: readonly NodeMessage[] };
 
 /** The number of damaged values that one message names. */
 const damagedMax = 1000;
 
 export class ClusterMethods {
-  readonly #parts: ClusterParts;
+  readonly #parts: ClusterMethodsParts;
 
-  constructor(parts: ClusterParts) {
+  constructor(parts: ClusterMethodsParts) {
     this.#parts = parts;
   }
 
@@ -215,7 +215,7 @@ export class ClusterMethods {
     return isWhole ? answer : { partitions: answer.partitions };
   }
 
-  #withLearners(partition: PartitionAnswer): PartitionAnswer {
+  #withLearners(partition: PartitionMessage): PartitionMessage {
     const learners = this.#parts.others.replicas.filter(
       ({ partitionId, isLearner }) => isLearner && partitionId === partition.id,
     );
@@ -225,7 +225,7 @@ export class ClusterMethods {
   }
 
   /** Describes a partition that has no replica here. */
-  #partitionWithout(id: number): PartitionAnswer {
+  #partitionWithout(id: number): PartitionMessage {
     return { id, replicas: [], slotCount: this.#slotCounts.get(id) ?? 0, streamCount: 0 };
   }
 
@@ -238,7 +238,7 @@ export class ClusterMethods {
   }
 
   /** The result includes the metadata partition, even if this node has no replica of it. */
-  async #ownPartitions(): Promise<PartitionAnswer[]> {
+  async #ownPartitions(): Promise<PartitionMessage[]> {
     const { router, partitions, nodeFacts } = this.#parts;
     const slots = this.#slotCounts;
     const { metadata } = partitions;
@@ -253,7 +253,7 @@ export class ClusterMethods {
     return [{ ...this.#partitionWithout(metadataPartition), replicas }, ...(await Promise.all(messages))];
   }
 
-  async #withSealing(replica: StreamsReplica): Promise<ReplicaAnswer> {
+  async #withSealing(replica: StreamsReplica): Promise<ReplicaMessage> {
     const message = await replicaMessage(replica);
     const status = this.#parts.sealing.statusOf(replica.partitionId);
     if (status === undefined) return message;
@@ -292,9 +292,9 @@ export class ClusterMethods {
 }
 
 /** The metadata partition has a field of its own, because clients expect streams in every listed partition. */
-function metadataApart(all: readonly PartitionAnswer[]): {
-  readonly partitions: readonly PartitionAnswer[];
-  readonly metadata: PartitionAnswer | undefined;
+function metadataApart(all: readonly PartitionMessage[]): {
+  readonly partitions: readonly PartitionMessage[];
+  readonly metadata: PartitionMessage | undefined;
 } {
   return {
     partitions: all.filter(({ id }) => id !== metadataPartition),
@@ -302,10 +302,10 @@ function metadataApart(all: readonly PartitionAnswer[]): {
   };
 }
 
-type FoundPartition = Pick<PartitionAnswer, 'id' | 'replicas' | 'streamCount'>;
+type FoundPartition = Pick<PartitionMessage, 'id' | 'replicas' | 'streamCount'>;
 
 function partitionsOf(
-  asked: NodeAnswer<messages.ListPartitionsResponse>,
+  asked: NodeResponse<messages.ListPartitionsResponse>,
   nodes: ClusterNodes,
 ): readonly FoundPartition[] {
   if ('answer' in asked) return [...asked.answer.partitions, ...(asked.answer.metadata ? [asked.answer.metadata] : [])];
@@ -338,7 +338,7 @@ function unreachableNode(node: NodeView, failure: string, details: messages.Caus
 }
 
 const byId = (left: NodeMessage, right: NodeMessage): number => left.id - right.id;
-const byReplicaId = (left: ReplicaAnswer, right: ReplicaAnswer): number => left.replicaId - right.replicaId;
+const byReplicaId = (left: ReplicaMessage, right: ReplicaMessage): number => left.replicaId - right.replicaId;
 
 const streamCountOf = (replica: StreamsReplica): number => countOrZero(() => userStreamCount(replica.machine));
 
@@ -370,7 +370,7 @@ function outcomeMessage({
   return { values, bytes, segments, done: true, digest, damaged: damaged.slice(0, damagedMax) };
 }
 
-async function replicaMessage(replica: ShownReplica): Promise<ReplicaAnswer> {
+async function replicaMessage(replica: ShownReplica): Promise<ReplicaMessage> {
   const { status } = replica;
   return {
     replicaId: status.replicaId,

@@ -13,7 +13,7 @@ import type { CallContext } from '../common/context.js';
 import type { SystemStreamParts } from '../streams/system-stream.js';
 import { SystemTable } from '../streams/system-table.js';
 import { AgentRegistry } from './agent-registry.js';
-import { PipelineHistory, type Plan, type Stamp, type StoredVersion } from './pipeline-history.js';
+import { PipelineHistory, type PipelinePlan, type VersionStamp, type StoredVersion } from './pipeline-history.js';
 
 /** Runs `checkPipelines` of pipelines/central.ts, off this thread. */
 export type CheckPipelines = (given: readonly NewPipeline[], signal: AbortSignal) => Promise<CheckedPipeline[]>;
@@ -141,7 +141,7 @@ export class AgentMethods {
 
   async #change<Result>(
     { signal, caller }: CallContext,
-    plan: (history: PipelineHistory, stamp: Stamp) => Plan<Result>,
+    plan: (history: PipelineHistory, stamp: VersionStamp) => PipelinePlan<Result>,
   ): Promise<Result> {
     const { environment, featureLevel, admission } = this.#parts;
     requireFeatureLevel('central configuration', secondFeatureLevel, featureLevel());

@@ -11,9 +11,9 @@ export interface StoredVersion extends PipelineVersion {
   readonly revision: number;
 }
 
-export type Stamp = Pick<PipelineVersion, 'timeUnixMs' | 'author'>;
+export type VersionStamp = Pick<PipelineVersion, 'timeUnixMs' | 'author'>;
 
-export interface Plan<Result> {
+export interface PipelinePlan<Result> {
   readonly edits: Edits<StoredVersion>;
   readonly result: Result;
 }
@@ -33,7 +33,7 @@ export const historyLimits = {
   olderVersions: 2000,
 } as const;
 
-type Content = Omit<PipelineVersion, 'version' | keyof Stamp>;
+type Content = Omit<PipelineVersion, 'version' | keyof VersionStamp>;
 
 export class PipelineHistory {
   readonly state: TableState<ReadonlyMap<string, StoredVersion>>;
@@ -68,19 +68,19 @@ export class PipelineHistory {
     return { tag: `${this.state.epoch}-${newest}-${pipelines.length}`, groupKnown: true, pipelines };
   }
 
-  apply(pipelines: readonly CheckedPipeline[], stamp: Stamp): Plan<PipelineChange[]> {
+  apply(pipelines: readonly CheckedPipeline[], stamp: VersionStamp): PipelinePlan<PipelineChange[]> {
     const changes = pipelines.map((pipeline) => this.#next({ ...pipeline, deleted: false, copyOf: 0 }, stamp));
     return this.#plan(changes, changes);
   }
 
-  delete(name: string, stamp: Stamp): Plan<PipelineVersion> {
+  delete(name: string, stamp: VersionStamp): PipelinePlan<PipelineVersion> {
     const { groups } =
       this.#current(name) ?? notFound(name, this.#versions.has(name) ? 'is deleted already' : 'does not exist');
     const change = this.#next({ name, groups, definition: '', deleted: true, copyOf: 0 }, stamp);
     return this.#plan([change], change.pipeline);
   }
 
-  rollback(name: string, to: number | undefined, stamp: Stamp): Plan<PipelineChange> {
+  rollback(name: string, to: number | undefined, stamp: VersionStamp): PipelinePlan<PipelineChange> {
     const versions = this.versionsOf(name);
     const usable = versions.filter(({ deleted }) => !deleted);
     const target = usable.find((stored) => (to === undefined ? stored !== versions[0] : stored.version === to));
@@ -100,7 +100,7 @@ export class PipelineHistory {
     return newest?.deleted ? undefined : newest;
   }
 
-  #next(content: Content, stamp: Stamp): { readonly pipeline: StoredVersion; readonly changed: boolean } {
+  #next(content: Content, stamp: VersionStamp): { readonly pipeline: StoredVersion; readonly changed: boolean } {
     const current = this.#current(content.name);
     if (current !== undefined && !content.deleted && isSame(current, content))
       return { pipeline: current, changed: false };
@@ -109,7 +109,10 @@ export class PipelineHistory {
   }
 
   /** Stores the new versions, and removes the oldest beyond the limits. */
-  #plan<Result>(changes: readonly { pipeline: StoredVersion; changed: boolean }[], result: Result): Plan<Result> {
+  #plan<Result>(
+    changes: readonly { pipeline: StoredVersion; changed: boolean }[],
+    result: Result,
+  ): PipelinePlan<Result> {
     const edits = new Map<string, StoredVersion | undefined>();
     const after = new Map(this.#versions);
     for (const { pipeline } of changes.filter(({ changed }) => changed)) {

@@ -16,7 +16,7 @@ export interface PassSharingParts {
 
 const method = 'node-pass';
 /** A node that is slower gets the pass all the same, and queries that need it fail until then. */
-const patienceMs = 1000;
+const timeoutMs = 1000;
 
 export class PassSharing {
   readonly #parts: PassSharingParts;
@@ -61,6 +61,6 @@ export class PassSharing {
       const onEnd = (): boolean => this.#sharing.delete(id);
       this.#sharing.set(id, peers.call(id, method, request).then(onEnd, onEnd));
     }
-    await ifInTime(clock, { ms: patienceMs, signal }, () => Promise.all(this.#sharing.values()));
+    await ifInTime(clock, { ms: timeoutMs, signal }, () => Promise.all(this.#sharing.values()));
   }
 }

@@ -24,7 +24,7 @@ export interface SessionAppends {
    * Returns the encoded response, and never rejects. It proposes once `previous` has settled, and calls `done` when it
    * has proposed or never will.
    */
-  answer(request: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer>;
+  answer(request: SessionRequest, signal: AbortSignal, queuePosition: AppendTurn): Promise<Buffer>;
   /** The session has ended. */
   close(): void;
 }

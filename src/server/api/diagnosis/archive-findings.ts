@@ -20,14 +20,14 @@ export function snapshotFindings(partitions: readonly Partition[]): Finding[] {
     const what = `the last snapshot failed: ${cause}`;
     return [finding({ code: 'SNAPSHOT_FAILED', severity: 'degraded', what, action, details: { cause } })];
   });
-  const underWay = ofLeaders(partitions, ({ snapshot }) => {
+  const inProgress = ofLeaders(partitions, ({ snapshot }) => {
     if (snapshot === undefined) return [];
     const { lsn, bytesDone, bytesTotal } = snapshot;
     const details = { lsn: `${lsn}`, bytes_done: `${bytesDone}`, bytes_total: `${bytesTotal}` };
     const what = `taking a snapshot${progressText(snapshot)}`;
     return [finding({ code: 'SNAPSHOT_UNDER_WAY', severity: 'note', what, details })];
   });
-  return [...failures, ...overdueFindings(partitions), ...underWay];
+  return [...failures, ...overdueFindings(partitions), ...inProgress];
 }
 
 /** The alert rule LogboomRecoveryPointMissed has the same limit. */

@@ -2,7 +2,7 @@
 import type { Cause, Node, Partition } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { growthFindings, logFindings, snapshotFindings, trimFindings } from './archive-findings.js';
 import { clockFindings } from './clock-findings.js';
-import { diskFindings, makeRoomAction } from './disk-findings.js';
+import { diskFindings, freeSpaceAction } from './disk-findings.js';
 import { finding, worstFirst, type Finding } from './finding.js';
 import { peerFindings } from './peer-findings.js';
 import { quorumFindings } from './quorum-findings.js';
@@ -51,7 +51,7 @@ function nodeFindings(node: Node): Finding[] {
     const details = { ...problem.details, cause: problem.message };
     return [finding({ ...about, code: 'NODE_UNREACHABLE', severity: 'degraded', action, details })];
   }
-  const action = problem.code === 'DISK_FULL' ? makeRoomAction : `See the log of ${name}.`;
+  const action = problem.code === 'DISK_FULL' ? freeSpaceAction : `See the log of ${name}.`;
   const details = { problem: problem.code, cause: problem.message };
   return [finding({ ...about, code: 'NODE_REFUSES_APPENDS', severity: 'blocked', action, details })];
 }

@@ -7,7 +7,7 @@ const soonMs = 24 * 60 * 60_000;
 /** A burst of two minutes says nothing about tomorrow, so a trend is trusted for this many times as long as it has lasted. */
 const trustFactor = 30;
 
-export const makeRoomAction =
+export const freeSpaceAction =
   'Delete a topic (`logboom topic delete NAME`), shorten its retention (`logboom topic update NAME --retention-bytes SIZE`), or enlarge the disk; none of them needs a restart.';
 
 export function diskFindings(nodes: readonly Node[]): Finding[] {
@@ -19,7 +19,7 @@ export function diskFindings(nodes: readonly Node[]): Finding[] {
       code: 'DISK_FILLING',
       severity: 'degraded',
       what: `node ${id} (${name}): its disk fills by ${formatBytes(fillBytesPerSecond)}/s, and will be full in about ${formatDuration(fullInMs)}`,
-      action: `\`logboom status\` shows which topics and sources grow fastest: stop or limit the sender. ${makeRoomAction}`,
+      action: `\`logboom status\` shows which topics and sources grow fastest: stop or limit the sender. ${freeSpaceAction}`,
       nodes: [id],
       details: { full_in_ms: `${fullInMs}`, fill_bytes_per_second: `${fillBytesPerSecond}` },
     });

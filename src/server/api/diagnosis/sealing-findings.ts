@@ -92,8 +92,8 @@ function backlogFindings(partitions: readonly Partition[]): Finding[] {
       'Give the leaders more processors and raise query.threads, or spread the topics over more shards and nodes.';
     found.push(finding({ ...about(behind, what), code: 'SEALING_BEHIND', severity: 'degraded', action }));
   }
-  const underWay = where((sealing) => !isBehind(sealing) && sealing.backlogSegments > ordinarySegmentsMax);
-  if (underWay.length > 0)
-    found.push(finding({ ...about(underWay, 'sealing older records'), code: 'SEALING_UNDER_WAY', severity: 'note' }));
+  const inProgress = where((sealing) => !isBehind(sealing) && sealing.backlogSegments > ordinarySegmentsMax);
+  if (inProgress.length > 0)
+    found.push(finding({ ...about(inProgress, 'sealing older records'), code: 'SEALING_UNDER_WAY', severity: 'note' }));
   return found;
 }

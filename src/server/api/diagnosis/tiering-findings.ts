@@ -13,7 +13,7 @@ const namedMax = 10;
 export function tieringFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   return [
     ...partitions.flatMap(lostFindings),
-    ...nodes.flatMap((node) => returningFindings(node, partitions)),
+    ...nodes.flatMap((node) => refetchFindings(node, partitions)),
     ...withoutRepositoryFindings(nodes, partitions),
   ];
 }
@@ -38,7 +38,7 @@ function lostFindings({ id, replicas }: Partition): Finding[] {
   );
 }
 
-function returningFindings({ id, name }: Node, partitions: readonly Partition[]): Finding[] {
+function refetchFindings({ id, name }: Node, partitions: readonly Partition[]): Finding[] {
   const reportsOf = ({ replicas }: Partition): Sealing[] =>
     replicas.flatMap(({ nodeId, sealing }) => (nodeId === id && sealing?.returningBytes ? sealing : []));
   const reports = partitions.flatMap(reportsOf);

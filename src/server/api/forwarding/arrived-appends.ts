@@ -28,22 +28,22 @@ export class ArrivedAppends implements SessionAppends {
     this.#local = local;
   }
 
-  async answer(request: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer> {
+  async answer(request: SessionRequest, signal: AbortSignal, queuePosition: AppendTurn): Promise<Buffer> {
     const { leaders, clock, partitionOf, publicError } = this.#parts;
     const stream = streamNameOf(request.append);
     const partitionId = stream === undefined ? undefined : partitionOf(stream);
     const isServed = partitionId === undefined || leaders.routeOf(partitionId)?.type === 'local';
-    if (isServed) return this.#local.answer(request, signal, turn);
+    if (isServed) return this.#local.answer(request, signal, queuePosition);
     // The timeout counts from the append's arrival. Otherwise the waits of the appends queued before it would add up.
     const untilMs = clock.monotonicMs() + becomingWaitMs;
     try {
-      await turn.previous;
+      await queuePosition.previous;
       await leaders.arrived(partitionId, signal, untilMs);
     } catch (error) {
-      turn.done();
+      queuePosition.done();
       return encodeAppendSessionError(request.requestId, publicError(error));
     }
-    return this.#local.answer(request, signal, turn);
+    return this.#local.answer(request, signal, queuePosition);
   }
 
   close(): void {

@@ -40,28 +40,28 @@ export class RoutedAppends implements SessionAppends {
     this.#parts = parts;
   }
 
-  async answer(request: SessionRequest, signal: AbortSignal, turn: AppendTurn): Promise<Buffer> {
+  async answer(request: SessionRequest, signal: AbortSignal, queuePosition: AppendTurn): Promise<Buffer> {
     const { local, leaders, admission, clock, partitionOf, publicError } = this.#parts;
     const stream = streamNameOf(request.append);
-    if (stream === undefined) return local.answer(request, signal, turn);
+    if (stream === undefined) return local.answer(request, signal, queuePosition);
     const partitionId = partitionOf(stream);
-    if (leaders.routeOf(partitionId)?.type === 'local') return local.answer(request, signal, turn);
+    if (leaders.routeOf(partitionId)?.type === 'local') return local.answer(request, signal, queuePosition);
     let release: (() => void) | undefined;
     // The timeout counts from the append's arrival. Otherwise the waits of the appends queued before it would add up.
     const untilMs = clock.monotonicMs() + leaderWaitMs;
     try {
-      await turn.previous;
+      await queuePosition.previous;
       const route = await leaders.await(partitionId, signal, untilMs);
-      if (route.type === 'local') return await local.answer(request, signal, turn);
+      if (route.type === 'local') return await local.answer(request, signal, queuePosition);
       release = admission.admit(request.message.length);
       const answer = this.#upstreamTo(route, partitionId).send(partitionId, request);
-      turn.done();
+      queuePosition.done();
       return await answer;
     } catch (error) {
       return encodeAppendSessionError(request.requestId, publicError(error));
     } finally {
       release?.();
-      turn.done();
+      queuePosition.done();
     }
   }
 

@@ -10,7 +10,7 @@ import type { BatchSliceMessage } from '../../../lib/proto/hot-messages.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { Direction } from '../../../core/streams/index.js';
 import { shardsAtOnce } from './each-shard.js';
-import { firstOf, ShardQueue, sliceBytes } from './shard-queue.js';
+import { firstOf, ShardQueue, sliceMessageBytes } from './shard-queue.js';
 import type { ReadShard, ShardPage, ShardPosition, ShardStart } from './shard-queue.js';
 
 export interface MergeRequest {
@@ -62,12 +62,12 @@ export async function readMergedPage(read: ReadShard, request: MergeRequest): Pr
   for (let queue = firstOf(queues, direction); queue && recordsLeft > 0; queue = firstOf(queues, direction)) {
     const { head } = queue;
     if (head === undefined) await refill(queue);
-    else if (batches.length > 0 && sliceBytes(head) > bytesLeft) break;
+    else if (batches.length > 0 && sliceMessageBytes(head) > bytesLeft) break;
     else {
       const slice = queue.take(recordsLeft);
       batches.push(slice);
       recordsLeft -= slice.windowCount;
-      bytesLeft -= sliceBytes(slice);
+      bytesLeft -= sliceMessageBytes(slice);
     }
   }
   return { batches, positions: queues.map((queue) => queue.position), isAtEnd: queues.every((queue) => queue.isDone) };

@@ -11,7 +11,7 @@
 import { linkAbort } from '../../../lib/async/abort.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { BatchSliceMessage } from '../../../lib/proto/hot-messages.js';
-import { firstOf, ShardQueue, sliceBytes } from './shard-queue.js';
+import { firstOf, ShardQueue, sliceMessageBytes } from './shard-queue.js';
 import type { ShardPage, ShardPosition, ShardStart } from './shard-queue.js';
 import { startOfAddedShard } from './topic-start.js';
 
@@ -98,7 +98,9 @@ export class MergedTail {
         this.#resumeEmptied();
         continue;
       }
-      const large = this.#queues.filter(({ head }) => head !== undefined && sliceBytes(head) > unreservedBytesMax);
+      const large = this.#queues.filter(
+        ({ head }) => head !== undefined && sliceMessageBytes(head) > unreservedBytesMax,
+      );
       stalledMs = large.length === 0 ? undefined : (stalledMs ?? clock.monotonicMs());
       const giveUpMs = (stalledMs ?? Infinity) + largeMessageWaitsMs;
       if (clock.monotonicMs() >= giveUpMs) for (const queue of large) this.#suspend(queue);
@@ -120,8 +122,9 @@ export class MergedTail {
     let bytesLeft = this.#parts.maxBytes;
     for (;;) {
       const queue = firstOf(this.#queues, 'forward');
-      if (queue?.head === undefined || (batches.length > 0 && sliceBytes(queue.head) > bytesLeft)) return batches;
-      bytesLeft -= sliceBytes(queue.head);
+      if (queue?.head === undefined || (batches.length > 0 && sliceMessageBytes(queue.head) > bytesLeft))
+        return batches;
+      bytesLeft -= sliceMessageBytes(queue.head);
       batches.push(queue.take(Number.POSITIVE_INFINITY));
     }
   }

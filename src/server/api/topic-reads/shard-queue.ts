@@ -41,7 +41,7 @@ export type ReadShard = (shard: number, request: ShardRequest) => Promise<ShardP
 /** The most that a slice's fields take beside its payload, with the longest producer id. */
 const sliceFieldsBytes = 96 + 128;
 
-export const sliceBytes = ({ batch }: BatchSliceMessage): number =>
+export const sliceMessageBytes = ({ batch }: BatchSliceMessage): number =>
   sliceFieldsBytes + ((batch?.records ?? batch?.compressed)?.length ?? 0);
 
 export class ShardQueue {
@@ -100,7 +100,7 @@ export class ShardQueue {
   fill({ batches, start, firstSeq, nextSeq }: ShardPage): void {
     this.#start = { type: 'position', position: start };
     this.#slices = batches.map((slice) => ({ ...slice, shard: this.shard })).reverse();
-    this.#bytes = batches.reduce((sum, slice) => sum + sliceBytes(slice), 0);
+    this.#bytes = batches.reduce((sum, slice) => sum + sliceMessageBytes(slice), 0);
     const count = recordsOf(batches);
     this.#hasUnread = this.#isBackward
       ? start.seq - count > Math.max(start.boundSeq, firstSeq)
@@ -130,7 +130,7 @@ export class ShardQueue {
       return narrowed(head, this.#isBackward ? head.windowCount - count : 0, count);
     }
     this.#slices.pop();
-    this.#bytes -= sliceBytes(head);
+    this.#bytes -= sliceMessageBytes(head);
     return head;
   }
 }

@@ -15,7 +15,7 @@ export const onlyLabels = (labels: LabelSet, names: readonly string[]): LabelSet
   filtered(labels, (name) => names.includes(name));
 
 /** The names that the templates may look up in `$labels`, as `.name` or `"name"`. */
-export function namesIn(templates: LabelSet): string[] {
+export function templateLabelNames(templates: LabelSet): string[] {
   const actions = Object.values(templates).flatMap((text) => text.split('{{').slice(1));
   const names = actions.flatMap((action) => [...(action.split('}}')[0] ?? '').matchAll(/[."`]([a-zA-Z_]\w*)/g)]);
   return [...new Set(names.map(([, name = '']) => name))].filter((name) => name !== 'Labels' && name !== 'Value');
@@ -34,7 +34,7 @@ export const bytesOfLabels = (labels: LabelSet): number =>
  * Hashes the labels as Prometheus does: 64-bit FNV-1a of the names and values, sorted by name, each followed by the
  * byte 255.
  */
-export function fingerprintOf(labels: LabelSet): string {
+export function labelFingerprint(labels: LabelSet): string {
   let [high, low] = [0xcbf2_9ce4, 0x8422_2325];
   const add = (byte: number): void => {
     const mixed = (low ^ byte) >>> 0;

@@ -29,7 +29,7 @@ export interface RuleLanguage {
 }
 
 /** An alert for a receiver. Its `state` is firing or resolved, and its samples have their text. */
-export interface Notice extends Alert {
+export interface AlertNotification extends Alert {
   /**
    * The time at which the alert resolved. A receiver may treat a firing alert as resolved at this time, unless it is
    * sent again.
@@ -50,5 +50,5 @@ export interface Receiver {
    * one call at a time, with up to 64 notices that differ in their labels, and tries again after a failure. The error's
    * message is shown to users.
    */
-  send(notices: readonly Notice[], signal: AbortSignal): Promise<void>;
+  send(notices: readonly AlertNotification[], signal: AbortSignal): Promise<void>;
 }

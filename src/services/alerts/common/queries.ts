@@ -3,7 +3,7 @@ import type { AlertSample } from '../../../lib/proto/generated/logboom/v1/alerts
 import type { LabelSet, TemplateData } from './ports.js';
 
 /** A log query of an expression. At time T it covers (T - offset - range, T - offset]. */
-export interface Leaf {
+export interface RuleLeaf {
   /** The query's text, to which further stages can be appended. */
   readonly query: string;
   readonly rangeMs: number;
@@ -18,13 +18,13 @@ export interface RulePlan {
   /** Whether a selector names no topic, and so reads every topic that the author may read. */
   readonly isOpen: boolean;
   /** The log queries that are searched for samples. A log query is its own only leaf. */
-  readonly leaves: readonly Leaf[];
+  readonly leaves: readonly RuleLeaf[];
   /** The labels that the query itself adds to its series, so that no record has them. */
   readonly madeLabels: readonly string[];
 }
 
 /** A plan with the extra details that warnings to the rule's author need. The details are not stored. */
-export interface Reading extends RulePlan {
+export interface RuleAnalysis extends RulePlan {
   /** The selectors of the log queries, each as a complete query. */
   readonly selectors: readonly string[];
   /** A warning that the query may not do what its author expects. */
@@ -32,13 +32,13 @@ export interface Reading extends RulePlan {
 }
 
 /** The position before the record `seq` of the stream that had this epoch. */
-export interface Position {
+export interface RulePosition {
   readonly epoch: number;
   readonly seq: number;
 }
 
 export interface ShardEnds {
-  readonly ends: ReadonlyMap<string, Position>;
+  readonly ends: ReadonlyMap<string, RulePosition>;
   /** The topics with shards that did not respond. An empty name stands for any topic. */
   readonly gaps: readonly { readonly topic: string; readonly error: Error }[];
 }
@@ -48,49 +48,49 @@ export interface ScannedRule {
   /** Matches that differ in one of these labels are counted separately, in up to `matchesMax` groups. */
   readonly by: readonly string[];
   readonly matchesMax: number;
-  /** The further labels to return in `Matches.labels`. */
+  /** The further labels to return in `RuleMatches.labels`. */
   readonly wanted: readonly string[];
 }
 
-export interface ScanRequest {
+export interface RuleScanRequest {
   readonly stream: string;
-  readonly from: Position;
+  readonly from: RulePosition;
   /** The scan stops here at the latest. */
-  readonly end: Position;
+  readonly end: RulePosition;
   readonly rules: readonly ScannedRule[];
 }
 
-export interface Span {
+export interface TimeSpan {
   readonly fromMs: number;
   readonly toMs: number;
 }
 
 /** Records that passed a log query. The span has their event times. */
-export interface Matches extends Span {
+export interface RuleMatches extends TimeSpan {
   /** The labels of the first record. They are undefined for the records whose group would exceed `matchesMax`. */
   readonly labels: LabelSet | undefined;
   readonly count: number;
   readonly samples: readonly AlertSample[];
 }
 
-export interface Scan {
+export interface RuleScan {
   /** The position after the records that were scanned, or that are deleted. */
-  readonly position: Position;
+  readonly position: RulePosition;
   /** The number of records that retention deleted before they were read. */
   readonly missed: number;
   /** There is one result for each rule of the request, or none if no record was scanned. */
-  readonly results: readonly (readonly Matches[] | { readonly problem: string })[];
+  readonly results: readonly (readonly RuleMatches[] | { readonly problem: string })[];
 }
 
 /** The identity on whose behalf a query runs. */
-export interface Reader {
+export interface QueryCaller {
   readonly signal: AbortSignal;
   /** The caller's token. The default is the node's own pass. */
   readonly authorization?: string | undefined;
   readonly mayRead: (topic: string) => boolean;
 }
 
-export interface ReplayRequest extends Span {
+export interface ReplayRequest extends TimeSpan {
   /** A metric query, which is evaluated at `fromMs`, a step later ... up to `toMs`. */
   readonly expr: string;
   readonly stepMs: number;
@@ -111,7 +111,7 @@ export interface Firing extends TemplateData {
   readonly sum: number;
 }
 
-export interface Replay {
+export interface RuleReplay {
   /** The firings, oldest first. Beyond `alertLimits.alertsPerRule`, those that still fire and then the newest are kept. */
   readonly firings: readonly Firing[];
   readonly total: number;
@@ -124,7 +124,7 @@ export interface FoundSample extends AlertSample {
 
 /** A query fails unless all of its shards respond. */
 export interface AlertQueries {
-  plan(exprs: readonly string[], signal: AbortSignal): Promise<(Reading | { readonly problem: string })[]>;
+  plan(exprs: readonly string[], signal: AbortSignal): Promise<(RuleAnalysis | { readonly problem: string })[]>;
   /** Returns, for each log query, those of `topics` that it may match. */
   narrow(exprs: readonly string[], topics: readonly string[], signal: AbortSignal): Promise<string[][]>;
   /**
@@ -133,7 +133,7 @@ export interface AlertQueries {
    */
   listShards(topics: readonly string[] | undefined, signal: AbortSignal): Promise<ShardEnds>;
   /** Runs log queries on one page of a shard, which is read once for all of them. */
-  scan(request: ScanRequest, signal: AbortSignal): Promise<Scan>;
+  scan(request: RuleScanRequest, signal: AbortSignal): Promise<RuleScan>;
   /** Returns the text of a sample as the log query shows it, or an empty string if the record is gone. */
   line(query: string, sample: Omit<AlertSample, 'line'>, signal: AbortSignal): Promise<string>;
   /**
@@ -144,9 +144,9 @@ export interface AlertQueries {
   /** Returns the series and the searched topics. A result with more than `seriesMax` series may be incomplete. */
   evaluate(
     request: { readonly expr: string; readonly atMs: number; readonly seriesMax: number },
-    reader: Reader,
+    reader: QueryCaller,
   ): Promise<{ readonly series: readonly TemplateData[]; readonly topics: readonly string[] }>;
-  replay(request: ReplayRequest, reader: Reader): Promise<Replay>;
+  replay(request: ReplayRequest, reader: QueryCaller): Promise<RuleReplay>;
   /** Returns the newest few hits of a log query, oldest first. */
-  samples(query: string, span: Span, reader: Reader): Promise<FoundSample[]>;
+  samples(query: string, span: TimeSpan, reader: QueryCaller): Promise<FoundSample[]>;
 }

@@ -1,6 +1,6 @@
 /** Formats alerts as JSON for Alertmanager's API v2, and in the form that Alertmanager posts to webhooks. */
-import type { LabelSet, Notice } from '../common/ports.js';
-import type { Surroundings } from '../rules/templates.js';
+import type { LabelSet, AlertNotification } from '../common/ports.js';
+import type { TemplateGlobals } from '../rules/templates.js';
 
 /** Go's zero time, which Alertmanager gives webhooks as the end of an alert that fires. */
 const noEnd = '0001-01-01T00:00:00Z';
@@ -17,7 +17,7 @@ export interface PostedAlert {
  * Normalizes label names and times. Alertmanager refuses an alert with invalid ones, and that alert would block the
  * others.
  */
-export function postedAlert(notice: Notice, { externalLabels, externalUrl }: Surroundings): PostedAlert {
+export function postedAlert(notice: AlertNotification, { externalLabels, externalUrl }: TemplateGlobals): PostedAlert {
   const startsUnixMs = Math.min(notice.firedUnixMs || notice.activeUnixMs, notice.endsUnixMs);
   const lines = notice.samples.map(({ line }) => line).filter((line) => line !== '');
   const own = { value: String(notice.value), ...(lines.length === 0 ? {} : { log_lines: lines.join('\n') }) };
@@ -31,7 +31,7 @@ export function postedAlert(notice: Notice, { externalLabels, externalUrl }: Sur
 }
 
 /** Each alert is a group of its own: receivers close the incident of a `groupKey` when its `status` is resolved. */
-export function webhookMessage(notice: Notice, surroundings: Surroundings): object {
+export function webhookMessage(notice: AlertNotification, surroundings: TemplateGlobals): object {
   const alert = postedAlert(notice, surroundings);
   const { state: status, fingerprint } = notice;
   const pairs = Object.entries(alert.labels).map(([name, value]) => `${name}=${JSON.stringify(value)}`);

@@ -2,8 +2,8 @@
 import { createHash } from 'node:crypto';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import type { Configuration } from '../../../server/config/index.js';
-import type { Notice, Receiver } from '../common/ports.js';
-import type { Surroundings } from '../rules/templates.js';
+import type { AlertNotification, Receiver } from '../common/ports.js';
+import type { TemplateGlobals } from '../rules/templates.js';
 import { postedAlert, webhookMessage } from './bodies.js';
 import { Endpoint } from './endpoint.js';
 
@@ -12,7 +12,10 @@ const alertmanagerResendMs = 60_000;
 const webhookResendMs = 4 * 3_600_000;
 const webhookRequestsMax = 4;
 
-export function configuredReceivers(settings: Configuration['alerts'], surroundings: () => Surroundings): Receiver[] {
+export function configuredReceivers(
+  settings: Configuration['alerts'],
+  surroundings: () => TemplateGlobals,
+): Receiver[] {
   const { caFile, sendTimeoutMs: timeoutMs } = settings;
   return (['alertmanager', 'webhook'] as const).flatMap((kind) => {
     const given = settings[`${kind}Urls`].map((text) => (kind === 'webhook' ? new URL(text) : alertsUrl(text)).href);
@@ -52,7 +55,7 @@ function markOf({ protocol, username, pathname, search }: URL): string {
     .slice(0, 6);
 }
 
-function webhookSender(endpoint: Endpoint, surroundings: () => Surroundings): Receiver['send'] {
+function webhookSender(endpoint: Endpoint, surroundings: () => TemplateGlobals): Receiver['send'] {
   /**
    * The notices that a failed attempt has delivered. Without this set, a rate-limited webhook would get the first few
    * again and again.
@@ -70,6 +73,6 @@ function webhookSender(endpoint: Endpoint, surroundings: () => Surroundings): Re
   };
 }
 
-function keyOf({ fingerprint, state, firedUnixMs }: Notice): string {
+function keyOf({ fingerprint, state, firedUnixMs }: AlertNotification): string {
   return `${fingerprint} ${state} ${firedUnixMs}`;
 }

@@ -2,7 +2,7 @@
 import { troubleOf } from '../state/log-step.js';
 import type { AlertEntries } from '../state/entries.js';
 
-export interface Outcome {
+export interface RuleOutcome {
   readonly atMs: number;
   readonly tookMs: number;
   /** The error's message, or undefined after a success. */
@@ -19,16 +19,16 @@ export interface RuleHealth {
 /** An election, or a node that restarts, fails queries for less than this. */
 const graceMs = 30_000;
 
-export class Health {
-  readonly #outcomes = new Map<number, Outcome & { readonly failingSinceMs: number }>();
+export class RuleHealthTracker {
+  readonly #outcomes = new Map<number, RuleOutcome & { readonly failingSinceMs: number }>();
 
-  note(ruleId: number, outcome: Outcome): void {
+  note(ruleId: number, outcome: RuleOutcome): void {
     const before = this.#outcomes.get(ruleId);
     const failingSinceMs = before?.problem === undefined ? outcome.atMs : before.failingSinceMs;
     this.#outcomes.set(ruleId, { ...outcome, failingSinceMs });
   }
 
-  isWell(ruleId: number): boolean {
+  isHealthy(ruleId: number): boolean {
     const outcome = this.#outcomes.get(ruleId);
     return outcome !== undefined && outcome.problem === undefined;
   }

@@ -5,7 +5,7 @@ import type { ShardEnds } from '../common/queries.js';
 import { isActive, keys, type AlertEntries, type StoredAlert } from '../state/entries.js';
 import { quietUntilMs } from '../state/log-step.js';
 import { reaches, type Rule } from '../state/rule.js';
-import type { Health } from './health.js';
+import type { RuleHealthTracker } from './health.js';
 import { alertsPerChange, change, nowMsOf, problemOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
 import { ShardFollower } from './shard-follower.js';
@@ -29,9 +29,9 @@ export class LogRules {
   /** The pause until the next round. */
   pauseMs = listEveryMs;
   readonly #parts: TermParts;
-  readonly #health: Health;
+  readonly #health: RuleHealthTracker;
   readonly #presenter: Presenter;
-  readonly #turns = new Semaphore(stepsAtOnce);
+  readonly #slots = new Semaphore(stepsAtOnce);
   readonly #followers = new Map<string, ShardFollower>();
   readonly #busy = new Set<string>();
   #all: ReadonlyMap<number, Rule> | undefined;
@@ -41,7 +41,7 @@ export class LogRules {
   #listed: { readonly atMs: number; readonly tookMs: number; readonly gaps: ShardEnds['gaps'] } | undefined;
   #sweepsPositions = true;
 
-  constructor(parts: TermParts, health: Health, presenter: Presenter) {
+  constructor(parts: TermParts, health: RuleHealthTracker, presenter: Presenter) {
     this.#parts = parts;
     this.#health = health;
     this.#presenter = presenter;
@@ -85,16 +85,16 @@ export class LogRules {
     const added = [...topics].filter((topic) => topic !== '' && !this.#byTopic.has(topic));
     if (added.length === 0) return listing;
     // Only a query that contains the word `topic` can exclude topics.
-    const choosy = this.#rules.filter(({ plan, expr }) => plan.isOpen && expr.includes('topic'));
+    const selective = this.#rules.filter(({ plan, expr }) => plan.isOpen && expr.includes('topic'));
     const narrowed =
-      choosy.length === 0
+      selective.length === 0
         ? []
         : await queries.narrow(
-            choosy.map(({ expr }) => expr),
+            selective.map(({ expr }) => expr),
             added,
             signal,
           );
-    const chosen = new Map(choosy.map((rule, index) => [rule, new Set(narrowed[index])]));
+    const chosen = new Map(selective.map((rule, index) => [rule, new Set(narrowed[index])]));
     for (const topic of added) {
       this.#byTopic.set(
         topic,
@@ -107,7 +107,7 @@ export class LogRules {
   async #follow(stream: string, follower: ShardFollower): Promise<void> {
     this.#busy.add(stream);
     do {
-      const release = await this.#turns.acquire(1);
+      const release = await this.#slots.acquire(1);
       if (!this.#parts.signal.aborted) await follower.step();
       release();
     } while (!this.#parts.signal.aborted && this.#followers.get(stream) === follower && follower.hasWork());

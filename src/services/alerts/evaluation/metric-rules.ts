@@ -3,16 +3,16 @@ import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { bytesOfLabels, fingerprintOf, joinLabels } from '../common/labels.js';
+import { bytesOfLabels, labelFingerprint, joinLabels } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { TemplateData } from '../common/ports.js';
-import type { Reader } from '../common/queries.js';
-import { Draft } from '../state/draft.js';
+import type { QueryCaller } from '../common/queries.js';
+import { AlertDraft } from '../state/draft.js';
 import type { AlertEntries, StoredAlert } from '../state/entries.js';
 import { placeOf } from '../state/log-step.js';
-import { stepMetric, willFire, type Evaluation, type Seen } from '../state/metric-step.js';
+import { stepMetric, willFire, type RuleEvaluation, type SeenSeries } from '../state/metric-step.js';
 import { alertsMaxOf, type Rule } from '../state/rule.js';
-import type { Health } from './health.js';
+import type { RuleHealthTracker } from './health.js';
 import { alertsPerChange, change, expandLabels, nowMsOf } from './parts.js';
 import { problemOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
@@ -49,10 +49,10 @@ interface Schedule {
 interface Run {
   readonly rule: Rule;
   readonly atMs: number;
-  readonly reader: Reader;
+  readonly reader: QueryCaller;
   /** The rule's active alerts before this evaluation. */
   readonly active: ReadonlyMap<string, StoredAlert>;
-  readonly seen: Map<string, Seen>;
+  readonly seen: Map<string, SeenSeries>;
 }
 
 /**
@@ -66,13 +66,13 @@ function tickOf({ id, intervalMs }: Rule, nowMs: number): number {
 
 export class MetricRules {
   readonly #parts: TermParts;
-  readonly #health: Health;
+  readonly #health: RuleHealthTracker;
   readonly #presenter: Presenter;
-  readonly #turns = new Semaphore(evaluationsAtOnce);
-  readonly #slowTurns = new Semaphore(1);
+  readonly #slots = new Semaphore(evaluationsAtOnce);
+  readonly #slowSlots = new Semaphore(1);
   readonly #schedules = new Map<number, Schedule>();
 
-  constructor(parts: TermParts, health: Health, presenter: Presenter) {
+  constructor(parts: TermParts, health: RuleHealthTracker, presenter: Presenter) {
     this.#parts = parts;
     this.#health = health;
     this.#presenter = presenter;
@@ -103,15 +103,15 @@ export class MetricRules {
       // The rule has changed, or the clock has gone back.
       if (schedule.rule !== rule || schedule.dueMs > nowMs + rule.intervalMs)
         Object.assign(schedule, { rule, dueMs: 0 });
-      if (schedule.dueMs <= nowMs) void this.#runInTurn(schedule);
+      if (schedule.dueMs <= nowMs) void this.#runInSlot(schedule);
     }
   }
 
-  async #runInTurn(schedule: Schedule): Promise<void> {
+  async #runInSlot(schedule: Schedule): Promise<void> {
     schedule.beganMs = this.#parts.environment.clock.monotonicMs();
     // The wait ignores the signal, which would get thousands of listeners. After the term, each waiter releases its
     // slot at once.
-    const release = await (schedule.isSlow ? this.#slowTurns : this.#turns).acquire(1);
+    const release = await (schedule.isSlow ? this.#slowSlots : this.#slots).acquire(1);
     try {
       if (!this.#parts.signal.aborted) await this.#run(schedule);
     } finally {
@@ -174,14 +174,14 @@ export class MetricRules {
     this.#presenter.values.set(rule.id, new Map([...seen].map(([fingerprint, { value }]) => [fingerprint, value])));
   }
 
-  async #identify(rule: Rule, series: readonly TemplateData[]): Promise<Map<string, Seen>> {
+  async #identify(rule: Rule, series: readonly TemplateData[]): Promise<Map<string, SeenSeries>> {
     const expanded = await expandLabels(this.#parts, rule, series);
-    const seen = new Map<string, Seen>();
+    const seen = new Map<string, SeenSeries>();
     for (const [index, { labels: source, value }] of series.entries()) {
       const labels = joinLabels(source, expanded[index] ?? {}, { alertname: rule.name });
       if (Math.max(bytesOfLabels(labels), bytesOfLabels(source)) > alertLimits.labelBytes)
         throw tooMany(`An alert has over ${alertLimits.labelBytes} bytes of labels. Aggregate by fewer labels.`);
-      seen.set(fingerprintOf(labels), { labels, source, value });
+      seen.set(labelFingerprint(labels), { labels, source, value });
     }
     if (seen.size === series.length) return seen;
     const message =
@@ -206,9 +206,9 @@ export class MetricRules {
     const request = { ...span, expr: rule.expr, forMs: 0, keepFiringForMs: 0, limit: Infinity };
     const replay = await this.#parts.queries.replay(request, reader).catch(() => undefined);
     const lasting = (replay?.firings ?? []).filter(({ resolvedMs }) => resolvedMs === undefined);
-    const sinceOf = new Map(lasting.map(({ labels, activeMs }) => [fingerprintOf(labels), activeMs]));
+    const sinceOf = new Map(lasting.map(({ labels, activeMs }) => [labelFingerprint(labels), activeMs]));
     for (const [fingerprint, each] of due) {
-      const sinceMs = sinceOf.get(fingerprintOf(each.source)) ?? span.fromMs;
+      const sinceMs = sinceOf.get(labelFingerprint(each.source)) ?? span.fromMs;
       if (sinceMs > span.fromMs) seen.set(fingerprint, { ...each, sinceMs: sinceMs + rule.queryOffsetMs });
     }
   }
@@ -216,14 +216,14 @@ export class MetricRules {
   /** Returns the topics of the samples. */
   async #addSamples({ rule, atMs, reader, active, seen }: Run): Promise<string[]> {
     const { queries, environment, signal } = this.#parts;
-    const lacking = [...seen].filter(([fingerprint, each]) => {
+    const unsampled = [...seen].filter(([fingerprint, each]) => {
       const alert = active.get(fingerprint);
       return alert?.samples === undefined && willFire(rule, alert, each, atMs);
     });
     const topics: string[] = [];
-    if (lacking.length === 0) return topics;
+    if (unsampled.length === 0) return topics;
     await ifInTime(environment.clock, { ms: sampling.ms, signal }, async (limited) => {
-      for (const [fingerprint, each] of lacking.slice(0, sampling.alerts)) {
+      for (const [fingerprint, each] of unsampled.slice(0, sampling.alerts)) {
         const wanted = { rule, source: each.source, evaluated: { fromMs: atMs, toMs: atMs } };
         const { samples, leaf } = await findSamples(queries, wanted, { ...reader, signal: limited });
         limited.throwIfAborted();
@@ -239,8 +239,8 @@ export class MetricRules {
     return this.#store(rule, { atMs, seen: new Map(), lastValues: new Map() }, [], { ...rule, keepFiringForMs: 0 });
   }
 
-  async #store(rule: Rule, evaluation: Evaluation, topics: readonly string[], as = rule): Promise<void> {
-    const step = (draft: Draft): boolean => {
+  async #store(rule: Rule, evaluation: RuleEvaluation, topics: readonly string[], as = rule): Promise<void> {
+    const step = (draft: AlertDraft): boolean => {
       if (draft.entries.rules.get(rule.id)?.expr !== rule.expr) return false;
       const hasMore = stepMetric(draft, as, evaluation, alertsPerChange(this.#parts));
       draft.addTopics(rule, topics);
@@ -252,8 +252,8 @@ export class MetricRules {
     for (let hasMore = !trial.isEmpty; hasMore;) hasMore = await change(this.#parts, step);
   }
 
-  async #draft(): Promise<Draft> {
-    return new Draft(await this.#parts.table.readApplied(), nowMsOf(this.#parts), []);
+  async #draft(): Promise<AlertDraft> {
+    return new AlertDraft(await this.#parts.table.readApplied(), nowMsOf(this.#parts), []);
   }
 }
 

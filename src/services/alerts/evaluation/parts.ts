@@ -4,7 +4,7 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import { hasTemplates } from '../common/labels.js';
 import type { LabelSet, Receiver, RuleLanguage, TemplateData } from '../common/ports.js';
 import type { AlertQueries } from '../common/queries.js';
-import { Draft } from '../state/draft.js';
+import { AlertDraft } from '../state/draft.js';
 import type { AlertTable, StateChange } from '../state/entries.js';
 import { reaches, type Rule } from '../state/rule.js';
 import type { AlertMetrics } from './metrics.js';
@@ -36,10 +36,10 @@ export const nowMsOf = ({ environment }: Pick<EngineParts, 'environment'>): numb
   Math.floor(environment.clock.wallMs());
 
 /** Runs `plan` on the newest state, and stores its edits atomically. */
-export function change<Result>(parts: TermParts, plan: (draft: Draft) => Result): Promise<Result> {
+export function change<Result>(parts: TermParts, plan: (draft: AlertDraft) => Result): Promise<Result> {
   const receivers = parts.receivers.map(({ name }) => name);
   return parts.table.change(parts.signal, (state) => {
-    const draft = new Draft(state, nowMsOf(parts), receivers);
+    const draft = new AlertDraft(state, nowMsOf(parts), receivers);
     const result = plan(draft);
     return { edits: draft.finish(), result };
   });

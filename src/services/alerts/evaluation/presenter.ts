@@ -11,7 +11,7 @@ import type { Alert, AlertSample } from '../../../lib/proto/generated/logboom/v1
 import { cutTexts, hasTemplates } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { LabelSet } from '../common/ports.js';
-import { isActive, stateOf, type SamplePlace, type StoredAlert } from '../state/entries.js';
+import { isActive, stateOf, type SamplePosition, type StoredAlert } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
 import { nowMsOf, type EngineParts } from './parts.js';
 import { linkOf } from './samples.js';
@@ -21,7 +21,7 @@ export interface RuleAlert {
   readonly alert: StoredAlert;
 }
 
-interface KeptLine {
+interface CachedLine {
   readonly line: string;
   readonly readMs: number;
   /**
@@ -35,18 +35,20 @@ interface KeptLine {
 type ErasedLsns = Map<string, number>;
 
 /** After this time, an alert is shown without the annotations and lines that are not ready. */
-const patienceMs = 5000;
+const timeoutMs = 5000;
 /** A cached line expires after this time, so that a deleted record is not shown for long. */
-const lineKeptMs = 10 * 60_000;
+const lineCacheMs = 10 * 60_000;
 const atOnce = 4;
 const shardsAtOnce = 32;
 /** The size is limited because a response is encoded on the consensus thread. */
-const answerBytesMax = 3 * 1024 * 1024;
+const responseBytesMax = 3 * 1024 * 1024;
 
 /** Returns the first alerts that fit into one response. */
 export function fitting(alerts: readonly Alert[]): Alert[] {
   let bytes = 0;
-  return alerts.filter((alert) => bytes <= answerBytesMax && (bytes += JSON.stringify(alert).length) <= answerBytesMax);
+  return alerts.filter(
+    (alert) => bytes <= responseBytesMax && (bytes += JSON.stringify(alert).length) <= responseBytesMax,
+  );
 }
 
 export class Presenter {
@@ -54,7 +56,7 @@ export class Presenter {
   readonly values = new Map<number, ReadonlyMap<string, number>>();
   readonly #parts: EngineParts;
   readonly #annotations = new WeakMap<LabelSet, { rule: Rule; value: number; texts: LabelSet }>();
-  readonly #lines = new Map<string, KeptLine>();
+  readonly #lines = new Map<string, CachedLine>();
 
   constructor(parts: EngineParts) {
     this.#parts = parts;
@@ -73,7 +75,7 @@ export class Presenter {
       [...alerts].flatMap(({ ruleId: id, samples = [] }) => samples.map((each) => lineKey({ id }, each))),
     );
     for (const [key, { readMs }] of this.#lines) {
-      if (nowMs - readMs > (used.has(key) ? lineKeptMs : 2 * patienceMs)) this.#lines.delete(key);
+      if (nowMs - readMs > (used.has(key) ? lineCacheMs : 2 * timeoutMs)) this.#lines.delete(key);
     }
   }
 
@@ -88,7 +90,7 @@ export class Presenter {
     untilMs = nowMsOf(this.#parts),
   ): Promise<Alert[]> {
     const { clock } = this.#parts.environment;
-    const limit = { ms: patienceMs, signal };
+    const limit = { ms: timeoutMs, signal };
     const valued = all.map((each) => ({ ...each, value: this.#valueOf(each.alert) }));
     const readable = all.slice(0, withLines).map(({ rule, alert }) => this.#readable(rule, alert));
     const erasedLsns: ErasedLsns = new Map();
@@ -113,7 +115,7 @@ export class Presenter {
     }));
   }
 
-  #lineOf(rule: Rule, sample: SamplePlace, erasedLsns: ErasedLsns): string | undefined {
+  #lineOf(rule: Rule, sample: SamplePosition, erasedLsns: ErasedLsns): string | undefined {
     const kept = this.#lines.get(lineKey(rule, sample));
     return kept?.erasedLsn === erasedLsns.get(streamOf(sample)) ? kept?.line : undefined;
   }
@@ -123,7 +125,7 @@ export class Presenter {
   }
 
   /** Returns the samples that the rule's author may still read. */
-  #readable(rule: Rule, { samples = [] }: StoredAlert): readonly SamplePlace[] {
+  #readable(rule: Rule, { samples = [] }: StoredAlert): readonly SamplePosition[] {
     try {
       const mayRead = this.#parts.rightsOf(rule.author);
       return samples.filter(({ topic }) => mayRead(topic));
@@ -155,7 +157,7 @@ export class Presenter {
 
   async #readLines(
     all: readonly RuleAlert[],
-    readable: (readonly SamplePlace[])[],
+    readable: (readonly SamplePosition[])[],
     erasedLsns: ErasedLsns,
     signal: AbortSignal,
   ): Promise<void> {
@@ -177,9 +179,9 @@ export class Presenter {
   }
 }
 
-const streamOf = ({ topic, shard }: SamplePlace): string => shardName(topic, shard);
+const streamOf = ({ topic, shard }: SamplePosition): string => shardName(topic, shard);
 
-const lineKey = ({ id }: Pick<Rule, 'id'>, { topic, shard, seq, timeUnixMs }: SamplePlace): string =>
+const lineKey = ({ id }: Pick<Rule, 'id'>, { topic, shard, seq, timeUnixMs }: SamplePosition): string =>
   `${id}/${shard}/${seq}/${timeUnixMs}/${topic}`;
 
 function troubleTexts({ name, group, namespace }: Rule, { trouble, source, value }: StoredAlert): LabelSet | undefined {

@@ -1,7 +1,7 @@
 /** Finds sample records for an alert, and builds the console link to its records. */
-import { namesIn, onlyLabels } from '../common/labels.js';
+import { templateLabelNames, onlyLabels } from '../common/labels.js';
 import type { LabelSet } from '../common/ports.js';
-import type { AlertQueries, FoundSample, Leaf, Reader, Span } from '../common/queries.js';
+import type { AlertQueries, FoundSample, RuleLeaf, QueryCaller, TimeSpan } from '../common/queries.js';
 import type { StoredAlert } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
 
@@ -10,22 +10,22 @@ const leavesMax = 3;
 const minuteMs = 60_000;
 
 /** Returns the leaf's query, narrowed to the records of one series. */
-function seriesQuery(rule: Rule, leaf: Leaf, source: LabelSet): string {
-  const labels = rule.plan.kind === 'log' ? onlyLabels(source, namesIn(rule.labels)) : source;
+function seriesQuery(rule: Rule, leaf: RuleLeaf, source: LabelSet): string {
+  const labels = rule.plan.kind === 'log' ? onlyLabels(source, templateLabelNames(rule.labels)) : source;
   const own = Object.entries(labels).filter(([name]) => !rule.plan.madeLabels.includes(name));
   return [leaf.query, ...own.map(([name, value]) => `${name}=${JSON.stringify(value)}`)].join(' | ');
 }
 
 /** Returns the event times that evaluations from `fromMs` to `toMs` see. */
-function coveredBy(rule: Rule, leaf: Leaf, { fromMs, toMs }: Span): Span {
+function coveredBy(rule: Rule, leaf: RuleLeaf, { fromMs, toMs }: TimeSpan): TimeSpan {
   const offsetMs = rule.plan.kind === 'log' ? 0 : rule.queryOffsetMs + leaf.offsetMs;
   return { fromMs: fromMs - offsetMs - leaf.rangeMs, toMs: toMs - offsetMs };
 }
 
 export async function findSamples(
   queries: AlertQueries,
-  { rule, source, evaluated }: { readonly rule: Rule; readonly source: LabelSet; readonly evaluated: Span },
-  reader: Reader,
+  { rule, source, evaluated }: { readonly rule: Rule; readonly source: LabelSet; readonly evaluated: TimeSpan },
+  reader: QueryCaller,
 ): Promise<{ readonly samples: readonly FoundSample[]; readonly leaf: number }> {
   for (const [index, leaf] of rule.plan.leaves.slice(0, leavesMax).entries()) {
     const samples = await queries.samples(seriesQuery(rule, leaf, source), coveredBy(rule, leaf, evaluated), reader);

@@ -2,8 +2,8 @@
 import { assert } from '../../../lib/base/assert.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
-import type { Notice, Receiver } from '../common/ports.js';
-import { isActive, isOwed, keys, takenBy, type AlertEntries, type AlertsState } from '../state/entries.js';
+import type { AlertNotification, Receiver } from '../common/ports.js';
+import { isActive, isUndelivered, keys, takenBy, type AlertEntries, type AlertsState } from '../state/entries.js';
 import type { StoredAlert } from '../state/entries.js';
 import { alertsPerChange, change, nowMsOf, problemOf, type TermParts } from './parts.js';
 import type { Presenter, RuleAlert } from './presenter.js';
@@ -45,7 +45,7 @@ function assertSendable(due: readonly Due[], receiver: string): void {
   }
 }
 
-export class Sender {
+export class AlertSender {
   readonly receiver: Receiver;
   /** The error of the last attempt, or an empty string after a success. */
   lastError = '';
@@ -56,7 +56,7 @@ export class Sender {
   /** The monotonic time of the next resend, by fingerprint, because a receiver distinguishes alerts by nothing else. */
   readonly #resendMs = new Map<string, number>();
   /** The time at which the receiver accepted the firing, by the alert's key. */
-  readonly #toldMs = new Map<string, number>();
+  readonly #firingSentMs = new Map<string, number>();
   /** The number of failed attempts, by the alert's key. */
   readonly #attempts = new Map<string, number>();
   #failures = 0;
@@ -72,7 +72,7 @@ export class Sender {
   }
 
   waiting({ alerts }: AlertEntries): number {
-    return [...alerts.values()].filter((alert) => isOwed(alert, this.receiver.name)).length;
+    return [...alerts.values()].filter((alert) => isUndelivered(alert, this.receiver.name)).length;
   }
 
   /** Sends until nothing is due or an attempt fails. */
@@ -96,14 +96,14 @@ export class Sender {
       byFingerprint.set(alert.fingerprint, [...(byFingerprint.get(alert.fingerprint) ?? []), alert]);
     }
     for (const known of this.#resendMs.keys()) if (!byFingerprint.has(known)) this.#resendMs.delete(known);
-    for (const map of [this.#toldMs, this.#attempts])
+    for (const map of [this.#firingSentMs, this.#attempts])
       for (const key of map.keys()) if (!entries.alerts.has(key)) map.delete(key);
     const due: (Due & { readonly rank: number })[] = [];
     let untilMs = Infinity;
     for (const alerts of byFingerprint.values()) {
       const { alert, state, atMs } = this.#firstOf(alerts);
       const rule = entries.ruleOf(alert);
-      const rank = 2 * (this.#attempts.get(keys.alert(alert)) ?? 0) + Number(!isOwed(alert, this.receiver.name));
+      const rank = 2 * (this.#attempts.get(keys.alert(alert)) ?? 0) + Number(!isUndelivered(alert, this.receiver.name));
       const isSuperseded = state === 'resolved' && alerts.some((other) => outlasts(other, alert));
       if (atMs > nowMs) untilMs = Math.min(untilMs, atMs);
       else if (rule !== undefined) due.push({ rule, alert, state, isSuperseded, rank });
@@ -118,13 +118,14 @@ export class Sender {
   /** Picks the next notification among the alerts that share one set of labels, and the time to send it. */
   #firstOf(alerts: StoredAlert[]): Pick<Due, 'alert' | 'state'> & { readonly atMs: number } {
     const { name } = this.receiver;
-    const orderOf = (each: StoredAlert): number => (!isActive(each) ? 0 : isOwed(each, name) ? 1 : 2);
+    const orderOf = (each: StoredAlert): number => (!isActive(each) ? 0 : isUndelivered(each, name) ? 1 : 2);
     const alert = alerts.sort((a, b) => orderOf(a) - orderOf(b) || a.serial - b.serial)[0] as StoredAlert;
     if (takenBy(alert, name) === undefined) return { alert, state: 'firing', atMs: 0 };
     if (isActive(alert))
       return { alert, state: 'firing', atMs: this.#resendMs.get(alert.fingerprint) ?? this.#firstResendMs };
     const { firedMs = 0, resolvedMs = 0 } = alert;
-    const heldUntilMs = (this.#toldMs.get(keys.alert(alert)) ?? -Infinity) + Math.min(resolvedMs - firedMs, heldMsMax);
+    const heldUntilMs =
+      (this.#firingSentMs.get(keys.alert(alert)) ?? -Infinity) + Math.min(resolvedMs - firedMs, heldMsMax);
     return { alert, state: 'resolved', atMs: alerts.length > 1 ? 0 : heldUntilMs };
   }
 
@@ -134,7 +135,7 @@ export class Sender {
     assertSendable(due, name);
     const alerts = await this.#presenter.present(due, due.length, signal);
     const nowMs = nowMsOf(this.#parts);
-    const notices = alerts.map((alert, index): Notice => {
+    const notices = alerts.map((alert, index): AlertNotification => {
       const { state, rule } = due[index] as Due;
       // Alertmanager would keep an alert that fired under a clock that was ahead until that time comes.
       if (state === 'resolved') return { ...alert, endsUnixMs: Math.min(alert.resolvedUnixMs, nowMs) };
@@ -165,7 +166,7 @@ export class Sender {
       this.#attempts.delete(keys.alert(alert));
       // A resolution also ends another rule's alert with the same labels, which is then sent again at once.
       this.#resendMs.set(alert.fingerprint, state === 'resolved' ? 0 : nowMs + resendMs);
-      if (takenBy(alert, name) === undefined) this.#toldMs.set(keys.alert(alert), nowMs);
+      if (takenBy(alert, name) === undefined) this.#firingSentMs.set(keys.alert(alert), nowMs);
     }
     const news = sent.filter(({ alert, state }) => takenBy(alert, name) !== state);
     if (news.length === 0) return;

@@ -4,12 +4,12 @@ import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
-import { namesIn } from '../common/labels.js';
-import type { Matches, Position, Scan, ScannedRule } from '../common/queries.js';
-import type { Draft } from '../state/draft.js';
+import { templateLabelNames } from '../common/labels.js';
+import type { RuleMatches, RulePosition, RuleScan, ScannedRule } from '../common/queries.js';
+import type { AlertDraft } from '../state/draft.js';
 import { keys, type AlertEntries } from '../state/entries.js';
 import { countMatches, raiseTrouble, type Counted } from '../state/log-step.js';
-import { byPosition, packPositions, positionKey, storedPosition } from '../state/positions.js';
+import { byPosition, packPositions, positionKey, storedRulePosition } from '../state/positions.js';
 import { alertsMaxOf, type Rule } from '../state/rule.js';
 import { change, expandLabels, nowMsOf, problemOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
@@ -22,7 +22,7 @@ const shardRetry = { minMs: 250, maxMs: 2000 };
 
 /** The shard's state in the newest listing. */
 export interface ShardTarget {
-  readonly end: Position;
+  readonly end: RulePosition;
   readonly listedMs: number;
   /** The rules that may match the shard's topic. The array keeps its identity until they change. */
   readonly rules: readonly Rule[];
@@ -46,8 +46,8 @@ function scannedOf(rule: Rule): ScannedRule {
   const { expr, labels, annotations } = rule;
   const known = scanned.get(rule) ?? {
     expr,
-    by: namesIn(labels),
-    wanted: namesIn(annotations),
+    by: templateLabelNames(labels),
+    wanted: templateLabelNames(annotations),
     matchesMax: alertsMaxOf(rule),
   };
   scanned.set(rule, known);
@@ -68,7 +68,7 @@ export class ShardFollower {
   readonly #presenter: Presenter;
   readonly #stream: string;
   /** Each rule's position. It is ahead of the stored position only by records that matched nothing. */
-  #positions = new Map<number, Position>();
+  #positions = new Map<number, RulePosition>();
   /** The revision of the stored entry from which `#positions` continues. */
   #revision: number | undefined;
   #unstoredSinceMs = Infinity;
@@ -137,11 +137,11 @@ export class ShardFollower {
   #load(entries: AlertEntries, { rules, end }: ShardTarget): void {
     const stored = entries.positionsOf(this.#stream);
     // If the revision differs, a change with an unknown outcome was stored after all, and the stored positions apply.
-    const known = stored?.revision === this.#revision ? this.#positions : new Map<number, Position>();
+    const known = stored?.revision === this.#revision ? this.#positions : new Map<number, RulePosition>();
     this.#revision = stored?.revision;
-    const positionOf = (rule: Rule): Position =>
+    const positionOf = (rule: Rule): RulePosition =>
       known.get(rule.id) ??
-      storedPosition(stored, rule.id) ??
+      storedRulePosition(stored, rule.id) ??
       entries.startOf(rule, this.#stream) ?? { epoch: end.epoch, seq: 0 };
     this.#positions = new Map(rules.map((rule) => [rule.id, positionOf(rule)]));
     for (const id of this.ruleFailures.keys()) if (!this.#positions.has(id)) this.ruleFailures.delete(id);
@@ -175,14 +175,14 @@ export class ShardFollower {
     }
   }
 
-  #behind(ready: ReadonlyMap<number, Rule>, { end }: ShardTarget): Map<number, Position> {
-    const isBehind = ({ epoch, seq }: Position): boolean => epoch !== end.epoch || seq < end.seq;
+  #behind(ready: ReadonlyMap<number, Rule>, { end }: ShardTarget): Map<number, RulePosition> {
+    const isBehind = ({ epoch, seq }: RulePosition): boolean => epoch !== end.epoch || seq < end.seq;
     return new Map([...this.#positions].filter(([id, position]) => ready.has(id) && isBehind(position)));
   }
 
-  async #scan(rules: readonly Rule[], from: Position, end: Position): Promise<void> {
+  async #scan(rules: readonly Rule[], from: RulePosition, end: RulePosition): Promise<void> {
     const { queries, signal } = this.#parts;
-    let scan: Scan;
+    let scan: RuleScan;
     try {
       scan = await queries.scan({ stream: this.#stream, from, end, rules: rules.map(scannedOf) }, signal);
     } catch (error) {
@@ -216,7 +216,7 @@ export class ShardFollower {
     if (scan.missed > 0) this.#parts.metrics.missedRecords.add(scan.missed);
   }
 
-  async #label(rule: Rule, all: readonly Matches[]): Promise<Counted[]> {
+  async #label(rule: Rule, all: readonly RuleMatches[]): Promise<Counted[]> {
     // The count is no part of an alert's identity.
     const expanded = await expandLabels(
       this.#parts,
@@ -227,7 +227,7 @@ export class ShardFollower {
     return all.map((matches, index) => ({ matches, labels: matches.labels && expanded[index] }));
   }
 
-  #pass(rules: readonly Rule[], position: Position): void {
+  #pass(rules: readonly Rule[], position: RulePosition): void {
     const nowMs = this.#parts.environment.clock.monotonicMs();
     for (const { id } of rules) {
       const before = this.#positions.get(id);
@@ -244,7 +244,7 @@ export class ShardFollower {
     this.ruleFailures.set(id, { problem, count, retryMs });
   }
 
-  async #commit(advances: readonly Advance[], scan: Scan): Promise<void> {
+  async #commit(advances: readonly Advance[], scan: RuleScan): Promise<void> {
     const positions = new Map([...this.#positions, ...advances.map(({ rule }) => [rule.id, scan.position] as const)]);
     try {
       await this.#store(positions, (draft) => advances.forEach((advance) => this.#count(draft, advance, scan)));
@@ -263,7 +263,7 @@ export class ShardFollower {
     }
   }
 
-  #count(draft: Draft, { rule: { id }, counted }: Advance, { missed, position }: Scan): void {
+  #count(draft: AlertDraft, { rule: { id }, counted }: Advance, { missed, position }: RuleScan): void {
     const rule = draft.entries.rules.get(id);
     if (rule === undefined) return;
     const topic = topicOfStream(this.#stream);
@@ -285,7 +285,7 @@ export class ShardFollower {
    * Fails unless the stored positions are still those from which this node continued, so that no record is counted
    * twice.
    */
-  async #store(positions: Map<number, Position>, addAlerts: (draft: Draft) => void): Promise<void> {
+  async #store(positions: Map<number, RulePosition>, addAlerts: (draft: AlertDraft) => void): Promise<void> {
     this.#revision = await change(this.#parts, (draft) => {
       if (draft.entries.positionsOf(this.#stream)?.revision !== this.#revision)
         throw new Error('its positions have moved');
@@ -300,7 +300,12 @@ export class ShardFollower {
 }
 
 /** A rule without a result would miss matches, and a position that moved back would count them twice. */
-function assertScanned({ results, position: { seq } }: Scan, ruleCount: number, from: Position, end: Position): void {
+function assertScanned(
+  { results, position: { seq } }: RuleScan,
+  ruleCount: number,
+  from: RulePosition,
+  end: RulePosition,
+): void {
   assert(results.length === ruleCount, () => `a scan for ${ruleCount} rules has ${results.length} results`);
   assert(from.seq <= seq && seq <= end.seq, () => `a scan of the seqs ${from.seq} to ${end.seq} ends at ${seq}`);
 }

@@ -1,23 +1,29 @@
 /** The periodic maintenance of alerts. Each function does a bounded amount of work, and is called again. */
 import { alertLimits } from '../common/limits.js';
-import { isActive, isOwed, keys, type AlertEntries, type StateChange } from '../state/entries.js';
+import { isActive, isUndelivered, keys, type AlertEntries, type StateChange } from '../state/entries.js';
 import { raiseTrouble, troubleOf } from '../state/log-step.js';
-import type { Health } from './health.js';
+import type { RuleHealthTracker } from './health.js';
 import { alertsPerChange, change, type TermParts } from './parts.js';
 
 const recordedAtOnce = 500;
 
 /** Raises an alert for each rule that has failed for a while, and resolves it when the rule works again. */
-export async function reportFailures(parts: TermParts, entries: AlertEntries, health: Health): Promise<void> {
+export async function reportFailures(
+  parts: TermParts,
+  entries: AlertEntries,
+  health: RuleHealthTracker,
+): Promise<void> {
   const due = [...entries.rules.keys()].filter((id) =>
-    troubleOf(entries.alertsOf(id).values(), 'failing') ? health.isWell(id) : health.lastingProblem(id) !== undefined,
+    troubleOf(entries.alertsOf(id).values(), 'failing')
+      ? health.isHealthy(id)
+      : health.lastingProblem(id) !== undefined,
   );
   if (due.length === 0) return;
   await change(parts, (draft) => {
     for (const rule of due.slice(0, alertsPerChange(parts)).flatMap((id) => draft.entries.rules.get(id) ?? [])) {
       const [alert, problem] = [troubleOf(draft.activeOf(rule).values(), 'failing'), health.lastingProblem(rule.id)];
       if (problem !== undefined) raiseTrouble(draft, rule, problem);
-      else if (alert !== undefined && health.isWell(rule.id)) draft.end(rule, alert);
+      else if (alert !== undefined && health.isHealthy(rule.id)) draft.end(rule, alert);
     }
   });
 }
@@ -26,7 +32,7 @@ export async function reportFailures(parts: TermParts, entries: AlertEntries, he
 export async function sweepAlerts(parts: TermParts, entries: AlertEntries): Promise<void> {
   const all = [...entries.alerts.values()];
   const resolved = all.filter((alert) => !isActive(alert));
-  const waiting = resolved.filter((alert) => parts.receivers.some(({ name }) => isOwed(alert, name)));
+  const waiting = resolved.filter((alert) => parts.receivers.some(({ name }) => isUndelivered(alert, name)));
   const excess = Math.max(0, waiting.length - alertLimits.alerts);
   const dropped = new Set(excess === 0 ? [] : waiting.toSorted((a, b) => a.serial - b.serial).slice(0, excess));
   const kept = new Set(waiting.filter((alert) => !dropped.has(alert)));

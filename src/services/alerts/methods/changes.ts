@@ -6,16 +6,16 @@ import { topicsToList } from '../evaluation/log-rules.js';
 import { change, nowMsOf, type EngineParts } from '../evaluation/parts.js';
 import {
   applyGroups,
-  deleteGroups,
+  removeRuleGroups,
   type Application,
   type GroupChange,
   type PlannedGroup,
 } from '../state/definitions.js';
-import { Draft } from '../state/draft.js';
+import { AlertDraft } from '../state/draft.js';
 import { keys } from '../state/entries.js';
 import type { Starts } from '../state/positions.js';
 import { planGroups, requireNamespace } from './validation.js';
-import { missingTopics, warningsOf } from './warnings.js';
+import { missingTopics, ruleWarnings } from './warnings.js';
 
 export async function applyRuleGroups(
   parts: EngineParts,
@@ -32,7 +32,7 @@ export async function applyRuleGroups(
     signal,
   );
   const warnings = groups.map(({ group, readings }) =>
-    warningsOf(group, readings, missing).flatMap((texts, index) =>
+    ruleWarnings(group, readings, missing).flatMap((texts, index) =>
       texts.map((text) => `${group.rules[index]?.alert}: ${text}`),
     ),
   );
@@ -47,11 +47,11 @@ async function store(
   signal: AbortSignal,
 ): Promise<GroupChange[]> {
   const { groups } = application;
-  const trial = new Draft(await parts.table.read(signal), nowMsOf(parts), []);
+  const trial = new AlertDraft(await parts.table.read(signal), nowMsOf(parts), []);
   const changes = applyGroups(trial, application);
   if (dryRun || trial.isEmpty) return changes;
   // Existing rules need no listing, so they can be edited while a shard is unavailable.
-  const hasStarts = (draft: Draft): boolean => draft.finish().has(keys.starts(draft.entries.lastId + 1));
+  const hasStarts = (draft: AlertDraft): boolean => draft.finish().has(keys.starts(draft.entries.lastId + 1));
   for (let starts = hasStarts(trial) ? await startsOf(parts, groups, signal) : undefined; ;) {
     const stored = await change({ ...parts, signal }, (draft) => {
       const planned = applyGroups(draft, { ...application, starts: starts ?? {} });
@@ -91,5 +91,5 @@ export async function deleteRuleGroups(
   { signal }: CallContext,
 ): Promise<messages.DeleteRuleGroupsResponse> {
   requireNamespace(namespace);
-  return { groups: await change({ ...parts, signal }, (draft) => deleteGroups(draft, namespace, group)) };
+  return { groups: await change({ ...parts, signal }, (draft) => removeRuleGroups(draft, namespace, group)) };
 }

@@ -1,7 +1,7 @@
 /** The findings of `logboom status` about alerts. They never quote a rule's error, which may hold labels from the logs. */
 import { plural } from '../../../lib/base/format.js';
 import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
-import type { Term } from '../evaluation/term.js';
+import type { AlertEngine } from '../evaluation/engine.js';
 import { isActive, type AlertEntries } from '../state/entries.js';
 import type { Rule } from '../state/rule.js';
 
@@ -14,7 +14,7 @@ function about(rules: readonly Rule[], { code, what, action }: Pick<Finding, 'co
   return [finding({ code, severity: 'degraded', what: text, action, details: { rules: String(rules.length) } })];
 }
 
-export function findingsOf(term: Term, entries: AlertEntries): Finding[] {
+export function alertFindings(term: AlertEngine, entries: AlertEntries): Finding[] {
   const troubled = (trouble: 'failing' | 'missed'): Rule[] =>
     [...entries.alerts.values()]
       .filter((alert) => alert.trouble === trouble && isActive(alert))

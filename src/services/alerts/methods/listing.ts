@@ -3,10 +3,10 @@ import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.j
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
 import { fitting, type RuleAlert } from '../evaluation/presenter.js';
-import type { Term } from '../evaluation/term.js';
+import type { AlertEngine } from '../evaluation/engine.js';
 import { defaultIntervalMs } from '../common/limits.js';
 import { isActive, stateOf, type AlertEntries, type StoredAlert } from '../state/entries.js';
-import { rulesOf, type Rule, type StoredGroup } from '../state/rule.js';
+import { rulesOf, type Rule, type StoredRuleGroup } from '../state/rule.js';
 
 const shownMax = 2000;
 const withLinesMax = 100;
@@ -20,7 +20,7 @@ const mayReadAllOf = (caller: Caller, { plan, author }: Rule): boolean =>
 
 const maySeeAny = (caller: Caller): boolean => caller.mayOnCluster(['read', 'admin', 'alerts']);
 
-const maySeeGroup = (caller: Caller, stored: StoredGroup): boolean =>
+const maySeeGroup = (caller: Caller, stored: StoredRuleGroup): boolean =>
   maySeeAny(caller) ||
   (stored.rules.some(({ plan }) => plan.isOpen || plan.topics.length > 0) &&
     rulesOf(stored).every((rule) => mayReadAllOf(caller, rule)));
@@ -42,7 +42,7 @@ function groupsFor(
   caller: Caller,
   entries: AlertEntries,
   filter: { namespace: string; group: string; rule: string },
-): StoredGroup[] {
+): StoredRuleGroup[] {
   return [...entries.groups.values()]
     .filter(({ namespace, group }) => fits(filter.namespace, namespace) && fits(filter.group, group.name))
     .filter(({ group }) => filter.rule === '' || group.rules.some(({ alert }) => alert === filter.rule))
@@ -52,7 +52,7 @@ function groupsFor(
 
 /** Renders the newest alerts that fit into one response. */
 async function present(
-  term: Term,
+  term: AlertEngine,
   all: RuleAlert[],
   withLines: number,
   signal: AbortSignal,
@@ -63,7 +63,7 @@ async function present(
 }
 
 export async function listAlerts(
-  term: Term,
+  term: AlertEngine,
   request: messages.ListAlertsRequest,
   { caller, signal }: CallContext,
 ): Promise<messages.ListAlertsResponse> {
@@ -86,7 +86,7 @@ export async function listAlerts(
 }
 
 export async function listRuleGroups(
-  term: Term,
+  term: AlertEngine,
   request: messages.ListRuleGroupsRequest,
   { caller, signal }: CallContext,
 ): Promise<messages.ListRuleGroupsResponse> {

@@ -5,15 +5,15 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/common/context.js';
-import { fingerprintOf, joinLabels, namesIn } from '../common/labels.js';
-import type { Firing, FoundSample, Reader, Reading, ReplayRequest } from '../common/queries.js';
+import { labelFingerprint, joinLabels, templateLabelNames } from '../common/labels.js';
+import type { Firing, FoundSample, QueryCaller, RuleAnalysis, ReplayRequest } from '../common/queries.js';
 import { expandLabels, nowMsOf, type EngineParts } from '../evaluation/parts.js';
 import { fitting, Presenter, type RuleAlert } from '../evaluation/presenter.js';
 import { findSamples } from '../evaluation/samples.js';
 import { placeOf } from '../state/log-step.js';
 import { alertsMaxOf, reaches, rulesOf, type Rule } from '../state/rule.js';
 import { planGroups } from './validation.js';
-import { missingTopics, selectorWarnings, warningsOf } from './warnings.js';
+import { missingTopics, selectorWarnings, ruleWarnings } from './warnings.js';
 
 const stepsMax = 11_000;
 const sampling = { firings: 20, ms: 10_000, atOnce: 2 };
@@ -47,8 +47,8 @@ export async function testRule(
   const isUnexplained = total === 0 && missing.size === 0;
   const span = { fromMs: startUnixMs, toMs: endMs };
   const warnings = [
-    ...warningsOf(named, readings, missing).flat(),
-    ...(isUnexplained ? await selectorWarnings(parts, readings[0] as Reading, span, reader) : []),
+    ...ruleWarnings(named, readings, missing).flat(),
+    ...(isUnexplained ? await selectorWarnings(parts, readings[0] as RuleAnalysis, span, reader) : []),
     stepMs > rule.intervalMs &&
       `The rule was evaluated every ${stepMs / 1000} s, so shorter firings may be missing or joined.`,
     stepsOverLimit > 0 &&
@@ -67,7 +67,7 @@ function replayOf(rule: Rule, startMs: number, endMs: number): ReplayRequest {
   if (rule.plan.kind === 'metric') return { ...common, fromMs, expr: rule.expr, keepFiringForMs: rule.keepFiringForMs };
   // A record that a parser cannot read passes a log query, but would fail a count.
   const counted = `count_over_time(${rule.plan.leaves[0]?.query} | drop __error__, __error_details__ [${stepMs}ms])`;
-  const by = namesIn(rule.labels);
+  const by = templateLabelNames(rule.labels);
   const expr = by.length === 0 ? `sum(${counted})` : `sum by (${by.join(', ')}) (${counted})`;
   // For a log rule, `keep_firing_for` counts from the last record, and not from the first step without one.
   return { ...common, fromMs, expr, keepFiringForMs: Math.max(0, rule.keepFiringForMs - stepMs) };
@@ -77,7 +77,7 @@ interface Test {
   readonly rule: Rule;
   readonly stepMs: number;
   readonly endMs: number;
-  readonly reader: Reader;
+  readonly reader: QueryCaller;
 }
 
 async function present(parts: EngineParts, test: Test, firings: readonly Firing[]): Promise<messages.Alert[]> {
@@ -116,7 +116,7 @@ async function present(parts: EngineParts, test: Test, firings: readonly Firing[
         serial: 0,
         taken: {},
         labels,
-        fingerprint: fingerprintOf(labels),
+        fingerprint: labelFingerprint(labels),
         leaf,
         samples: samples.map(placeOf),
       },

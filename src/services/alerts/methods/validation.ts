@@ -5,14 +5,14 @@ import type { AlertRule, RuleGroup } from '../../../lib/proto/generated/logboom/
 import type { CallContext } from '../../../server/api/common/context.js';
 import { bytesOfLabels } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
-import type { Reading, RulePlan } from '../common/queries.js';
+import type { RuleAnalysis, RulePlan } from '../common/queries.js';
 import type { EngineParts } from '../evaluation/parts.js';
 import { tenantOf } from '../rules/tenants.js';
 import type { PlannedGroup } from '../state/definitions.js';
 
 export interface CheckedGroup extends PlannedGroup {
   /** There is one item for each rule of the group, in the same order. */
-  readonly readings: readonly Reading[];
+  readonly readings: readonly RuleAnalysis[];
 }
 
 const shown = (name: string): string => JSON.stringify(name.slice(0, alertLimits.nameBytes));
@@ -67,7 +67,7 @@ export async function planGroups(
   });
 }
 
-function storedPart({ kind, topics, isOpen, leaves, madeLabels }: Reading): RulePlan {
+function storedPart({ kind, topics, isOpen, leaves, madeLabels }: RuleAnalysis): RulePlan {
   return { kind, topics, isOpen, leaves, madeLabels };
 }
 
@@ -114,7 +114,7 @@ function checkGroup(group: RuleGroup): void {
  * Restricts the plan to the tenant's topics. The leaves name the topics too, so that the link of an alert leads to the
  * tenant's records.
  */
-function confined(group: RuleGroup, rule: AlertRule, plan: Reading, tenant: readonly string[]): Reading {
+function confined(group: RuleGroup, rule: AlertRule, plan: RuleAnalysis, tenant: readonly string[]): RuleAnalysis {
   const foreign = plan.topics.find((topic) => !tenant.includes(topic));
   if (foreign !== undefined) {
     const advice = 'Use that topic as the tenant (X-Scope-OrgID), or no tenant.';
@@ -129,7 +129,7 @@ function confined(group: RuleGroup, rule: AlertRule, plan: Reading, tenant: read
   return { ...plan, topics: tenant, isOpen: false, leaves };
 }
 
-function checkPlan(group: RuleGroup, rule: AlertRule, plan: Reading | { readonly problem: string }): Reading {
+function checkPlan(group: RuleGroup, rule: AlertRule, plan: RuleAnalysis | { readonly problem: string }): RuleAnalysis {
   if ('problem' in plan) throw invalid(group, rule, `expr: ${plan.problem}`);
   if (plan.kind === 'log' && rule.forMs > 0) {
     const advice = 'Remove `for`, or count the records: count_over_time(QUERY [5m]) > 0.';

@@ -3,23 +3,23 @@ import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { LabelSet } from '../common/ports.js';
-import type { Reader, Reading, Span } from '../common/queries.js';
+import type { QueryCaller, RuleAnalysis, TimeSpan } from '../common/queries.js';
 import { type EngineParts } from '../evaluation/parts.js';
 
 type Parts = Pick<EngineParts, 'queries' | 'environment'>;
 
 /** An unavailable shard must not block a change for the sake of a warning. */
-const patienceMs = 5000;
+const timeoutMs = 5000;
 
 /** Returns the topics that the rules name and that certainly do not exist. */
 export async function missingTopics(
   { queries, environment }: Parts,
-  readings: readonly Reading[],
+  readings: readonly RuleAnalysis[],
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
   const named = [...new Set(readings.flatMap(({ topics }) => topics))];
   if (named.length === 0) return new Set();
-  const listed = await ifInTime(environment.clock, { ms: patienceMs, signal }, (limited) =>
+  const listed = await ifInTime(environment.clock, { ms: timeoutMs, signal }, (limited) =>
     queries.listShards(named, limited),
   );
   if (listed === undefined) return new Set();
@@ -28,7 +28,11 @@ export async function missingTopics(
 }
 
 /** Returns one list of warnings for each rule of the group. */
-export function warningsOf(group: RuleGroup, readings: readonly Reading[], missing: ReadonlySet<string>): string[][] {
+export function ruleWarnings(
+  group: RuleGroup,
+  readings: readonly RuleAnalysis[],
+  missing: ReadonlySet<string>,
+): string[][] {
   return readings.map(({ kind, topics, pitfall }, index) => [
     ...topics
       .filter((topic) => missing.has(topic))
@@ -58,12 +62,12 @@ function labelsWithValue(labels: LabelSet): string[] {
 /** Warns of each selector that matches no record in `span`, to explain why a tested rule has not fired. */
 export async function selectorWarnings(
   { queries, environment }: Parts,
-  { selectors }: Reading,
-  span: Span,
-  reader: Reader,
+  { selectors }: RuleAnalysis,
+  span: TimeSpan,
+  reader: QueryCaller,
 ): Promise<string[]> {
   const warnings: string[] = [];
-  await ifInTime(environment.clock, { ms: patienceMs, signal: reader.signal }, async (signal) => {
+  await ifInTime(environment.clock, { ms: timeoutMs, signal: reader.signal }, async (signal) => {
     for (const selector of selectors) {
       if ((await queries.samples(selector, span, { ...reader, signal })).length > 0) continue;
       warnings.push(`No record of this time matches ${selector}. Check its labels, or test a longer time.`);

@@ -2,12 +2,12 @@
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import type { RuleLanguage } from '../common/ports.js';
 import type * as tasks from './tasks.js';
-import type { Surroundings } from './templates.js';
+import type { TemplateGlobals } from './templates.js';
 
 const checkRulesTask: TaskName<typeof tasks.checkRulesTask> = { name: 'check-rules' };
 const expandTask: TaskName<typeof tasks.expandTask> = { name: 'expand-templates' };
 
-export function ruleLanguage(workers: Workers, surroundings: () => Surroundings): RuleLanguage {
+export function ruleLanguage(workers: Workers, surroundings: () => TemplateGlobals): RuleLanguage {
   return {
     check: (groups, signal) => workers.run(checkRulesTask, groups, [], signal),
     async expand(templates, data, signal) {

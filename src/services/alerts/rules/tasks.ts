@@ -4,7 +4,7 @@ import type { Task } from '../../../lib/platform/worker-pool.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import { cutTexts } from '../common/labels.js';
 import type { LabelSet, RuleTexts, TemplateData } from '../common/ports.js';
-import { compileAlertTemplate, fieldProblem, type Surroundings } from './templates.js';
+import { compileAlertTemplate, fieldProblem, type TemplateGlobals } from './templates.js';
 import type { WrittenGroup } from './written.js';
 
 /**
@@ -13,7 +13,7 @@ import type { WrittenGroup } from './written.js';
  */
 const expandedBytesMax = 16 * 1024;
 
-export interface Expansion extends Surroundings {
+export interface Expansion extends TemplateGlobals {
   readonly templates: RuleTexts;
   readonly data: readonly TemplateData[];
 }

@@ -7,7 +7,7 @@ import type { LabelSet, TemplateData } from '../common/ports.js';
 import { alertFunctions } from './template-functions.js';
 
 /** The template values that are the same for all alerts. */
-export interface Surroundings {
+export interface TemplateGlobals {
   readonly externalLabels: LabelSet;
   readonly externalUrl: string;
 }
@@ -24,7 +24,7 @@ export function fieldProblem(name: string, source: string): string | undefined {
 }
 
 /** The returned function never throws: as in Prometheus, an error becomes the text, and the alert still fires. */
-export function compileAlertTemplate(source: string): (data: TemplateData & Surroundings) => string {
+export function compileAlertTemplate(source: string): (data: TemplateData & TemplateGlobals) => string {
   if (!source.includes('{{')) return () => source;
   const fill = compile(source);
   if (typeof fill === 'string') return () => failureText(fill);
@@ -71,7 +71,7 @@ class Dot extends Map<string, Value> {
 }
 
 /** Returns the values in the order of `variables`. */
-function valuesOf({ labels, value, externalLabels, externalUrl }: TemplateData & Surroundings): Value[] {
+function valuesOf({ labels, value, externalLabels, externalUrl }: TemplateData & TemplateGlobals): Value[] {
   const fields = {
     Labels: new Map(Object.entries(labels)),
     Value: value,

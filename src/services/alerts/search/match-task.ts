@@ -8,11 +8,11 @@ import { pipelineOf } from '../../query/scan/compiled.js';
 import { cutText } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { LabelSet } from '../common/ports.js';
-import type { Matches, ScannedRule } from '../common/queries.js';
+import type { RuleMatches, ScannedRule } from '../common/queries.js';
 import type { MatchInput, MatchOutput } from './pages.js';
 
 /** After this time the task stops at the end of the current batch, so that users' queries can run. */
-const turnMs = 100;
+const timeSliceMs = 100;
 
 /**
  * Rules have their own cache of compiled queries, because a thousand rules would thrash the small cache of search on
@@ -26,13 +26,13 @@ function compiled(expr: string): QueryPipeline {
   return pipeline;
 }
 
-function makeRoom(): void {
+function clearCacheIfFull(): void {
   const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics();
   if (used > limit / 3 || pipelines.size > 2 * alertLimits.rules) pipelines.clear();
 }
 
 export function matchBatches(input: MatchInput): MatchOutput {
-  makeRoom();
+  clearCacheIfFull();
   const matchers = input.rules.map((rule) => new RuleMatcher(rule, input));
   const startMs = performance.now();
   let nextSeq = input.range.fromSeq;
@@ -40,7 +40,7 @@ export function matchBatches(input: MatchInput): MatchOutput {
     let bytes: Buffer | undefined;
     for (const matcher of matchers) bytes = matcher.scan(batch, bytes);
     nextSeq = Math.min(input.range.toSeq, batch.firstSeq + batch.recordCount);
-    if (nextSeq === input.range.toSeq || performance.now() - startMs > turnMs) break;
+    if (nextSeq === input.range.toSeq || performance.now() - startMs > timeSliceMs) break;
   }
   return { nextSeq, results: matchers.map((matcher) => matcher.result) };
 }
@@ -65,7 +65,7 @@ class RuleMatcher {
     this.#input = input;
   }
 
-  get result(): readonly Matches[] | { readonly problem: string } {
+  get result(): readonly RuleMatches[] | { readonly problem: string } {
     return this.#problem === undefined ? [...this.#groups.values()] : { problem: this.#problem };
   }
 

@@ -14,8 +14,8 @@ import type { QueryParts } from '../../query/common/parts.js';
 import { listShards } from '../../query/fan-out/shard-listing.js';
 import { failureOf } from '../../query/fan-out/shards.js';
 import { alertLimits } from '../common/limits.js';
-import type { AlertQueries, Reader } from '../common/queries.js';
-import { erasedLsnReader, pageScanner, readLine, type Match, type PageParts } from './pages.js';
+import type { AlertQueries, QueryCaller } from '../common/queries.js';
+import { erasedLsnReader, pageScanner, readLine, type MatchBatches, type PageParts } from './pages.js';
 import type * as tasks from './tasks.js';
 
 const planRules: TaskName<typeof tasks.planRulesTask> = { name: 'plan-rules' };
@@ -31,7 +31,7 @@ const nanosOf = (timeMs: number): string => String(BigInt(Math.floor(timeMs)) * 
 
 export function nodeQueries(parts: Parts): AlertQueries {
   const { workers, configuration } = parts;
-  const match: Match = (input, signal) =>
+  const match: MatchBatches = (input, signal) =>
     workers.run(matchRules, input, [], signal).catch((error: unknown) => {
       if (signal.aborted || !isLogboomError(error, 'DEADLINE_EXCEEDED')) throw error;
       // The rule is at fault, and not the shard.
@@ -81,7 +81,7 @@ export function nodeQueries(parts: Parts): AlertQueries {
 
 async function asCall<Result>(
   parts: Parts,
-  { signal, authorization = parts.authorization() }: Pick<Reader, 'signal' | 'authorization'>,
+  { signal, authorization = parts.authorization() }: Pick<QueryCaller, 'signal' | 'authorization'>,
   work: (context: CallContext) => Promise<Result>,
 ): Promise<Result> {
   const call = new LocalCall(parts.environment.clock, { signal, authorization });
@@ -96,7 +96,7 @@ async function asCall<Result>(
 async function query(
   parts: Parts,
   request: Init<QueryRequest>,
-  reader: Reader,
+  reader: QueryCaller,
 ): Promise<{ messages: Buffer[]; topics: string[] }> {
   const [messages, topics]: [Buffer[], Set<string>] = [[], new Set()];
   const write = (message: Init<QueryResponse> | Buffer): Promise<void> => {

@@ -8,7 +8,7 @@ import type { Api } from '../../../server/api/api.js';
 import type { Batch, SeqRange } from '../../query/common/records.js';
 import { acceptCodecs, sliceOf } from '../../query/follow/pages.js';
 import { alertLimits } from '../common/limits.js';
-import type { AlertQueries, Position, Scan, ScannedRule, ScanRequest } from '../common/queries.js';
+import type { AlertQueries, RulePosition, RuleScan, ScannedRule, RuleScanRequest } from '../common/queries.js';
 
 export interface MatchInput {
   readonly topic: string;
@@ -19,7 +19,7 @@ export interface MatchInput {
   readonly rules: readonly ScannedRule[];
 }
 
-export interface MatchOutput extends Pick<Scan, 'results'> {
+export interface MatchOutput extends Pick<RuleScan, 'results'> {
   /** The first record that was not scanned. It may be before the end of the range, but not at its start. */
   readonly nextSeq: number;
 }
@@ -31,11 +31,11 @@ export interface PageParts {
   readonly authorization: () => string | undefined;
 }
 
-export type Match = (input: MatchInput, signal: AbortSignal) => Promise<MatchOutput>;
+export type MatchBatches = (input: MatchInput, signal: AbortSignal) => Promise<MatchOutput>;
 
 const pageBytes = 1024 * 1024;
 
-export function pageScanner(parts: PageParts, match: Match): AlertQueries['scan'] {
+export function pageScanner(parts: PageParts, match: MatchBatches): AlertQueries['scan'] {
   return async (request, signal) => {
     const { stream, from, end, rules } = request;
     // Unlike a seq, a token stays valid across a restore for as long as its records are the same.
@@ -61,7 +61,7 @@ export function pageScanner(parts: PageParts, match: Match): AlertQueries['scan'
 }
 
 /** Skips the records that are gone, and rethrows any other error. */
-function skipped({ from, end }: ScanRequest, error: unknown): Scan {
+function skipped({ from, end }: RuleScanRequest, error: unknown): RuleScan {
   if (!isLogboomError(error, 'RECORD_TRIMMED') && !isLogboomError(error, 'STREAM_EPOCH_MISMATCH')) throw error;
   const { facts } = error;
   const epoch = requireListed(end, Number(facts['stream_epoch']));
@@ -72,7 +72,7 @@ function skipped({ from, end }: ScanRequest, error: unknown): Scan {
   return { position: { epoch, seq }, missed: seq - from.seq, results: [] };
 }
 
-function requireListed(end: Position, epoch: number): number {
+function requireListed(end: RulePosition, epoch: number): number {
   if (epoch !== end.epoch) throw new Error('it was created again after it was listed');
   return epoch;
 }
@@ -88,7 +88,7 @@ export function erasedLsnReader({ api, authorization }: PageParts): AlertQueries
  */
 export async function readLine(
   { api, authorization }: PageParts,
-  match: Match,
+  match: MatchBatches,
   { query, stream, seq, timeUnixMs }: { query: string; stream: string; seq: number; timeUnixMs: number },
   signal: AbortSignal,
 ): Promise<string> {

@@ -5,12 +5,12 @@
 import type { Series } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { alertLimits } from '../common/limits.js';
 import type { LabelSet } from '../common/ports.js';
-import type { Firing, Replay, ReplayRequest } from '../common/queries.js';
+import type { Firing, RuleReplay, ReplayRequest } from '../common/queries.js';
 
 export const labelsOf = (pairs: Series['labels']): LabelSet =>
   Object.fromEntries(pairs.map(({ key, value }) => [key, value]));
 
-export function replaySeries(all: readonly Series[], request: ReplayRequest): Replay {
+export function replaySeries(all: readonly Series[], request: ReplayRequest): RuleReplay {
   const max = alertLimits.alertsPerRule;
   const rank = (a: Firing, b: Firing): number =>
     Number(b.resolvedMs === undefined) - Number(a.resolvedMs === undefined) || b.firedMs - a.firedMs;

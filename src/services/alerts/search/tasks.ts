@@ -11,7 +11,7 @@ import { planTask } from '../../query/scan/tasks.js';
 import { cutText } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { TemplateData } from '../common/ports.js';
-import type { FoundSample, Leaf, Reading, Replay, ReplayRequest } from '../common/queries.js';
+import type { FoundSample, RuleLeaf, RuleAnalysis, RuleReplay, ReplayRequest } from '../common/queries.js';
 import { matchBatches } from './match-task.js';
 import type { MatchInput, MatchOutput } from './pages.js';
 import { pitfallOf } from './pitfalls.js';
@@ -24,14 +24,14 @@ const planned = (query: string, topics: readonly string[]): Planned => planTask.
 
 const msOf = (nanos: bigint): number => Number(nanos / 1_000_000n);
 
-function planOf(expr: string): Reading {
+function planOf(expr: string): RuleAnalysis {
   const { query } = planned(expr, []);
   const ranges = query.type === 'log' ? [] : leavesOf(query);
   const logs = query.type === 'log' ? [query] : ranges.map(({ log }) => log);
   const topics = logs.map(
     ({ selector }) => selector.find(({ name, operator }) => name === topicLabel && operator === '=')?.value,
   );
-  const leafOf = (log: LogQuery, rangeMs = 0, offsetMs = 0): Leaf => ({
+  const leafOf = (log: LogQuery, rangeMs = 0, offsetMs = 0): RuleLeaf => ({
     // Text in the query has its line ends escaped, so those that are left are layout.
     query: formatQuery(log).replaceAll(/\n\s*/g, ' '),
     rangeMs,
@@ -58,7 +58,7 @@ function madeLabelsOf(query: MetricQuery): string[] {
   return [...(query.matching?.group?.names ?? []), ...madeLabelsOf(query.left), ...madeLabelsOf(query.right)];
 }
 
-export const planRulesTask: Task<readonly string[], (Reading | { readonly problem: string })[]> = {
+export const planRulesTask: Task<readonly string[], (RuleAnalysis | { readonly problem: string })[]> = {
   name: 'plan-rules',
   run: (exprs) =>
     exprs.map((expr) => {
@@ -82,14 +82,14 @@ export const narrowRulesTask: Task<
 export const matchRulesTask: Task<MatchInput, MatchOutput> = { name: 'match-rules', run: matchBatches };
 
 /** The encoded response of a query. */
-interface Answer {
+interface EncodedResponse {
   readonly messages: readonly Uint8Array[];
 }
 
-const decoded = ({ messages }: Answer): QueryResponse[] =>
+const decoded = ({ messages }: EncodedResponse): QueryResponse[] =>
   messages.map((bytes) => QueryResponse.decode(asBuffer(bytes)));
 
-export const readSeriesTask: Task<Answer & { readonly seriesMax: number }, TemplateData[]> = {
+export const readSeriesTask: Task<EncodedResponse & { readonly seriesMax: number }, TemplateData[]> = {
   name: 'read-rule-series',
   run: (input) =>
     decoded(input)
@@ -98,7 +98,7 @@ export const readSeriesTask: Task<Answer & { readonly seriesMax: number }, Templ
       .map(({ labels, values }) => ({ labels: labelsOf(labels), value: values[0] ?? NaN })),
 };
 
-export const replayRuleTask: Task<Answer & { readonly request: ReplayRequest }, Replay> = {
+export const replayRuleTask: Task<EncodedResponse & { readonly request: ReplayRequest }, RuleReplay> = {
   name: 'replay-rule',
   run: (input) =>
     replaySeries(
@@ -107,7 +107,7 @@ export const replayRuleTask: Task<Answer & { readonly request: ReplayRequest }, 
     ),
 };
 
-export const readSamplesTask: Task<Answer, FoundSample[]> = {
+export const readSamplesTask: Task<EncodedResponse, FoundSample[]> = {
   name: 'read-rule-samples',
   run: (input) =>
     decoded(input)

@@ -5,10 +5,10 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import type { AlertRule, RuleGroup, RuleGroupChange } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import { alertLimits } from '../common/limits.js';
 import type { RulePlan } from '../common/queries.js';
-import type { Draft } from './draft.js';
+import type { AlertDraft } from './draft.js';
 import { keys, type AlertEntries } from './entries.js';
 import type { Starts } from './positions.js';
-import { rulesOf, type StoredGroup, type StoredRule } from './rule.js';
+import { rulesOf, type StoredRuleGroup, type StoredRule } from './rule.js';
 
 export interface PlannedGroup {
   readonly group: RuleGroup;
@@ -27,13 +27,13 @@ export interface Application {
 
 export type GroupChange = Omit<RuleGroupChange, 'warnings'>;
 
-export const groupsOf = (entries: AlertEntries, namespace: string): StoredGroup[] =>
+export const ruleGroupsOf = (entries: AlertEntries, namespace: string): StoredRuleGroup[] =>
   [...entries.groups.values()]
     .filter((stored) => stored.namespace === namespace)
     .sort((a, b) => (a.group.name < b.group.name ? -1 : 1));
 
 /** @throws LogboomError RULE_LIMIT_REACHED */
-export function applyGroups(draft: Draft, application: Application): GroupChange[] {
+export function applyGroups(draft: AlertDraft, application: Application): GroupChange[] {
   const { namespace, groups, author, replace, starts } = application;
   const { entries } = draft;
   const next = new Map(entries.groups);
@@ -53,12 +53,12 @@ export function applyGroups(draft: Draft, application: Application): GroupChange
     return { name, change: before === undefined ? 'created' : 'updated' };
   });
   const names = new Set(groups.map(({ group }) => group.name));
-  for (const { group } of replace ? groupsOf(entries, namespace) : []) {
+  for (const { group } of replace ? ruleGroupsOf(entries, namespace) : []) {
     if (names.has(group.name)) continue;
     next.delete(keys.group(namespace, group.name));
     changes.push({ name: group.name, change: 'deleted' });
   }
-  requireRoom(next);
+  requireCapacity(next);
   if (lastId >= firstId) draft.set(keys.lastId, lastId);
   if (storeGroups(draft, next).has(firstId)) draft.set(keys.starts(firstId), starts);
   return changes;
@@ -69,8 +69,8 @@ export function applyGroups(draft: Draft, application: Application): GroupChange
  * @param name an empty name means all groups of the namespace
  * @throws LogboomError RULE_GROUP_NOT_FOUND
  */
-export function deleteGroups(draft: Draft, namespace: string, name: string): string[] {
-  const names = groupsOf(draft.entries, namespace)
+export function removeRuleGroups(draft: AlertDraft, namespace: string, name: string): string[] {
+  const names = ruleGroupsOf(draft.entries, namespace)
     .map(({ group }) => group.name)
     .filter((each) => name === '' || each === name);
   if (names.length === 0) {
@@ -85,7 +85,7 @@ export function deleteGroups(draft: Draft, namespace: string, name: string): str
 }
 
 /** Returns the ids of the `starts` entries that the rules still need. */
-function storeGroups(draft: Draft, next: ReadonlyMap<string, StoredGroup>): Set<number | undefined> {
+function storeGroups(draft: AlertDraft, next: ReadonlyMap<string, StoredRuleGroup>): Set<number | undefined> {
   const { groups } = draft.entries;
   const rules = [...next.values()].flatMap((stored) => stored.rules);
   const [ids, starts] = [new Set(rules.map(({ id }) => id)), new Set(rules.map((rule) => rule.starts))];
@@ -106,7 +106,7 @@ function storeGroups(draft: Draft, next: ReadonlyMap<string, StoredGroup>): Set<
  * Returns, for each rule, the stored rule that it continues. A metric query may change, as when a threshold is tuned,
  * but positions belong to one log query. Rules may share a name, so the closest matches are made first.
  */
-function continued(before: StoredGroup | undefined, { group, plans }: PlannedGroup): (StoredRule | undefined)[] {
+function continued(before: StoredRuleGroup | undefined, { group, plans }: PlannedGroup): (StoredRule | undefined)[] {
   const likenesses = [
     ({ expr, labels }: AlertRule): unknown => [expr, labels],
     ({ labels }: AlertRule): unknown => labels,
@@ -130,16 +130,16 @@ function continued(before: StoredGroup | undefined, { group, plans }: PlannedGro
   return kept;
 }
 
-const sizes = new WeakMap<StoredGroup, number>();
+const sizes = new WeakMap<StoredRuleGroup, number>();
 
-function bytesOf(stored: StoredGroup): number {
+function bytesOf(stored: StoredRuleGroup): number {
   const bytes = sizes.get(stored) ?? Buffer.byteLength(JSON.stringify(stored.group));
   sizes.set(stored, bytes);
   return bytes;
 }
 
-function requireRoom(groups: ReadonlyMap<string, StoredGroup>): void {
-  const check = (limit: string, max: number, sizeOf: (stored: StoredGroup) => number): void => {
+function requireCapacity(groups: ReadonlyMap<string, StoredRuleGroup>): void {
+  const check = (limit: string, max: number, sizeOf: (stored: StoredRuleGroup) => number): void => {
     const used = [...groups.values()].reduce((sum, stored) => sum + sizeOf(stored), 0);
     if (used <= max) return;
     const message = `The cluster would have ${used} ${limit}, and ${max} are allowed. Delete groups that are no longer used.`;

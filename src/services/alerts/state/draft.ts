@@ -1,8 +1,8 @@
 /** One change of `@alerts` while it is planned. Every change of an alert goes through it, so that each is recorded and cleaned up. */
 import { assert } from '../../../lib/base/assert.js';
 import { fixedLabels } from '../common/labels.js';
-import { isActive, isOwed, keys, stateOf } from './entries.js';
-import type { AlertEntries, AlertsState, RuleState, StateChange, StoredAlert, Value } from './entries.js';
+import { isActive, isUndelivered, keys, stateOf } from './entries.js';
+import type { AlertEntries, AlertsState, RuleState, StateChange, StoredAlert, AlertTableValue } from './entries.js';
 import { readsChanges, type Rule } from './rule.js';
 
 /** The limit on entries that wait for the change topic. Beyond it, further changes are not recorded. */
@@ -16,12 +16,12 @@ const stateOrder = { pending: 0, firing: 1, resolved: 2 } as const;
 
 export type NewAlert = Omit<StoredAlert, 'ruleId' | 'serial' | 'taken'>;
 
-export class Draft {
+export class AlertDraft {
   readonly entries: AlertEntries;
   readonly revision: number;
   readonly nowMs: number;
   readonly #receivers: readonly string[];
-  readonly #edits = new Map<string, Value | undefined>();
+  readonly #edits = new Map<string, AlertTableValue | undefined>();
   readonly #alerts = new Map<number, Map<string, StoredAlert>>();
   readonly #changes: StateChange[] = [];
   #activeCount: number;
@@ -49,7 +49,7 @@ export class Draft {
     return new Map([...alerts].filter(isActive).map((alert) => [alert.fingerprint, alert]));
   }
 
-  set(key: string, value: Value | undefined): void {
+  set(key: string, value: AlertTableValue | undefined): void {
     this.#edits.set(key, value);
   }
 
@@ -114,7 +114,7 @@ export class Draft {
     this.#changes.length = 0;
   }
 
-  finish(): ReadonlyMap<string, Value | undefined> {
+  finish(): ReadonlyMap<string, AlertTableValue | undefined> {
     assert(this.#activeCount >= 0, () => `revision ${this.revision} leaves ${this.#activeCount} active alerts`);
     for (const [ruleId, alerts] of this.#alerts) {
       if (alerts.size === 0 && this.#stateOf(ruleId) !== undefined) this.set(keys.rule(ruleId), undefined);
@@ -138,7 +138,7 @@ export class Draft {
   #put(rule: Rule, alert: StoredAlert): void {
     const before = this.#alertsOf(rule.id).get(keys.alert(alert));
     if (before === undefined || stateOf(before) !== stateOf(alert)) this.#record(rule, alert, stateOf(alert));
-    const isDone = !isActive(alert) && !this.#receivers.some((receiver) => isOwed(alert, receiver));
+    const isDone = !isActive(alert) && !this.#receivers.some((receiver) => isUndelivered(alert, receiver));
     this.#store(alert, isDone ? undefined : alert);
   }
 

@@ -1,12 +1,12 @@
 /** The entries of `@alerts`, indexed. docs/formats/system-streams.md has their layout. */
 import type { SystemTable, TableEntries, TableState } from '../../../server/api/streams/system-table.js';
 import type { LabelSet } from '../common/ports.js';
-import type { Position, Span } from '../common/queries.js';
-import type { ShardPositions, Starts } from './positions.js';
-import { rulesOf, type Rule, type StoredGroup } from './rule.js';
+import type { RulePosition, TimeSpan } from '../common/queries.js';
+import type { StoredRulePositions, Starts } from './positions.js';
+import { rulesOf, type Rule, type StoredRuleGroup } from './rule.js';
 
 /** The position of a sample record. Its text is not stored a second time. */
-export interface SamplePlace {
+export interface SamplePosition {
   readonly topic: string;
   readonly shard: number;
   readonly seq: number;
@@ -32,11 +32,11 @@ export interface StoredAlert {
   readonly quietSinceMs?: number | undefined;
   readonly resolvedMs?: number | undefined;
   /** The samples are undefined until they have been searched for. */
-  readonly samples?: readonly SamplePlace[] | undefined;
+  readonly samples?: readonly SamplePosition[] | undefined;
   /** The index of the plan's leaf that found the samples. */
   readonly leaf?: number | undefined;
   /** The event times of the matching records. */
-  readonly span?: Span | undefined;
+  readonly span?: TimeSpan | undefined;
   /** The last state that each receiver has accepted. */
   readonly taken: Readonly<Record<string, 'firing' | 'resolved'>>;
 }
@@ -60,7 +60,8 @@ export interface StateChange {
   readonly labels: LabelSet;
 }
 
-export type Value = StoredGroup | StoredAlert | RuleState | ShardPositions | Starts | readonly StateChange[] | number;
+export type AlertTableValue =
+  StoredRuleGroup | StoredAlert | RuleState | StoredRulePositions | Starts | readonly StateChange[] | number;
 
 export const keys = {
   group: (namespace: string, name: string): string => `group/${JSON.stringify([namespace, name])}`,
@@ -81,19 +82,19 @@ export const takenBy = ({ taken }: StoredAlert, receiver: string): 'firing' | 'r
   Object.hasOwn(taken, receiver) ? taken[receiver] : undefined;
 
 /** Returns whether the alert's current state has yet to be delivered to the receiver. */
-export const isOwed = (alert: StoredAlert, receiver: string): boolean =>
+export const isUndelivered = (alert: StoredAlert, receiver: string): boolean =>
   alert.firedMs !== undefined && takenBy(alert, receiver) !== stateOf(alert);
 
 const noAlerts: ReadonlyMap<string, StoredAlert> = new Map();
 const kindOf = (key: string): string => key.slice(0, key.indexOf('/'));
 
-export class AlertEntries implements TableEntries<Value> {
-  readonly groups = new Map<string, StoredGroup>();
+export class AlertEntries implements TableEntries<AlertTableValue> {
+  readonly groups = new Map<string, StoredRuleGroup>();
   readonly alerts = new Map<string, StoredAlert>();
   readonly changes = new Map<string, readonly StateChange[]>();
   /** The number of pending and firing alerts. */
   activeCount = 0;
-  readonly #values = new Map<string, Value>();
+  readonly #values = new Map<string, AlertTableValue>();
   readonly #alertsByRule = new Map<number, Map<string, StoredAlert>>();
   #rules: ReadonlyMap<number, Rule> | undefined;
 
@@ -130,17 +131,17 @@ export class AlertEntries implements TableEntries<Value> {
     return this.#alertsByRule.get(ruleId) ?? noAlerts;
   }
 
-  positionsOf(stream: string): ShardPositions | undefined {
-    return this.get(keys.shard(stream)) as ShardPositions | undefined;
+  positionsOf(stream: string): StoredRulePositions | undefined {
+    return this.get(keys.shard(stream)) as StoredRulePositions | undefined;
   }
 
   /** Returns undefined if the shard was empty, or did not exist, when the rule was applied. */
-  startOf({ starts = 0 }: Rule, stream: string): Position | undefined {
+  startOf({ starts = 0 }: Rule, stream: string): RulePosition | undefined {
     const ends = (this.get(keys.starts(starts)) ?? {}) as Starts;
     return Object.hasOwn(ends, stream) ? ends[stream] : undefined;
   }
 
-  get(key: string): Value | undefined {
+  get(key: string): AlertTableValue | undefined {
     return this.#values.get(key);
   }
 
@@ -148,7 +149,7 @@ export class AlertEntries implements TableEntries<Value> {
     return this.#values.keys();
   }
 
-  set(key: string, value: Value): void {
+  set(key: string, value: AlertTableValue): void {
     this.#values.set(key, value);
     this.#index(key, value);
   }
@@ -158,12 +159,12 @@ export class AlertEntries implements TableEntries<Value> {
     this.#index(key, undefined);
   }
 
-  #index(key: string, value: Value | undefined): void {
+  #index(key: string, value: AlertTableValue | undefined): void {
     const kind = kindOf(key);
     if (kind === 'alert') this.#indexAlert(key, value as StoredAlert | undefined);
     else if (kind === 'changes') put(this.changes, key, value as readonly StateChange[] | undefined);
     else if (kind === 'group') {
-      put(this.groups, key, value as StoredGroup | undefined);
+      put(this.groups, key, value as StoredRuleGroup | undefined);
       this.#rules = undefined;
     }
   }
@@ -186,4 +187,7 @@ function put<Key, Item>(map: Map<Key, Item>, key: Key, item: Item | undefined): 
 }
 
 export type AlertsState = TableState<AlertEntries>;
-export type AlertTable = Pick<SystemTable<Value, AlertEntries>, 'read' | 'readApplied' | 'change' | 'changeBytesMax'>;
+export type AlertTable = Pick<
+  SystemTable<AlertTableValue, AlertEntries>,
+  'read' | 'readApplied' | 'change' | 'changeBytesMax'
+>;

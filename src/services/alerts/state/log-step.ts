@@ -1,10 +1,10 @@
 /** Applies matching records to a rule's alerts, and raises the server's own alerts about a rule. */
-import { bytesOfLabels, fingerprintOf, fixedLabels, joinLabels } from '../common/labels.js';
+import { bytesOfLabels, labelFingerprint, fixedLabels, joinLabels } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { LabelSet } from '../common/ports.js';
-import type { Matches } from '../common/queries.js';
-import type { Draft } from './draft.js';
-import type { SamplePlace, StoredAlert } from './entries.js';
+import type { RuleMatches } from '../common/queries.js';
+import type { AlertDraft } from './draft.js';
+import type { SamplePosition, StoredAlert } from './entries.js';
 import { alertsMaxOf, type Rule } from './rule.js';
 
 /** How long the alert about missed records fires. */
@@ -12,12 +12,12 @@ const missedMs = 15 * 60_000;
 const troubleNames = { failing: 'LogboomRuleFailing', missed: 'LogboomRuleMissedRecords' } as const;
 
 export interface Counted {
-  readonly matches: Matches;
+  readonly matches: RuleMatches;
   /** The rule's labels, expanded. Undefined if the records are beyond a limit. */
   readonly labels: LabelSet | undefined;
 }
 
-export const placeOf = ({ topic, shard, seq, timeUnixMs }: SamplePlace): SamplePlace => ({
+export const placeOf = ({ topic, shard, seq, timeUnixMs }: SamplePosition): SamplePosition => ({
   topic,
   shard,
   seq,
@@ -25,19 +25,19 @@ export const placeOf = ({ topic, shard, seq, timeUnixMs }: SamplePlace): SampleP
 });
 
 /** Past a limit, records count toward the rule's overflow alert, so that every match raises some alert. */
-export function countMatches(draft: Draft, rule: Rule, all: readonly Counted[]): void {
+export function countMatches(draft: AlertDraft, rule: Rule, all: readonly Counted[]): void {
   const active = draft.activeOf(rule);
   const named = (labels: LabelSet): LabelSet => joinLabels(labels, { alertname: rule.name });
   const fits = (labels: LabelSet): boolean => {
-    if (active.has(fingerprintOf(labels))) return true;
+    if (active.has(labelFingerprint(labels))) return true;
     const own = [...active.values()].filter(({ trouble }) => trouble === undefined).length;
-    const hasRoom = own === 0 || (own < alertsMaxOf(rule) && draft.activeCount < alertLimits.alerts);
-    return hasRoom && bytesOfLabels(labels) <= alertLimits.labelBytes;
+    const hasCapacity = own === 0 || (own < alertsMaxOf(rule) && draft.activeCount < alertLimits.alerts);
+    return hasCapacity && bytesOfLabels(labels) <= alertLimits.labelBytes;
   };
   for (const { matches, labels: expanded } of all) {
     const isOwn = expanded !== undefined && fits(named(expanded));
     const labels = named(isOwn ? expanded : { ...fixedLabels(rule.labels), alert_overflow: 'true' });
-    const fingerprint = fingerprintOf(labels);
+    const fingerprint = labelFingerprint(labels);
     const before = active.get(fingerprint);
     const { fromMs, toMs } = before?.span ?? matches;
     const counted = {
@@ -61,7 +61,7 @@ export function countMatches(draft: Draft, rule: Rule, all: readonly Counted[]):
 }
 
 /** Keeps the records that started the alert, and the latest record. */
-const firstAndLast = (samples: readonly SamplePlace[]): readonly SamplePlace[] =>
+const firstAndLast = (samples: readonly SamplePosition[]): readonly SamplePosition[] =>
   samples.filter((_, index) => index < alertLimits.samples - 1 || index === samples.length - 1);
 
 /** Returns the time at which the alert resolves unless another record matches. */
@@ -74,7 +74,7 @@ export function troubleOf(alerts: Iterable<StoredAlert>, trouble: StoredAlert['t
 }
 
 /** @param missed the number of missed records, which is added to the alert's value */
-export function raiseTrouble(draft: Draft, rule: Rule, problem: string, missed?: number): void {
+export function raiseTrouble(draft: AlertDraft, rule: Rule, problem: string, missed?: number): void {
   const trouble = missed === undefined ? 'failing' : 'missed';
   const before = troubleOf(draft.activeOf(rule).values(), trouble);
   const { nowMs } = draft;
@@ -91,5 +91,5 @@ export function raiseTrouble(draft: Draft, rule: Rule, problem: string, missed?:
     rule_group: rule.group,
     rule: rule.name,
   });
-  draft.add(rule, { ...now, trouble, labels, fingerprint: fingerprintOf(labels), activeMs: nowMs, firedMs: nowMs });
+  draft.add(rule, { ...now, trouble, labels, fingerprint: labelFingerprint(labels), activeMs: nowMs, firedMs: nowMs });
 }

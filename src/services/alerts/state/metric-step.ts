@@ -1,40 +1,40 @@
 /** Applies one evaluation of a metric query to a rule's alerts. The semantics are those of Prometheus. */
 import type { LabelSet } from '../common/ports.js';
-import type { Draft } from './draft.js';
-import type { SamplePlace, StoredAlert } from './entries.js';
+import type { AlertDraft } from './draft.js';
+import type { SamplePosition, StoredAlert } from './entries.js';
 import type { Rule } from './rule.js';
 
 /** A series of the result. */
-export interface Seen {
+export interface SeenSeries {
   readonly labels: LabelSet;
   readonly source: LabelSet;
   readonly value: number;
   /** The time at which the series reappeared, if it was absent during a period without evaluations. */
   readonly sinceMs?: number | undefined;
-  readonly found?: { readonly samples: readonly SamplePlace[]; readonly leaf: number } | undefined;
+  readonly found?: { readonly samples: readonly SamplePosition[]; readonly leaf: number } | undefined;
 }
 
-export interface Evaluation {
+export interface RuleEvaluation {
   readonly atMs: number;
   /** The series of the result, by fingerprint. */
-  readonly seen: ReadonlyMap<string, Seen>;
+  readonly seen: ReadonlyMap<string, SeenSeries>;
   /** The values of the previous evaluation, which are not stored. */
   readonly lastValues: ReadonlyMap<string, number>;
 }
 
 /** Whether the series fires once this evaluation is applied. */
-export function willFire(rule: Rule, alert: StoredAlert | undefined, seen: Seen, atMs: number): boolean {
+export function willFire(rule: Rule, alert: StoredAlert | undefined, seen: SeenSeries, atMs: number): boolean {
   return alert?.firedMs !== undefined || atMs - activeSince(alert, seen, atMs) >= rule.forMs;
 }
 
-const activeSince = (alert: StoredAlert | undefined, { sinceMs = 0 }: Seen, atMs: number): number =>
+const activeSince = (alert: StoredAlert | undefined, { sinceMs = 0 }: SeenSeries, atMs: number): number =>
   Math.min(atMs, Math.max(alert?.activeMs ?? atMs, sinceMs));
 
 /**
  * Applying the same evaluation again changes nothing, so it can be applied in parts. Returns whether alerts are left to
  * change.
  */
-export function stepMetric(draft: Draft, rule: Rule, evaluation: Evaluation, changesMax: number): boolean {
+export function stepMetric(draft: AlertDraft, rule: Rule, evaluation: RuleEvaluation, changesMax: number): boolean {
   const active = draft.activeOf(rule);
   let changes = 0;
   for (const fingerprint of new Set([...evaluation.seen.keys(), ...active.keys()])) {
@@ -50,10 +50,10 @@ export function stepMetric(draft: Draft, rule: Rule, evaluation: Evaluation, cha
 interface Present {
   readonly fingerprint: string;
   readonly alert: StoredAlert | undefined;
-  readonly seen: Seen;
+  readonly seen: SeenSeries;
 }
 
-function stepPresent(draft: Draft, rule: Rule, { fingerprint, alert, seen }: Present, atMs: number): boolean {
+function stepPresent(draft: AlertDraft, rule: Rule, { fingerprint, alert, seen }: Present, atMs: number): boolean {
   const { labels, source, found } = seen;
   const firedMs = alert?.firedMs ?? (willFire(rule, alert, seen, atMs) ? atMs : undefined);
   const activeMs = alert?.firedMs === undefined ? activeSince(alert, seen, atMs) : alert.activeMs;
@@ -71,7 +71,7 @@ function stepPresent(draft: Draft, rule: Rule, { fingerprint, alert, seen }: Pre
   return !isSame;
 }
 
-function stepAbsent(draft: Draft, rule: Rule, alert: StoredAlert, { atMs, lastValues }: Evaluation): boolean {
+function stepAbsent(draft: AlertDraft, rule: Rule, alert: StoredAlert, { atMs, lastValues }: RuleEvaluation): boolean {
   // A time from a clock that was ahead would keep the alert firing until that time.
   const quietSinceMs = Math.min(alert.quietSinceMs ?? atMs, atMs);
   const last = { ...alert, quietSinceMs, value: String(lastValues.get(alert.fingerprint) ?? alert.value) };

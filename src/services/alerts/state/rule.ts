@@ -14,7 +14,7 @@ export interface StoredRule {
   readonly starts?: number | undefined;
 }
 
-export interface StoredGroup {
+export interface StoredRuleGroup {
   readonly namespace: string;
   readonly group: RuleGroup;
   /** There is one item for each rule of `group`, in the same order. */
@@ -38,16 +38,16 @@ export interface Rule extends StoredRule, RuleTexts {
   readonly limit: number;
 }
 
-const known = new WeakMap<StoredGroup, readonly Rule[]>();
+const known = new WeakMap<StoredRuleGroup, readonly Rule[]>();
 
 /** Returns the same objects for as long as the group is unchanged. */
-export function rulesOf(stored: StoredGroup): readonly Rule[] {
+export function rulesOf(stored: StoredRuleGroup): readonly Rule[] {
   const rules = known.get(stored) ?? stored.rules.map((rule, index) => ruleOf(stored, rule, index));
   known.set(stored, rules);
   return rules;
 }
 
-function ruleOf({ namespace, group, author }: StoredGroup, stored: StoredRule, index: number): Rule {
+function ruleOf({ namespace, group, author }: StoredRuleGroup, stored: StoredRule, index: number): Rule {
   const { alert, expr, forMs, keepFiringForMs, labels, annotations } = group.rules[index] as AlertRule;
   // A receiver tells alerts apart by their labels alone, and tenants often have the same rules.
   const tenant = tenantOf(namespace)?.join('|');

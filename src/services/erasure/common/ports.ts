@@ -10,7 +10,7 @@ export interface ShardPositions {
   readonly ranges: readonly number[];
 }
 
-export interface Matches {
+export interface ErasureMatches {
   /** Every shard that was searched, including those without a match. */
   readonly shards: readonly ShardPositions[];
   /** The samples come only from topics that the caller may read. */
@@ -25,7 +25,7 @@ export interface ErasureSearch {
    */
   topicsNamed(request: EraseRequest, signal: AbortSignal): Promise<readonly string[]>;
   /** Searches the topics that the caller may read or erase, except the audit topic. It fails if a shard cannot be searched. */
-  find(request: EraseRequest, context: CallContext): Promise<Matches>;
+  find(request: EraseRequest, context: CallContext): Promise<ErasureMatches>;
 }
 
 export type ExportedFiles = (

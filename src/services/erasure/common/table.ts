@@ -31,9 +31,9 @@ export interface StoredErasure {
 
 /** Each item fits one command. */
 export type Chunk = readonly ShardPositions[];
-export type Value = StoredErasure | Chunk;
-export type Entries = ReadonlyMap<string, Value>;
-export type ErasureTable = SystemTable<Value>;
+export type ErasureTableValue = StoredErasure | Chunk;
+export type Entries = ReadonlyMap<string, ErasureTableValue>;
+export type ErasureTable = SystemTable<ErasureTableValue>;
 
 const chunkBytesEnough = 32 * 1024;
 

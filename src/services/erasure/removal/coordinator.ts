@@ -10,13 +10,13 @@ import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import { limitReached, limits } from '../common/limits.js';
 import type { ExportedFiles, ShardPositions } from '../common/ports.js';
 import { chunkKeys, erasureOf, erasuresOf, isOpen, positionsOf } from '../common/table.js';
-import type { Chunk, Entries, ErasureTable, StoredErasure, Value } from '../common/table.js';
-import { failureOf, problemOf, Removal } from './removal.js';
-import type { StepParts, Steps } from './steps.js';
+import type { Chunk, Entries, ErasureTable, StoredErasure, ErasureTableValue } from '../common/table.js';
+import { tryStep, problemOf, Removal } from './removal.js';
+import type { ErasureStepParts, ErasureSteps } from './steps.js';
 
-export interface CoordinatorParts extends StepParts {
+export interface ErasureCoordinatorParts extends ErasureStepParts {
   readonly table: ErasureTable;
-  readonly steps: Steps;
+  readonly steps: ErasureSteps;
   readonly clusterId: () => string;
   readonly exportedFiles: ExportedFiles;
   /** See `LeaderTerm.stopIfBroken`. */
@@ -39,15 +39,15 @@ const marksAtOnce = 16;
 /** The retries let the call outlast an election. */
 const attempts = { max: 4, pauseMs: 500 };
 
-export class Coordinator {
-  readonly #parts: CoordinatorParts;
+export class ErasureCoordinator {
+  readonly #parts: ErasureCoordinatorParts;
   readonly #ending = new AbortController();
   /** The erasures whose `begin` is still in progress. */
   readonly #attended = new Set<string>();
   readonly #hidings = new Map<string, Hiding>();
   #removal: Removal | undefined;
 
-  constructor(parts: CoordinatorParts) {
+  constructor(parts: ErasureCoordinatorParts) {
     this.#parts = parts;
   }
 
@@ -83,7 +83,7 @@ export class Coordinator {
     this.#attended.add(id);
     try {
       await table.change(signal, ({ entries }) => {
-        requireRoom(entries, chunks.length);
+        requireCapacity(entries, chunks.length);
         return { edits: new Map([[id, erasure]]), result: undefined };
       });
       await Promise.all([onStored(), this.#storeAndHide(erasure, chunks)]);
@@ -176,7 +176,7 @@ export class Coordinator {
     await inParallel(all, { width: marksAtOnce, signal }, async (positions, lane, index) => {
       const partition = this.#parts.services.router.partitionOf(positions.stream);
       if (marked.has(index) || failures.has(partition)) return;
-      const failure = await failureOf(this.#parts, lane, async (limited) => {
+      const failure = await tryStep(this.#parts, lane, async (limited) => {
         const lsn = await steps.mark(positions, limited);
         lsns.set(partition, Math.max(lsn, lsns.get(partition) ?? 0));
       });
@@ -189,7 +189,7 @@ export class Coordinator {
     // slow follower cannot block the caller forever.
     const nodes = [this.#parts.node, ...this.#parts.cluster.nodes.known];
     await Promise.all(
-      nodes.map((node) => failureOf(this.#parts, signal, (limited) => steps.catchUp(node.id, [...lsns], limited))),
+      nodes.map((node) => tryStep(this.#parts, signal, (limited) => steps.catchUp(node.id, [...lsns], limited))),
     );
     await table.change(signal, (state) => {
       const newest = erasureOf(state.entries, id);
@@ -219,7 +219,7 @@ export class Coordinator {
         .filter((each) => !isOpen(each))
         .toSorted((a, b) => (b.finishedUnixMs ?? 0) - (a.finishedUnixMs ?? 0));
       const dropped = [...chunkKeys(erasure), ...finished.slice(limits.finishedMax - 1).map((each) => each.id)];
-      const edits = new Map<string, Value | undefined>(dropped.map((key) => [key, undefined]));
+      const edits = new Map<string, ErasureTableValue | undefined>(dropped.map((key) => [key, undefined]));
       edits.set(id, { ...erasure, exports, finishedUnixMs: Math.floor(environment.clock.wallMs()) });
       return { edits, result: undefined };
     });
@@ -227,7 +227,7 @@ export class Coordinator {
   }
 }
 
-function requireRoom(entries: Entries, chunks: number): void {
+function requireCapacity(entries: Entries, chunks: number): void {
   const open = erasuresOf(entries).filter(isOpen);
   const stored = open.reduce((sum, erasure) => sum + erasure.chunks, 0);
   if (open.length < limits.openMax && stored + chunks <= limits.chunksMax) return;

@@ -7,23 +7,23 @@ import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
-import type { PartitionLsns, StepParts, Steps } from './steps.js';
+import type { PartitionLsns, ErasureStepParts, ErasureSteps } from './steps.js';
 
 const callsAtOnce = 16;
 /** A leader that is cut off may never respond. */
-const answerMs = 10_000;
+const stepTimeoutMs = 10_000;
 const namedMax = 3;
 
 export const problemOf = (error: unknown): string =>
   (error instanceof Error ? error.message : String(error)).slice(0, 500);
 
 /** Runs `call` with a timeout. Returns the reason for its failure, or undefined on success. */
-export async function failureOf(
-  { environment }: Pick<StepParts, 'environment'>,
+export async function tryStep(
+  { environment }: Pick<ErasureStepParts, 'environment'>,
   signal: AbortSignal,
   call: (signal: AbortSignal) => Promise<unknown>,
 ): Promise<string | undefined> {
-  const outcome = await ifInTime(environment.clock, { ms: answerMs, signal }, (limited) =>
+  const outcome = await ifInTime(environment.clock, { ms: stepTimeoutMs, signal }, (limited) =>
     call(limited).then(
       () => ({ failure: undefined }),
       (error: unknown) => {
@@ -44,11 +44,11 @@ export class Removal {
   absent: readonly NodeId[] = [];
   /** Whether all nodes except the absent ones were done in the last round. */
   awaitsOnlyAbsent = false;
-  readonly #parts: StepParts;
-  readonly #steps: Steps;
+  readonly #parts: ErasureStepParts;
+  readonly #steps: ErasureSteps;
   readonly #lsns = new Map<PartitionId, PartitionLsns>();
 
-  constructor(parts: StepParts, steps: Steps, ids: readonly string[]) {
+  constructor(parts: ErasureStepParts, steps: ErasureSteps, ids: readonly string[]) {
     this.#parts = parts;
     this.#steps = steps;
     this.ids = new Set(ids);
@@ -72,7 +72,7 @@ export class Removal {
     if (this.#waits([nodes.tableVersion === tableVersion ? '' : 'Replicas are moving.'])) return false;
     const ofMarks = await inParallel(partitions, { width: callsAtOnce, signal }, async (id, lane) => {
       const lsn = this.#finalLsn(id, 'markLsn');
-      const failure = await failureOf(this.#parts, lane, (limited) => this.#steps.forget(id, lsn, limited));
+      const failure = await tryStep(this.#parts, lane, (limited) => this.#steps.forget(id, lsn, limited));
       return failure === undefined ? '' : `Partition ${id} cannot drop its marks: ${failure}.`;
     });
     return !this.#waits(ofMarks);
@@ -98,7 +98,7 @@ export class Removal {
 
   async #advance(id: PartitionId, signal: AbortSignal): Promise<string> {
     let sentence = '';
-    const failure = await failureOf(this.#parts, signal, async (limited) => {
+    const failure = await tryStep(this.#parts, signal, async (limited) => {
       const { isDone, waitsFor, ...lsns } = await this.#steps.advance(id, this.#lsns.get(id) ?? {}, limited);
       limited.throwIfAborted();
       this.#lsns.set(id, lsns);
@@ -114,7 +114,7 @@ export class Removal {
     const answers = await inParallel(nodes, { width: callsAtOnce, signal }, async ({ id, name }, lane) => {
       const node = `Node ${id} (${name})`;
       let sentence = '';
-      const failure = await failureOf(this.#parts, lane, async (limited) => {
+      const failure = await tryStep(this.#parts, lane, async (limited) => {
         const { isDone, waitsFor } = await this.#steps.purge(id, lsns, limited);
         if (!isDone) sentence = `${node}: ${waitsFor}`;
       });

@@ -15,7 +15,7 @@ import type { ClusterAccess, Services } from '../../../server/api/services.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { ShardPositions } from '../common/ports.js';
 
-export interface StepParts {
+export interface ErasureStepParts {
   readonly environment: Environment;
   readonly services: Pick<Services, 'router' | 'hasReplica'>;
   readonly cluster: ClusterAccess;
@@ -35,7 +35,7 @@ export interface PartitionLsns {
 
 export type Lsns = readonly (readonly [PartitionId, number])[];
 
-export interface Steps {
+export interface ErasureSteps {
   /** Returns an LSN at which the records are hidden. */
   mark(positions: ShardPositions, signal: AbortSignal): Promise<number>;
   /** Resolves when the node's replicas have applied these LSNs. */
@@ -59,7 +59,7 @@ const encode = (value: unknown): Uint8Array => Buffer.from(JSON.stringify(value)
 const decode = (bytes: Uint8Array): unknown => JSON.parse(new TextDecoder().decode(bytes));
 
 /** Serves the steps on this node, and returns the functions that call them. */
-export function serveSteps(parts: StepParts): Steps {
+export function serveSteps(parts: ErasureStepParts): ErasureSteps {
   const { cluster, services } = parts;
   const mark = serveLeaderCall<ShardPositions, number>(cluster, {
     name: 'erasure-mark',
@@ -102,7 +102,7 @@ export function serveSteps(parts: StepParts): Steps {
   };
 }
 
-function serveNodeSteps(parts: StepParts): Pick<Steps, 'catchUp' | 'purge'> {
+function serveNodeSteps(parts: ErasureStepParts): Pick<ErasureSteps, 'catchUp' | 'purge'> {
   const { services, node } = parts;
   const { peers } = parts.cluster;
   const serve = (name: string, here: (lsns: Map<PartitionId, Lsn>, signal: AbortSignal) => unknown) => {
@@ -130,7 +130,7 @@ function serveNodeSteps(parts: StepParts): Pick<Steps, 'catchUp' | 'purge'> {
 
 /** Runs `step` on the leading replica, once that has applied everything that was acknowledged before the call. */
 async function onLeader<Result>(
-  { services, cluster }: StepParts,
+  { services, cluster }: ErasureStepParts,
   id: PartitionId,
   signal: AbortSignal,
   step: (replica: StreamsReplica) => Promise<Result> | Result,
@@ -147,7 +147,7 @@ async function onLeader<Result>(
   }
 }
 
-async function markHere(parts: StepParts, replica: StreamsReplica, positions: ShardPositions): Promise<void> {
+async function markHere(parts: ErasureStepParts, replica: StreamsReplica, positions: ShardPositions): Promise<void> {
   const stream = replica.machine.streamByName(positions.stream);
   if (stream === undefined) return;
   // After a restore, the seqs from the fork on belong to other records. In a new stream of the same name all do.
@@ -158,7 +158,11 @@ async function markHere(parts: StepParts, replica: StreamsReplica, positions: Sh
   await propose(parts, replica, { type: 'erase-records', streamId: stream.id, ranges }, 'records-erased');
 }
 
-function advanceHere(parts: StepParts, replica: StreamsReplica, known: PartitionLsns): PartitionLsns & PurgeProgress {
+function advanceHere(
+  parts: ErasureStepParts,
+  replica: StreamsReplica,
+  known: PartitionLsns,
+): PartitionLsns & PurgeProgress {
   const { applied } = replica.lsns;
   const { markLsn = applied, purgeLsn = isRewritten(replica.machine, markLsn) ? applied : undefined } = known;
   if (purgeLsn !== undefined) return { markLsn, purgeLsn, ...replica.purgeArchive(asLsn(purgeLsn)) };
@@ -172,7 +176,7 @@ function advanceHere(parts: StepParts, replica: StreamsReplica, known: Partition
 
 /** A stream that was deleted meanwhile needs nothing. */
 async function propose(
-  { environment, cluster }: StepParts,
+  { environment, cluster }: ErasureStepParts,
   replica: StreamsReplica,
   command: StreamsCommand,
   expected: Extract<StreamsResult['type'], 'records-erased' | 'erased-forgotten'>,

@@ -16,7 +16,7 @@ import { parseInWorker } from '../../query/fan-out/plan.js';
 import { topicsOf } from '../../query/fan-out/shard-listing.js';
 import { decodeTailToken, encodeTailToken, type TailPosition } from '../../query/fan-out/tail-token.js';
 import { limitReached, limits } from '../common/limits.js';
-import type { ErasureSearch, Matches } from '../common/ports.js';
+import type { ErasureSearch, ErasureMatches } from '../common/ports.js';
 import { SeqSet } from './seq-set.js';
 
 const samplesMax = 10;
@@ -106,7 +106,7 @@ class Found {
   }
 
   /** @param searched the shards with their ends */
-  within(searched: readonly TailPosition[]): Matches {
+  within(searched: readonly TailPosition[]): ErasureMatches {
     const ranges = this.#join();
     const ends = searched.flatMap((end) => {
       const seen = this.#scope === undefined ? end : this.#scope.get(end.stream);
@@ -136,8 +136,8 @@ class Found {
     this.#rangeCount -= seqs.rangeCount;
     seqs.add(seq);
     this.#rangeCount += seqs.rangeCount;
-    const hasRoom = this.#samples.length < samplesMax && this.#samplesBytes < samplesBytesEnough;
-    if (!hasRoom || !this.#caller.mayOn(topic, ['read'])) return;
+    const hasCapacity = this.#samples.length < samplesMax && this.#samplesBytes < samplesBytesEnough;
+    if (!hasCapacity || !this.#caller.mayOn(topic, ['read'])) return;
     this.#samples.push(Hit.decode(Buffer.from(hit)));
     this.#samplesBytes += hit.length;
   }

@@ -48,13 +48,13 @@ export class ArchiveService implements ArchiveMethods, Archives {
    * The memory budget of pages in progress. It is separate from the read budget, so that a slow store cannot block live
    * reads.
    */
-  readonly #making: Semaphore;
+  readonly #pageBudget: Semaphore;
 
   constructor(parts: ArchiveServiceParts) {
     const { clock } = parts.environment;
     const { inFlightBytes, waitingItems } = parts.configuration.read;
     this.#parts = parts;
-    this.#making = new Semaphore(inFlightBytes, waitingReads(waitingItems));
+    this.#pageBudget = new Semaphore(inFlightBytes, waitingReads(waitingItems));
     this.#shared = {
       workers: parts.workers,
       loads: new Semaphore(loadsMax, waitingReads(waitingItems)),
@@ -72,7 +72,7 @@ export class ArchiveService implements ArchiveMethods, Archives {
     const limit = Math.min(pageLimit(request.limit), configuration.limits.pageRecords);
     const exported = await catalog.get(archive, context);
     requireTopic(exported, oneShard ? topicOfStream(request.stream) : request.stream);
-    const release = await this.#making.acquire((1 + queuedPagesMax) * pageBytes(request.maxBytes), signal);
+    const release = await this.#pageBudget.acquire((1 + queuedPagesMax) * pageBytes(request.maxBytes), signal);
     try {
       const opened: Promise<ShardArchive>[] = [];
       const shard = (index: number): Promise<ShardArchive> => (opened[index] ??= this.#shard(exported, index, signal));
@@ -158,7 +158,7 @@ export class ArchiveService implements ArchiveMethods, Archives {
     signal: AbortSignal,
   ): Promise<ErasureExport[]> {
     const found: ErasureExport[] = [];
-    let room = filesMax;
+    let filesLeft = filesMax;
     for (const topic of new Set(shards.map(({ stream }) => topicOfStream(stream)))) {
       const own = shards.filter(({ stream }) => topicOfStream(stream) === topic);
       for (const exported of await this.#parts.catalog.ofTopic(topic, { caller: anyone, signal })) {
@@ -170,16 +170,16 @@ export class ArchiveService implements ArchiveMethods, Archives {
             const shard = shardIndexOf(stream);
             const place = { archive: exported.name, stream };
             const index = new ShardIndex({ ...parts, place }, { shard, epoch }, exported.shards[shard]?.nextSeq ?? 0);
-            for await (const file of index.objectsWith(ranges)) if (files.add(file).size > room) break;
-            if (files.size > room) break;
+            for await (const file of index.objectsWith(ranges)) if (files.add(file).size > filesLeft) break;
+            if (files.size > filesLeft) break;
           }
-          if (files.size > room) problem = `an erasure lists ${filesMax} files at most`;
+          if (files.size > filesLeft) problem = `an erasure lists ${filesMax} files at most`;
         } catch (error) {
           signal.throwIfAborted();
           problem = `its files cannot be listed: ${error instanceof Error ? error.message.slice(0, 200) : String(error)}`;
         }
-        const listed = [...files].slice(0, room);
-        room -= listed.length;
+        const listed = [...files].slice(0, filesLeft);
+        filesLeft -= listed.length;
         if (listed.length > 0 || problem !== '')
           found.push({ name: exported.name, location: exported.location, files: listed, problem });
       }

@@ -9,7 +9,7 @@ export interface ArchivePlace {
   readonly stream: string;
 }
 
-function lacking(
+function unreadableRange(
   reason: 'ARCHIVE_INCOMPLETE' | 'ARCHIVE_CORRUPT',
   { archive, stream }: ArchivePlace,
   { fromSeq, toSeq }: SeqRange,
@@ -23,7 +23,7 @@ function lacking(
 }
 
 export const notIndexed = (place: ArchivePlace, range: SeqRange): LogboomError =>
-  lacking(
+  unreadableRange(
     'ARCHIVE_INCOMPLETE',
     place,
     range,
@@ -31,13 +31,13 @@ export const notIndexed = (place: ArchivePlace, range: SeqRange): LogboomError =
   );
 
 export const missingObject = (place: ArchivePlace, range: SeqRange, object: string): LogboomError =>
-  lacking('ARCHIVE_INCOMPLETE', place, range, `the object ${object} is missing. Restore it, or`, object);
+  unreadableRange('ARCHIVE_INCOMPLETE', place, range, `the object ${object} is missing. Restore it, or`, object);
 
 export const damagedObject = (place: ArchivePlace, range: SeqRange, object: string): LogboomError =>
-  lacking('ARCHIVE_CORRUPT', place, range, `the object ${object} fails its checksum. Restore it, or`, object);
+  unreadableRange('ARCHIVE_CORRUPT', place, range, `the object ${object} fails its checksum. Restore it, or`, object);
 
 /** Returns whether the error affects only one range of records, so that the others can still be read. */
-export const isLack = (error: unknown): error is LogboomError =>
+export const isUnreadableRange = (error: unknown): error is LogboomError =>
   isLogboomError(error, 'ARCHIVE_INCOMPLETE') || isLogboomError(error, 'ARCHIVE_CORRUPT');
 
 /** Converts any other failure of the store into an error for callers. */

@@ -6,15 +6,15 @@ import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import type { Batch, SeqRange, TimeRange } from '../../query/common/records.js';
 import { unpackBatches } from '../../query/scan/packing.js';
 import { forkSeqOf, type StreamBounds, type StreamFork } from '../../../core/streams/index.js';
-import type { Piece } from '../files/index-entry.js';
+import type { FilePiece } from '../files/index-entry.js';
 import type * as tasks from '../files/tasks.js';
 import type { FileSpec } from '../files/types.js';
-import { damagedObject, isLack, missingObject, notIndexed } from './errors.js';
+import { damagedObject, isUnreadableRange, missingObject, notIndexed } from './errors.js';
 import type { LruCache } from '../../../lib/base/lru-cache.js';
 import { cacheKey, ShardIndex, type ShardIndexParts } from './shard-index.js';
 import type { ExportedShard, FeedOptions } from './types.js';
 
-const decodeTask: TaskName<typeof tasks.decodeTask> = { name: 'decode-piece' };
+const decodeTask: TaskName<typeof tasks.decodePieceTask> = { name: 'decode-piece' };
 /** The memory overhead of a cached batch. */
 const batchBytes = 256;
 
@@ -39,7 +39,7 @@ interface Records extends SeqRange {
 
 interface PieceChoice {
   /** Returns false if the piece's index data is enough to skip it. */
-  readonly isWanted?: (piece: Piece) => boolean;
+  readonly isWanted?: (piece: FilePiece) => boolean;
   /**
    * A scan sets this end. It gets no records outside its range, and bypasses the cache so as not to evict the pieces of
    * pages.
@@ -104,25 +104,25 @@ export class ShardArchive {
       const end = await index.endOfLast(fromSeq, toSeq, isBefore);
       if (end > fromSeq) seq = end;
     }
-    let lackingSeq: number | undefined;
+    let missingSeq: number | undefined;
     while (seq < this.stream.nextSeq) {
       try {
         const { batches, toSeq, lastAppendMs } = await this.recordsAt(seq, { isWanted: (piece) => !isBefore(piece) });
         const index = batches.findIndex(({ appendTimeMs }) => appendTimeMs >= timeMs);
-        if (lastAppendMs >= timeMs) return (index > 0 ? undefined : lackingSeq) ?? batches[index]?.firstSeq ?? toSeq;
-        lackingSeq = undefined;
+        if (lastAppendMs >= timeMs) return (index > 0 ? undefined : missingSeq) ?? batches[index]?.firstSeq ?? toSeq;
+        missingSeq = undefined;
         seq = toSeq;
       } catch (error) {
-        if (!isLack(error)) throw error;
-        lackingSeq ??= seq;
+        if (!isUnreadableRange(error)) throw error;
+        missingSeq ??= seq;
         seq = Number(error.facts['next_seq']);
       }
     }
-    return lackingSeq ?? this.stream.nextSeq;
+    return missingSeq ?? this.stream.nextSeq;
   }
 
   async *batches(time?: TimeRange, { seqs, onGap }: FeedOptions = {}): AsyncGenerator<readonly Batch[]> {
-    const isWanted = ({ minNanos, maxNanos }: Piece): boolean =>
+    const isWanted = ({ minNanos, maxNanos }: FilePiece): boolean =>
       time === undefined || (BigInt(maxNanos) >= time.startNanos && BigInt(minNanos) < time.endNanos);
     const whole = { fromSeq: this.stream.firstSeq, toSeq: this.stream.nextSeq };
     const scan = overlap(whole, seqs ?? whole);
@@ -132,7 +132,7 @@ export class ShardArchive {
         if (batches.length > 0) yield batches;
         seq = toSeq;
       } catch (error) {
-        if (onGap === undefined || !isLack(error)) throw error;
+        if (onGap === undefined || !isUnreadableRange(error)) throw error;
         const toSeq = Math.min(Number(error.facts['next_seq']), scan.toSeq);
         onGap({ fromSeq: seq, toSeq }, error);
         seq = toSeq;
@@ -155,7 +155,7 @@ export class ShardArchive {
     for (const indexed of ranges) {
       try {
         const { object, pieces } = await (history as History).index.entry(indexed);
-        const piece = pieces.find(({ toSeq }) => toSeq > seq) as Piece;
+        const piece = pieces.find(({ toSeq }) => toSeq > seq) as FilePiece;
         const range = overlap(overlap(piece, history as History), {
           fromSeq: isScan ? seq : 0,
           toSeq: scanToSeq ?? Infinity,
@@ -164,7 +164,7 @@ export class ShardArchive {
           piece.rows > 0 && isWanted(piece) ? await this.#load(object, indexed, piece, range, !isScan) : [];
         return { ...range, batches, lastAppendMs: piece.lastAppendMs };
       } catch (error) {
-        if (!isLack(error)) throw error;
+        if (!isUnreadableRange(error)) throw error;
         failure ??= error;
       }
     }
@@ -174,7 +174,7 @@ export class ShardArchive {
   async #load(
     object: string,
     whole: SeqRange,
-    piece: Piece,
+    piece: FilePiece,
     range: SeqRange,
     keeps: boolean,
   ): Promise<readonly Batch[]> {
@@ -232,7 +232,7 @@ async function forksOf(history: History | undefined): Promise<readonly StreamFor
     try {
       return (await history.index.entry(range)).forks;
     } catch (error) {
-      if (!isLack(error)) throw error;
+      if (!isUnreadableRange(error)) throw error;
     }
   }
   return [];

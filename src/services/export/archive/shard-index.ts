@@ -1,13 +1,13 @@
 /** The index entries of one history of one shard, found by listing their names. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { isObjectStoreError, type ObjectStore } from '../../../core/object-store/index.js';
-import { decodeIndexEntry, entryBytesMax, indexVersion, type IndexEntry } from '../files/index-entry.js';
+import { decodeIndexEntry, entryBytesMax, indexVersion, type ExportIndexEntry } from '../files/index-entry.js';
 import { indexBefore, indexName, indexPrefix, parseIndexName, type IndexedRange } from '../files/names.js';
 import { damagedObject, missingObject, type ArchivePlace } from './errors.js';
 import type { LruCache } from '../../../lib/base/lru-cache.js';
 
 /** The entries whose last seq is `fromSeq` or above, in order. */
-export interface Listing {
+export interface IndexListing {
   readonly fromSeq: number;
   readonly ranges: readonly IndexedRange[];
   /** Whether the listing reaches the last entry. */
@@ -18,8 +18,8 @@ export interface ShardIndexParts {
   readonly store: ObjectStore;
   readonly place: ArchivePlace;
   readonly signal: AbortSignal;
-  readonly listings: LruCache<Listing>;
-  readonly entries: LruCache<IndexEntry>;
+  readonly listings: LruCache<IndexListing>;
+  readonly entries: LruCache<ExportIndexEntry>;
 }
 
 /**
@@ -102,7 +102,7 @@ export class ShardIndex {
   }
 
   /** @throws LogboomError ARCHIVE_INCOMPLETE, ARCHIVE_CORRUPT, ARCHIVE_REFUSED */
-  async entry(range: IndexedRange): Promise<IndexEntry> {
+  async entry(range: IndexedRange): Promise<ExportIndexEntry> {
     const { store, place, signal, entries } = this.#parts;
     const name = indexName(this.#history, range);
     const key = cacheKey(this.#parts, name);

@@ -13,7 +13,7 @@ import {
   SliceCutter,
 } from '../../../core/streams/index.js';
 import type { LoadedBatch, PageSlice, ReadPageRequest, ReadPosition } from '../../../core/streams/index.js';
-import { isLack } from './errors.js';
+import { isUnreadableRange } from './errors.js';
 import type { ShardArchive } from './shard-archive.js';
 
 export interface ArchivePage {
@@ -70,7 +70,7 @@ export async function readShardPage(
     }
   } catch (error) {
     // The records so far make a valid page, and the next page reports the same error.
-    if (slices.length === 0 || !isLack(error)) throw error;
+    if (slices.length === 0 || !isUnreadableRange(error)) throw error;
   }
   return { slices, start, next: { ...start, seq: asSeq(seq) }, isAtEnd: isAtEnd() };
 }

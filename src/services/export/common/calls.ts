@@ -4,7 +4,7 @@ import { asSeq } from '../../../lib/base/ids.js';
 import { positionSchema } from '../../groups/shards/shard-probe.js';
 import { definitionSchema, shardStateSchema } from './state.js';
 
-const shardOrderSchema = z.object({
+const shardPollRequestSchema = z.object({
   stream: z.string(),
   state: shardStateSchema,
   /** A flush waits for the records below this position. */
@@ -12,13 +12,13 @@ const shardOrderSchema = z.object({
 });
 
 /** The request of `export-shards`. The leader starts any work that is due, and reports without waiting for it. */
-export const orderSchema = z.object({
+export const pollRequestSchema = z.object({
   partition: z.int().min(0),
   /** If set, the reports are linearizable, which wakes a partition that is quiesced. */
   isConfirmed: z.boolean(),
   tableEpoch: z.int(),
   definition: definitionSchema,
-  shards: z.array(shardOrderSchema),
+  shards: z.array(shardPollRequestSchema),
 });
 
 const factsSchema = z.object({
@@ -43,7 +43,7 @@ export const reportSchema = z.object({
  */
 export const stepSchema = z.object({ name: z.string(), id: z.int(), stream: z.string(), state: shardStateSchema });
 
-export type Order = z.infer<typeof orderSchema>;
-export type ShardOrder = z.infer<typeof shardOrderSchema>;
+export type PollRequest = z.infer<typeof pollRequestSchema>;
+export type ShardPollRequest = z.infer<typeof shardPollRequestSchema>;
 export type Report = z.infer<typeof reportSchema>;
-export type Step = z.infer<typeof stepSchema>;
+export type StepRequest = z.infer<typeof stepSchema>;

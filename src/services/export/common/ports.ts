@@ -2,10 +2,10 @@
 import type { ObjectStoreLocation } from '../../../core/object-store/location.js';
 import type { OpeningOptions } from '../../../core/object-store/open.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
-import type { FileWriters } from '../files/types.js';
+import type { ExportFileWriters } from '../files/types.js';
 
 export interface ExportPorts {
-  readonly writers: FileWriters;
+  readonly writers: ExportFileWriters;
   /** @throws ObjectStoreError */
   readonly openStore: (location: ObjectStoreLocation, options: OpeningOptions) => Promise<ObjectStore>;
   /** Returns whether the last part of the path is a symbolic link, and false if it does not exist. */

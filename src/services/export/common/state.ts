@@ -71,15 +71,15 @@ export const shardStateSchema = z.object({
 });
 
 export type Definition = z.infer<typeof definitionSchema>;
-export type Gap = z.infer<typeof gapSchema>;
+export type StoredGap = z.infer<typeof gapSchema>;
 export type Undone = z.infer<typeof undoneSchema>;
-export type Intent = z.infer<typeof intentSchema>;
-export type Progress = z.infer<typeof progressSchema>;
-export type ShardState = z.infer<typeof shardStateSchema>;
+export type ObjectIntent = z.infer<typeof intentSchema>;
+export type ExportProgress = z.infer<typeof progressSchema>;
+export type ExportShardState = z.infer<typeof shardStateSchema>;
 
 const gapsKept = 8;
 
-export const firstProgress = ({ tableEpoch }: Definition): Progress => ({
+export const firstProgress = ({ tableEpoch }: Definition): ExportProgress => ({
   revision: 0,
   tableEpoch,
   objects: 0,
@@ -90,7 +90,7 @@ export const firstProgress = ({ tableEpoch }: Definition): Progress => ({
 });
 
 /** A gap that continues the last one is joined with it. */
-export function withGap(progress: Progress, gap: Gap): Progress {
+export function withGap(progress: ExportProgress, gap: StoredGap): ExportProgress {
   const last = progress.gaps.at(-1);
   const isJoined = last?.epoch === gap.epoch && last.toSeq === gap.fromSeq && gap.toSeq !== undefined;
   const gaps = isJoined ? [...progress.gaps.slice(0, -1), { ...gap, fromSeq: last.fromSeq }] : [...progress.gaps, gap];
@@ -99,7 +99,7 @@ export function withGap(progress: Progress, gap: Gap): Progress {
 }
 
 /** A new range replaces the known range of its epoch, unless the two are equal. */
-export function withUndone(progress: Progress, found: readonly Undone[]): Progress {
+export function withUndone(progress: ExportProgress, found: readonly Undone[]): ExportProgress {
   const known = progress.undone ?? [];
   const added = found.filter(
     (range) => !known.some((each) => isDeepStrictEqual({ ...each, timeMs: range.timeMs }, range)),
@@ -110,12 +110,16 @@ export function withUndone(progress: Progress, found: readonly Undone[]): Progre
 }
 
 /** Whether the deletion of the stream that the position belongs to is reported already. */
-export function hasEnded({ position, progress }: ShardState): boolean {
+export function hasEnded({ position, progress }: ExportShardState): boolean {
   const last = progress.gaps.at(-1);
   return position === undefined || (last?.epoch === position.epoch && last.toSeq === undefined);
 }
 
 /** Whether the store may have objects beyond the position, which must be looked for before anything is written. */
-export function needsRecovery({ position, progress }: ShardState, streamEpoch: number, tableEpoch: number): boolean {
+export function needsRecovery(
+  { position, progress }: ExportShardState,
+  streamEpoch: number,
+  tableEpoch: number,
+): boolean {
   return progress.tableEpoch !== tableEpoch || (position?.epoch ?? streamEpoch) !== streamEpoch;
 }

@@ -9,21 +9,21 @@ import type { GroupTable } from '../../groups/table/draft.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { ExportCatalog, ExportedTopic } from '../archive/types.js';
 import { definitionSchema, gapSchema } from '../common/state.js';
-import type { Places } from '../places/places.js';
-import { definitionsOf } from './export-table.js';
+import type { ExportStores } from '../locations/stores.js';
+import { exportDefinitionsOf } from './export-table.js';
 import { exportNotFound } from './methods.js';
-import { nextSeqOf, type Survey, type ShardPoller } from './survey.js';
+import { nextSeqOf, type PollResult, type ShardPoller } from './shard-poller.js';
 
 export interface CatalogParts extends LeaderCallParts {
   readonly table: GroupTable;
   readonly poller: ShardPoller;
-  readonly places: Places;
+  readonly stores: ExportStores;
   readonly featureLevel: () => number;
   readonly partitionId: () => PartitionId;
   readonly requireCoordinator: () => void;
 }
 
-const questionSchema = z.object({ by: z.enum(['name', 'topic']), value: z.string() });
+const requestSchema = z.object({ by: z.enum(['name', 'topic']), value: z.string() });
 const forksSchema = z.array(z.object({ epoch: z.int(), seq: z.int().transform(asSeq) })).readonly();
 const entrySchema = z.object({
   definition: definitionSchema,
@@ -31,26 +31,26 @@ const entrySchema = z.object({
     z.object({ epoch: z.int(), forks: forksSchema, nextSeq: z.int(), gaps: z.array(gapSchema).readonly().optional() }),
   ),
 });
-type Question = z.infer<typeof questionSchema>;
+type CatalogRequest = z.infer<typeof requestSchema>;
 type Entry = z.infer<typeof entrySchema>;
 
 export class Catalog implements ExportCatalog {
   readonly #parts: CatalogParts;
-  readonly #call: LeaderCall<Question, Entry[]>;
+  readonly #call: LeaderCall<CatalogRequest, Entry[]>;
 
   constructor(parts: CatalogParts) {
     this.#parts = parts;
     this.#call = serveLeaderCall(parts, {
       name: 'export-catalog',
-      request: questionSchema,
+      request: requestSchema,
       answer: z.array(entrySchema),
       handle: async ({ by, value }, signal) => {
         parts.requireCoordinator();
         // Every read of a trimmed record asks by topic, for a hint. That is not worth waking a partition.
         const table = await (by === 'topic' ? parts.table.readApplied() : parts.table.read(signal));
-        const asked = definitionsOf(table).filter((definition) => definition[by] === value);
-        const surveys = await Promise.all(asked.map(({ name }) => parts.poller.survey(table, name, { signal })));
-        return surveys.filter((survey) => survey !== undefined).map(entryOf);
+        const asked = exportDefinitionsOf(table).filter((definition) => definition[by] === value);
+        const polls = await Promise.all(asked.map(({ name }) => parts.poller.poll(table, name, { signal })));
+        return polls.filter((polled) => polled !== undefined).map(entryOf);
       },
     });
   }
@@ -66,12 +66,12 @@ export class Catalog implements ExportCatalog {
   }
 
   async #find(
-    question: Question,
+    request: CatalogRequest,
     { caller, signal }: Pick<CallContext, 'caller' | 'signal'>,
   ): Promise<ExportedTopic[]> {
-    const { featureLevel, partitionId, places } = this.#parts;
+    const { featureLevel, partitionId, stores } = this.#parts;
     if (featureLevel() < secondFeatureLevel) return [];
-    return (await this.#call(partitionId(), question, signal))
+    return (await this.#call(partitionId(), request, signal))
       .filter(({ definition }) => caller.mayOn(definition.topic, rightsToSee))
       .map(({ definition, shards }) => {
         const { name, topic, location, spec } = definition;
@@ -83,14 +83,14 @@ export class Catalog implements ExportCatalog {
           location,
           spec,
           shards,
-          store: () => (opened ??= places.open(definition, 'read', signal)),
+          store: () => (opened ??= stores.open(definition, 'read', signal)),
         };
       });
   }
 }
 
 /** The stored positions apply if the topic is deleted, or its leaders do not respond. */
-function entryOf({ definition, shards }: Survey): Entry {
+function entryOf({ definition, shards }: PollResult): Entry {
   return {
     definition,
     shards: shards.slice(0, shards[0]?.facts?.shardCount).map((shard) => ({

@@ -12,19 +12,19 @@ import type { PeerCalls } from '../../../server/cluster/peers/cluster-links.js';
 import type { ClusterNodes } from '../../../server/api/admin/cluster-nodes.js';
 import { requireReport, type ShardProbe } from '../../groups/shards/shard-probe.js';
 import type { GroupTable } from '../../groups/table/draft.js';
-import type { Position } from '../../groups/table/group-entries.js';
+import type { GroupPosition } from '../../groups/table/group-entries.js';
 import { isObjectStoreError } from '../../../core/object-store/index.js';
-import type { FileWriters } from '../files/types.js';
-import { unusable, type MarkerKind, type Places } from '../places/places.js';
-import type { Wanted } from './definition.js';
-import { creationEdits, requireRoom } from './export-table.js';
+import type { ExportFileWriters } from '../files/types.js';
+import { unusable, type MarkerKind, type ExportStores } from '../locations/stores.js';
+import type { RequestedExport } from './definition.js';
+import { creationEdits, requireCreatable } from './export-table.js';
 
 export interface CreationParts {
   readonly environment: Environment;
   readonly table: GroupTable;
   readonly probe: ShardProbe;
-  readonly places: Places;
-  readonly writers: FileWriters;
+  readonly stores: ExportStores;
+  readonly writers: ExportFileWriters;
   readonly peers: PeerCalls;
   readonly nodes: ClusterNodes;
 }
@@ -43,14 +43,14 @@ export class Creation {
 
   /** The response is the problem as text, and empty if there is none. */
   #serveCheck(kind: MarkerKind): void {
-    const { peers, places } = this.#parts;
+    const { peers, stores } = this.#parts;
     peers.handle(checkCalls[kind], {
       kind: 'unary',
       access: 'members',
       requestBytesMax: 16 * 1024,
       handle: async (bytes, { signal }) => {
         try {
-          await places.open(checkSchema.parse(JSON.parse(new TextDecoder().decode(bytes))), 'write', signal, kind);
+          await stores.open(checkSchema.parse(JSON.parse(new TextDecoder().decode(bytes))), 'write', signal, kind);
           return new Uint8Array();
         } catch (error) {
           if (!isLocationError(error)) throw error;
@@ -60,32 +60,36 @@ export class Creation {
     });
   }
 
-  async create(wanted: Wanted, how: { fromNewest: boolean; adopt: boolean }, signal: AbortSignal): Promise<void> {
-    const { environment, table, places, writers } = this.#parts;
+  async create(
+    wanted: RequestedExport,
+    how: { fromNewest: boolean; adopt: boolean },
+    signal: AbortSignal,
+  ): Promise<void> {
+    const { environment, table, stores, writers } = this.#parts;
     const { location } = wanted;
-    places.resolve(location);
+    stores.resolve(location);
     await writers.check(wanted.spec, signal);
-    requireRoom(await table.read(signal), wanted);
+    requireCreatable(await table.read(signal), wanted);
     const starts = await this.#starts(wanted.topic, how.fromNewest, signal);
     const id = nextIdentity(environment.random);
     let hasOlderNodes = false;
     const confirm = async (markerId: number, kind: MarkerKind): Promise<void> => {
       ({ hasOlderNodes } = await this.#checkOtherNodes(checkCalls[kind], { location, markerId }, signal));
     };
-    const markerId = await places.claim({ ...wanted, id }, how.adopt, confirm, signal).catch((error: unknown) => {
+    const markerId = await stores.claim({ ...wanted, id }, how.adopt, confirm, signal).catch((error: unknown) => {
       throw isObjectStoreError(error) ? unusable(`the location cannot be written: ${error.message}`) : error;
     });
     // Nodes of release 0.2.0 can check only the marker itself.
     if (hasOlderNodes) await confirm(markerId, 'final');
     const createdUnixMs = Math.floor(environment.clock.wallMs());
     await table.change(signal, (state) => {
-      requireRoom(state, wanted);
+      requireCreatable(state, wanted);
       const definition = { ...wanted, id, markerId, createdUnixMs, tableEpoch: markerId === id ? state.epoch : 0 };
       return { edits: creationEdits(definition, starts), result: undefined };
     });
   }
 
-  async #starts(topic: string, isFromNewest: boolean, signal: AbortSignal): Promise<Position[]> {
+  async #starts(topic: string, isFromNewest: boolean, signal: AbortSignal): Promise<GroupPosition[]> {
     const { probe } = this.#parts;
     const { shardCount } = requireReport(topic, (await probe.ask([{ stream: topic }], signal))[0]);
     const questions = Array.from({ length: shardCount }, (_, shard) => ({ stream: shardName(topic, shard) }));

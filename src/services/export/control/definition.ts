@@ -4,7 +4,7 @@ import type { ExportDefinition } from '../../../lib/proto/generated/logboom/v1/e
 import type { Definition } from '../common/state.js';
 import { compressionsOf } from '../files/types.js';
 
-export type Wanted = Omit<Definition, 'id' | 'markerId' | 'createdUnixMs' | 'tableEpoch'>;
+export type RequestedExport = Omit<Definition, 'id' | 'markerId' | 'createdUnixMs' | 'tableEpoch'>;
 
 const mib = 2 ** 20;
 const defaults = { fileBytes: 64 * mib, fileAgeMs: 5 * 60_000, holdBytes: 1024 * mib };
@@ -19,7 +19,7 @@ function oneOf<Choice extends string>(field: string, given: string, choices: rea
 }
 
 /** @throws LogboomError INVALID_ARGUMENT, STREAM_NAME_INVALID */
-export function wantedOf(given: ExportDefinition): Wanted {
+export function requestedExportOf(given: ExportDefinition): RequestedExport {
   const { name, topic, location, filter, columns, rawCsv } = given;
   if (!/^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$/.test(name))
     throw invalid('name', 'must be 1 to 128 of A-Z a-z 0-9 . _ -, with a letter or digit first');

@@ -7,8 +7,8 @@ import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Gauge, MetricLabels } from '../../../lib/base/ports/metrics.js';
 import type { GroupsState, GroupTable } from '../../groups/table/draft.js';
 import type { Definition } from '../common/state.js';
-import { definitionsOf } from './export-table.js';
-import { describe, type Description, type ShardPoller } from './survey.js';
+import { exportDefinitionsOf } from './export-table.js';
+import { describe, type DescribedExport, type ShardPoller } from './shard-poller.js';
 
 export interface DriverParts {
   readonly environment: Environment;
@@ -21,7 +21,7 @@ export interface DriverParts {
 interface Driven {
   readonly labels: MetricLabels;
   isBusy: boolean;
-  newest?: Description;
+  newest?: DescribedExport;
 }
 
 export class Driver {
@@ -55,7 +55,7 @@ export class Driver {
   }
 
   /** The descriptions from the last round. */
-  get descriptions(): Description[] {
+  get descriptions(): DescribedExport[] {
     return [...this.#driven.values()].flatMap(({ newest }) => newest ?? []);
   }
 
@@ -64,7 +64,7 @@ export class Driver {
     const { table, isCoordinator, environment } = this.#parts;
     try {
       const state = isCoordinator() ? await table.readApplied() : undefined;
-      const definitions = state === undefined ? [] : definitionsOf(state);
+      const definitions = state === undefined ? [] : exportDefinitionsOf(state);
       for (const [id, { labels }] of this.#driven) {
         if (definitions.some((definition) => definition.id === id)) continue;
         this.#driven.delete(id);
@@ -84,9 +84,9 @@ export class Driver {
     if (driven.isBusy) return;
     driven.isBusy = true;
     try {
-      const survey = await poller.survey(state, name, { signal });
-      if (survey === undefined || this.#driven.get(id) !== driven) return;
-      driven.newest = describe(survey, environment.clock.wallMs());
+      const polled = await poller.poll(state, name, { signal });
+      if (polled === undefined || this.#driven.get(id) !== driven) return;
+      driven.newest = describe(polled, environment.clock.wallMs());
       this.#report(driven.newest, driven.labels);
     } catch (error) {
       this.#onFailure(error);
@@ -95,7 +95,7 @@ export class Driver {
     }
   }
 
-  #report({ export: summary, shards }: Description, labels: MetricLabels): void {
+  #report({ export: summary, shards }: DescribedExport, labels: MetricLabels): void {
     if (summary.lagRecords !== undefined) this.#gauges.records.set(summary.lagRecords, labels);
     if (summary.lagMs !== undefined) this.#gauges.seconds.set(summary.lagMs / 1000, labels);
     this.#gauges.lost.set(summary.lostRecords, labels);

@@ -6,11 +6,17 @@ import type { Edits } from '../../../server/api/streams/system-table.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { shardIndexOf, shardName } from '../../../lib/base/shards.js';
 import type { GroupsState } from '../../groups/table/draft.js';
-import { exportGroupOf, keyOf, kinds, type Position, type Value } from '../../groups/table/group-entries.js';
-import type { Step } from '../common/calls.js';
-import { firstProgress, type Definition, type Progress, type ShardState } from '../common/state.js';
-import { overlap, parseLocation } from '../places/allowed.js';
-import { unusable } from '../places/places.js';
+import {
+  exportGroupOf,
+  groupKeyOf,
+  kinds,
+  type GroupPosition,
+  type GroupTableValue,
+} from '../../groups/table/group-entries.js';
+import type { StepRequest } from '../common/calls.js';
+import { firstProgress, type Definition, type ExportProgress, type ExportShardState } from '../common/state.js';
+import { locationsOverlap, parseLocation } from '../locations/allowed.js';
+import { unusable } from '../locations/stores.js';
 
 const exportsMax = 100;
 
@@ -20,16 +26,16 @@ export function definitionOf({ entries }: GroupsState, name: string): Definition
 }
 
 /** Returns the definitions sorted by name. */
-export function definitionsOf({ entries }: Pick<GroupsState, 'entries'>): Definition[] {
+export function exportDefinitionsOf({ entries }: Pick<GroupsState, 'entries'>): Definition[] {
   return [...entries.exportGroups].sort().flatMap((group) => [...entries.group(group).export.values()] as Definition[]);
 }
 
-export function stateOf({ entries }: GroupsState, definition: Definition, stream: string): ShardState {
+export function shardStateOf({ entries }: GroupsState, definition: Definition, stream: string): ExportShardState {
   const stored = entries.group(exportGroupOf(definition.name));
   const checkpoint = stored.checkpoint.get(stream);
   return {
     position: checkpoint && { seq: checkpoint.seq, epoch: checkpoint.epoch },
-    progress: (stored.progress.get(stream) as Progress | undefined) ?? firstProgress(definition),
+    progress: (stored.progress.get(stream) as ExportProgress | undefined) ?? firstProgress(definition),
   };
 }
 
@@ -39,48 +45,54 @@ export function knownShardCount({ entries }: GroupsState, { name }: Definition):
 }
 
 /** @throws LogboomError EXPORT_ALREADY_EXISTS, EXPORT_LIMIT_REACHED, EXPORT_LOCATION_UNUSABLE */
-export function requireRoom(state: GroupsState, { name, location }: Pick<Definition, 'name' | 'location'>): void {
+export function requireCreatable(state: GroupsState, { name, location }: Pick<Definition, 'name' | 'location'>): void {
   if (definitionOf(state, name) !== undefined)
     throw new LogboomError('EXPORT_ALREADY_EXISTS', `there is an export ${name} already`, { facts: { export: name } });
-  const others = definitionsOf(state);
+  const others = exportDefinitionsOf(state);
   if (others.length >= exportsMax) {
     const message = `there can be ${exportsMax} exports; delete one that is no longer used`;
     throw new LogboomError('EXPORT_LIMIT_REACHED', message, { facts: { max: exportsMax } });
   }
-  if (others.some((other) => overlap(parseLocation(other.location), parseLocation(location))))
+  if (others.some((other) => locationsOverlap(parseLocation(other.location), parseLocation(location))))
     throw unusable('the location overlaps that of another export; give each export a directory or prefix of its own');
 }
 
-export const definitionEdit = (definition: Definition): [string, Value] => [
-  keyOf('export', definition.topic, exportGroupOf(definition.name)),
+export const definitionEdit = (definition: Definition): [string, GroupTableValue] => [
+  groupKeyOf('export', definition.topic, exportGroupOf(definition.name)),
   definition,
 ];
 
 /** @param starts is indexed by shard */
-export function creationEdits(definition: Definition, starts: readonly Position[]): Edits<Value> {
+export function creationEdits(definition: Definition, starts: readonly GroupPosition[]): Edits<GroupTableValue> {
   const { name, topic, holdBytes, createdUnixMs: timeMs } = definition;
   const group = exportGroupOf(name);
   const edits = new Map([definitionEdit(definition)]);
-  if (holdBytes > 0) edits.set(keyOf('hold', topic, group), holdBytes);
+  if (holdBytes > 0) edits.set(groupKeyOf('hold', topic, group), holdBytes);
   for (const [shard, start] of starts.entries())
-    edits.set(keyOf('checkpoint', shardName(topic, shard), group), { ...start, timeMs });
+    edits.set(groupKeyOf('checkpoint', shardName(topic, shard), group), { ...start, timeMs });
   return edits;
 }
 
 /** Deletes all entries in one change, because an export that had lost only its positions would begin again. */
-export function deletionEdits({ entries }: GroupsState, name: string): Edits<Value> {
+export function deletionEdits({ entries }: GroupsState, name: string): Edits<GroupTableValue> {
   const group = exportGroupOf(name);
-  const keys = kinds.flatMap((kind) => [...entries.group(group)[kind].keys()].map((each) => keyOf(kind, each, group)));
+  const keys = kinds.flatMap((kind) =>
+    [...entries.group(group)[kind].keys()].map((each) => groupKeyOf(kind, each, group)),
+  );
   return new Map(keys.map((key) => [key, undefined]));
 }
 
 /** Returns no edits if the step is refused. */
-export function stepEdits(table: GroupsState, { name, id, stream, state }: Step, timeMs: number): Edits<Value> {
-  const edits = new Map<string, Value>();
+export function stepEdits(
+  table: GroupsState,
+  { name, id, stream, state }: StepRequest,
+  timeMs: number,
+): Edits<GroupTableValue> {
+  const edits = new Map<string, GroupTableValue>();
   const definition = definitionOf(table, name);
   if (definition?.id !== id || (definition.isPaused && state.progress.intent !== undefined)) return edits;
-  if (state.progress.revision !== stateOf(table, definition, stream).progress.revision + 1) return edits;
+  if (state.progress.revision !== shardStateOf(table, definition, stream).progress.revision + 1) return edits;
   const group = exportGroupOf(name);
-  if (state.position !== undefined) edits.set(keyOf('checkpoint', stream, group), { ...state.position, timeMs });
-  return edits.set(keyOf('progress', stream, group), state.progress);
+  if (state.position !== undefined) edits.set(groupKeyOf('checkpoint', stream, group), { ...state.position, timeMs });
+  return edits.set(groupKeyOf('progress', stream, group), state.progress);
 }

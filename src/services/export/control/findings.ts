@@ -1,13 +1,13 @@
 /** The findings of `logboom status` about exports. docs/reference/api.md describes the codes. */
 import { finding, type Finding } from '../../../server/api/diagnosis/finding.js';
 import { plural } from '../../../lib/base/format.js';
-import type { Description } from './survey.js';
+import type { DescribedExport } from './shard-poller.js';
 
 /** An export lags once it is this far past the age at which a file is due. */
 const lagToleranceMs = 5 * 60_000;
 const gapShownMs = 24 * 3_600_000;
 
-export function findingsOf({ export: summary, shards }: Description, nowMs: number): Finding[] {
+export function exportFindings({ export: summary, shards }: DescribedExport, nowMs: number): Finding[] {
   const { name = '', topic = '', fileAgeMs = 0 } = summary.definition ?? {};
   const { state, error, lagRecords, lagMs = 0, lostRecords, undoneRecords } = summary;
   const lag = lagRecords === undefined ? {} : { lag_records: String(lagRecords), lag_ms: String(lagMs) };

@@ -12,9 +12,16 @@ import { invalid } from '../../groups/table/limits.js';
 import type { RequestOf } from '../../../lib/proto/methods.js';
 import type { Definition } from '../common/state.js';
 import type { Creation } from './creation.js';
-import { wantedOf } from './definition.js';
-import { definitionEdit, definitionOf, definitionsOf, deletionEdits } from './export-table.js';
-import { describe, nextSeqOf, type Description, type Survey, type SurveyOptions, type ShardPoller } from './survey.js';
+import { requestedExportOf } from './definition.js';
+import { definitionEdit, definitionOf, exportDefinitionsOf, deletionEdits } from './export-table.js';
+import {
+  describe,
+  nextSeqOf,
+  type DescribedExport,
+  type PollResult,
+  type PollOptions,
+  type ShardPoller,
+} from './shard-poller.js';
 
 export interface MethodsParts {
   readonly clock: Clock;
@@ -27,7 +34,7 @@ export interface MethodsParts {
 }
 
 type Named = { readonly name: string };
-type Summary = Pick<Description, 'export'>;
+type Summary = Pick<DescribedExport, 'export'>;
 
 const flushPollMs = 100;
 
@@ -48,7 +55,7 @@ function requireToChange(table: GroupsState, name: string, caller: Caller): Defi
   return definition;
 }
 
-export class OperatorMethods implements ServiceMethods<'ExportService'> {
+export class ExportMethods implements ServiceMethods<'ExportService'> {
   readonly #parts: MethodsParts;
 
   constructor(parts: MethodsParts) {
@@ -57,7 +64,7 @@ export class OperatorMethods implements ServiceMethods<'ExportService'> {
 
   async createExport({ definition, ...how }: RequestOf<'CreateExport'>, context: CallContext): Promise<Summary> {
     if (definition === undefined) throw invalid('definition', 'is missing');
-    const wanted = wantedOf(definition);
+    const wanted = requestedExportOf(definition);
     // An export copies the records to where others can read them, and its hold uses disk space.
     requireOnTopics(context.caller, [wanted.topic], 'read');
     requireOnTopics(context.caller, [wanted.topic], 'admin');
@@ -73,17 +80,17 @@ export class OperatorMethods implements ServiceMethods<'ExportService'> {
   ): Promise<{ exports: Summary['export'][] }> {
     const { poller, clock } = this.#parts;
     const table = await this.#read(context);
-    const surveys = definitionsOf(table)
+    const polls = exportDefinitionsOf(table)
       .filter((each) => (topic === '' || each.topic === topic) && context.caller.mayOn(each.topic, rightsToSee))
-      .map(({ name }) => poller.survey(table, name, { signal: context.signal, isConfirmed: true }));
-    const found = (await Promise.all(surveys)).filter((survey) => survey !== undefined);
-    return { exports: found.map((survey) => describe(survey, clock.wallMs()).export) };
+      .map(({ name }) => poller.poll(table, name, { signal: context.signal, isConfirmed: true }));
+    const found = (await Promise.all(polls)).filter((polled) => polled !== undefined);
+    return { exports: found.map((polled) => describe(polled, clock.wallMs()).export) };
   }
 
-  async describeExport({ name }: Named, context: CallContext): Promise<Description> {
+  async describeExport({ name }: Named, context: CallContext): Promise<DescribedExport> {
     const table = await this.#read(context);
     requireVisible(table, name, context.caller);
-    return describe(await this.#survey(table, name, { ...context, isConfirmed: true }), this.#parts.clock.wallMs());
+    return describe(await this.#poll(table, name, { ...context, isConfirmed: true }), this.#parts.clock.wallMs());
   }
 
   pauseExport({ name }: Named, context: CallContext): Promise<Summary> {
@@ -99,20 +106,20 @@ export class OperatorMethods implements ServiceMethods<'ExportService'> {
     const { signal, caller } = context;
     const table = await this.#read(context);
     const { id } = requireToChange(table, name, caller);
-    const first = await this.#survey(table, name, { signal, isConfirmed: true });
+    const first = await this.#poll(table, name, { signal, isConfirmed: true });
     const silence = first.shards.find((shard) => shard.silence !== undefined)?.silence;
     if (silence !== undefined) throw new LogboomError('NODE_UNREACHABLE', silence, { retryAfterMs: 200 });
     const until = first.shards.map(({ facts }) => facts && { epoch: facts.epoch, seq: facts.endSeq });
     for (;;) {
       const newest = await this.#read(context);
       if (definitionOf(newest, name)?.id !== id) throw exportNotFound(name);
-      const survey = await this.#survey(newest, name, { signal, until, isConfirmed: true });
-      const waiting = survey.shards.filter((shard, index) => {
+      const polled = await this.#poll(newest, name, { signal, until, isConfirmed: true });
+      const waiting = polled.shards.filter((shard, index) => {
         if (shard.facts === undefined) return shard.silence !== undefined;
         return nextSeqOf(shard) < (seqIn(shard.facts, until[index]) ?? 0);
       });
-      if (waiting.length === 0) return { export: describe(survey, clock.wallMs()).export };
-      if (survey.definition.isPaused) throw cannotFlush(name, 'it is paused; resume it first');
+      if (waiting.length === 0) return { export: describe(polled, clock.wallMs()).export };
+      if (polled.definition.isPaused) throw cannotFlush(name, 'it is paused; resume it first');
       // A failure from before the call may be over.
       for (const { stream, failure } of waiting) {
         const before = first.shards.find((shard) => shard.stream === stream)?.failure;
@@ -144,14 +151,14 @@ export class OperatorMethods implements ServiceMethods<'ExportService'> {
   async #summary(name: string, { signal, caller }: CallContext): Promise<Summary> {
     const table = await this.#parts.table.readApplied();
     requireVisible(table, name, caller);
-    const survey = await this.#survey(table, name, { signal, isConfirmed: true });
-    return { export: describe(survey, this.#parts.clock.wallMs()).export };
+    const polled = await this.#poll(table, name, { signal, isConfirmed: true });
+    return { export: describe(polled, this.#parts.clock.wallMs()).export };
   }
 
-  async #survey(table: GroupsState, name: string, options: SurveyOptions): Promise<Survey> {
-    const survey = await this.#parts.poller.survey(table, name, options);
-    if (survey === undefined) throw exportNotFound(name);
-    return survey;
+  async #poll(table: GroupsState, name: string, options: PollOptions): Promise<PollResult> {
+    const polled = await this.#parts.poller.poll(table, name, options);
+    if (polled === undefined) throw exportNotFound(name);
+    return polled;
   }
 
   #read({ signal }: CallContext): Promise<GroupsState> {

@@ -15,7 +15,7 @@ const noFields: readonly string[] = [];
 /** A filter's selector may be left out. */
 export const queryOfFilter = (filter: string): string => (/^\s*(?:[|!]|$)/.test(filter) ? `{}${filter}` : filter);
 
-export interface Rows {
+export interface ExportRows {
   readonly rows: RowToWrite[];
   /** The first record that was not processed. */
   readonly toSeq: number;
@@ -27,13 +27,13 @@ export interface Rows {
  * Returns the rows of the range, but stops at `bytesMax`, because labels that a batch holds once are repeated in every
  * row.
  */
-export function rowsOf(
+export function exportRowsOf(
   spec: FileSpec,
   topic: string,
   batches: readonly Batch[],
   range: SeqRange,
   bytesMax: number,
-): Rows {
+): ExportRows {
   const maker = new RowMaker(spec, topic);
   const { reader } = maker;
   const rows: RowToWrite[] = [];

@@ -11,7 +11,7 @@ export const entryBytesMax = 64 * 1024 * 1024;
  * A part of a data object that can be decoded on its own. Pieces follow each other without a hole. One whose records
  * are all erased or left out by the filter has no rows and no bytes.
  */
-export interface Piece extends SeqRange, PieceLayout {
+export interface FilePiece extends SeqRange, PieceLayout {
   readonly offset: number;
   readonly bytes: number;
   readonly crc32: number;
@@ -22,20 +22,20 @@ export interface Piece extends SeqRange, PieceLayout {
   readonly maxNanos: string;
 }
 
-export interface IndexEntry {
+export interface ExportIndexEntry {
   readonly version: number;
   /** The name of the data object. There is none when no piece has rows. */
   readonly object: string;
   readonly forks: readonly StreamFork[];
-  readonly pieces: readonly Piece[];
+  readonly pieces: readonly FilePiece[];
 }
 
-export function encodeIndexEntry(entry: IndexEntry): { readonly bytes: Uint8Array; readonly checksum: number } {
+export function encodeIndexEntry(entry: ExportIndexEntry): { readonly bytes: Uint8Array; readonly checksum: number } {
   const bytes = Buffer.from(`${JSON.stringify(entry)}\n`);
   return { bytes, checksum: crc32(bytes) };
 }
 
 /** Returns undefined when the bytes fail the checksum. */
-export function decodeIndexEntry(bytes: Uint8Array, checksum: number): IndexEntry | undefined {
-  return crc32(bytes) === checksum ? (JSON.parse(new TextDecoder().decode(bytes)) as IndexEntry) : undefined;
+export function decodeIndexEntry(bytes: Uint8Array, checksum: number): ExportIndexEntry | undefined {
+  return crc32(bytes) === checksum ? (JSON.parse(new TextDecoder().decode(bytes)) as ExportIndexEntry) : undefined;
 }

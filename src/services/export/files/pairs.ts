@@ -2,7 +2,7 @@
 import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 import { readAttributes } from '../../../lib/records/reader.js';
 import { writeAttributes } from '../../../lib/records/writer.js';
-import type { Row } from './rows.js';
+import type { ExportRow } from './rows.js';
 
 type Pair = readonly [key: string, value: string];
 
@@ -56,11 +56,11 @@ export class PairEncoder {
   readonly #known = new Map<string, Uint8Array>();
   readonly #scratch = new ByteBuffer(1024);
 
-  labelsOf(row: Row): Uint8Array {
+  labelsOf(row: ExportRow): Uint8Array {
     return this.#encode(row.exactPairs === null ? row.labels : exactList(row.exactPairs, 0));
   }
 
-  attributesOf(row: Row): Uint8Array {
+  attributesOf(row: ExportRow): Uint8Array {
     return this.#encode(row.exactPairs === null ? row.attributes : exactList(row.exactPairs, 1));
   }
 

@@ -7,7 +7,7 @@ import type { ColumnSource } from 'hyparquet-writer';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { compressions } from './compression.js';
 import { eventNanos, fixedColumns, microsOf } from './rows.js';
-import type { PieceLayout, Row, RowFormat, RowToWrite } from './rows.js';
+import type { PieceLayout, ExportRow, RowFormat, RowToWrite } from './rows.js';
 import type { FileSpec } from './types.js';
 
 type ColumnName = (typeof fixedColumns)[number];
@@ -199,7 +199,7 @@ export const parquet: RowFormat = {
     const labels = column<string>('labels');
     const attributes = column<string>('attributes');
     const exactPairs = column<string | null>('exact_pairs');
-    return column<bigint>('seq').map((seq, index): Row => ({
+    return column<bigint>('seq').map((seq, index): ExportRow => ({
       seq: Number(seq),
       appendTimeMs: Number((appendTimes[index] as bigint) / 1000n),
       nanos: nanos[index] ?? null,

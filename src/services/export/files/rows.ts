@@ -15,7 +15,7 @@ export const fixedColumns = [
   'exact_pairs',
 ] as const;
 
-export interface Row {
+export interface ExportRow {
   readonly seq: number;
   readonly appendTimeMs: number;
   /** The record's own timestamp. */
@@ -31,7 +31,7 @@ export interface Row {
   readonly exactPairs: string | null;
 }
 
-export interface RowToWrite extends Row {
+export interface RowToWrite extends ExportRow {
   readonly fields: readonly (string | null)[];
 }
 
@@ -56,10 +56,10 @@ export interface EncodedRows {
 export interface RowFormat {
   encode(rows: readonly RowToWrite[], shard: number, spec: FileSpec): EncodedRows;
   frame(summaries: readonly unknown[], spec: FileSpec): { readonly head: Uint8Array; readonly foot: Uint8Array };
-  decode(bytes: Buffer, layout: PieceLayout, spec: FileSpec): Row[] | Promise<Row[]>;
+  decode(bytes: Buffer, layout: PieceLayout, spec: FileSpec): ExportRow[] | Promise<ExportRow[]>;
 }
 
-export const eventNanos = (row: Row): bigint => row.nanos ?? BigInt(row.appendTimeMs) * 1_000_000n;
+export const eventNanos = (row: ExportRow): bigint => row.nanos ?? BigInt(row.appendTimeMs) * 1_000_000n;
 
 /** Rounds down, even before 1970. */
 export const microsOf = (nanos: bigint): bigint => (nanos < 0n ? nanos - 999n : nanos) / 1000n;

@@ -7,8 +7,8 @@ import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { labelName, type SeqRange } from '../../query/common/records.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
 import { packBatches, unpackBatches, type PackedBatches } from '../../query/scan/packing.js';
-import { queryOfFilter, rowsOf } from './from-batches.js';
-import type { Piece } from './index-entry.js';
+import { queryOfFilter, exportRowsOf } from './from-batches.js';
+import type { FilePiece } from './index-entry.js';
 import { eventNanos, fixedColumns, type RowFormat } from './rows.js';
 import { batchesOf } from './to-batches.js';
 import { compressionsOf, type FileSpec } from './types.js';
@@ -65,16 +65,16 @@ interface EncodeInput {
 }
 
 export interface EncodedPiece {
-  readonly piece: Omit<Piece, 'offset'>;
+  readonly piece: Omit<FilePiece, 'offset'>;
   readonly bytes: Uint8Array<ArrayBuffer>;
   readonly summary: unknown;
 }
 
-export const encodeTask: Task<EncodeInput, EncodedPiece> = {
+export const encodePieceTask: Task<EncodeInput, EncodedPiece> = {
   name: 'encode-piece',
   async run({ spec, topic, shard, batches, range, bytesMax }) {
     const format = await formatOf(spec);
-    const { rows, toSeq, lastAppendMs } = rowsOf(spec, topic, unpackBatches(batches), range, bytesMax);
+    const { rows, toSeq, lastAppendMs } = exportRowsOf(spec, topic, unpackBatches(batches), range, bytesMax);
     const encoded = rows.length === 0 ? undefined : format.encode(rows, shard, spec);
     const bytes = new Uint8Array(encoded?.bytes ?? []);
     freeBytes(batches.payloads);
@@ -102,14 +102,14 @@ export const frameTask: Task<
 
 interface DecodeInput {
   readonly spec: FileSpec;
-  readonly piece: Piece;
+  readonly piece: FilePiece;
   readonly bytes: Uint8Array;
   /** Rows outside this range are left out. */
   readonly range: SeqRange;
 }
 
 /** Returns undefined for bytes that fail the piece's checksum. */
-export const decodeTask: Task<DecodeInput, PackedBatches | undefined> = {
+export const decodePieceTask: Task<DecodeInput, PackedBatches | undefined> = {
   name: 'decode-piece',
   async run({ spec, piece, bytes, range }) {
     if (bytes.length !== piece.bytes || crc32(bytes) !== piece.crc32) return undefined;
@@ -119,4 +119,4 @@ export const decodeTask: Task<DecodeInput, PackedBatches | undefined> = {
   moved: (batches) => (batches === undefined ? [] : [batches.headers.buffer, batches.payloads.buffer]),
 };
 
-export const fileTasks = [checkTask, encodeTask, frameTask, decodeTask];
+export const fileTasks = [checkTask, encodePieceTask, frameTask, decodePieceTask];

@@ -4,14 +4,14 @@ import { spreadsheetSafe } from '../../../lib/base/format.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { compressions } from './compression.js';
 import { eventNanos, fixedColumns, microsOf } from './rows.js';
-import type { Row, RowFormat, RowToWrite } from './rows.js';
+import type { ExportRow, RowFormat, RowToWrite } from './rows.js';
 import type { FileSpec } from './types.js';
 
 interface TextFormat {
   header(spec: FileSpec): string;
   /** The result includes the line ending. */
   write(row: RowToWrite, shard: number, spec: FileSpec): string;
-  read(text: string, spec: FileSpec): Row[];
+  read(text: string, spec: FileSpec): ExportRow[];
 }
 
 const nothing = new Uint8Array(0);
@@ -45,8 +45,8 @@ function timeWriter(): (micros: bigint) => string {
 
 const eventTimes = timeWriter();
 const appendTimes = timeWriter();
-const timeOf = (row: Row): string => eventTimes(microsOf(eventNanos(row)));
-const appendTimeOf = (row: Row): string => appendTimes(BigInt(row.appendTimeMs) * 1000n);
+const timeOf = (row: ExportRow): string => eventTimes(microsOf(eventNanos(row)));
+const appendTimeOf = (row: ExportRow): string => appendTimes(BigInt(row.appendTimeMs) * 1000n);
 
 /** Text is always quoted, so an empty text differs from a missing one. */
 function cell(text: string | null, { allowsFormulas }: FileSpec): string {

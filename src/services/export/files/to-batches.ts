@@ -5,7 +5,7 @@ import { RecordSetWriter } from '../../../lib/records/writer.js';
 import { compressZstd } from '../../../lib/zstd/sync.js';
 import type { Batch } from '../../query/common/records.js';
 import { PairEncoder } from './pairs.js';
-import type { Row } from './rows.js';
+import type { ExportRow } from './rows.js';
 
 /** A page that takes a part of a batch decompresses all of it. */
 const batchBytesMax = 256 * 1024;
@@ -13,12 +13,12 @@ const batchBytesMax = 256 * 1024;
 const compressedBytesMin = 1024;
 
 /** A batch has rows of consecutive seqs and one append time. */
-export function batchesOf(rows: readonly Row[]): Batch[] {
+export function batchesOf(rows: readonly ExportRow[]): Batch[] {
   const batches: Batch[] = [];
   const set = new RecordSetWriter(2 * batchBytesMax);
   const pairs = new PairEncoder();
   const fields = new ByteBuffer(1024);
-  let first: Row | undefined;
+  let first: ExportRow | undefined;
   for (const row of rows) {
     if (first !== undefined) {
       const follows = row.seq === first.seq + set.recordCount && row.appendTimeMs === first.appendTimeMs;
@@ -44,7 +44,7 @@ export function batchesOf(rows: readonly Row[]): Batch[] {
 }
 
 /** Leaves the writer empty. */
-function take(set: RecordSetWriter, { seq, appendTimeMs }: Row): Batch {
+function take(set: RecordSetWriter, { seq, appendTimeMs }: ExportRow): Batch {
   const { payload: content, recordCount } = set;
   const plain = content.length < compressedBytesMin ? Codec.none : Codec.zstd;
   const codec = set.hasLabelSets ? Codec.zstdLabels : plain;

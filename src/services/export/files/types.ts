@@ -53,7 +53,7 @@ export interface FinishedFile extends SeqRange {
 }
 
 /** Encodes one range of one shard, in memory. Calls must not overlap, and a writer that has thrown is dropped. */
-export interface FileWriter {
+export interface ExportFileWriter {
   /** The first record that was not added yet. */
   readonly nextSeq: number;
   /** The approximate size of the data object so far. */
@@ -68,10 +68,10 @@ export interface FileWriter {
   finish(name: string): Promise<FinishedFile>;
 }
 
-export interface FileWriters {
+export interface ExportFileWriters {
   /** @throws LogboomError INVALID_ARGUMENT, QUERY_INVALID, QUERY_NOT_SUPPORTED for a spec that cannot be written */
   check(spec: FileSpec, signal?: AbortSignal): Promise<void>;
-  open(spec: FileSpec, shard: FileShard, fromSeq: number, signal?: AbortSignal): FileWriter;
+  open(spec: FileSpec, shard: FileShard, fromSeq: number, signal?: AbortSignal): ExportFileWriter;
 }
 
 /** The compressions of each format. The first is the default. */

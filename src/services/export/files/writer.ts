@@ -6,10 +6,10 @@ import { packBatches } from '../../query/scan/packing.js';
 import { encodeIndexEntry, indexVersion } from './index-entry.js';
 import { indexName } from './names.js';
 import type * as tasks from './tasks.js';
-import type { FileShard, FileSpec, FileWriter, FileWriters, FinishedFile } from './types.js';
+import type { FileShard, FileSpec, ExportFileWriter, ExportFileWriters, FinishedFile } from './types.js';
 
 const checkTask: TaskName<typeof tasks.checkTask> = { name: 'check-file-spec' };
-const encodeTask: TaskName<typeof tasks.encodeTask> = { name: 'encode-piece' };
+const encodeTask: TaskName<typeof tasks.encodePieceTask> = { name: 'encode-piece' };
 const frameTask: TaskName<typeof tasks.frameTask> = { name: 'frame-pieces' };
 
 /** The amount of text in a piece. It bounds a worker's memory, and what a page of the archive has to decode. */
@@ -24,7 +24,7 @@ const batchBytes = 256;
 /** The compression ratio that is assumed for text that is not encoded yet. */
 const usualCompression = 8;
 
-export class PooledFileWriters implements FileWriters {
+export class PooledFileWriters implements ExportFileWriters {
   readonly #workers: Workers;
   readonly #pieceBytes: number;
 
@@ -38,7 +38,7 @@ export class PooledFileWriters implements FileWriters {
     return this.#workers.run(checkTask, spec, [], signal);
   }
 
-  open(spec: FileSpec, shard: FileShard, fromSeq: number, signal?: AbortSignal): FileWriter {
+  open(spec: FileSpec, shard: FileShard, fromSeq: number, signal?: AbortSignal): ExportFileWriter {
     return new PooledWriter({ workers: this.#workers, pieceBytes: this.#pieceBytes, spec, shard, fromSeq, signal });
   }
 }
@@ -52,7 +52,7 @@ interface WriterParts {
   readonly signal: AbortSignal | undefined;
 }
 
-class PooledWriter implements FileWriter {
+class PooledWriter implements ExportFileWriter {
   nextSeq: number;
   readonly #parts: WriterParts;
   readonly #pieces: tasks.EncodedPiece[] = [];

@@ -7,14 +7,14 @@ import { seqIn } from '../../groups/shards/positions.js';
 import { localShard } from '../../query/common/local-shard.js';
 import type { Batch } from '../../query/common/records.js';
 import { batchHolding, batchNear, historyReader, waitsBriefly, type StreamView } from '../../../core/streams/index.js';
-import type { ShardOrder } from '../common/calls.js';
+import type { ShardPollRequest } from '../common/calls.js';
 import { hasEnded, needsRecovery, type Definition } from '../common/state.js';
 import { objectName, prefixEndMs } from '../files/names.js';
-import type { FileWriter, FileWriters, FinishedFile } from '../files/types.js';
-import { historyOf } from './histories.js';
+import type { ExportFileWriter, ExportFileWriters, FinishedFile } from '../files/types.js';
+import { shardHistoryOf } from './histories.js';
 
 /** One shard of one export. */
-export interface Task extends ShardOrder {
+export interface ShardExportTask extends ShardPollRequest {
   readonly definition: Definition;
   readonly tableEpoch: number;
 }
@@ -23,7 +23,7 @@ export interface ExportInput {
   readonly replica: StreamsReplica;
   readonly stream: StreamView;
   readonly definition: Definition;
-  readonly writers: FileWriters;
+  readonly writers: ExportFileWriters;
   readonly signal: AbortSignal;
 }
 
@@ -40,7 +40,7 @@ const scannedFilesMax = 16;
 export async function assess(
   replica: StreamsReplica,
   stream: StreamView | undefined,
-  { definition, state, until, tableEpoch }: Task,
+  { definition, state, until, tableEpoch }: ShardExportTask,
   clock: Clock,
   idleMs: number,
 ): Promise<{ readonly isDue: boolean; readonly lagMs: number }> {
@@ -86,7 +86,7 @@ export async function buildFile(
 ): Promise<FinishedFile & { readonly name: string }> {
   const { stream, definition, writers, signal } = source;
   const { spec, fileBytes } = definition;
-  const history = historyOf(stream, fromSeq);
+  const history = shardHistoryOf(stream, fromSeq);
   const endSeq = Math.min(stream.nextSeq, history.endSeq);
   assert(fromSeq < endSeq, () => `a file of ${stream.name} begins at ${fromSeq}, and the records end at ${endSeq}`);
   const writer = writers.open(spec, history, fromSeq, signal);
@@ -95,7 +95,7 @@ export async function buildFile(
   const isInPrefix = ({ appendTimeMs }: Batch): boolean =>
     prefixEndMs(spec, appendTimeMs) === prefixEndMs(spec, firstMs);
   for (let scannedBytes = 0; batches[0] !== undefined && isInPrefix(batches[0]);) {
-    const piece = takePiece(batches, fileBytes, isInPrefix);
+    const piece = takeBatches(batches, fileBytes, isInPrefix);
     scannedBytes += piece.reduce((sum, { payload }) => sum + payload.length, 0);
     await writer.add(piece, endSeq);
     if (writer.nextSeq >= endSeq || writer.bytes >= fileBytes || scannedBytes >= scannedFilesMax * fileBytes) break;
@@ -114,7 +114,7 @@ export async function rebuildFile(
   { toSeq, name }: { readonly toSeq: number; readonly name: string },
 ): Promise<FinishedFile | undefined> {
   const { stream, definition, writers, signal } = source;
-  const writer = writers.open(definition.spec, historyOf(stream, fromSeq), fromSeq, signal);
+  const writer = writers.open(definition.spec, shardHistoryOf(stream, fromSeq), fromSeq, signal);
   while (writer.nextSeq < toSeq) {
     const batches = await readUnlessTrimmed(source, writer, toSeq);
     if (batches.length === 0) return undefined;
@@ -124,7 +124,7 @@ export async function rebuildFile(
 }
 
 /** Removes the first batches, of about `bytes` of text, so that a small file ends near its size. */
-function takePiece(batches: Batch[], bytes: number, belongs: (batch: Batch) => boolean): Batch[] {
+function takeBatches(batches: Batch[], bytes: number, belongs: (batch: Batch) => boolean): Batch[] {
   let count = 0;
   let taken = 0;
   for (const batch of batches) {
@@ -140,7 +140,7 @@ function read({ replica, stream, signal }: ExportInput, fromSeq: number, toSeq: 
   return localShard(replica, stream.id).load({ fromSeq, toSeq }, readBytesMax);
 }
 
-async function readUnlessTrimmed(source: ExportInput, writer: FileWriter, toSeq: number): Promise<Batch[]> {
+async function readUnlessTrimmed(source: ExportInput, writer: ExportFileWriter, toSeq: number): Promise<Batch[]> {
   try {
     return await read(source, writer.nextSeq, toSeq);
   } catch (error) {

@@ -10,29 +10,29 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import { shardIndexOf } from '../../../lib/base/shards.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { Leaders } from '../../../server/cluster/leadership/leaders.js';
-import type { Order, Report, Step } from '../common/calls.js';
-import type { Definition, ShardState } from '../common/state.js';
-import type { FileWriters } from '../files/types.js';
-import type { Places } from '../places/places.js';
-import { assess, type Task } from './cutting.js';
-import { ShardStep, type StepParts } from './steps.js';
+import type { PollRequest, Report, StepRequest } from '../common/calls.js';
+import type { Definition, ExportShardState } from '../common/state.js';
+import type { ExportFileWriters } from '../files/types.js';
+import type { ExportStores } from '../locations/stores.js';
+import { assess, type ShardExportTask } from './cutting.js';
+import { ShardStep, type ShardStepParts } from './steps.js';
 
 export interface ExporterParts {
   readonly environment: Environment;
   readonly router: Router;
   readonly leaders: Leaders;
-  readonly places: Places;
-  readonly writers: FileWriters;
+  readonly stores: ExportStores;
+  readonly writers: ExportFileWriters;
   readonly concurrentFiles: number;
   readonly featureLevel: () => number;
-  readonly save: (step: Step) => Promise<boolean>;
+  readonly save: (step: StepRequest) => Promise<boolean>;
   /** Aborts when the node stops. */
   readonly signal: AbortSignal;
 }
 
 interface Job {
   /** The task from the newest poll. */
-  task: Task;
+  task: ShardExportTask;
   running: Promise<void> | undefined;
   failure: Report['failure'];
   retryAtMs: number;
@@ -46,7 +46,7 @@ interface LocalExport {
   readonly slots: Semaphore;
   /** The key is the stream's name. */
   readonly jobs: Map<string, Job>;
-  orderedMs: number;
+  polledMs: number;
 }
 
 const retryLimits = { minMs: 1000, maxMs: 15_000 };
@@ -82,7 +82,7 @@ export class Exporter {
   }
 
   /** Returns the reports in the order of the shards. @throws LogboomError NOT_LEADER */
-  async handle({ partition, isConfirmed, shards, ...shared }: Order, signal: AbortSignal): Promise<Report[]> {
+  async handle({ partition, isConfirmed, shards, ...shared }: PollRequest, signal: AbortSignal): Promise<Report[]> {
     const replica = this.#parts.router.replica(asPartitionId(partition));
     if (!replica.isLeader) throw this.#parts.leaders.notLeader(replica.partitionId);
     if (isConfirmed) await replica.awaitLinearizable(signal);
@@ -103,12 +103,12 @@ export class Exporter {
       name,
       slots: new Semaphore(share),
       jobs: new Map<string, Job>(),
-      orderedMs: 0,
+      polledMs: 0,
     };
-    local.orderedMs = nowMs;
+    local.polledMs = nowMs;
     this.#exports.set(id, local);
     for (const [otherId, other] of this.#exports) {
-      if (nowMs - other.orderedMs < forgetAfterMs || [...other.jobs.values()].some((job) => job.running !== undefined))
+      if (nowMs - other.polledMs < forgetAfterMs || [...other.jobs.values()].some((job) => job.running !== undefined))
         continue;
       this.#exports.delete(otherId);
       environment.metrics.forget({ export: other.name });
@@ -116,7 +116,7 @@ export class Exporter {
     return local;
   }
 
-  async #handleShard(replica: StreamsReplica, local: LocalExport, task: Task): Promise<Report> {
+  async #handleShard(replica: StreamsReplica, local: LocalExport, task: ShardExportTask): Promise<Report> {
     const { clock } = this.#parts.environment;
     const stream = replica.machine.streamByName(task.stream);
     const fresh = { task, running: undefined, failure: undefined, retryAtMs: 0, steppedMs: clock.monotonicMs() };
@@ -138,11 +138,11 @@ export class Exporter {
     const { clock } = environment;
     try {
       // A poll that read the table while a step was being stored has an older state than the step's result.
-      for (let state: ShardState | undefined = job.task.state; ;) {
+      for (let state: ExportShardState | undefined = job.task.state; ;) {
         const release = await local.slots.acquire(1, signal);
         try {
-          const ordered = job.task.state;
-          const newest: ShardState = ordered.progress.revision > state.progress.revision ? ordered : state;
+          const polled = job.task.state;
+          const newest: ExportShardState = polled.progress.revision > state.progress.revision ? polled : state;
           state = await this.#step(replica, { ...job.task, state: newest }, clock.monotonicMs() - job.steppedMs);
         } finally {
           release();
@@ -158,13 +158,13 @@ export class Exporter {
   }
 
   /** Returns the new state, or undefined if there is nothing to do now. */
-  async #step(replica: StreamsReplica, task: Task, idleMs: number): Promise<ShardState | undefined> {
-    const { places, signal, environment } = this.#parts;
-    const isDue = async (stream: StepParts['stream']): Promise<boolean> =>
+  async #step(replica: StreamsReplica, task: ShardExportTask, idleMs: number): Promise<ExportShardState | undefined> {
+    const { stores, signal, environment } = this.#parts;
+    const isDue = async (stream: ShardStepParts['stream']): Promise<boolean> =>
       (await assess(replica, stream, task, environment.clock, idleMs)).isDue;
     if (task.definition.isPaused || !replica.isLeader) return undefined;
     if (!(await isDue(replica.machine.streamByName(task.stream)))) return undefined;
-    const store = await places.open(task.definition, 'write', signal);
+    const store = await stores.open(task.definition, 'write', signal);
     const release = await this.#slots.acquire(1, signal);
     try {
       await replica.awaitLinearizable(signal);
@@ -176,7 +176,10 @@ export class Exporter {
     }
   }
 
-  #partsFor({ definition: { name, id }, stream }: Task): Omit<StepParts, 'replica' | 'stream' | 'store'> {
+  #partsFor({
+    definition: { name, id },
+    stream,
+  }: ShardExportTask): Omit<ShardStepParts, 'replica' | 'stream' | 'store'> {
     const { writers, signal, save, environment, featureLevel } = this.#parts;
     const labels = { export: name };
     return {

@@ -6,13 +6,13 @@ import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import { forkSeqOf, type StreamView } from '../../../core/streams/index.js';
 import type { FileShard } from '../files/types.js';
 
-export interface History extends FileShard {
+export interface ShardHistory extends FileShard {
   /** The stream has this epoch's records below this seq. */
   readonly endSeq: number;
 }
 
 /** Returns the histories, oldest first. The last one has no end. */
-export function historiesOf(stream: Pick<StreamView, 'name' | 'epoch' | 'forks'>): History[] {
+export function historiesOf(stream: Pick<StreamView, 'name' | 'epoch' | 'forks'>): ShardHistory[] {
   const shard = { topic: topicOfStream(stream.name), shard: shardIndexOf(stream.name) };
   return [...stream.forks, stream].map(({ epoch }, index) => ({
     ...shard,
@@ -22,5 +22,5 @@ export function historiesOf(stream: Pick<StreamView, 'name' | 'epoch' | 'forks'>
   }));
 }
 
-export const historyOf = (stream: StreamView, seq: number): History =>
-  historiesOf(stream).find(({ endSeq }) => seq < endSeq) as History;
+export const shardHistoryOf = (stream: StreamView, seq: number): ShardHistory =>
+  historiesOf(stream).find(({ endSeq }) => seq < endSeq) as ShardHistory;

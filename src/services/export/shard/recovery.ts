@@ -4,17 +4,17 @@
  */
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { SeqRange } from '../../query/common/records.js';
-import type { Intent, Undone } from '../common/state.js';
+import type { ObjectIntent, Undone } from '../common/state.js';
 import { decodeIndexEntry, entryBytesMax } from '../files/index-entry.js';
 import { indexName, objectName, type IndexedRange } from '../files/names.js';
 import { areRelated, entriesFrom, epochsOf, otherHistories } from '../files/stored-histories.js';
 import type { FileSpec } from '../files/types.js';
-import type { History } from './histories.js';
+import type { ShardHistory } from './histories.js';
 
-export interface Recovered {
+export interface RecoveredPosition {
   readonly seq: number;
   /** An object that was begun at `seq`. It is finished as it was planned, so that no two ranges overlap. */
-  readonly intent: Intent | undefined;
+  readonly intent: ObjectIntent | undefined;
   /** Ranges below `seq` that were skipped as gaps. */
   readonly holes: readonly SeqRange[];
 }
@@ -25,15 +25,15 @@ export async function hasObject(store: ObjectStore, name: string, signal: AbortS
 }
 
 /** @param fromSeq all records below it are known to be exported or skipped */
-export async function recover(
+export async function recoverPosition(
   store: ObjectStore,
   spec: FileSpec,
-  histories: readonly History[],
+  histories: readonly ShardHistory[],
   fromSeq: number,
   signal: AbortSignal,
-): Promise<Recovered> {
+): Promise<RecoveredPosition> {
   let seq = fromSeq;
-  let intent: Intent | undefined;
+  let intent: ObjectIntent | undefined;
   const holes: SeqRange[] = [];
   for (const history of histories) {
     if (seq >= history.endSeq) continue;
@@ -54,7 +54,7 @@ export async function recover(
 /** Returns the first seq of the newest range in the index, or undefined if there is none. */
 export async function startOfLastRange(
   store: ObjectStore,
-  histories: readonly History[],
+  histories: readonly ShardHistory[],
   signal: AbortSignal,
 ): Promise<number | undefined> {
   for (const history of histories.toReversed()) {
@@ -68,7 +68,7 @@ export async function startOfLastRange(
 /** A range without rows is complete without a data object. */
 async function hasNoRows(
   store: ObjectStore,
-  history: History,
+  history: ShardHistory,
   range: IndexedRange,
   signal: AbortSignal,
 ): Promise<boolean> {
@@ -83,10 +83,10 @@ async function hasNoRows(
 export async function findUndone(
   store: ObjectStore,
   spec: FileSpec,
-  histories: readonly History[],
+  histories: readonly ShardHistory[],
   signal: AbortSignal,
 ): Promise<Omit<Undone, 'timeMs'>[]> {
-  const present = histories.at(-1) as History;
+  const present = histories.at(-1) as ShardHistory;
   if (histories.length === 1) return [];
   const shards = { fromShard: present.shard, toShard: present.shard + 1 };
   const lineage = { epoch: present.epoch, forks: present.forks ?? [] };

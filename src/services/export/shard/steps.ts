@@ -11,44 +11,44 @@ import { assert } from '../../../lib/base/assert.js';
 import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import { seqIn } from '../../groups/shards/positions.js';
-import type { Position } from '../../groups/table/group-entries.js';
+import type { GroupPosition } from '../../groups/table/group-entries.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import { hasEnded, needsRecovery, withGap, withUndone } from '../common/state.js';
-import type { Gap, Intent, Progress, ShardState } from '../common/state.js';
-import type { FileWriters, FinishedFile } from '../files/types.js';
-import { buildFile, rebuildFile, type ExportInput, type Task } from './cutting.js';
+import type { StoredGap, ObjectIntent, ExportProgress, ExportShardState } from '../common/state.js';
+import type { ExportFileWriters, FinishedFile } from '../files/types.js';
+import { buildFile, rebuildFile, type ExportInput, type ShardExportTask } from './cutting.js';
 import { historiesOf } from './histories.js';
-import { findUndone, hasObject, recover, startOfLastRange } from './recovery.js';
+import { findUndone, hasObject, recoverPosition, startOfLastRange } from './recovery.js';
 
-export interface StepParts {
+export interface ShardStepParts {
   readonly replica: StreamsReplica;
   /** This view must be newer than the task's state. Otherwise a newer stream would be taken for a deleted one. */
   readonly stream: StreamView | undefined;
   readonly store: ObjectStore;
-  readonly writers: FileWriters;
+  readonly writers: ExportFileWriters;
   readonly nowMs: () => number;
   readonly featureLevel: () => number;
   /** Returns false if another writer was faster, or the export is paused or deleted. */
-  readonly save: (state: ShardState) => Promise<boolean>;
+  readonly save: (state: ExportShardState) => Promise<boolean>;
   readonly onObject: (file: FinishedFile) => void;
-  readonly onGap: (gap: Gap) => void;
+  readonly onGap: (gap: StoredGap) => void;
   readonly signal: AbortSignal;
 }
 
 export class ShardStep {
-  readonly #parts: StepParts;
-  readonly #task: Task;
-  #state: ShardState;
+  readonly #parts: ShardStepParts;
+  readonly #task: ShardExportTask;
+  #state: ExportShardState;
 
-  constructor(parts: StepParts, task: Task) {
+  constructor(parts: ShardStepParts, task: ShardExportTask) {
     this.#parts = parts;
     this.#task = task;
     this.#state = task.state;
   }
 
   /** Takes one step of a task that `assess` finds due. Returns the new state, or undefined if the step was refused. */
-  async take(): Promise<ShardState | undefined> {
+  async take(): Promise<ExportShardState | undefined> {
     return (await this.#next()) ? this.#state : undefined;
   }
 
@@ -79,7 +79,7 @@ export class ShardStep {
     return this.#upload(position, intent, built);
   }
 
-  async #resume(position: Position, intent: Intent): Promise<boolean> {
+  async #resume(position: GroupPosition, intent: ObjectIntent): Promise<boolean> {
     const { stream, store, signal } = this.#parts;
     if (await hasObject(store, intent.name, signal)) return this.#advance(position, intent);
     const hasRecords = stream?.epoch === position.epoch;
@@ -89,7 +89,7 @@ export class ShardStep {
     return intent.bytes === 0 ? this.#advance(position, intent) : this.#skip(position, intent.toSeq);
   }
 
-  async #upload(position: Position, intent: Intent, file: FinishedFile): Promise<boolean> {
+  async #upload(position: GroupPosition, intent: ObjectIntent, file: FinishedFile): Promise<boolean> {
     const { store, signal } = this.#parts;
     assert(file.fromSeq === position.seq, () => `${intent.name} begins at ${file.fromSeq}, not at ${position.seq}`);
     assert(file.toSeq === intent.toSeq, () => `${intent.name} ends at ${file.toSeq}, not at ${intent.toSeq}`);
@@ -115,7 +115,7 @@ export class ShardStep {
     return now !== undefined && now.erasures.lastLsn !== stream?.erasures.lastLsn;
   }
 
-  async #advance({ epoch }: Position, { toSeq, name, bytes }: Intent): Promise<boolean> {
+  async #advance({ epoch }: GroupPosition, { toSeq, name, bytes }: ObjectIntent): Promise<boolean> {
     const { progress } = this.#state;
     const counted = {
       objects: progress.objects + 1,
@@ -126,7 +126,7 @@ export class ShardStep {
     return isAdvanced;
   }
 
-  #skip({ epoch, seq }: Position, toSeq: number): Promise<boolean> {
+  #skip({ epoch, seq }: GroupPosition, toSeq: number): Promise<boolean> {
     return this.#save({ epoch, seq: toSeq }, this.#state.progress, [{ epoch, fromSeq: seq, toSeq }]);
   }
 
@@ -140,11 +140,11 @@ export class ShardStep {
       this.#state.progress.tableEpoch === 0 ? await startOfLastRange(store, histories, signal) : undefined;
     const fromSeq =
       lastSeq !== undefined && (lastSeq > storedSeq || storedSeq <= stream.firstSeq) ? lastSeq : storedSeq;
-    const { seq, holes, intent } = await recover(store, definition.spec, histories, fromSeq, signal);
+    const { seq, holes, intent } = await recoverPosition(store, definition.spec, histories, fromSeq, signal);
     assert(seq >= fromSeq, () => `the recovery of ${stream.name} goes back from ${fromSeq} to ${seq}`);
     const gaps = holes.map((hole) => ({ epoch, ...hole }));
-    const mayTell = this.#parts.featureLevel() >= thirdFeatureLevel;
-    const undone = mayTell ? await findUndone(store, definition.spec, histories, signal) : [];
+    const mayReport = this.#parts.featureLevel() >= thirdFeatureLevel;
+    const undone = mayReport ? await findUndone(store, definition.spec, histories, signal) : [];
     const timeMs = Math.floor(this.#parts.nowMs());
     const progress = withUndone(
       this.#state.progress,
@@ -154,10 +154,10 @@ export class ShardStep {
   }
 
   async #save(
-    position: Position | undefined,
-    progress: Progress,
-    found: readonly Omit<Gap, 'timeMs'>[] = [],
-    intent?: Intent,
+    position: GroupPosition | undefined,
+    progress: ExportProgress,
+    found: readonly Omit<StoredGap, 'timeMs'>[] = [],
+    intent?: ObjectIntent,
   ): Promise<boolean> {
     const gaps = found.map((gap) => ({ ...gap, timeMs: Math.floor(this.#parts.nowMs()) }));
     const state = {

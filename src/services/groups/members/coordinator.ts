@@ -11,17 +11,20 @@ import { topicOfStream } from '../../../lib/base/shards.js';
 import type { AssignedShard, ShardLease } from '../../../lib/proto/generated/logboom/v1/groups.js';
 import { ShardCache } from '../shards/shard-cache.js';
 import type { ShardProbe } from '../shards/shard-probe.js';
-import { Draft, leaseOf, requireRoomFor, type GroupsState, type GroupTable } from '../table/draft.js';
-import { requireRoom } from '../table/limits.js';
-import { heldOf, LiveGroup, type Member } from './live-group.js';
+import { GroupDraft, leaseOf, requireCapacityFor, type GroupsState, type GroupTable } from '../table/draft.js';
+import { requireCapacity } from '../table/limits.js';
+import { heldOf, LiveGroup, type NativeMember } from './live-group.js';
 
-export interface CoordinatorParts {
+export interface NativeCoordinatorParts {
   readonly environment: Environment;
   readonly table: GroupTable;
   readonly probe: ShardProbe;
 }
 
-export interface Heartbeat extends Pick<Member, 'id' | 'clientId' | 'topics' | 'isFromNewest' | 'timeoutMs'> {
+export interface MemberHeartbeat extends Pick<
+  NativeMember,
+  'id' | 'clientId' | 'topics' | 'isFromNewest' | 'timeoutMs'
+> {
   readonly owned: readonly ShardLease[];
   readonly waitMs: number;
 }
@@ -43,9 +46,9 @@ const lookUpMs = 500;
  */
 const topicsPerTick = 2000;
 
-export class Coordinator {
+export class NativeCoordinator {
   readonly shards: ShardCache;
-  readonly #parts: CoordinatorParts;
+  readonly #parts: NativeCoordinatorParts;
   readonly #ended = new AbortController();
   readonly #running = new Map<string, Running>();
   readonly #expired: Counter;
@@ -56,7 +59,7 @@ export class Coordinator {
   readonly #changedTopics = new Set<string>();
   #hasAdopted = false;
 
-  constructor(parts: CoordinatorParts) {
+  constructor(parts: NativeCoordinatorParts) {
     this.#parts = parts;
     setMaxListeners(0, this.signal);
     this.shards = new ShardCache(parts.probe, this.signal, (stream) => this.#onShardChange(stream));
@@ -80,11 +83,11 @@ export class Coordinator {
     this.#ended.abort(reason);
   }
 
-  membersOf(group: string): Member[] {
+  membersOf(group: string): NativeMember[] {
     return [...(this.#running.get(group)?.group.members.values() ?? [])];
   }
 
-  member(group: string, id: string): Member | undefined {
+  member(group: string, id: string): NativeMember | undefined {
     return this.#running.get(group)?.group.members.get(id);
   }
 
@@ -94,11 +97,11 @@ export class Coordinator {
   }
 
   /** Stores what `plan` drafts, as `SystemTable.change` does. A broken invariant stops this node's replica of `@groups`. */
-  change<Result>(group: string, signal: AbortSignal, plan: (draft: Draft) => Result): Promise<Result> {
+  change<Result>(group: string, signal: AbortSignal, plan: (draft: GroupDraft) => Result): Promise<Result> {
     const { table, environment } = this.#parts;
     return table.change(signal, (state) => {
       const nowUnixMs = Math.floor(environment.clock.wallMs());
-      const draft = new Draft(this.#adopted(state), group, nowUnixMs, table.changeBytesMax);
+      const draft = new GroupDraft(this.#adopted(state), group, nowUnixMs, table.changeBytesMax);
       try {
         return { result: plan(draft), edits: draft.edits };
       } catch (error) {
@@ -116,7 +119,7 @@ export class Coordinator {
    */
   async heartbeat(
     name: string,
-    heartbeat: Heartbeat,
+    heartbeat: MemberHeartbeat,
     signal: AbortSignal,
     admit: (state: GroupsState) => void,
   ): Promise<AssignedShard[]> {
@@ -124,7 +127,7 @@ export class Coordinator {
     const state = await this.read(signal);
     signal.throwIfAborted();
     admit(state);
-    const { running, member } = this.#hear(name, heartbeat, state);
+    const { running, member } = this.#recordHeartbeat(name, heartbeat, state);
     if (!member.isReady) await this.#subscribe(running, member);
     else if (running.group.hasLeaseToPass(state, clock.monotonicMs())) await this.#rebalance(running);
 
@@ -211,21 +214,25 @@ export class Coordinator {
     return running;
   }
 
-  #hear(name: string, heartbeat: Heartbeat, state: GroupsState): { running: Running; member: Member } {
+  #recordHeartbeat(
+    name: string,
+    heartbeat: MemberHeartbeat,
+    state: GroupsState,
+  ): { running: Running; member: NativeMember } {
     const { clock } = this.#parts.environment;
     const { id, clientId, topics, isFromNewest, timeoutMs } = heartbeat;
     const known = this.member(name, id);
     if (known === undefined) {
       const all = [...this.#running.values()].reduce((sum, { group }) => sum + group.members.size, 0);
-      requireRoom('members', all, 1);
-      requireRoom('membersOfGroup', this.membersOf(name).length, 1);
+      requireCapacity('members', all, 1);
+      requireCapacity('membersOfGroup', this.membersOf(name).length, 1);
     }
     const isSame = known !== undefined && isDeepStrictEqual(known.topics, topics);
     if (!isSame) {
       const { entries } = state;
       const added = topics.filter((topic) => !entries.group(name).subscribed.has(topic));
-      requireRoomFor(entries, name, topics, 0);
-      requireRoom('subscriptions', entries.counts.subscribed, added.length);
+      requireCapacityFor(entries, name, topics, 0);
+      requireCapacity('subscriptions', entries.counts.subscribed, added.length);
     }
     const running = this.#running.get(name) ?? this.#start(name);
     const member = known ?? running.group.add(id, timeoutMs, 0);
@@ -240,7 +247,7 @@ export class Coordinator {
   }
 
   /** Refreshes the shards first, because a group that starts at the newest record needs their current ends. */
-  async #subscribe(running: Running, member: Member): Promise<void> {
+  async #subscribe(running: Running, member: NativeMember): Promise<void> {
     const { name } = running.group;
     const { topics } = member;
     const lookedUp = new AbortController();

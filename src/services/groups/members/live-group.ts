@@ -6,15 +6,15 @@ import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import type { AssignedShard, ShardLease } from '../../../lib/proto/generated/logboom/v1/groups.js';
-import { startOf } from '../shards/positions.js';
+import { leaseStartOf } from '../shards/positions.js';
 import type { ShardCache } from '../shards/shard-cache.js';
 import { isReport, type ShardReport } from '../shards/shard-probe.js';
-import { leaseOf, requireRoomFor, type Draft, type GroupsState } from '../table/draft.js';
-import type { Lease } from '../table/group-entries.js';
-import { requireRoom } from '../table/limits.js';
+import { leaseOf, requireCapacityFor, type GroupDraft, type GroupsState } from '../table/draft.js';
+import type { StoredLease } from '../table/group-entries.js';
+import { requireCapacity } from '../table/limits.js';
 import { assign } from './assignment.js';
 
-export interface Member {
+export interface NativeMember {
   readonly id: string;
   clientId: string;
   /** The topics are sorted. */
@@ -41,7 +41,7 @@ export type KnownShards = Pick<ShardCache, 'get' | 'shardsOf'>;
 export const heldOf = (leases: readonly ShardLease[]): Map<string, number> =>
   new Map(leases.map(({ topic, shard, generation }) => [shardName(topic, shard), generation]));
 
-function topicsOfAll(members: Iterable<Member>): Set<string> {
+function topicsOfAll(members: Iterable<NativeMember>): Set<string> {
   const all = new Set<string>();
   for (const { topics } of members) for (const topic of topics) all.add(topic);
   return all;
@@ -49,7 +49,7 @@ function topicsOfAll(members: Iterable<Member>): Set<string> {
 
 export class LiveGroup {
   readonly name: string;
-  readonly members = new Map<string, Member>();
+  readonly members = new Map<string, NativeMember>();
   /** The member that is to own each stream. */
   #target = new Map<string, string>();
   /** The leases that heartbeat responses no longer list, by stream. A revocation is never undone. */
@@ -80,15 +80,15 @@ export class LiveGroup {
     }
   }
 
-  add(id: string, timeoutMs: number, heardMs: number): Member {
+  add(id: string, timeoutMs: number, heardMs: number): NativeMember {
     const unknown = { clientId: '', topics: [], isFromNewest: false, heardUnixMs: 0, isReady: false };
-    const member: Member = { id, timeoutMs, heardMs, held: new Map(), ...unknown };
+    const member: NativeMember = { id, timeoutMs, heardMs, held: new Map(), ...unknown };
     this.members.set(id, member);
     return member;
   }
 
   /** Returns the member's current assignment. */
-  shardsOf(member: Member, state: GroupsState): AssignedShard[] {
+  shardsOf(member: NativeMember, state: GroupsState): AssignedShard[] {
     const { checkpoint } = state.entries.group(this.name);
     const shards: AssignedShard[] = [];
     for (const stream of this.#streamsOf(member, state)) {
@@ -114,7 +114,7 @@ export class LiveGroup {
   }
 
   /** Brings the stored leases as near to the assignment as is safe now. Returns whether that fitted one change. */
-  rebalance(draft: Draft, shards: KnownShards, nowMs: number): boolean {
+  rebalance(draft: GroupDraft, shards: KnownShards, nowMs: number): boolean {
     const { stored, state } = draft;
     this.#noteSubscriptions(draft, shards);
     this.#reassign(state, shards);
@@ -134,7 +134,7 @@ export class LiveGroup {
   }
 
   /** A lease without a member would never expire, and its shard would never be read again. */
-  #assertLeases(draft: Draft): void {
+  #assertLeases(draft: GroupDraft): void {
     for (const stream of draft.stored.lease.keys()) {
       const owner = draft.lease(stream)?.member;
       assert(
@@ -144,7 +144,7 @@ export class LiveGroup {
     }
   }
 
-  #streamsOf({ id }: Member, state: GroupsState): readonly string[] {
+  #streamsOf({ id }: NativeMember, state: GroupsState): readonly string[] {
     if (this.#owned?.state !== state) {
       const streams = new Map<string, string[]>();
       for (const [stream, { member }] of state.entries.group(this.name).lease) {
@@ -156,12 +156,12 @@ export class LiveGroup {
     return this.#owned.streams.get(id) ?? [];
   }
 
-  #readyMembers(): Member[] {
+  #readyMembers(): NativeMember[] {
     return [...this.members.values()].filter(({ isReady }) => isReady);
   }
 
   /** The limits are checked in the change that stores the subscriptions, so members that join together cannot exceed them. */
-  #noteSubscriptions(draft: Draft, shards: KnownShards): void {
+  #noteSubscriptions(draft: GroupDraft, shards: KnownShards): void {
     const { stored, state } = draft;
     const { entries } = state;
     const noted = new Set<string>();
@@ -174,8 +174,8 @@ export class LiveGroup {
       const streams = topics.flatMap((topic) => shards.shardsOf(topic) ?? []);
       const added = streams.filter((stream) => !stored.checkpoint.has(stream)).length;
       try {
-        requireRoomFor(entries, this.name, [...noted, ...topics], checkpoints + added);
-        requireRoom('subscriptions', entries.counts.subscribed, noted.size + topics.length);
+        requireCapacityFor(entries, this.name, [...noted, ...topics], checkpoints + added);
+        requireCapacity('subscriptions', entries.counts.subscribed, noted.size + topics.length);
       } catch (error) {
         if (!isLogboomError(error)) throw error;
         member.refusal = error;
@@ -203,7 +203,7 @@ export class LiveGroup {
     this.#target = assign(members, assignable);
   }
 
-  #isKept(draft: Draft, stream: string, lease: Lease, shards: KnownShards): boolean {
+  #isKept(draft: GroupDraft, stream: string, lease: StoredLease, shards: KnownShards): boolean {
     const owner = this.members.get(lease.member);
     const topic = topicOfStream(stream);
     if (owner === undefined || this.#revoked.get(stream)?.generation === lease.generation) return false;
@@ -215,13 +215,13 @@ export class LiveGroup {
   }
 
   /** Returns whether the shard is free already. */
-  #revoke(stream: string, lease: Lease, nowMs: number): boolean {
+  #revoke(stream: string, lease: StoredLease, nowMs: number): boolean {
     const { generation } = lease;
     if (this.#revoked.get(stream)?.generation !== generation) this.#revoked.set(stream, { generation, sinceMs: nowMs });
     return this.#isGivenUp(stream, lease, nowMs);
   }
 
-  #isGivenUp(stream: string, { member, generation }: Lease, nowMs: number): boolean {
+  #isGivenUp(stream: string, { member, generation }: StoredLease, nowMs: number): boolean {
     const revoked = this.#revoked.get(stream);
     if (revoked?.generation !== generation) {
       // The shard has a new lease by now.
@@ -233,7 +233,12 @@ export class LiveGroup {
   }
 
   /** The start is stored with the lease, so that the next owner begins there too if this one commits nothing. */
-  #grant(draft: Draft, stream: string, shard: ShardReport, { id, topics, timeoutMs, isFromNewest }: Member): void {
+  #grant(
+    draft: GroupDraft,
+    stream: string,
+    shard: ShardReport,
+    { id, topics, timeoutMs, isFromNewest }: NativeMember,
+  ): void {
     assert(
       topics.includes(topicOfStream(stream)),
       () => `group ${this.name}: ${id} gets ${stream} without a subscription`,
@@ -245,7 +250,7 @@ export class LiveGroup {
     );
     const checkpoint = draft.checkpoint(stream);
     const isNewShard = shardIndexOf(stream) >= (draft.stored.subscribed.get(topicOfStream(stream)) ?? Infinity);
-    const seq = startOf(shard, { checkpoint, isNewShard, isFromNewest });
+    const seq = leaseStartOf(shard, { checkpoint, isNewShard, isFromNewest });
     assert(
       seq <= shard.endSeq,
       () => `group ${this.name}: ${stream} ends at ${shard.endSeq}, and its lease starts at ${seq}`,

@@ -6,7 +6,7 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { shardName } from '../../../lib/base/shards.js';
-import { isReport, type ShardAnswer, type ShardProbe, type ShardReport } from './shard-probe.js';
+import { isReport, type ProbeResult, type ShardProbe, type ShardReport } from './shard-probe.js';
 
 interface Known {
   readonly answer: ShardReport | 'missing';
@@ -17,13 +17,13 @@ interface Known {
 
 interface NextCall {
   readonly streams: Set<string>;
-  readonly answers: Promise<ReadonlyMap<string, ShardAnswer>>;
+  readonly answers: Promise<ReadonlyMap<string, ProbeResult>>;
 }
 
 /** The limit is twice that on checkpoints. The least recently refreshed shards are evicted first. */
 const knownMax = 200_000;
 
-const identityOf = (answer: ShardAnswer | undefined): string =>
+const identityOf = (answer: ProbeResult | undefined): string =>
   isReport(answer) ? `${answer.epoch} ${answer.shardCount}` : String(answer);
 
 export class ShardCache {
@@ -55,10 +55,10 @@ export class ShardCache {
   }
 
   /** The result is at least as new as the call. */
-  async refresh(stream: string): Promise<ShardAnswer> {
+  async refresh(stream: string): Promise<ProbeResult> {
     const next = this.#nextCall(this.#probe.partitionOf(stream));
     next.streams.add(stream);
-    return (await next.answers).get(stream) as ShardAnswer;
+    return (await next.answers).get(stream) as ProbeResult;
   }
 
   /** @param which `changed`: further shards are asked only if they are missing, or the first one has changed since */
@@ -91,7 +91,7 @@ export class ShardCache {
     const askedAt = ++this.#events;
     const questions = streams.map((stream) => ({ stream }));
     const answers = await this.#probe.ask(questions, this.#signal);
-    const byStream = new Map(streams.map((stream, index) => [stream, answers[index] as ShardAnswer]));
+    const byStream = new Map(streams.map((stream, index) => [stream, answers[index] as ProbeResult]));
     const changed: string[] = [];
     for (const [stream, answer] of byStream) {
       if (isLogboomError(answer)) continue;

@@ -40,13 +40,13 @@ const requestSchema = z.object({
   questions: z.array(questionSchema),
 });
 
-export type Question = z.infer<typeof questionSchema>;
+export type ProbeRequest = z.infer<typeof questionSchema>;
 export type ShardReport = z.infer<typeof reportSchema>;
 /**
  * `missing` means that the stream does not exist, or that its topic is being deleted. An error means that its leader
  * did not respond.
  */
-export type ShardAnswer = ShardReport | 'missing' | LogboomError;
+export type ProbeResult = ShardReport | 'missing' | LogboomError;
 
 export interface ShardProbeParts extends LeaderCallParts {
   readonly environment: Environment;
@@ -55,11 +55,11 @@ export interface ShardProbeParts extends LeaderCallParts {
 
 const questionsPerCall = 500;
 
-export const isReport = (answer: ShardAnswer | undefined): answer is ShardReport =>
+export const isReport = (answer: ProbeResult | undefined): answer is ShardReport =>
   typeof answer === 'object' && !isLogboomError(answer);
 
 /** @throws LogboomError STREAM_NOT_FOUND, or why the leader did not respond */
-export function requireReport(stream: string, answer: ShardAnswer | undefined): ShardReport {
+export function requireReport(stream: string, answer: ProbeResult | undefined): ShardReport {
   if (isReport(answer)) return answer;
   if (isLogboomError(answer)) throw answer;
   throw new LogboomError('STREAM_NOT_FOUND', `there is no topic or shard ${JSON.stringify(stream)}`, {
@@ -100,8 +100,8 @@ export class ShardProbe {
    *
    * @param isConfirmed makes the results linearizable, which wakes a partition that is quiesced
    */
-  async ask(questions: readonly Question[], signal: AbortSignal, isConfirmed = true): Promise<ShardAnswer[]> {
-    const byPartition = new Map<PartitionId, Question[]>();
+  async ask(questions: readonly ProbeRequest[], signal: AbortSignal, isConfirmed = true): Promise<ProbeResult[]> {
+    const byPartition = new Map<PartitionId, ProbeRequest[]>();
     for (const question of questions) {
       const partition = this.partitionOf(question.stream);
       if (!byPartition.has(partition)) byPartition.set(partition, []);
@@ -109,13 +109,13 @@ export class ShardProbe {
     }
     // Node takes more than ten listeners for a leak.
     setMaxListeners(0, signal);
-    const answers = new Map<Question, ShardAnswer>();
-    const askLeader = async ([partition, left]: [PartitionId, Question[]]): Promise<void> => {
+    const answers = new Map<ProbeRequest, ProbeResult>();
+    const askLeader = async ([partition, left]: [PartitionId, ProbeRequest[]]): Promise<void> => {
       try {
         while (left.length > 0) {
           const some = left.slice(0, questionsPerCall);
           const reports = await this.#call(partition, { partition, isConfirmed, questions: some }, signal);
-          for (const [index, question] of some.entries()) answers.set(question, reports[index] as ShardAnswer);
+          for (const [index, question] of some.entries()) answers.set(question, reports[index] as ProbeResult);
           left.splice(0, some.length);
           if (left.length > 0) await this.pause(signal);
         }
@@ -125,10 +125,10 @@ export class ShardProbe {
       }
     };
     await Promise.all([...byPartition].map(askLeader));
-    return questions.map((question) => answers.get(question) as ShardAnswer);
+    return questions.map((question) => answers.get(question) as ProbeResult);
   }
 
-  async #answer(replica: StreamsReplica, question: Question): Promise<ShardReport | 'missing'> {
+  async #answer(replica: StreamsReplica, question: ProbeRequest): Promise<ShardReport | 'missing'> {
     const stream = replica.machine.streamByName(question.stream);
     if (stream === undefined || stream.sharding?.isDeleting === true) return 'missing';
     const { epoch, forks, firstSeq, nextSeq: endSeq } = stream;

@@ -2,12 +2,12 @@
 import type { SystemTable, TableState } from '../../../server/api/streams/system-table.js';
 import { assert } from '../../../lib/base/assert.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
-import { keyOf, kinds, metadataBytesOf, topicsOf } from './group-entries.js';
-import type { CommittedPosition, Generation, GroupEntries, Kind, Lease } from './group-entries.js';
-import type { StoredGroup, Value, Values } from './group-entries.js';
-import { requireRoom } from './limits.js';
+import { groupKeyOf, kinds, metadataBytesOf, topicsOfGroup } from './group-entries.js';
+import type { CommittedPosition, GroupGeneration, GroupEntries, GroupEntryKind, StoredLease } from './group-entries.js';
+import type { StoredGroup, GroupTableValue, GroupTableValues } from './group-entries.js';
+import { requireCapacity } from './limits.js';
 
-export type GroupTable = SystemTable<Value, GroupEntries>;
+export type GroupTable = SystemTable<GroupTableValue, GroupEntries>;
 export type GroupsState = TableState<GroupEntries>;
 
 /**
@@ -17,18 +17,18 @@ export type GroupsState = TableState<GroupEntries>;
 const externalClock = { fromUnixMs: Date.UTC(2025, 0), secondsMax: 2 ** 30 };
 
 /** Returns undefined if the shard has no lease, or only one from before a restore. */
-export function leaseOf({ entries, epoch }: GroupsState, group: string, stream: string): Lease | undefined {
+export function leaseOf({ entries, epoch }: GroupsState, group: string, stream: string): StoredLease | undefined {
   const lease = entries.group(group).lease.get(stream);
   return lease?.tableEpoch === epoch ? lease : undefined;
 }
 
-export class Draft {
+export class GroupDraft {
   readonly state: GroupsState;
   readonly name: string;
   /** The group as it was before this change. */
   readonly stored: StoredGroup;
   readonly nowUnixMs: number;
-  readonly edits = new Map<string, Value | undefined>();
+  readonly edits = new Map<string, GroupTableValue | undefined>();
   readonly #bytesMax: number;
   #bytes = 0;
 
@@ -51,20 +51,27 @@ export class Draft {
 
   /** The result includes this draft's edits. */
   checkpoint(stream: string): CommittedPosition | undefined {
-    const key = keyOf('checkpoint', stream, this.name);
+    const key = groupKeyOf('checkpoint', stream, this.name);
     return this.edits.has(key)
       ? (this.edits.get(key) as CommittedPosition | undefined)
       : this.stored.checkpoint.get(stream);
   }
 
   /** The result includes this draft's edits. */
-  lease(stream: string): Lease | undefined {
-    const key = keyOf('lease', stream, this.name);
-    return this.edits.has(key) ? (this.edits.get(key) as Lease | undefined) : leaseOf(this.state, this.name, stream);
+  lease(stream: string): StoredLease | undefined {
+    const key = groupKeyOf('lease', stream, this.name);
+    return this.edits.has(key)
+      ? (this.edits.get(key) as StoredLease | undefined)
+      : leaseOf(this.state, this.name, stream);
   }
 
-  set<Each extends Kind>(kind: Each, subject: string, value: Values[Each] | undefined, group = this.name): void {
-    const key = keyOf(kind, subject, group);
+  set<Each extends GroupEntryKind>(
+    kind: Each,
+    subject: string,
+    value: GroupTableValues[Each] | undefined,
+    group = this.name,
+  ): void {
+    const key = groupKeyOf(kind, subject, group);
     this.edits.set(key, value);
     this.#bytes += JSON.stringify({ key, value }).length;
   }
@@ -73,7 +80,7 @@ export class Draft {
    * Gives a shard a new lease. Its generation is above all that any group had. The clock keeps it above those that a restore
    * has made the table forget.
    */
-  grant(stream: string, { member, timeoutMs }: Pick<Lease, 'member' | 'timeoutMs'>): void {
+  grant(stream: string, { member, timeoutMs }: Pick<StoredLease, 'member' | 'timeoutMs'>): void {
     const generation = this.#generation(Math.max(this.#newest('native', '') + 1, this.nowUnixMs));
     const fenced = leaseOf(this.state, this.name, stream)?.generation ?? 0;
     assert(
@@ -123,23 +130,23 @@ export class Draft {
   }
 
   /** A change that adds entries calls this after it has set all of them. @throws LogboomError GROUP_LIMIT_REACHED */
-  requireRoom(streams: readonly string[] = []): void {
+  requireCapacity(streams: readonly string[] = []): void {
     if (this.edits.size === 0) return;
     const { checkpoint } = this.stored;
     const edited = [...new Set(streams)].filter((stream) => this.checkpoint(stream) !== checkpoint.get(stream));
     const added = edited.filter((stream) => !checkpoint.has(stream));
-    requireRoomFor(this.state.entries, this.name, added.map(topicOfStream), added.length);
+    requireCapacityFor(this.state.entries, this.name, added.map(topicOfStream), added.length);
     const growth = (stream: string): number =>
       metadataBytesOf(this.checkpoint(stream)) - metadataBytesOf(checkpoint.get(stream));
     const addedBytes = edited.reduce((sum, stream) => sum + growth(stream), 0);
-    requireRoom('metadataBytes', this.state.entries.metadataBytes, addedBytes);
+    requireCapacity('metadataBytes', this.state.entries.metadataBytes, addedBytes);
   }
 
   #newest(protocol: 'native' | 'external', group: string): number {
     return this.state.entries.group(group).generation.get(protocol)?.generation ?? 0;
   }
 
-  #generation(generation: number): Generation {
+  #generation(generation: number): GroupGeneration {
     return { generation, tableEpoch: this.state.epoch };
   }
 }
@@ -148,15 +155,15 @@ export class Draft {
  * Checks that a group may exist, have these topics, and get this many new checkpoints. @throws LogboomError
  * GROUP_LIMIT_REACHED
  */
-export function requireRoomFor(
+export function requireCapacityFor(
   entries: GroupEntries,
   group: string,
   topics: readonly string[],
   checkpoints: number,
 ): void {
-  requireRoom('groups', entries.groupCount, entries.hasGroup(group) ? 0 : 1);
-  requireRoom('checkpoints', entries.counts.checkpoint, checkpoints);
+  requireCapacity('groups', entries.groupCount, entries.hasGroup(group) ? 0 : 1);
+  requireCapacity('checkpoints', entries.counts.checkpoint, checkpoints);
   if (topics.length === 0) return;
-  const known = topicsOf(entries.group(group));
-  requireRoom('topicsOfGroup', known.length, new Set([...known, ...topics]).size - known.length);
+  const known = topicsOfGroup(entries.group(group));
+  requireCapacity('topicsOfGroup', known.length, new Set([...known, ...topics]).size - known.length);
 }

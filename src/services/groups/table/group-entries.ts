@@ -5,24 +5,24 @@
 import type { TableEntries } from '../../../server/api/streams/system-table.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
 
-export interface Position {
+export interface GroupPosition {
   readonly seq: number;
   /** The epoch of the shard's stream. */
   readonly epoch: number;
 }
 
-export interface CommittedPosition extends Position {
+export interface CommittedPosition extends GroupPosition {
   readonly timeMs: number;
   readonly metadata?: string;
 }
 
-export interface Generation {
+export interface GroupGeneration {
   readonly generation: number;
   /** A generation counts only in the epoch of `@groups` that it was given in, so a restore ends it. */
   readonly tableEpoch: number;
 }
 
-export interface Lease extends Generation {
+export interface StoredLease extends GroupGeneration {
   readonly member: string;
   /** How long a new coordinator waits for the member. */
   readonly timeoutMs: number;
@@ -36,11 +36,11 @@ export interface LastUse {
 }
 
 /** The value of each kind of entry. */
-export interface Values {
+export interface GroupTableValues {
   /** The subject is a stream. */
   readonly checkpoint: CommittedPosition;
   /** The subject is a stream. */
-  readonly lease: Lease;
+  readonly lease: StoredLease;
   /**
    * The subject is a topic. The value is its number of shards when the group first subscribed to it, or was first reset
    * in all of them.
@@ -52,7 +52,7 @@ export interface Values {
    * The subject is a protocol, and the value is its newest generation. The group `''` has the highest of those that no
    * group keeps.
    */
-  readonly generation: Generation;
+  readonly generation: GroupGeneration;
   /**
    * The subject is a topic, and the value is an export's definition. src/services/export defines its form, and that of
    * `progress`.
@@ -64,15 +64,15 @@ export interface Values {
   readonly used: LastUse;
 }
 
-export type Kind = keyof Values;
-export type Value = Values[Kind];
+export type GroupEntryKind = keyof GroupTableValues;
+export type GroupTableValue = GroupTableValues[GroupEntryKind];
 
-type Maps = { readonly [Each in Kind]: Map<string, Values[Each]> } & {
+type Maps = { readonly [Each in GroupEntryKind]: Map<string, GroupTableValues[Each]> } & {
   /** The number of checkpoints in each topic. */
   readonly checkpointTopics: Map<string, number>;
 };
 /** The entries of one group, by kind and subject. */
-export type StoredGroup = { readonly [Each in Kind]: ReadonlyMap<string, Values[Each]> } & {
+export type StoredGroup = { readonly [Each in GroupEntryKind]: ReadonlyMap<string, GroupTableValues[Each]> } & {
   readonly checkpointTopics: ReadonlyMap<string, number>;
 };
 
@@ -89,7 +89,7 @@ const newMaps = (): Maps => ({
 });
 const noGroup: StoredGroup = newMaps();
 
-export const kinds: readonly Kind[] = [
+export const kinds: readonly GroupEntryKind[] = [
   'checkpoint',
   'lease',
   'subscribed',
@@ -104,24 +104,29 @@ export const kinds: readonly Kind[] = [
 const exportPrefix = '\texport ';
 export const exportGroupOf = (name: string): string => exportPrefix + name;
 
-export const keyOf = (kind: Kind, subject: string, group: string): string => `${kind} ${subject} ${group}`;
+export const groupKeyOf = (kind: GroupEntryKind, subject: string, group: string): string =>
+  `${kind} ${subject} ${group}`;
 
-function parseKey(key: string): { readonly kind: Kind; readonly subject: string; readonly group: string } {
+function parseKey(key: string): { readonly kind: GroupEntryKind; readonly subject: string; readonly group: string } {
   const first = key.indexOf(' ');
   const second = key.indexOf(' ', first + 1);
-  return { kind: key.slice(0, first) as Kind, subject: key.slice(first + 1, second), group: key.slice(second + 1) };
+  return {
+    kind: key.slice(0, first) as GroupEntryKind,
+    subject: key.slice(first + 1, second),
+    group: key.slice(second + 1),
+  };
 }
 
-export function topicsOf({ checkpointTopics, subscribed, hold }: StoredGroup): string[] {
+export function topicsOfGroup({ checkpointTopics, subscribed, hold }: StoredGroup): string[] {
   return [...new Set([...checkpointTopics.keys(), ...subscribed.keys(), ...hold.keys()])].sort();
 }
 
 export const metadataBytesOf = (checkpoint: CommittedPosition | undefined): number =>
   Buffer.byteLength(checkpoint?.metadata ?? '');
 
-export class GroupEntries implements TableEntries<Value> {
+export class GroupEntries implements TableEntries<GroupTableValue> {
   readonly #groups = new Map<string, Maps>();
-  readonly #counts: Record<Kind, number> = {
+  readonly #counts: Record<GroupEntryKind, number> = {
     checkpoint: 0,
     lease: 0,
     subscribed: 0,
@@ -138,7 +143,7 @@ export class GroupEntries implements TableEntries<Value> {
     return kinds.reduce((sum, kind) => sum + this.#counts[kind], 0);
   }
 
-  get counts(): Readonly<Record<Kind, number>> {
+  get counts(): Readonly<Record<GroupEntryKind, number>> {
     return this.#counts;
   }
 
@@ -168,12 +173,12 @@ export class GroupEntries implements TableEntries<Value> {
     return this.#groups.get(name) ?? noGroup;
   }
 
-  get(key: string): Value | undefined {
+  get(key: string): GroupTableValue | undefined {
     const { kind, subject, group } = parseKey(key);
     return this.group(group)[kind].get(subject);
   }
 
-  set(key: string, value: Value): void {
+  set(key: string, value: GroupTableValue): void {
     const { kind, subject, group } = parseKey(key);
     const maps = this.#groups.get(group) ?? newMaps();
     this.#groups.set(group, maps);
@@ -181,7 +186,7 @@ export class GroupEntries implements TableEntries<Value> {
     this.#count(kind, maps[kind].get(subject), -1);
     this.#count(kind, value, 1);
     if (kind === 'checkpoint' && !maps.checkpoint.has(subject)) countTopic(maps, subject, 1);
-    (maps[kind] as Map<string, Value>).set(subject, value);
+    (maps[kind] as Map<string, GroupTableValue>).set(subject, value);
   }
 
   delete(key: string): void {
@@ -197,11 +202,11 @@ export class GroupEntries implements TableEntries<Value> {
 
   *keys(): Iterable<string> {
     for (const [group, maps] of this.#groups) {
-      for (const kind of kinds) for (const subject of maps[kind].keys()) yield keyOf(kind, subject, group);
+      for (const kind of kinds) for (const subject of maps[kind].keys()) yield groupKeyOf(kind, subject, group);
     }
   }
 
-  #count(kind: Kind, value: Value | undefined, sign: 1 | -1): void {
+  #count(kind: GroupEntryKind, value: GroupTableValue | undefined, sign: 1 | -1): void {
     if (value === undefined) return;
     this.#counts[kind] += sign;
     if (kind === 'checkpoint') this.#metadataBytes += sign * metadataBytesOf(value as CommittedPosition);

@@ -37,7 +37,7 @@ const limitNames: Readonly<Record<keyof typeof groupLimits, string>> = {
 const nameBytesMax = 255;
 
 /** @throws LogboomError GROUP_LIMIT_REACHED if `added` more would be too many */
-export function requireRoom(limit: keyof typeof groupLimits, used: number, added: number): void {
+export function requireCapacity(limit: keyof typeof groupLimits, used: number, added: number): void {
   const max = groupLimits[limit];
   if (added <= 0 || used + added <= max) return;
   const message =

@@ -92,7 +92,7 @@ function describeWith(parts: Partial<GrowthParts>, rights: Record<string, string
 }
 
 test('topics take any right on them, and sources the right to read', async () => {
-  const listSources = ({ topics }: { topics: string[] }): Promise<never> =>
+  const listSources = ({ topics }: { topics: readonly string[] }): Promise<never> =>
     Promise.reject(new LogboomError('QUEUE_FULL', `searched ${topics.join()}`));
   expect(await describeWith({ queries: () => ({ listSources }) }, { a: 'append', b: 'read' })).toMatchObject({
     topics: [{ topic: 'a' }, { topic: 'b' }],

@@ -1,14 +1,14 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { AgentRegistry } from '../../../../src/server/api/agents/agent-registry.js';
-import { PipelineHistory, type Plan } from '../../../../src/server/api/agents/pipeline-history.js';
+import { PipelineHistory, type PipelinePlan } from '../../../../src/server/api/agents/pipeline-history.js';
 import type { HeartbeatRequest } from '../../../../src/lib/proto/generated/logboom/v1/agents.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
 const stamp = { timeUnixMs: 1, author: '' };
 const none = new PipelineHistory({ epoch: 1, revision: 0, entries: new Map() });
 
-function after({ state }: PipelineHistory, { edits }: Plan<unknown>): PipelineHistory {
+function after({ state }: PipelineHistory, { edits }: PipelinePlan<unknown>): PipelineHistory {
   const entries = new Map(state.entries);
   for (const [key, value] of edits) {
     if (value === undefined) entries.delete(key);

@@ -1,8 +1,8 @@
 import { loadConfiguration } from '../../../../src/server/config/index.js';
-import type { Notice, Receiver } from '../../../../src/services/alerts/common/ports.js';
+import type { AlertNotification, Receiver } from '../../../../src/services/alerts/common/ports.js';
 import { configuredReceivers } from '../../../../src/services/alerts/delivery/receivers.js';
 
-export function noticeOf(changes: Partial<Notice> = {}): Notice {
+export function noticeOf(changes: Partial<AlertNotification> = {}): AlertNotification {
   return {
     namespace: 'shop',
     group: 'web',

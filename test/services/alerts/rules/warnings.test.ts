@@ -1,15 +1,15 @@
 /** Valid rules that are likely mistakes, and their correct neighbours. */
 import { expect, test } from 'vitest';
 import { RuleGroup } from '../../../../src/lib/proto/generated/logboom/v1/alerts.js';
-import type { Reading } from '../../../../src/services/alerts/common/queries.js';
-import { warningsOf } from '../../../../src/services/alerts/methods/warnings.js';
+import type { RuleAnalysis } from '../../../../src/services/alerts/common/queries.js';
+import { ruleWarnings } from '../../../../src/services/alerts/methods/warnings.js';
 import { planRulesTask } from '../../../../src/services/alerts/search/tasks.js';
 
 const count = 'sum by (host) (count_over_time({topic="t"} [5m]))';
 
 async function warnings(expr: string, labels = {}): Promise<string[]> {
   const group = RuleGroup.fromPartial({ rules: [{ alert: 'R', expr, labels }] });
-  return warningsOf(group, (await planRulesTask.run([expr])) as Reading[], new Set()).flat();
+  return ruleWarnings(group, (await planRulesTask.run([expr])) as RuleAnalysis[], new Set()).flat();
 }
 
 test.each([

@@ -3,7 +3,7 @@ import path from 'node:path';
 import { expect, test, vi } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { shardName } from '../../../../src/lib/base/shards.js';
-import { Places } from '../../../../src/services/export/places/places.js';
+import { ExportStores } from '../../../../src/services/export/locations/stores.js';
 import { loadConfiguration } from '../../../../src/node/index.js';
 import { pagesFrom, recordsOfPages } from '../../../contracts/pagination.js';
 import { ManualClock } from '../../../support/manual-clock.js';
@@ -46,7 +46,7 @@ test('every way to read names the export, in which the token of a topic goes on'
       message: expect.stringContaining('--archive cold') as string,
     });
   }
-  const open = vi.spyOn(Places.prototype, 'open');
+  const open = vi.spyOn(ExportStores.prototype, 'open');
   const pages = await pagesFrom((request) => api.call('ReadArchive', { ...request, archive: 'cold' }, context), {
     topic: 'web',
     pageToken,

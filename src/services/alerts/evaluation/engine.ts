@@ -5,24 +5,24 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { AlertEntries, stateOf } from '../state/entries.js';
-import { Health } from './health.js';
+import { RuleHealthTracker } from './health.js';
 import { LogRules } from './log-rules.js';
 import { MetricRules } from './metric-rules.js';
 import type { EngineParts, TermParts } from './parts.js';
 import { Presenter } from './presenter.js';
-import { Sender } from './sender.js';
+import { AlertSender } from './sender.js';
 import { recordChanges, reportFailures, sweepAlerts } from './upkeep.js';
 
 const quickMs = 100;
 const tickMs = 250;
 const upkeepMs = 1000;
 
-export class Term {
+export class AlertEngine {
   readonly parts: TermParts;
-  readonly health = new Health();
+  readonly health = new RuleHealthTracker();
   readonly presenter: Presenter;
   readonly metricRules: MetricRules;
-  readonly senders: readonly Sender[];
+  readonly senders: readonly AlertSender[];
   readonly #ended = new AbortController();
   readonly #logRate = new LogRate(10_000);
   #running: Promise<void> | undefined;
@@ -32,7 +32,7 @@ export class Term {
     this.parts = { ...engine, signal: this.#ended.signal };
     this.presenter = new Presenter(engine);
     this.metricRules = new MetricRules(this.parts, this.health, this.presenter);
-    this.senders = engine.receivers.map((receiver) => new Sender(this.parts, this.presenter, receiver));
+    this.senders = engine.receivers.map((receiver) => new AlertSender(this.parts, this.presenter, receiver));
   }
 
   /** Starts the loops, unless they run already. Resolves after `end`. */

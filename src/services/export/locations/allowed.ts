@@ -23,7 +23,7 @@ function holds(outer: ObjectStoreLocation, inner: ObjectStoreLocation): boolean 
   return partsOf(outer).every((part, index) => part === parts[index]);
 }
 
-export const overlap = (one: ObjectStoreLocation, other: ObjectStoreLocation): boolean =>
+export const locationsOverlap = (one: ObjectStoreLocation, other: ObjectStoreLocation): boolean =>
   holds(one, other) || holds(other, one);
 
 /** @throws LogboomError INVALID_ARGUMENT */
@@ -60,12 +60,13 @@ export function requireAllowed(text: string, entries: readonly ObjectStoreLocati
     const isSame = isDeepStrictEqual({ ...given, prefix: entry.prefix }, entry);
     if (isSame || !text.includes('?')) return { location: { ...entry, prefix: given.prefix }, entry };
   }
-  if (entries.length === 0) throw notAllowed('export.allowedLocations is empty; set it on every node');
-  throw notAllowed(
+  if (entries.length === 0) throw locationNotAllowed('export.allowedLocations is empty; set it on every node');
+  throw locationNotAllowed(
     holding.length > 0
       ? "the location's options differ from those in export.allowedLocations; leave them out"
       : 'the location is not at or below an entry of export.allowedLocations; choose another, or add it on every node',
   );
 }
 
-export const notAllowed = (message: string): LogboomError => new LogboomError('EXPORT_LOCATION_NOT_ALLOWED', message);
+export const locationNotAllowed = (message: string): LogboomError =>
+  new LogboomError('EXPORT_LOCATION_NOT_ALLOWED', message);

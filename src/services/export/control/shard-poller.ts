@@ -7,43 +7,43 @@ import { shardIndexOf, shardName } from '../../../lib/base/shards.js';
 import type { LeaderCall } from '../../../server/api/common/leader-call.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import type { GroupsState } from '../../groups/table/draft.js';
-import type { Position } from '../../groups/table/group-entries.js';
+import type { GroupPosition } from '../../groups/table/group-entries.js';
 import type { Export, ExportGap, ExportShard } from '../../../lib/proto/generated/logboom/v1/exports.js';
-import type { Order, Report, ShardOrder } from '../common/calls.js';
-import { needsRecovery, withGap, type Definition, type Gap, type Progress } from '../common/state.js';
+import type { PollRequest, Report, ShardPollRequest } from '../common/calls.js';
+import { needsRecovery, withGap, type Definition, type StoredGap, type ExportProgress } from '../common/state.js';
 import { definitionMessage } from './definition.js';
-import { definitionOf, knownShardCount, stateOf } from './export-table.js';
+import { definitionOf, knownShardCount, shardStateOf } from './export-table.js';
 
-export interface SurveyedShard extends ShardOrder, Report {
+export interface PolledShard extends ShardPollRequest, Report {
   /** The reason why the shard's leader did not respond. */
   readonly silence?: string;
 }
 
-export interface Survey {
+export interface PollResult {
   readonly definition: Definition;
   readonly tableEpoch: number;
   /** The list is indexed by shard, and includes the shards of an earlier topic with the same name. */
-  readonly shards: readonly SurveyedShard[];
+  readonly shards: readonly PolledShard[];
 }
 
-export interface SurveyOptions {
+export interface PollOptions {
   readonly signal: AbortSignal;
   readonly isConfirmed?: boolean;
   /** The positions that a flush waits for, indexed by shard. */
-  readonly until?: readonly (Position | undefined)[];
+  readonly until?: readonly (GroupPosition | undefined)[];
 }
 
 export class ShardPoller {
   readonly #router: Router;
-  readonly #order: LeaderCall<Order, Report[]>;
+  readonly #pollLeader: LeaderCall<PollRequest, Report[]>;
 
-  constructor(router: Router, order: LeaderCall<Order, Report[]>) {
+  constructor(router: Router, pollLeader: LeaderCall<PollRequest, Report[]>) {
     this.#router = router;
-    this.#order = order;
+    this.#pollLeader = pollLeader;
   }
 
   /** Returns undefined if there is no such export. */
-  async survey(table: GroupsState, name: string, options: SurveyOptions): Promise<Survey | undefined> {
+  async poll(table: GroupsState, name: string, options: PollOptions): Promise<PollResult | undefined> {
     const definition = definitionOf(table, name);
     if (definition === undefined) return undefined;
     // One signal serves the calls to all partitions, and those of all exports in a list.
@@ -60,19 +60,21 @@ export class ShardPoller {
     definition: Definition,
     fromShard: number,
     toShard: number,
-    { signal, isConfirmed = false, until }: SurveyOptions,
-  ): Promise<SurveyedShard[]> {
-    const byPartition = new Map<PartitionId, ShardOrder[]>();
+    { signal, isConfirmed = false, until }: PollOptions,
+  ): Promise<PolledShard[]> {
+    const byPartition = new Map<PartitionId, ShardPollRequest[]>();
     for (let shard = fromShard; shard < toShard; shard++) {
       const stream = shardName(definition.topic, shard);
       const partition = this.#router.partitionOf(stream);
       if (!byPartition.has(partition)) byPartition.set(partition, []);
-      byPartition.get(partition)?.push({ stream, state: stateOf(table, definition, stream), until: until?.[shard] });
+      byPartition
+        .get(partition)
+        ?.push({ stream, state: shardStateOf(table, definition, stream), until: until?.[shard] });
     }
-    const askLeader = async ([partition, shards]: [PartitionId, ShardOrder[]]): Promise<SurveyedShard[]> => {
+    const askLeader = async ([partition, shards]: [PartitionId, ShardPollRequest[]]): Promise<PolledShard[]> => {
       try {
-        const order = { partition, isConfirmed, tableEpoch: table.epoch, definition, shards };
-        const reports = await this.#order(partition, order, signal);
+        const request = { partition, isConfirmed, tableEpoch: table.epoch, definition, shards };
+        const reports = await this.#pollLeader(partition, request, signal);
         return shards.map((shard, index) => ({ ...shard, ...reports[index] }));
       } catch (error) {
         if (!isLogboomError(error)) throw error;
@@ -87,11 +89,11 @@ export class ShardPoller {
 }
 
 /** Returns the export's position in the present stream, or the stored position if nothing is known of the stream. */
-export const nextSeqOf = ({ facts, state }: SurveyedShard): number =>
+export const nextSeqOf = ({ facts, state }: PolledShard): number =>
   (facts === undefined ? state.position?.seq : seqIn(facts, state.position)) ?? 0;
 
 /** Adds the gap that an export has not stored yet because it is paused, or cannot reach its store. */
-function progressOf(shard: SurveyedShard, tableEpoch: number, nowMs: number): Progress {
+function progressOf(shard: PolledShard, tableEpoch: number, nowMs: number): ExportProgress {
   const { facts, state } = shard;
   if (facts === undefined || needsRecovery(state, facts.epoch, tableEpoch)) return state.progress;
   const fromSeq = state.progress.intent?.toSeq ?? nextSeqOf(shard);
@@ -99,13 +101,13 @@ function progressOf(shard: SurveyedShard, tableEpoch: number, nowMs: number): Pr
   return withGap(state.progress, { epoch: facts.epoch, fromSeq, toSeq: facts.firstSeq, timeMs: Math.floor(nowMs) });
 }
 
-const rangeMessage = ({ epoch, fromSeq, timeMs }: Gap): Omit<ExportGap, 'endSeq'> => ({
+const rangeMessage = ({ epoch, fromSeq, timeMs }: StoredGap): Omit<ExportGap, 'endSeq'> => ({
   streamEpoch: epoch,
   firstSeq: fromSeq,
   timeUnixMs: timeMs,
 });
 
-function describeShard(shard: SurveyedShard, tableEpoch: number, nowMs: number): ExportShard {
+function describeShard(shard: PolledShard, tableEpoch: number, nowMs: number): ExportShard {
   const { epoch = 0, firstSeq = 0, endSeq = 0, lagMs = 0 } = shard.facts ?? {};
   const { objects, objectBytes, lastObject, lostRecords, gaps, undone = [] } = progressOf(shard, tableEpoch, nowMs);
   const nextSeq = nextSeqOf(shard);
@@ -126,17 +128,17 @@ function describeShard(shard: SurveyedShard, tableEpoch: number, nowMs: number):
   };
 }
 
-export interface Description {
+export interface DescribedExport {
   readonly export: Export;
   readonly shards: ExportShard[];
 }
 
-export function describe({ definition, tableEpoch, shards: surveyed }: Survey, nowMs: number): Description {
-  const shards = surveyed.map((shard) => describeShard(shard, tableEpoch, nowMs));
+export function describe({ definition, tableEpoch, shards: polled }: PollResult, nowMs: number): DescribedExport {
+  const shards = polled.map((shard) => describeShard(shard, tableEpoch, nowMs));
   const sum = (field: 'lagRecords' | 'objects' | 'objectBytes' | 'lostRecords'): number =>
     shards.reduce((total, shard) => total + shard[field], 0);
-  const failure = surveyed.find((shard) => shard.failure !== undefined)?.failure;
-  const silence = surveyed.find((shard) => shard.silence !== undefined)?.silence;
+  const failure = polled.find((shard) => shard.failure !== undefined)?.failure;
+  const silence = polled.find((shard) => shard.silence !== undefined)?.silence;
   const active = failure === undefined ? 'running' : 'failing';
   const summary = {
     definition: definitionMessage(definition),

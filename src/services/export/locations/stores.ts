@@ -18,9 +18,9 @@ import type { ObjectStoreLocation } from '../../../core/object-store/location.js
 import type { ExportPorts } from '../common/ports.js';
 import { specSchema, type Definition } from '../common/state.js';
 import { ownPrefix } from '../files/names.js';
-import { notAllowed, overlap, requireAllowed, type AllowedLocation } from './allowed.js';
+import { locationNotAllowed, locationsOverlap, requireAllowed, type AllowedLocation } from './allowed.js';
 
-export interface PlacesParts extends Pick<ExportPorts, 'openStore' | 'isLink'> {
+export interface ExportStoresParts extends Pick<ExportPorts, 'openStore' | 'isLink'> {
   readonly configuration: Configuration;
   readonly dataDirectory: string;
 }
@@ -54,8 +54,8 @@ const linkChecksMax = 2;
 
 export const unusable = (message: string): LogboomError => new LogboomError('EXPORT_LOCATION_UNUSABLE', message);
 
-export class Places {
-  readonly #parts: PlacesParts;
+export class ExportStores {
+  readonly #parts: ExportStoresParts;
   readonly #entries: readonly ObjectStoreLocation[];
   /** The locations of the node's own files. */
   readonly #own: readonly ObjectStoreLocation[];
@@ -64,7 +64,7 @@ export class Places {
   readonly #linkChecks = new Map<string, Semaphore>();
   readonly #stopping: AbortSignal;
 
-  constructor(parts: PlacesParts, stopping: AbortSignal) {
+  constructor(parts: ExportStoresParts, stopping: AbortSignal) {
     this.#parts = parts;
     this.#stopping = stopping;
     const { export: settings, snapshots } = parts.configuration;
@@ -76,8 +76,10 @@ export class Places {
   /** @throws LogboomError INVALID_ARGUMENT, EXPORT_LOCATION_NOT_ALLOWED */
   resolve(text: string): AllowedLocation {
     const allowed = requireAllowed(text, this.#entries);
-    if (this.#own.some((own) => overlap(own, allowed.location)))
-      throw notAllowed("the location overlaps the node's data directory or snapshot repository; choose another");
+    if (this.#own.some((own) => locationsOverlap(own, allowed.location)))
+      throw locationNotAllowed(
+        "the location overlaps the node's data directory or snapshot repository; choose another",
+      );
     return allowed;
   }
 
@@ -199,7 +201,9 @@ export class Places {
       if (part === '') continue;
       reached += `/${part}`;
       if (await this.#parts.isLink(reached))
-        throw notAllowed(`${reached} is a symbolic link, and exports follow none below export.allowedLocations`);
+        throw locationNotAllowed(
+          `${reached} is a symbolic link, and exports follow none below export.allowedLocations`,
+        );
     }
   }
 }
