@@ -263,7 +263,7 @@ function pathOf(entry) {
  * @type {Readonly<Record<string, readonly string[]>>}
  */
 const rooms = {
-  base: ['reasons', 'ports'],
+  base: ['reasons', 'ports', 'caching'],
   parsers: ['common', 'time', 'event-time', 'syslog'],
   streams: ['common', 'format', 'state', 'commands', 'read', 'retention'],
   metadata: ['common', 'commands', 'placement'],

@@ -23,7 +23,7 @@ import { forkSeqOf, pageBytes, pageLimit, type ReadStart } from '../../../core/s
 import { readArchivePage } from './archive-pages.js';
 import { earlierHistories, earlierShards } from './earlier-topics.js';
 import { storeFailure } from './errors.js';
-import { LruCache } from '../../../lib/base/lru-cache.js';
+import { LruCache } from '../../../lib/base/caching/lru-cache.js';
 import { ShardArchive, type ShardArchiveParts } from './shard-archive.js';
 import { ShardIndex } from './shard-index.js';
 import type { Archive, ArchivedShard, Archives, ExportCatalog, ExportedShard, ExportedTopic } from './types.js';

@@ -1,5 +1,5 @@
 /** A size-limited cache whose values expire. When it is full, the least recently used value is evicted. */
-import type { Clock } from './ports/clock.js';
+import type { Clock } from '../ports/clock.js';
 
 export class LruCache<Value> {
   readonly #clock: Clock;
