@@ -1,11 +1,11 @@
-/** The `logboom` command; started by bin/logboom.cjs. */
+/** This is the entry point of the `logboom` command, which bin/logboom.cjs starts. */
 import { StopRequests } from '../lib/async/stop-requests.js';
 import { written } from './common/io.js';
 import { runCommandLine } from './program.js';
 
 const interrupted = new AbortController();
 
-// A node handles signals by itself; client commands end in good order, and at the second signal at once.
+// A node handles signals itself. Client commands stop gracefully at the first signal, and exit at once at the second.
 const command = process.argv[2];
 if (command !== 'dev' && command !== 'server') {
   const requests = new StopRequests();
@@ -23,7 +23,7 @@ if (command !== 'dev' && command !== 'server') {
 setInterval(() => {}, 60_000);
 
 const exitCode = await runCommandLine(process.argv.slice(2), {
-  // Opening it makes a pipe non-blocking, also for other processes that share it.
+  // Standard input is opened lazily, because that makes a pipe non-blocking, also for other processes that share it.
   get stdin() {
     return process.stdin;
   },
@@ -32,9 +32,9 @@ const exitCode = await runCommandLine(process.argv.slice(2), {
   env: process.env,
   interrupted: interrupted.signal,
 });
-// There is nobody left to tell.
+// An error of standard error cannot be reported anywhere.
 process.stderr.on('error', () => {});
-// Everything is done. What is left would only keep the process: standard input that was not read to its end, and attempts
-// to connect to a machine that is gone, which grpc-js cannot call off and which take minutes to fail.
+// The exit is explicit, because two things could keep the process alive: unread standard input, and attempts to connect
+// to an unreachable machine, which grpc-js cannot cancel and which take minutes to fail.
 await Promise.all([written(process.stdout), written(process.stderr)]);
 process.exit(exitCode);

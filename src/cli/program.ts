@@ -32,14 +32,14 @@ Exit codes: 0 success, 1 failure, 2 usage error; search uses those of grep.
 \`logboom COMMAND --help\` shows examples of each command.
 `;
 
-/** Runs one command line, without the names of program and script; answers the exit code. */
+/** Runs one command line, without the names of program and script, and returns the exit code. */
 export async function runCommandLine(args: readonly string[], io: CommandIo): Promise<number> {
   const program = new Command('logboom')
     .description('A partitioned log server and its command line.')
     .version(packageVersion(), '-v, --version', 'print the version')
     .helpOption('-h, --help', 'show help')
     .addHelpText('after', examples)
-    // What stands behind a command is that command's: "trim" has options and commands of its own.
+    // Options after a command belong to that command. "trim", for example, has both options and subcommands.
     .enablePositionalOptions()
     .showSuggestionAfterError();
   const words = args[0] === 'ls' || args[0] === 'rm' ? ['stream', ...args] : args;
@@ -54,11 +54,11 @@ export async function runCommandLine(args: readonly string[], io: CommandIo): Pr
   const outputWritten = watchOutput(io.stdout);
   try {
     await program.parseAsync(words, { from: 'user' });
-    // A full disk may be told only now, and the output be used as if it were whole.
+    // A full disk may show only now, and a truncated output must not pass for a complete one.
     await outputWritten();
     return exitCode.done;
   } catch (error) {
-    // A help text, which is printed by now; it is no failure when it was asked for.
+    // commander has printed the help. That is a failure only if the user did not ask for it.
     if (error instanceof CommanderError) return error.exitCode === 0 ? exitCode.done : exitCode.usage;
     if (error instanceof NoMatch) return searchExitCode.noMatch;
     const isUsage = error instanceof UsageError;
@@ -84,7 +84,7 @@ function configure(command: Command, io: CommandIo): void {
     .configureOutput({
       writeOut: (text) => io.stdout.write(text),
       writeErr: (text) => io.stderr.write(text),
-      // Told as every failure is.
+      // `runCommandLine` prints these errors like all others.
       outputError: () => {},
       getOutHelpWidth: () => width,
       getErrHelpWidth: () => width,
@@ -93,7 +93,7 @@ function configure(command: Command, io: CommandIo): void {
 
 const outputFormats = ['text', 'json', 'raw'];
 
-/** A format that only other commands have stands for text: the variable is for all of them. */
+/** LOGBOOM_OUTPUT applies to all commands, so one that lacks the format falls back to text. */
 function checkOutputVariable(command: Command, io: CommandIo): void {
   const wanted = io.env['LOGBOOM_OUTPUT'];
   if (wanted === undefined || outputFormats.includes(wanted)) return;
@@ -102,7 +102,7 @@ function checkOutputVariable(command: Command, io: CommandIo): void {
   throw new UsageError(`LOGBOOM_OUTPUT: "${wanted}" is not valid: it must be one of ${outputFormats.join(', ')}`);
 }
 
-/** Also when the command line could not be understood: whoever reads the errors of a script can parse them. */
+/** Scans the raw arguments, so that a script gets JSON errors even if the command line cannot be parsed. */
 function wantsJson(args: readonly string[], io: CommandIo): boolean {
   if (args.includes('--json') && ['pipeline', 'agent'].includes(args[0] ?? '')) return true;
   const given = args.flatMap((arg, index) =>

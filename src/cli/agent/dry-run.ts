@@ -93,7 +93,8 @@ async function print(context: CommandContext, settings: AgentSettings, pipes: Pi
         totals.losses += 1;
         const labels = pipes.named(loss.labels);
         const entry = { ...loss, labels: asData({ ...labels }), file: loss.file && pipes.nameOf(loss.file) };
-        // Standard output has only records. The mark of a record shows its loss too.
+        // In JSON, standard output has only records. In text, an unparsed or cut record already shows its loss as an
+        // attribute.
         if (isJson) context.io.stderr.write(jsonLine({ loss: entry }));
         else if (loss.cause !== 'unparsed' && loss.cause !== 'cut') text += `${palette.red(lossText(entry))}\n`;
       },
@@ -161,7 +162,7 @@ function lossText({ cause, bytes, file, detail }: Loss): string {
 /** Standard input and other pipes become files, so that they are read exactly as files are. */
 class PipeCopies {
   readonly #io: CommandIo;
-  /** The given name of each copy. */
+  /** Maps the path of each copy to the name that the user gave. */
   readonly #names = new Map<string, string>();
 
   constructor(io: CommandIo) {

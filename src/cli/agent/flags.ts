@@ -1,4 +1,4 @@
-/** The flags of `logboom agent` as settings. They pass the same checks as the configuration file. */
+/** Converts the flags of `logboom agent` to settings. They pass the same checks as the configuration file. */
 import { statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
@@ -44,7 +44,7 @@ export interface AgentFlags extends CommonOptions {
   readonly pipeline?: string;
 }
 
-/** Where the flag of a setting has another name than its key. */
+/** The flags whose names differ from the keys of their settings. */
 const flagNames: Readonly<Record<string, string>> = {
   allowedPaths: '--allow-path',
   labels: '--label',

@@ -42,7 +42,7 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
   try {
     await withAgentHint(async () => {
       const settings = await configuration.loadRunnable();
-      // File names and parts of records are in these lines.
+      // Control characters are escaped, because these lines contain file names and parts of records.
       const write = (line: string): void => void io.stderr.write(`${escapeQuotedControls(line.slice(0, -1))}\n`);
       const log = new OwnLog({ level: 'info', format: 'text', ...settings.log }, settings.name ?? hostname(), {
         write,
@@ -79,7 +79,7 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
   }
 }
 
-/** The glob that a shell has probably made these names of. */
+/** Returns the glob that a shell probably expanded into these names, if any. */
 function expandedGlob(names: readonly string[]): string | undefined {
   const globs = names
     .filter((name) => kindOf(name) === 'file')

@@ -1,4 +1,4 @@
-/** What the commands of `logboom alert` do. */
+/** Implements the subcommands of `logboom alert`. */
 import type { Alert, LogboomClient, RuleGroupList } from '../../client/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { byNamespace, ruleFileText, writtenGroups } from '../../services/alerts/rules/written.js';

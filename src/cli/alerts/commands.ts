@@ -1,4 +1,3 @@
-/** `logboom alert`: the commands and their help. */
 import { Option, type Command } from 'commander';
 import {
   describeDefaultDeadline,
@@ -47,7 +46,7 @@ export function addAlertCommands(program: Command, io: CommandIo): void {
       .addHelpText('after', help)
       .action(async () => {
         const options = { ...command.opts<CommonOptions>(), testDeadlineMs: givenDeadline(command) };
-        // Loaded late: a help text needs neither YAML nor LogQL.
+        // The import is lazy, because the help needs neither YAML nor LogQL.
         const action = (await import('./actions.js'))[name];
         await withClient(options, (client) => action(client, makeContext(io, options.output), command.args, options));
       });

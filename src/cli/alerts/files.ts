@@ -1,18 +1,17 @@
-/** The rule files of a command line. */
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { WrittenGroup } from '../../services/alerts/rules/written.js';
 import { setHint, UsageError } from '../common/failure.js';
 import { readFileArgument } from '../common/file-argument.js';
 import type { CommandIo } from '../common/io.js';
 
-/** @param namespace in place of those of the files */
+/** @param namespace overrides the namespaces in the files */
 export async function readRuleFiles(
   files: readonly string[],
   io: CommandIo,
   namespace?: string,
 ): Promise<WrittenGroup[]> {
   if (namespace === '') throw new UsageError('--namespace is empty');
-  // Loaded late: the commands without files need no LogQL.
+  // The import is lazy, because commands that read no files do not need LogQL.
   const { readRuleFile } = await import('../../services/alerts/rules/rule-file.js');
   const groups: WrittenGroup[] = [];
   const origins = new Map<string, string>();

@@ -1,4 +1,7 @@
-/** Rules and alerts for people. Lines, labels and annotations come from logs, so all of it passes `print` or `ruleTable`. */
+/**
+ * Formats rules and alerts. Lines, labels and annotations come from logs, so all output must go through `print` or
+ * `ruleTable`, which escape it.
+ */
 import type { Alert, RuleStatus, RuleTest } from '../../client/index.js';
 import { durationText } from '../../services/alerts/rules/written.js';
 import { asData, toJsonLine, type CommandContext } from '../common/context.js';
@@ -19,7 +22,7 @@ export interface RuleView extends RuleStatus {
   readonly author: string;
 }
 
-/** As many as a test gives samples for. */
+/** A rule test returns sample lines for this many firings. */
 const firingsShown = 20;
 
 export function print({ format, output }: CommandContext, value: object, lines: readonly string[]): Promise<void> {

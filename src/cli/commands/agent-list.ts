@@ -1,4 +1,4 @@
-/** `logboom agent list`: who runs which version of the central pipelines. */
+/** `logboom agent list` shows which version of each central pipeline the agents run. */
 import type { Command } from 'commander';
 import type { AgentInfo } from '../../client/index.js';
 import { makeContext, toJsonLine, withClient } from '../common/context.js';
@@ -38,7 +38,7 @@ export function addAgentListCommand(agent: Command, io: CommandIo): void {
 
 const jsonOf = (agent: AgentInfo): string => `${escapeQuotedControls(toJsonLine(agent).trimEnd())}\n`;
 
-/** All text is the agents' own, and so escaped. */
+/** The text is escaped, because it comes from the agents. */
 function textOf(agents: readonly AgentInfo[], { columns, palette }: CommandContext): string {
   const rows = agents.map(({ id, group, host, programVersion, lastHeartbeatUnixMs, silent, pipelines }) => {
     const heard = `${formatDuration(Math.max(0, Date.now() - lastHeartbeatUnixMs))} ago${silent ? ' (silent)' : ''}`;

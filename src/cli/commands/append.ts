@@ -149,7 +149,7 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
     onResumption: () => notice(palette.green('resumed')),
   };
   const reading = { encoding, binary, longLines, complete: complete || files.at(-1) === devNull, onNotice: notice };
-  // They follow the summary, and must not bury an error. A follower has no end to wait for.
+  // Hints are printed after the summary, so that they do not bury an error. With --follow they are printed at once.
   const hints: string[] = [];
   const onHint = (hint: string): void => (follow ? notice(hint) : void hints.push(hint));
   const common = { producerId, key, labels, fencingToken, codec, signal, ...reading, ...retryPolicy };
@@ -210,7 +210,7 @@ function eventsOf({ jsonEvents, recordsField, follow, binary }: AppendCommandOpt
   return { recordsField };
 }
 
-/** Says once that a file is a JSON document. */
+/** Wraps `next` in an observer that gives a single hint if a file looks like a JSON document. */
 function withDocumentHint(next: LineObserver | undefined, onHint: (hint: string) => void): LineObserver {
   let advice: string | undefined;
   return (line, file, lineNumber, hasTime) => {
@@ -222,7 +222,7 @@ function withDocumentHint(next: LineObserver | undefined, onHint: (hint: string)
   };
 }
 
-/** Asked first: a token that may append to what is there need not be one that may create. */
+/** Looks the stream up first, because a token that may append may lack the permission to create. */
 async function describeOrCreate(
   client: LogboomClient,
   stream: string,

@@ -1,4 +1,4 @@
-/** `cluster init`: the cluster of a list of nodes, without those that never come. */
+/** `cluster init` forms a cluster when some of the configured nodes never start. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
@@ -113,7 +113,7 @@ function unconfirmed(seen: readonly FormationAnswer[], there: readonly number[])
   );
 }
 
-/** @throws CommandError with what the founder waits for */
+/** @throws CommandError with the reason why the founding node cannot form the cluster */
 async function form(
   operator: FormationOperator,
   seen: readonly FormationAnswer[],
@@ -133,7 +133,7 @@ async function form(
         'No cluster was formed. Fix the cause, then run the command again.',
       );
     await sleep(askAgainMs, undefined, { signal });
-    // Somebody else may have formed it meanwhile.
+    // Another node or command may have formed the cluster meanwhile.
     const record = recordIn(await operator.poll());
     if (record !== undefined) return record;
   }

@@ -1,4 +1,4 @@
-/** Commands that act on single nodes of a local cluster, from another terminal than the one it runs in. */
+/** These commands act on single nodes of a local cluster that runs in another terminal. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { makeContext, toJsonLine } from '../common/context.js';
@@ -19,7 +19,6 @@ interface NodeOptions {
   readonly all?: boolean;
 }
 
-/** What an action works with. */
 interface Target {
   readonly file: NodeListFile;
   readonly list: NodeList;
@@ -33,7 +32,7 @@ interface Action {
   readonly name: string;
   readonly description: string;
   readonly help: string;
-  /** @returns the entry as it is then */
+  /** Returns the updated entry. */
   readonly run: (target: Target) => Promise<NodeEntry>;
 }
 
@@ -54,7 +53,7 @@ const actions: readonly Action[] = [
           'Start it with `logboom cluster local`.',
         );
       const { child, process: started } = await processes.spawnNode(entry, list.nodes, list.flags, io.env);
-      // It goes on after this command.
+      // The node outlives this command.
       child.unref();
       const change = { pid: started.pid, process_start: started.start };
       const starting = await file.update(entry.name, () => ({ ...change, state: 'starting' }));
@@ -129,7 +128,7 @@ const actions: readonly Action[] = [
 ];
 
 export function addNodeActions(local: Command, io: CommandIo): void {
-  // What `start` and the cluster itself run: a server whose links can be cut.
+  // `start` and the supervisor run this hidden command. It is a server whose peer connections can be cut.
   local
     .command('run-node', { hidden: true })
     .allowUnknownOption()
@@ -191,7 +190,7 @@ async function act(io: CommandIo, action: Action, names: readonly string[], opti
   const entries = options.all ? list.nodes : [...new Set(names.map((name) => findNode(list, name, file.directory)))];
   const actOn = async (entry: NodeEntry, before?: Promise<unknown>): Promise<void> => {
     const isThere = processes.processOf(entry) !== undefined;
-    // Of all, those are meant for which there is something to do.
+    // --all skips the nodes to which the action does not apply.
     if (options.all && isThere === (action.name === 'start')) return;
     if (!isThere && action.name !== 'start') throw notRunning(entry);
     const startedMs = performance.now();
@@ -232,7 +231,7 @@ function notRunning({ name, state }: NodeEntry): CommandError {
   );
 }
 
-/** `n1`, or its number. */
+/** Finds a node by its name, such as `n1`, or by its id. */
 function findNode({ nodes }: NodeList, name: string, directory: string): NodeEntry {
   const found = nodes.find((node) => node.name === name || String(node.node_id) === name);
   if (found) return found;

@@ -74,7 +74,7 @@ async function runLocal(io: CommandIo, options: LocalOptions, settings: readonly
     throw new UsageError(`-n is ${options.nodes}: a local cluster has at most ${nodesMax} nodes`);
   const context = makeContext(io, options.output);
   const signal = hangUpAlso(io.interrupted);
-  // Loaded late: a help text needs no processes.
+  // The import is lazy, because the help does not need the supervisor.
   const { LocalCluster } = await import('../local-cluster/supervisor.js');
   const file = new NodeListFile(options.dataDir);
   const cluster = new LocalCluster(file, {
@@ -106,7 +106,10 @@ async function runLocal(io: CommandIo, options: LocalOptions, settings: readonly
   await context.output.write(everythingStopped);
 }
 
-/** A terminal that is closed ends what runs in it; without one (nohup), the hang-up is not meant for this command. */
+/**
+ * Returns a signal that also aborts when the terminal is closed. Without a terminal (nohup), SIGHUP is not meant for
+ * this command.
+ */
 function hangUpAlso(interrupted: AbortSignal): AbortSignal {
   if (![0, 1, 2].some(isatty)) return interrupted;
   const hangUp = new AbortController();
@@ -127,7 +130,7 @@ function readyText(
   const command = fromPackage ? 'npx logboom' : 'logboom';
   const rows = nodes.map(({ name, grpc, http, pid }) => [name, grpc, `${http}/metrics`, String(pid)]);
   const addresses = nodes.map(({ grpc }) => grpc).join(',');
-  // Something to append that is there: in a checkout the README.
+  // The example must work as printed, so it uses the README only if there is one.
   const append = existsSync('README.md')
     ? `${command} append hello README.md`
     : `echo 'hello, cluster' | ${command} append hello`;

@@ -1,4 +1,4 @@
-/** Commands that change who belongs to a cluster. */
+/** These commands change the membership and the settings of a cluster. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
 import type { ClusterSetting, LogboomClient, MemberInfo, Membership } from '../../client/index.js';

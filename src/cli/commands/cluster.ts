@@ -62,7 +62,8 @@ function statusText(
 ): string {
   const { nodes, clusterId } = cluster;
   const verdict = verdictText(findings, palette);
-  // What a node leads and holds is counted as it was configured, and as `cluster drain` counts it: the metadata stands below.
+  // The counts leave out the metadata partition, as the configuration and `cluster drain` do. The replica table shows
+  // it.
   const ofStreams = partitions.filter((partition) => !isMetadata(partition));
   const what = `${plural(nodes.length, 'node')}, ${plural(ofStreams.length, 'partition')}`;
   const parts = [
@@ -79,7 +80,7 @@ const stateWords: ReadonlyMap<string, string> = new Map([
   ['OTHER', 'not ok'],
 ]);
 
-/** In a word or two: the findings say why. */
+/** Returns only a word or two, because the findings explain the state. */
 function stateText(node: NodeInfo): string {
   const code = problemOf(node)?.code ?? 'OK';
   return stateWords.get(code) ?? code.toLowerCase().replaceAll('_', ' ');

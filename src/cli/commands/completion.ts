@@ -79,7 +79,7 @@ export function addCompletionCommands(program: Command, io: CommandIo): void {
     });
 }
 
-/** What may stand at `word`, behind the words `before`. None means that the shell offers files. */
+/** Returns the completions of `word`, which follows the words `before`. With an empty list, the shell offers files. */
 async function candidatesOf(command: Command, before: string[], word: string): Promise<readonly string[]> {
   const [first, ...rest] = before;
   const child = command.commands.find((each) => each.name() === first || each.aliases().includes(first ?? ''));

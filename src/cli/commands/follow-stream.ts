@@ -1,4 +1,4 @@
-/** What `tail` and `read --follow` do. */
+/** Implements `tail` and `read --follow`. */
 import type { TailPage } from '../../client/index.js';
 import { makeContext, withClient } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
@@ -15,7 +15,10 @@ export interface FollowOptions extends CommonOptions, PrintOptions, ShardOptions
   readonly stale?: boolean;
 }
 
-/** How to go on behind a page, of which the last `unprinted` records were not printed. A token cannot leave any. */
+/**
+ * Returns the flag that resumes after a page whose last `unprinted` records were not printed. A page token can resume
+ * only after a whole page.
+ */
 function flagBehind({ batches, shardCount, nextPageToken }: TailPage, unprinted: number): string | undefined {
   if (shardCount > 1)
     return unprinted === 0
@@ -42,10 +45,10 @@ export async function followStream(
     let left = options.limit ?? Number.POSITIVE_INFINITY;
     let goOn: string | undefined;
     try {
-      // The tail itself says nothing until a record comes.
+      // A tail is silent until a record arrives, so a read checks whether there are any.
       if (sinceMs !== undefined && options.output !== 'json') {
         const first = { sinceMs, limit: 1, minLsn, stale, signal: context.signal };
-        // What is wrong with the stream or the server is for the tail to report, or to wait out.
+        // Errors are ignored here, because the tail reports or retries them.
         const page = await client[isTopic ? 'readTopicPage' : 'readPage'](name, first).catch(() => undefined);
         if (page?.recordCount === 0) context.note(`${noRecordsText(options)} so far; waiting`);
       }
@@ -64,7 +67,7 @@ export async function followStream(
         if (left <= 0) break;
       }
     } catch (error) {
-      // An interrupt is its ordinary end.
+      // An interrupt is the normal way to end a tail.
       if (!context.signal.aborted) throw inTermsOfFlags(error);
     }
     const isRead = options.output === 'text' && !context.output.closed.aborted;

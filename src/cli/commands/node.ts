@@ -37,7 +37,10 @@ A flag such as --wal-segment-bytes is the setting wal.segmentBytes of the file
 and the variable LOGBOOM_WAL_SEGMENT_BYTES. Settings:
 `;
 
-/** `dev` and `server`: the node itself. Their flags are the settings of the server, which knows and checks them. */
+/**
+ * Adds `dev` and `server`, which run a node. Their flags are server settings, which the server's configuration code
+ * validates.
+ */
 export async function addNodeCommands(program: Command, io: CommandIo, chosenCommand: string): Promise<void> {
   // Only the help of `server` lists the settings, and the general help should not wait for them to load.
   const settings = chosenCommand === 'server' ? (await import('../../server/config/index.js')).settingEntries : [];
@@ -50,7 +53,7 @@ export async function addNodeCommands(program: Command, io: CommandIo, chosenCom
     .allowExcessArguments()
     .addHelpText('after', devExamples)
     .action(async (options: { dataDir?: string; port?: string }, command: Command) => {
-      // For a person at a terminal: the banner says what an info log would.
+      // `dev` logs only warnings and errors by default, because its banner replaces the info lines.
       const chosen = [...flagsOf(options), ...command.args];
       const defaults = [
         ...quietDefaults(chosen, io),
@@ -90,7 +93,10 @@ function quietDefaults(chosen: readonly string[], io: CommandIo): string[] {
   ];
 }
 
-/** A place for snapshots on demand. Taken by themselves they would double what one node stores, for little. */
+/**
+ * Gives `dev` a repository for manual snapshots. Automatic ones would double a single node's storage for little
+ * benefit.
+ */
 function repositoryDefaults(dataDir: string | undefined, chosen: readonly string[], io: CommandIo): string[] {
   const names = ['snapshots-repository', 'cluster-nodes', 'cluster-join', 'join'];
   if (names.some((name) => isGiven(name, chosen, io))) return [];
@@ -109,7 +115,7 @@ async function run(
   isDev: boolean,
 ): Promise<void> {
   const configuration = await readServerConfiguration(io, configPath, flags);
-  // Loaded late: client commands are to start without the server.
+  // The import is lazy, so that client commands start without loading the server.
   const { runNode } = await import('../../node/index.js');
   const context = makeContext(io, 'text');
   const code = await runNode(configuration, {
@@ -122,7 +128,7 @@ async function run(
   if (isDev) await context.output.write('stopped; everything is on disk\n');
 }
 
-/** Every setting with its flag, in the width of the other help. */
+/** Lists every setting with its flag, wrapped like the rest of the help. */
 function settingsHelp(settings: readonly SettingEntry[], command: Command): string {
   const help = command.createHelp();
   const width = command.configureOutput().getOutHelpWidth?.() ?? 80;
@@ -147,7 +153,7 @@ function banner(context: CommandContext, node: RunningNode, configuration: Confi
     io.env['npm_execpath'] !== undefined || io.env['npm_command'] !== undefined ? 'npx logboom' : 'logboom';
   const address = configuration.port === 7400 ? '' : ` --address ${node.addresses.advertised[0]}`;
   const replayed = node.replayedEntries > 0 ? `, ${node.replayedEntries} log entries replayed` : '';
-  // Something to append that is there: in a checkout the README.
+  // The example must work as printed, so it uses the README only if there is one.
   const append = existsSync('README.md')
     ? `${command} append hello README.md${address}`
     : `echo 'hello, log' | ${command} append hello${address}`;

@@ -132,7 +132,7 @@ async function listText(context: CommandContext, client: LogboomClient): Promise
 
 const clearScreen = '\u001b[H\u001b[2J';
 
-/** A look that fails is told and followed by the next one: it is when nodes fail that somebody watches. */
+/** Reports a failed poll and continues, because people watch precisely when nodes are failing. */
 async function watchList(context: CommandContext, client: LogboomClient, { interval }: ListOptions): Promise<void> {
   const { signal, output, palette, io } = context;
   while (!signal.aborted) {
@@ -215,7 +215,7 @@ async function verify(
 
 interface VerifiedReplica {
   readonly partition: number;
-  /** Undefined: a node alone. */
+  /** The id of the replica's node, or undefined on a single node. */
   readonly node?: number;
 }
 

@@ -1,4 +1,4 @@
-/** `logboom pipeline`: the pipelines that agents get from the server. */
+/** `logboom pipeline` manages the pipelines that agents get from the server. */
 import { Option, type Command } from 'commander';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import type { LogboomClient, PipelineChange, PipelineDefinition, PipelineInfo } from '../../client/index.js';
@@ -23,7 +23,7 @@ type Action<Argument, More = object> = (
   options: PipelineOptions & More,
 ) => Promise<void>;
 
-/** The common options, and `--json`. */
+/** Adds the common options and `--json`. */
 export function withJsonOption(command: Command, io: CommandIo): Command {
   const json = new Option('--json', 'the same as --output json').implies({ output: 'json' });
   return withCommonOptions(command, io, ['text', 'json']).addOption(json);
@@ -103,7 +103,7 @@ export function addPipelineCommands(program: Command, io: CommandIo): void {
 }
 
 const apply: Action<string, { group?: string[] }> = async (client, context, file, { group, dryRun }) => {
-  // Loaded late: a help text needs no YAML.
+  // The import is lazy, because the help does not need YAML.
   const { parseCentralFile } = await import('../../server/pipelines/central-file.js');
   const { io, signal } = context;
   try {

@@ -69,7 +69,7 @@ Examples:
     jq -r 'select(.seq) | .value // (.value_base64 | @base64d)'
 `;
 
-/** How new the answer must be. */
+/** The options that decide how stale a read may be. */
 export interface BoundOptions {
   readonly minLsn?: number;
   readonly stale?: boolean;
@@ -85,7 +85,7 @@ export function addBoundOptions(command: Command): Command {
     .option('--stale', 'read from any replica, even if it is behind');
 }
 
-/** What the options of `read` and `tail` have in common. */
+/** Adds the start and shard options that `read` and `tail` share. */
 export function addStartOptions(command: Command): Command {
   return command
     .addOption(
@@ -153,12 +153,12 @@ function whereItEnded(
   return `${place}; to continue: --page-token ${nextPageToken}`;
 }
 
-/** What the last line of JSON says beside the token. */
+/** Returns the fields of the last JSON line that describe the stream. */
 function stateOf({ shardCount, firstSeq, nextSeq, appliedLsn, filter }: Page): object {
   return { ...(shardCount > 1 ? { shardCount } : { firstSeq, nextSeq, appliedLsn }), filter };
 }
 
-/** Undefined when neither `--to` nor `--until` is given. */
+/** Returns a test for records beyond `--to` or `--until`, or undefined if neither is given. */
 function boundOf({ to, until, reverse }: ReadCommandOptions): ((record: LogRecord) => boolean) | undefined {
   if (to === undefined && until === undefined) return undefined;
   const isBehind = ({ seq }: LogRecord): boolean => to !== undefined && (reverse ? seq < to : seq > to);
@@ -196,14 +196,14 @@ async function read(io: CommandIo, stream: string | undefined, options: ReadComm
         if (beyond) break;
       }
     } catch (error) {
-      // Whoever makes a copy must not take a part of it for the whole.
+      // An interrupt is an error, so that a script does not mistake a partial copy for a complete one.
       if (io.interrupted.aborted) throw new CommandError('INTERRUPTED', 'interrupted: not everything was read');
       if (!context.output.closed.aborted) throw inTermsOfFlags(error);
       return;
     }
     if (isEmpty && (sinceMs !== undefined || options.until !== undefined)) context.note(noRecordsText(options));
     if (!end) return;
-    // The token of the page would leave out what is behind the bound.
+    // The page token would skip the page's records after the bound, so it is not printed.
     if (beyond) {
       const start = end.shardCount > 1 ? `--since ${formatTime(beyond.appendTimeMs)}` : `--from ${beyond.seq}`;
       const goOn = `more with ${start}${reverse ? ' --reverse' : ''}`;

@@ -1,4 +1,4 @@
-/** `search`, `query` and `patterns`. What they do is loaded when one of them runs. */
+/** Defines `search`, `query` and `patterns`. Each implementation is loaded only when it runs. */
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
 import {

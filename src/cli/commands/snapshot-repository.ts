@@ -1,4 +1,4 @@
-/** Commands that work on a snapshot repository itself, and ask no node: to verify it, and to begin anew from it. */
+/** `snapshot verify` and `snapshot restore` work directly on a repository, and contact no node. */
 import path from 'node:path';
 import { Option } from 'commander';
 import type { Command } from 'commander';
@@ -22,7 +22,7 @@ import type {
 
 interface RepositoryOptions {
   readonly repository?: string;
-  /** The flag of a node's setting. */
+  /** An alias of `repository`, named after the server's flag. */
   readonly snapshotsRepository?: string;
   readonly config?: string;
   readonly cluster?: string;
@@ -48,7 +48,7 @@ const repositoryOf = (options: RepositoryOptions): string | undefined =>
 const configPathOf = (io: CommandIo, { config }: RepositoryOptions): string | undefined =>
   config ?? io.env['LOGBOOM_CONFIG'];
 
-/** A line that says how far the work is, while somebody looks. */
+/** Runs `work`, and shows a progress line on a terminal. */
 async function withProgress<Result>(
   { io, format }: CommandContext,
   work: (report: (progress: SnapshotProgress) => void, line: Progress) => Promise<Result>,
@@ -308,7 +308,7 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
         const facts = { ...planFacts(plan, target, options.dryRun === true), notices };
         await show(planText(plan, target, url, isResumed) + lossText(plan), facts);
       };
-      // In text they come last, where the lines of the partitions do not push them out of sight.
+      // In text, the notices come last, so that the partitions' lines do not scroll them away.
       const showNotices = async (): Promise<void> => {
         if (format === 'text' && notices.length > 0) await show(noticesText(notices), {});
       };
@@ -340,7 +340,7 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
     }),
   );
   await work.catch((error: unknown) => {
-    // The usual advice is that for a cluster that runs.
+    // The default hints assume a running cluster.
     const isOfSnapshots = isLogboomError(error) && error.reason.startsWith('SNAPSHOT_');
     const hint = 'See "All nodes are lost" in docs/operate/recovery.md.';
     if (isOfSnapshots) throw new CommandError(error.reason, error.message, hint);

@@ -11,7 +11,7 @@ import { Progress } from '../output/progress.js';
 import { addRestoreCommand, addVerifyCommand } from './snapshot-repository.js';
 import type { ProgressState } from '../output/progress.js';
 
-/** How often the server is asked how far a snapshot is. */
+/** The interval at which a snapshot's progress is polled. */
 const pollMs = 500;
 
 export function addSnapshotCommands(program: Command, io: CommandIo): void {
@@ -89,10 +89,10 @@ async function create(io: CommandIo, id: number | undefined, options: SelectOpti
   });
 }
 
-/** Its partition in a cluster. */
+/** The id of the metadata partition. */
 const metadata = 0;
 
-/** What is wrong with who asks, so that every partition would refuse. */
+/** These errors concern the caller's token, so every partition would return them. */
 const ofTheCaller: ReadonlySet<string> = new Set([
   'TOKEN_MISSING',
   'TOKEN_INVALID',
@@ -100,14 +100,14 @@ const ofTheCaller: ReadonlySet<string> = new Set([
   'PERMISSION_DENIED',
 ]);
 
-/** Whether the others would fail for the same: also when the server cannot be reached, or somebody has interrupted. */
+/** Returns whether all other partitions would fail in the same way, as with an unreachable server or an interrupt. */
 function isOfAll(error: unknown, isAlone: boolean): boolean {
   if (!isLogboomError(error) || ofTheCaller.has(error.reason)) return true;
-  // In a cluster it is the node that leads the partition which has none; others may.
+  // In a cluster, only this partition's leader is known to lack a repository.
   return isAlone && error.reason === 'REPOSITORY_NOT_CONFIGURED';
 }
 
-/** Metadata first, where there is a cluster: it is not listed with those that hold streams. */
+/** In a cluster, the result begins with the metadata partition, which the server's list leaves out. */
 async function allPartitions({ signal }: CommandContext, client: LogboomClient): Promise<number[]> {
   const [{ nodes }, partitions] = await Promise.all([
     client.cluster.describe({ signal }),
@@ -143,7 +143,7 @@ async function createOne(context: CommandContext, client: LogboomClient, partiti
   await context.output.write(`partition ${partition}: ${context.palette.green('ok')}, ${what}, ${manifest}\n`);
 }
 
-/** How far a snapshot is, as the replica that takes it says. */
+/** Polls the progress that the replica reports while it takes a snapshot. */
 class SnapshotWatch {
   state: ProgressState = { bytes: 0, totalBytes: undefined };
   readonly #client: LogboomClient;
@@ -155,7 +155,7 @@ class SnapshotWatch {
     this.#partition = partition;
   }
 
-  /** Until `signal` aborts. A look that fails is only one that is missing. */
+  /** Polls until `signal` aborts, and ignores failed polls. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
       await this.#look(signal).catch(() => {});
@@ -168,7 +168,7 @@ class SnapshotWatch {
     const replicas = partitions.find(({ id }) => id === this.#partition)?.replicas ?? [];
     const snapshot = replicas.find((replica) => replica.snapshot !== undefined)?.snapshot;
     if (snapshot === undefined) return;
-    // One that was joined has bytes that nobody saw going.
+    // The snapshot may have been in progress already. Its earlier bytes must not count toward the rate.
     this.#bytesBefore ??= snapshot.bytesDone;
     this.state = {
       bytes: snapshot.bytesDone,

@@ -52,7 +52,10 @@ async function status(io: CommandIo, options: CommonOptions): Promise<void> {
   });
 }
 
-/** All of them; or why they cannot be listed: without a leader of a partition the rest is worth showing above all. */
+/**
+ * Returns all streams, or the reason why they cannot be listed. When a partition has no leader, the rest of the status
+ * matters most.
+ */
 async function streamsOf(client: LogboomClient, signal: AbortSignal): Promise<StreamInfo[] | string> {
   const { isLogboomError } = await import('../../client/index.js');
   try {
@@ -86,7 +89,7 @@ function statusText(
   return parts.join('\n');
 }
 
-/** Empty without a repository. */
+/** Returns an empty string if there is no repository. */
 function recoveryPointText(partitions: Diagnosis['partitions']): string {
   const ages = partitions.map((partition) => ({ id: partition.id, ageMs: unarchivedAgeOf(partition) }));
   const [oldest] = ages.toSorted((left, right) => (right.ageMs ?? -1) - (left.ageMs ?? -1));
@@ -104,7 +107,7 @@ function forecastRows({ diskForecast: forecast }: ClusterInfo['nodes'][number]):
 function nodeText(node: ClusterInfo['nodes'][number], palette: Palette): string {
   const state = node.state === 'ok' ? palette.green('ok') : palette.red(node.state);
   const upMs = Math.max(0, Date.now() - node.startedUnixMs);
-  // Of a node that does not answer, others know no more.
+  // The other nodes know only the addresses of a node that does not respond.
   const isSilent = node.startedUnixMs === 0;
   const rows = isSilent
     ? [['addresses', node.advertisedAddresses.join(', ')]]

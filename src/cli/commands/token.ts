@@ -1,4 +1,4 @@
-/** Tokens and the file that says what they may do. No command here talks to a server. */
+/** These commands create tokens and check a tokens file. None of them contacts a server. */
 import { chmod, readFile, rename, stat, writeFile } from 'node:fs/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
@@ -16,7 +16,7 @@ import { formatTable, formatTime } from '../common/format.js';
 import { expandHome } from '../common/home-paths.js';
 import type { CommandIo } from '../common/io.js';
 
-// Loaded late: a help text needs no server.
+// The imports are lazy, because the help does not need the server's code.
 const loadServer = async (): Promise<{
   readonly file: typeof tokensFile;
   readonly table: typeof tokenTable;
@@ -123,7 +123,7 @@ function withOutput(command: Command, io: CommandIo): void {
   );
 }
 
-/** `read,append:web-*,app-*` */
+/** Parses a grant such as `read,append:web-*,app-*`. */
 function grantArgument(text: string, before: readonly Grant[]): readonly Grant[] {
   const colon = text.indexOf(':');
   if (colon < 1) throw new InvalidArgumentError('it is not RIGHTS:STREAMS, such as read,append:web-*');
@@ -153,7 +153,7 @@ async function createToken(io: CommandIo, options: CreateOptions): Promise<void>
     rateLimit: options.rateLimit || undefined,
     concurrentQueries: options.concurrentQueries,
   };
-  // What the node would refuse is refused here.
+  // The entry must pass the same checks as on a node.
   const problems = file.entryProblems(entry);
   if (problems.length > 0) throw new UsageError(`the token: ${problems.join('; ')}`);
   const text = file.withTokenEntry('to be made', '', entry);
@@ -170,7 +170,7 @@ async function createToken(io: CommandIo, options: CreateOptions): Promise<void>
   return context.output.write(`${token}\n`);
 }
 
-/** Replaced as a whole: a node that reads it at this moment finds the old file or the new one. */
+/** Replaces the file atomically, so that a running node reads either the old version or the new one. */
 async function addToFile(path: string, entry: TokenEntry): Promise<void> {
   const { file } = await loadServer();
   const before = await readFile(path).then(decodeTextFile, (error: NodeJS.ErrnoException) => {

@@ -4,7 +4,10 @@ const defaultHost = '127.0.0.1';
 const defaultPort = 7400;
 export const defaultAddress = `${defaultHost}:${defaultPort}`;
 
-/** Fills in the port or the host where an address of the list lacks one. What is no address is left for the client to refuse. */
+/**
+ * Fills in the port or the host where an address of the list lacks one. An invalid address is left for the client to
+ * refuse.
+ */
 export function completeAddresses(list: string): string {
   return list
     .split(',')

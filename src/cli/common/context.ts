@@ -27,27 +27,26 @@ export interface CommonOptions {
   readonly tlsServerName?: string;
   readonly tokenFile?: string;
   readonly allowPlaintextToken?: boolean;
-  /** Of LOGBOOM_TOKEN: no flag has it, because command lines are seen by everybody on a machine. */
+  /** The value of LOGBOOM_TOKEN. There is no flag for it, because every user of a machine can see command lines. */
   readonly token?: string;
 }
 
-/** What a command works with. */
 export interface CommandContext {
   readonly io: CommandIo;
   readonly output: Output;
   readonly format: OutputFormat;
-  /** For standard output, and for messages on standard error. */
+  /** `palette` is for standard output, and `messagePalette` for standard error. */
   readonly palette: Palette;
   readonly messagePalette: Palette;
   /** The width that tables must fit; undefined when standard output is no terminal. */
   readonly columns: number | undefined;
-  /** Aborts when the user interrupts, or the output takes nothing any more. */
+  /** Aborts when the user interrupts or the output is closed. */
   readonly signal: AbortSignal;
-  /** A line for people on standard error; nothing in JSON, so that both streams can be parsed. */
+  /** Prints a line on standard error. With JSON output it prints nothing, so that both streams can be parsed. */
   note(text: string): void;
 }
 
-/** Adds `--address`, `--output`, `--deadline`, and how to reach a server that is secured. */
+/** Adds `--address`, `--output`, `--deadline`, and the TLS and token options. */
 export function withCommonOptions(command: Command, io: CommandIo, formats: readonly OutputFormat[]): Command {
   const address = new Option(
     '--address <host:port,...>',
@@ -63,7 +62,7 @@ export function withCommonOptions(command: Command, io: CommandIo, formats: read
   return withCredentialOptions(command.addOption(address).addOption(output).addOption(deadline), io);
 }
 
-/** For a call that may take long, and so has no deadline unless the user gives one. */
+/** Returns `--deadline` only if the user gave it. Calls that may take long use this, and so have no default deadline. */
 export const givenDeadline = (command: Command): number | undefined =>
   command.getOptionValueSource('deadline') === 'default' ? undefined : command.opts<CommonOptions>().deadline;
 
@@ -100,7 +99,6 @@ function withCredentialOptions(command: Command, { env }: CommandIo): Command {
     .option('--allow-plaintext-token', 'allow sending the token to other machines without TLS');
 }
 
-/** The same as options of a client. */
 function credentialOptions(options: CommonOptions): CredentialOptions {
   const { tls, tlsCa: caFile, tlsCert: certFile, tlsKey: keyFile, tlsServerName: serverName } = options;
   const isTls = tls === true || [caFile, certFile, keyFile, serverName].some((option) => option !== undefined);
@@ -135,7 +133,7 @@ export async function withClient<Result>(
   more: ClientOptions = {},
   ports?: ClientPorts,
 ): Promise<Result> {
-  // Loaded late: a help text needs no gRPC.
+  // The import is lazy, because the help does not need gRPC.
   const { isLogboomError, LogboomClient } = await import('../../client/index.js');
   const open = (): LogboomClient => {
     try {
@@ -144,7 +142,7 @@ export async function withClient<Result>(
           address: completeAddresses(options.address),
           deadlineMs: options.deadline,
           ...credentialOptions(options),
-          // Somebody is waiting: a server that is not there is told after a moment.
+          // A person is waiting, so an unreachable server is reported quickly.
           retry: { attemptsMax: 4 },
           ...more,
         },
@@ -170,7 +168,7 @@ export async function withClient<Result>(
   }
 }
 
-/** Prints a value as one line of JSON, with field names in snake case as in the API. */
+/** Formats a value as one line of JSON, with field names in snake case as in the API. */
 export function toJsonLine(value: unknown): string {
   return `${JSON.stringify(value, (_, inner: unknown) => snakeKeys(inner))}\n`;
 }
@@ -191,7 +189,7 @@ export function asData<Value extends object>(value: Value): Value {
   return value;
 }
 
-// Parsers of arguments. commander turns their errors into usage errors that name the option.
+// commander turns the errors of these argument parsers into usage errors that name the option.
 
 export function countArgument(text: string): number {
   if (!/^\d{1,16}$/.test(text) || !Number.isSafeInteger(Number(text)))
@@ -214,12 +212,12 @@ export function durationArgument(text: string): number {
   return accepted(parseDurationMs(text));
 }
 
-/** Milliseconds since the Unix epoch; a duration is how long ago. */
+/** Returns Unix milliseconds. A duration means that long ago. */
 export function timeArgument(text: string): number {
   return accepted(parseTime(text, Date.now()));
 }
 
-/** Milliseconds since the Unix epoch; a duration is how long from now. */
+/** Returns Unix milliseconds. A duration means that long from now. */
 export function futureTimeArgument(text: string): number {
   return accepted(parseTime(text, Date.now(), 'future'));
 }

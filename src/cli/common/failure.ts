@@ -1,4 +1,4 @@
-// Not through the client's index: a help text needs no gRPC.
+// This import bypasses the client's index, so that the help does not load gRPC.
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { LogboomError } from '../../lib/base/errors.js';
 import { isClientError } from '../../client/common/errors.js';
@@ -28,17 +28,17 @@ export class CommandError extends Error {
   }
 }
 
-/** `search` found nothing, which only its exit code tells. */
+/** `search` found nothing. Only the exit code reports this. */
 export class NoMatch extends Error {
   override readonly name = 'NoMatch';
 }
 
 export const exitCode = { done: 0, failed: 1, usage: 2 } as const;
 
-/** `search` has those of grep: a script must be able to tell "not there" from "not known". */
+/** `search` uses grep's exit codes, because a script must be able to tell "not there" from "not known". */
 export const searchExitCode = { noMatch: 1, failed: 2 } as const;
 
-/** What the user wrote is wrong, whoever found that out. */
+/** Returns whether the user's input is at fault, no matter whether the command or the server detected it. */
 export function isWrongUsage(error: unknown): boolean {
   const reasons = [
     'CONFIGURATION_INVALID',
@@ -51,7 +51,7 @@ export function isWrongUsage(error: unknown): boolean {
   return error instanceof UsageError || (isLogboomError(error) && reasons.includes(error.reason));
 }
 
-/** What to do next, by reason. */
+/** The default advice for each error reason. */
 const hints: Readonly<Record<string, string>> = {
   STREAM_NOT_FOUND: 'See `logboom stream list`, or create it with `logboom stream create NAME`.',
   STREAM_ALREADY_EXISTS: 'Use --if-not-exists to accept the existing stream, or `logboom stream update` to change it.',
@@ -165,13 +165,13 @@ export function setHint(error: LogboomError, hint: string): void {
 
 export const hasOwnHint = (error: LogboomError): boolean => ownHints.has(error);
 
-/** What to do next where that depends on more than the reason. */
+/** Returns the advice for an error. For some reasons it depends on the error's details. */
 function hintOf({ reason, facts }: LogboomError): string | undefined {
   if (reason === 'FENCING_TOKEN_MISMATCH' && facts['has_fencing_token'] === 'false')
     return 'Leave the token out: the stream has none. `logboom stream update NAME --fencing-token TOKEN` gives it one.';
   if (reason === 'RECORD_TRIMMED' && facts['archive'] !== undefined)
     return `An export has those records: read them with \`logboom read --archive ${escapeControls(String(facts['archive']))}\` and the same --from or --page-token.`;
-  // A file of a data directory, which no running node could look at.
+  // The error is about a file in a data directory, which no running node could verify.
   if (reason === 'DATA_CORRUPT' && facts['file'] !== undefined)
     return 'Back up the data directory before you do anything else; see docs/operate/recovery.md.';
   // An object of the repository is lost, which a comparison of the replicas does not show.
@@ -190,7 +190,6 @@ function hintOf({ reason, facts }: LogboomError): string | undefined {
   return hints[reason];
 }
 
-/** An error in the words of the command line. */
 export function describeFailure(error: unknown): Failure {
   if (isLogboomError(error))
     return {
@@ -200,7 +199,7 @@ export function describeFailure(error: unknown): Failure {
       hint: ownHints.get(error) ?? hintOf(error),
     };
   if (isClientError(error)) {
-    // The words of HTTP/2 for a peer that speaks something else.
+    // Only the message identifies a TLS failure, or a peer that does not speak HTTP/2 ("protocol error").
     const isTls = /certificate|\bssl|\btls|wrong version number|alert/i.test(error.message);
     const code = /protocol error/i.test(error.message) ? 'PROTOCOL' : isTls ? 'CERTIFICATE' : error.code;
     return { reason: error.code, message: error.message, facts: {}, hint: hints[code] };
@@ -225,14 +224,14 @@ const fileProblems: Readonly<Record<string, string>> = {
   EMFILE: 'too many files are open',
 };
 
-/** A file that cannot be read, in words; undefined for any other error. */
+/** Describes why a file cannot be read. Returns undefined for any other error. */
 export function describeFileProblem(error: unknown): string | undefined {
   const { code, path } = error as NodeJS.ErrnoException;
   const problem = code === undefined || path === undefined ? undefined : fileProblems[code];
   return problem === undefined ? undefined : `${problem}: ${path}`;
 }
 
-/** `error: ... (REASON)`, on one line, and a second one with what to do next. */
+/** Formats an error as `error: ... (REASON)`, followed by a line of advice if there is any. */
 export function failureText(error: unknown): string {
   const { reason, message, hint } = describeFailure(error);
   const oneLine = reason === 'CONFIGURATION_INVALID' ? message : escapeControls(message.replace(/\s*\n\s*/g, ' '));
@@ -240,7 +239,6 @@ export function failureText(error: unknown): string {
   return `error: ${oneLine.replace(/\.$/, '')}${end}\n${hint === undefined ? '' : `${hint}\n`}`;
 }
 
-/** The same for `--output json`, on standard error. */
 export function failureJson(error: unknown): string {
   const { reason, message, facts, hint } = describeFailure(error);
   return `${JSON.stringify({ error: { reason, message, facts, hint } })}\n`;

@@ -3,7 +3,10 @@ import { readSmallFile } from '../../server/pipelines/small-file.js';
 import { expandHome } from './home-paths.js';
 import type { CommandIo } from './io.js';
 
-/** A file of definitions, or `-` for standard input, and its name for messages. @throws LogboomError CONFIGURATION_INVALID */
+/**
+ * Reads a file, or standard input for `-`. The returned name is for messages. @throws LogboomError
+ * CONFIGURATION_INVALID
+ */
 export async function readFileArgument(file: string, io: CommandIo): Promise<{ name: string; bytes: Buffer }> {
   if (file !== '-') return { name: file, bytes: await readSmallFile(expandHome(file, io.env)) };
   const chunks: Buffer[] = [];

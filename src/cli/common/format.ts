@@ -1,16 +1,14 @@
-/** Numbers, sizes and times for people. */
-
 export { formatBytes, formatCount, formatDuration, plural } from '../../lib/base/format.js';
 
-/** `2026-01-31T12:00:00.000Z` */
+/** Formats a time such as `2026-01-31T12:00:00.000Z`. */
 export function formatTime(timeMs: number): string {
-  // Beyond what Date can hold, the number itself.
+  // A time outside the range of Date is printed as a number.
   return Math.abs(timeMs) <= 8.64e15 ? new Date(timeMs).toISOString() : String(timeMs);
 }
 
 /**
- * A table with aligned columns; numbers to the right. One that is wider than `columns` goes on in further tables below,
- * each of which repeats the first `keyColumns` columns. No cell is cut: names and addresses get copied from it.
+ * Formats a table with right-aligned numbers. A table that is wider than `columns` is split into several, each of which
+ * repeats the first `keyColumns` columns. No cell is cut, because people copy names and addresses.
  */
 export function formatTable(
   header: readonly string[],
@@ -51,7 +49,7 @@ export function cellsOf(text: string): number {
 // eslint-disable-next-line no-control-regex -- the characters that a terminal would obey
 const controlCharacters = /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g;
 
-/** Text that does nothing to a terminal: control characters and direction overrides as `\x1b` or `\u202e`; tabs stay. */
+/** Makes text safe for a terminal by escaping control characters and direction overrides. Tabs are kept. */
 export function escapeControls(text: string): string {
   return text.replace(controlCharacters, (character) => {
     const code = character.charCodeAt(0);
@@ -61,12 +59,12 @@ export function escapeControls(text: string): string {
   });
 }
 
-/** The same for quoted text, such as JSON, whose only escape for any character is `\u001b`. */
+/** Works like `escapeControls` for quoted text, such as JSON, whose only escape for any character is `\u001b`. */
 export function escapeQuotedControls(text: string): string {
   return text.replace(controlCharacters, (character) => `\\u${character.charCodeAt(0).toString(16).padStart(4, '0')}`);
 }
 
-/** Colours, or nothing where they do not belong. */
+/** The functions that colour text. They return it unchanged when colours are off. */
 export interface Palette {
   readonly isOn: boolean;
   dim(text: string): string;
@@ -74,7 +72,7 @@ export interface Palette {
   red(text: string): string;
   green(text: string): string;
   yellow(text: string): string;
-  /** What a search found. */
+  /** Highlights a search match. */
   match(text: string): string;
 }
 
@@ -84,7 +82,7 @@ export function makePalette(enabled: boolean): Palette {
   return { isOn: enabled, dim: style(2), bold: style(1), ...colours };
 }
 
-/** Lines of a name and a value, with the values at column `width`. */
+/** Formats lines of a name and a value, with the values at column `width`. */
 export function formatFields(fields: readonly (readonly string[])[], width = 16): string[] {
   return fields.map(([name = '', value = '']) => `${name.padEnd(width - 1)} ${value}`);
 }

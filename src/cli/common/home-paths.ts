@@ -1,4 +1,4 @@
-/** `~` in paths that no shell has expanded: in files, in variables, and after `--flag=`. */
+/** Expands `~` in paths that no shell has expanded: in files, in variables, and after `--flag=`. */
 import { existsSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';

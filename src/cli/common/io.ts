@@ -1,6 +1,6 @@
 import type { Readable, Writable } from 'node:stream';
 
-/** What a command sees of the world; tests put their own in its place. */
+/** The process's streams, environment and signals, which tests replace. */
 export interface CommandIo {
   readonly stdin: Readable & { readonly isTTY?: boolean };
   readonly stdout: Writable & { readonly isTTY?: boolean; readonly columns?: number };
@@ -25,7 +25,7 @@ export class Output {
     });
   }
 
-  /** Aborts when nobody reads any more, or the output cannot be written; of that the command line tells at its end. */
+  /** Aborts when the reader is gone or a write has failed. A failed write is reported when the command ends. */
   get closed(): AbortSignal {
     return this.#closed.signal;
   }
@@ -55,13 +55,16 @@ export class Output {
 
 const isReaderGone = ({ code }: NodeJS.ErrnoException): boolean => code === 'EPIPE' || code === 'ERR_STREAM_DESTROYED';
 
-/** Resolves when what was written has left the process, or cannot any more. */
+/** Resolves when all earlier writes have left the process or have failed. */
 export function written(stream: Writable): Promise<void> {
-  // The event of a failure comes after the callback.
+  // The stream emits its error event after the write callback.
   return new Promise((resolve) => stream.write('', () => setImmediate(resolve)));
 }
 
-/** Answers a function that resolves when all was written, and rejects when it could not be; a reader gone away is no failure. */
+/**
+ * Returns a function that waits for all writes, and rejects if one failed. A reader that went away does not count as a
+ * failure.
+ */
 export function watchOutput(stream: Writable): () => Promise<void> {
   // Standard output itself forgets its errors.
   let failure: Error | undefined;

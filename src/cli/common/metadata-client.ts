@@ -1,4 +1,3 @@
-/** For commands that ask the cluster's metadata, or change it. */
 import { metadataBlock } from '../../server/api/diagnosis/quorum-findings.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Finding, LogboomClient } from '../../client/index.js';
@@ -6,10 +5,10 @@ import { withClient } from './context.js';
 import type { CommonOptions } from './context.js';
 import { CommandError } from './failure.js';
 
-/** What a call may come to while nobody leads the metadata. */
+/** The errors that a call may get while the metadata group has no leader. */
 const inVain: ReadonlySet<string> = new Set(['NOT_LEADER', 'LEADERSHIP_LOST', 'DEADLINE_EXCEEDED']);
 
-/** As `withClient`; where the metadata cannot change, the error says why, and which nodes to start. */
+/** Works like `withClient`. If the metadata cannot change, the error says why, and which nodes to start. */
 export function withMetadata<Result>(
   options: CommonOptions,
   action: (client: LogboomClient) => Promise<Result>,

@@ -13,7 +13,7 @@ export class NameArgument extends Argument {
   }
 }
 
-/** The same as the value of an option. */
+/** An option whose value is completed like a `NameArgument`. */
 export class NameOption extends Option {
   readonly kind: NameKind;
 

@@ -1,4 +1,4 @@
-/** What `read`, `tail` and `context` are given: a whole topic, or one shard of it. */
+/** `read`, `tail` and `context` take either a whole topic or one of its shards. */
 import { Option } from 'commander';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { shardIndexOf, shardName, topicShardsMax } from '../../lib/base/shards.js';
@@ -10,7 +10,7 @@ export interface ShardOptions {
 }
 
 export interface ReadSource {
-  /** Of the topic, or of the stream that is the shard. */
+  /** The name of the topic, or of the shard's stream. */
   readonly name: string;
   readonly isTopic: boolean;
 }
@@ -36,7 +36,10 @@ export function needsOneShard(what: string, topic: string, shardCount: number): 
 
 const flagOfField: Readonly<Record<string, string>> = { from_seq: '--from', at_least_lsn: '--min-lsn' };
 
-/** The server's refusal of a field that needs one shard, in the words of the command line; any other error as it is. */
+/**
+ * Turns the server's refusal of a single-shard field into a usage error that names the flag. Returns other errors
+ * unchanged.
+ */
 export function inTermsOfFlags(error: unknown): unknown {
   if (!isLogboomError(error, 'INVALID_ARGUMENT') || !('shard_count' in error.facts)) return error;
   const { field, topic, shard_count: shardCount } = error.facts;

@@ -1,4 +1,4 @@
-/** The configuration of a node, as `server` and the commands that work on its files read it. */
+/** Reads a node's configuration, for `server` and for the commands that work on a node's files. */
 import { readFile } from 'node:fs/promises';
 import { decodeTextFile } from '../../lib/base/text-file.js';
 import { describeFileProblem, UsageError } from './failure.js';
@@ -7,8 +7,8 @@ import type { CommandIo } from './io.js';
 import type { Configuration } from '../../node/index.js';
 
 /**
- * @param configPath undefined: no file
- * @param flags settings as arguments
+ * @param configPath undefined if there is no file
+ * @param flags the settings that were given on the command line
  */
 export async function readServerConfiguration(
   io: CommandIo,
@@ -18,7 +18,7 @@ export async function readServerConfiguration(
   const expandPath = (given: string): string => expandHome(given, io.env);
   const path = configPath === undefined ? undefined : expandPath(configPath);
   const file = path === undefined ? undefined : { path, text: await readConfiguration(path) };
-  // Loaded late: client commands are to start without the server.
+  // The import is lazy, so that client commands start without loading the server.
   const { loadConfiguration } = await import('../../node/index.js');
   return loadConfiguration({ file, environment: io.env, flags, expandPath }).configuration;
 }

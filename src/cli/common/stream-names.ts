@@ -6,7 +6,7 @@ import { nearestName } from '../../lib/base/suggest.js';
 const namesMax = 10_000;
 const waitMs = 2000;
 
-/** Names for a suggestion, which must neither fail nor take long: as many as could be listed in a moment. */
+/** Returns the names that can be listed within `waitMs`, because a suggestion must neither fail nor take long. */
 async function someNames(list: (signal: AbortSignal) => AsyncIterable<{ readonly name: string }>): Promise<string[]> {
   const names: string[] = [];
   try {
@@ -21,7 +21,7 @@ export function someStreamNames(client: LogboomClient, prefix?: string): Promise
   return someNames((signal) => client.streams.list({ prefix, signal }));
 }
 
-/** Any consumer may name a group as it likes, and a shell puts a completion on the command line as it is: so only plain names. */
+/** Returns only plain names, because any consumer can choose a group's name, and a shell inserts completions unescaped. */
 export async function someGroupNames(client: LogboomClient): Promise<string[]> {
   return (await someNames((signal) => client.groups.list({ signal }))).filter((name) => /^\w[\w./:-]*$/.test(name));
 }
@@ -36,7 +36,7 @@ export async function someTopicNames(client: LogboomClient, prefix?: string): Pr
   return (await someStreamNames(client, prefix)).filter((name) => shardIndexOf(name) === 0);
 }
 
-/** A hint with the name that was probably meant, for an error that says that there is none of this name. */
+/** Returns a "Did you mean" hint for STREAM_NOT_FOUND, if a similar name exists. */
 export async function suggestName(
   client: LogboomClient,
   { reason, facts }: LogboomError,

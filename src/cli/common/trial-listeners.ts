@@ -1,4 +1,4 @@
-/** What `dev` and `cluster local` add to a node, so that senders can be tried without any setting. */
+/** `dev` and `cluster local` enable these listeners, so that senders can be tried without any setting. */
 
 const settings = {
   'api-enabled': 'auto',
@@ -9,7 +9,7 @@ const settings = {
   'otlp-grpc': 'true',
 };
 
-/** @param isGiven whether the user has set it, by the name of its flag without dashes in front */
+/** @param isGiven returns whether the user has set a flag, which is named without its leading dashes */
 export function trialListenerFlags(isGiven: (name: string) => boolean): string[] {
   return Object.entries(settings).flatMap(([name, value]) => (isGiven(name) ? [] : [`--${name}=${value}`]));
 }

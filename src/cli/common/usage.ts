@@ -1,17 +1,16 @@
 import type { Command, CommanderError } from 'commander';
 import { UsageError } from './failure.js';
 
-/** Names of a command and those above it: `logboom stream create`. */
+/** Returns a name such as `logboom stream create`. */
 function fullName(command: Command): string {
   return command.parent ? `${fullName(command.parent)} ${command.name()}` : command.name();
 }
 
-/** Where the help for `command` is, as the next step of an error. */
 export function helpHint(command: Command): string {
   return `See \`${fullName(command)} --help\`.`;
 }
 
-/** What other tools call the commands. */
+/** The names that other tools use for these commands. */
 const synonyms: Readonly<Record<string, readonly string[]>> = {
   append: ['write', 'produce', 'send', 'push', 'put', 'ingest', 'import'],
   read: ['cat', 'get', 'log', 'logs', 'head'],
@@ -30,7 +29,7 @@ const synonyms: Readonly<Record<string, readonly string[]>> = {
   '--version': ['version'],
 };
 
-/** For a word that is no typo, but a synonym or a command without its group. */
+/** Suggests a command for a synonym, or for a subcommand that was typed without its group. */
 function commandMeant(word: string, program: Command): string | undefined {
   const synonym = Object.keys(synonyms).find((name) => synonyms[name]?.includes(word));
   const groups = program.commands.filter(({ commands }) => commands.some((each) => each.name() === word));
@@ -49,7 +48,7 @@ const excessHints: Readonly<Record<string, string>> = {
   query: `Put the whole query in single quotes. It names its topic: '{topic="web"}'. `,
 };
 
-/** commander's errors in the words of this command line. */
+/** Rewrites an error of commander in the style of the other usage errors. */
 export function usageErrorOf(error: CommanderError, command: Command): UsageError {
   const [first = '', suggestion] = error.message.split('\n');
   const message = first

@@ -14,7 +14,7 @@ export interface DemoOptions {
 
 /** A demo that is forgotten must not fill the disk. */
 const retention = { retentionAgeMs: 24 * 3_600_000, retentionBytes: 256 * 2 ** 20 };
-/** After the machine has slept, no more than this is made up for. */
+/** After the machine has slept, the demo generates at most this much of the missed time. */
 const catchUpMsMax = 60_000;
 
 const suggestions = `

@@ -1,4 +1,4 @@
-/** A made-up web shop: the lines that its services write in one second. Addresses are from the ranges for documentation. */
+/** Generates the logs of a made-up web shop. Addresses are from the ranges for documentation. */
 
 export const demoTopics = { web: 'demo_web', shop: 'demo_shop', db: 'demo_db' } as const;
 
@@ -10,7 +10,7 @@ export interface DemoLine {
   readonly attributes?: Readonly<Record<string, string>>;
 }
 
-/** Uniform in [0, 1). */
+/** Returns a uniformly distributed number in [0, 1). */
 type Random = () => number;
 
 const products = ['teapot', 'desk-lamp', 'wool-socks', 'notebook', 'trail-shoes', 'umbrella', 'espresso-cups'];
@@ -34,7 +34,10 @@ const minuteMs = 60_000;
 /** The payment provider is down for 3 minutes of every 25, so that there is something to find. */
 const isOutage = (timeMs: number): boolean => timeMs % (25 * minuteMs) < 3 * minuteMs;
 
-/** The lines of the second that begins at `startMs`, in the order of their times. @param rate requests a second, on average */
+/**
+ * Returns the lines of the second that begins at `startMs`, in the order of their times. @param rate requests per
+ * second, on average
+ */
 export function linesOfSecond(startMs: number, rate: number, random: Random): DemoLine[] {
   const wave = (periodMinutes: number): number => Math.sin((2 * Math.PI * startMs) / (periodMinutes * minuteMs));
   const load = rate * (1 + 0.3 * wave(47) + 0.12 * wave(7)) * (0.6 + 0.8 * random());
@@ -128,7 +131,7 @@ class Request {
     return [201, ms];
   }
 
-  /** With the fields that an agent's parser would have found. */
+  /** Writes an access log line, with the attributes that an agent's parser would extract. */
   #access(method: string, path: string, status: number, ms: number): void {
     const client = `${this.#pick(['192.0.2', '198.51.100', '203.0.113'])}.${this.#between(1, 254)}`;
     const [, day, month, year, clock] = new Date(this.#timeMs).toUTCString().split(' ');
@@ -154,7 +157,7 @@ class Request {
     this.#timeMs += this.#between(1, 3);
   }
 
-  /** Most are near the median, and a few take several times as long. */
+  /** Most latencies are near the median, and a few take several times as long. */
   #latencyMs(medianMs: number): number {
     return Math.ceil(medianMs * Math.exp(1.4 * (this.#random() + this.#random() + this.#random() - 1.5)));
   }

@@ -1,4 +1,4 @@
-/** What the commands of `logboom erase` do. */
+/** Implements the subcommands of `logboom erase`. */
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, type Erasure, type ErasurePreview, type LogboomClient } from '../../client/index.js';
@@ -17,7 +17,7 @@ export interface EraseFlags extends CommonOptions {
   readonly yes?: boolean;
   readonly dryRun?: boolean;
   readonly wait?: boolean;
-  /** A search has none unless it is given. */
+  /** The search has no deadline unless the user gives one. */
   readonly searchDeadlineMs?: number | undefined;
 }
 
@@ -65,7 +65,7 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const confirmed = flags.yes ? undefined : await confirm(context, await client.erasures.preview(query, options));
   const erasure = await client.erasures.erase(query, { ...options, scopeToken: confirmed?.scopeToken });
   const what = erasure.records === undefined ? 'the matches' : plural(erasure.records, 'record');
-  // Whoever has mistyped the query must not be told that the secret is gone.
+  // A user who has mistyped the query must not be told that the secret is gone.
   const isMiss = erasure.records === 0;
   if (isMiss) context.note(noMatchHint);
   const done = isMiss ? 'nothing matched, so only what was deleted or had expired is gone' : bytesGone;
@@ -119,7 +119,7 @@ async function report(
   else if (wait) await output.write(`erasure ${last.id} is done: ${done}\n${exportsText(last)}`);
 }
 
-/** It waits through elections and restarts. */
+/** Polls until the erasure is done, and keeps waiting through elections and restarts. */
 async function untilDone(client: LogboomClient, context: CommandContext, { id }: Erasure): Promise<Erasure> {
   const { signal } = context;
   for (let shown = ''; !signal.aborted; await sleep(pollMs, undefined, { signal }).catch(() => {})) {

@@ -1,4 +1,3 @@
-/** `logboom erase`: the commands and their help. */
 import { Option, type Command } from 'commander';
 import {
   describeDefaultDeadline,

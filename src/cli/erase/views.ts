@@ -1,4 +1,3 @@
-/** How `logboom erase` shows matches and erasures. */
 import type { Erasure, ErasurePreview, Hit } from '../../client/index.js';
 import { toJsonLine } from '../common/context.js';
 import { escapeControls, formatCount, formatTable, formatTime, plural } from '../common/format.js';

@@ -1,4 +1,4 @@
-/** `append --follow` and `append --producer` for regular files, on the tailer. */
+/** Implements `append --follow` and `append --producer` for regular files with the tailer. */
 import { randomUUID } from 'node:crypto';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
@@ -42,7 +42,8 @@ export async function appendFiles(
   const isResumable = options.producerId !== undefined;
   const sink = await StreamSink.of(client, { ...options, isResumable, stream, producerId, giveUpAfterMs });
   totals.stored = sink;
-  // The topic's: a producer that the server has forgotten may get another shard, and must not read its files anew.
+  // Checkpoints are keyed by topic, because a producer that the server has forgotten may get another shard, and must
+  // not read its files again.
   const key = shard === 0 ? sink.key : { ...sink.key, stream: topic, streamEpoch: topicEpoch };
   const checkpoints = isResumable ? await openCheckpoints(client, key, options) : undefined;
   // Messages name a file as the user did.

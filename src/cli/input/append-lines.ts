@@ -1,4 +1,7 @@
-/** `append` for input that is read once, from start to end: pipes, JSON documents, and files without a producer. */
+/**
+ * Implements `append` for input that is read once, from start to end: pipes, JSON documents, and files without a
+ * producer.
+ */
 import { parseErrorKey } from '../../lib/base/marks.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { shardName } from '../../lib/base/shards.js';
@@ -37,9 +40,9 @@ export interface AppendLinesOptions {
   readonly events?: { readonly recordsField: string | undefined } | undefined;
   readonly onLine?: LineObserver | undefined;
   readonly onNotice: (message: string) => void;
-  /** Aborts to end in good order: what was read is appended. */
+  /** Aborts for a graceful stop, in which the lines that were read are still appended. */
   readonly signal: AbortSignal;
-  /** Told when the server takes nothing for a while, and when it does again. */
+  /** These are called when the server stops accepting appends, and when it resumes. */
   readonly onInterruption: (error: Error) => void;
   readonly onResumption: () => void;
 }
@@ -81,7 +84,7 @@ export async function appendLines(
   try {
     const stored = new StoredLines(count, lastValues);
     for (const source of sources) {
-      // What a later run finds longer would have another content under the same number.
+      // If an unfinished last line grew, a later run would find other content under the same record number.
       const mayGrow = producerId !== undefined && source === sources.at(-1) && source.mayGrow && !options.complete;
       await appendSource(source, !mayGrow, { appender, stored, lineBytesMax, options, totals });
     }
@@ -90,7 +93,7 @@ export async function appendLines(
     failure = error instanceof MismatchError ? mismatchFailure(producerId ?? '', error) : error;
   }
   try {
-    // Also after a failure: what came before it is appended.
+    // The lines before a failure are appended too.
     await appender.close();
   } catch (error) {
     // The server's refusal is the cause of whatever came after it.
@@ -119,7 +122,7 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
     const isUsual = reader.oversizeBytes === 0 && reader.warning === undefined;
     if (!isUsual && !admitLine(reader, { file: source.name, line: reader.lineNumber }, lineBytesMax, options, totals))
       return;
-    // Also in a line that is stored, because the next one may continue it.
+    // The time is also parsed from lines that are already stored, because the next line may continue them.
     const timestampNanos = times?.find(reader)?.nanos;
     if (!stored.isPassed) {
       stored.pass(reader, source.name, reader.lineNumber);
@@ -144,7 +147,7 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
   let head = Buffer.alloc(0);
   try {
     for await (const chunk of source.chunks(signal)) {
-      // The first line of a pipe does not wait for a whole head.
+      // The check uses the bytes received so far, so that the first line of a pipe is not delayed.
       if (!binary && reader.lineNumber === 0 && head.length < notTextHeadBytes) {
         head = Buffer.concat([head, chunk.subarray(0, notTextHeadBytes)]);
         const kind = describeNotText(head, encoding);
@@ -159,7 +162,7 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
     const mayGetLineFeed = signal.aborted ? options.producerId !== undefined : !toEnd && stored.isPassed;
     if (reader instanceof LineReader && !mayGetLineFeed && reader.settle()) await takeAll();
     await appender.ready();
-    // One that the server has is compared, not left.
+    // An unfinished line that the server already has is compared, and not left for the next run.
     const leavesRest = signal.aborted || (!toEnd && stored.isPassed);
     if (reader instanceof EventReader) {
       reader.close(signal.aborted || !toEnd);
@@ -173,7 +176,7 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
 }
 
 /**
- * What a producer appended last.
+ * Returns the lines that a producer appended last.
  *
  * @param count how many lines it had appended a moment ago
  * @throws CommandError PRODUCER_BUSY

@@ -1,4 +1,4 @@
-/** What `append` tells the user about the content of its input. */
+/** Builds the warnings and errors of `append` about the content of its input. */
 import { parseErrorKey } from '../../lib/base/marks.js';
 import { ContentError } from '../../lib/content/content-error.js';
 import type { LineReader, LineWarning } from '../../lib/content/line-reader.js';
@@ -21,7 +21,7 @@ export function parseEncoding(label: string): string {
 }
 
 /**
- * Reports what is unusual about a line; false when it is to be left out.
+ * Reports a line's problems, and returns false if the line must be skipped.
  *
  * @throws CommandError LINE_TOO_LONG
  */
@@ -36,7 +36,7 @@ export function admitLine(
   if (warning !== undefined && (warning !== 'invalid-encoding' || totals.unconvertedLines === 1))
     onNotice(warningText(warning, file, line));
   if (oversizeBytes === 0) return true;
-  // The text stands behind the NULs, so neither skipping nor cutting would save it.
+  // The text comes after the NULs, so neither skipping nor cutting would save it.
   const isBehindHole = buffer.subarray(start, end).every((byte) => byte === 0);
   const hole = isBehindHole ? '; it begins with NUL bytes, as copytruncate or a crash can leave them' : '';
   const problem = `line ${line} of ${file} has ${oversizeBytes} bytes, the limit is ${lineBytesMax}${hole}`;
@@ -55,7 +55,7 @@ export function admitLine(
   return longLines === 'cut';
 }
 
-/** Only the first mark is told at once; the summary counts them all. */
+/** Only the first mark is reported at once; the summary counts them all. */
 export function countMark(
   mark: AppendTotals['marks'][number],
   totals: AppendTotals,
@@ -69,11 +69,14 @@ export function countMark(
     );
 }
 
-/** What to do if this first line begins a JSON document whose events are not its lines, as a predicate. */
+/**
+ * Returns advice if this first line begins a JSON document whose events are not its lines. The caller adds the
+ * sentence's subject.
+ */
 export function documentAdvice({ buffer, start, end }: LineBytes, isCut = false): string | undefined {
   const head = buffer.toString('utf8', start, Math.min(end, start + 1024)).trim();
   const list = /^\{\s*"([\w@-]+)"\s*:\s*\[\s*(?:\{|$)/.exec(head)?.[1];
-  // An event of its own has more fields behind such a list.
+  // A single event that contains such a list has more fields after it.
   if (
     list !== undefined &&
     (isCut || /(?:\]\s*\}|[[{,])\s*$/.test(buffer.toString('latin1', Math.max(start, end - 8), end)))
@@ -95,7 +98,7 @@ function warningText(warning: LineWarning, source: string, line: number): string
 }
 
 /**
- * A `ContentError` as a failure of the command; any other error as it is.
+ * Converts a `ContentError` to a `CommandError`, and returns other errors unchanged.
  *
  * @param lines how many lines of the source were read before it
  */

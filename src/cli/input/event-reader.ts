@@ -14,7 +14,10 @@ interface FoundEvent {
 const fragmentBytes = 64 * 1024;
 const scanner = new JsonScanner(skippedNestingMax);
 
-/** Gives the events of JSON documents as a `LineReader` gives lines. Text that is no event comes too, with a `problem`. */
+/**
+ * Reads the events of JSON documents as a `LineReader` reads lines. Text that is not an event is returned too, with a
+ * `problem`.
+ */
 export class EventReader {
   buffer: Buffer = Buffer.alloc(0);
   readonly start = 0;
@@ -22,7 +25,7 @@ export class EventReader {
   oversizeBytes = 0;
   warning: LineWarning | undefined;
   problem: string | undefined;
-  /** What `close` has left for the next run. */
+  /** The number of bytes that `close` has left for the next run. */
   incompleteBytes = 0;
   readonly #lines: LineReader;
   readonly #events: JsonEvents;

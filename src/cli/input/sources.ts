@@ -4,15 +4,14 @@ import type { Readable } from 'node:stream';
 import { compressionOf, decompressed, headBytes } from '../../lib/content/compression.js';
 import { CommandError } from '../common/failure.js';
 
-/** Bytes to be split into lines. */
 export interface InputSource {
-  /** For messages. */
+  /** The name to use in messages. */
   readonly name: string;
-  /** Undefined when it is not known how much will come. */
+  /** The size of the input, or undefined if it is unknown. */
   readonly totalBytes: number | undefined;
-  /** Whether a later run may find its last line longer: not of an archive, nor of a pipe that was closed. */
+  /** Whether a later run may find the last line longer. That cannot happen with an archive or a closed pipe. */
   readonly mayGrow: boolean;
-  /** Whether it can be read again at any offset, under its name. */
+  /** Whether the source can be read again at any offset, under its name. */
   readonly isRegularFile: boolean;
   /** When a file was last written. */
   readonly modifiedMs?: number | undefined;
@@ -38,7 +37,7 @@ export async function fileSource(path: string, binary: boolean): Promise<InputSo
     totalBytes: isPlainFile ? facts.size : undefined,
     mayGrow: isPlainFile,
     modifiedMs: facts.isFile() ? facts.mtimeMs : undefined,
-    // Those of the kernel have no size, and a redirected standard input may have no name.
+    // Files in /proc and /sys have no size, and a redirected standard input may have no name.
     isRegularFile: facts.isFile() && !/^\/(proc\/|sys\/|dev\/(fd\/|stdin$))/.test(path),
     chunks: (signal) => contentOf(readFile(path, signal), binary, signal),
   };

@@ -1,4 +1,4 @@
-/** Where `append --producer` keeps its checkpoints, and what it does when it cannot. */
+/** Opens the local checkpoints of `append --producer`, and handles failures to write them. */
 import { homedir } from 'node:os';
 import path from 'node:path';
 import type { LogboomClient } from '../../client/index.js';
@@ -39,7 +39,7 @@ export async function openCheckpoints(
     directory =
       stateDir ?? path.join(env['XDG_STATE_HOME'] || path.join(env['HOME'] || homedir(), '.local', 'state'), 'logboom');
   } catch (error) {
-    // A user without a home directory.
+    // The user has no home directory.
     onFailure(error);
     return noCheckpoints;
   }

@@ -1,4 +1,4 @@
-/** `append --time`: which setting applies, and what the user is told about the times of lines. */
+/** Resolves the settings of `append --time`, and reports on the times of lines. */
 import { EventTimeFinder, timeModes } from '../../lib/parsers/event-time/finder.js';
 import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 import type { TimeZone } from '../../lib/parsers/time/time-zone.js';
@@ -14,7 +14,7 @@ export interface TimeOptions {
   readonly timeZone?: TimeZone;
 }
 
-/** Told of each line that is sent, after its time was looked for. */
+/** A callback for each line that is sent. It runs after the line was searched for a time. */
 export type LineObserver = (line: LineBytes, file: string, lineNumber: number, hasTime: boolean) => void;
 
 /** Only a file's first lines can cause the hint, so a job that continues a file does not repeat it. */
@@ -29,7 +29,7 @@ export function parseTimeZone(name: string): TimeZone {
   );
 }
 
-/** Each flag wins over the topic's setting. Undefined when records get no times. */
+/** Each flag wins over the topic's setting. Returns undefined when records get no times. */
 export function lineTimesOf({ time, timeZone }: TimeOptions, topic: StreamInfo): LineTimes | undefined {
   const wanted = time ?? topic.time ?? (timeZone && 'auto');
   const mode = timeModes.find((known) => known === wanted);
@@ -46,7 +46,7 @@ export function timeCounter(times: LineTimes, totals: AppendTotals, onNotice: (m
   };
 }
 
-/** Says once that lines have times which are not used. */
+/** Returns an observer that gives a single hint if lines have times that are not used. */
 export function timeHinter(onHint: (message: string) => void): LineObserver {
   let finder: EventTimeFinder | undefined = new EventTimeFinder({ nowMs: Date.now() });
   return ({ buffer, start, end }, file, lineNumber) => {

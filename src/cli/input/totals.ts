@@ -1,16 +1,15 @@
 import type { Appender, TopicAppender } from '../../client/index.js';
 import type { TailerTotals } from '../../collect/tailer/tailer.js';
 
-/** What a run has stored. */
 interface Appended {
   readonly appendedRecords: number;
-  /** Of their values. */
+  /** The total size of the records' values. */
   readonly appendedBytes: number;
   readonly firstSeq: number | undefined;
   readonly lastSeq: number | undefined;
 }
 
-/** Positions count within a shard: there are none when several got records. */
+/** Seqs count within a shard, so they are undefined if several shards got records. */
 export function storedBy(appender: TopicAppender): Appended {
   const only = (): Appender | undefined => {
     const [shard, ...others] = usedShards(appender);
@@ -35,31 +34,31 @@ export function storedBy(appender: TopicAppender): Appended {
 export const usedShards = ({ shards }: TopicAppender): number[] =>
   [...shards].flatMap(([shard, { appendedRecords }]) => (appendedRecords > 0 ? [shard] : []));
 
-/** What `append` has done so far, at any time. */
+/** The running totals of `append`. */
 export class AppendTotals implements TailerTotals {
   stored: Appended = { appendedRecords: 0, appendedBytes: 0, firstSeq: undefined, lastSeq: undefined };
-  /** Those that got records, once the run has ended; undefined for a topic of one shard. */
+  /** The shards that got records, once the run has ended; undefined for a topic of one shard. */
   shards: readonly number[] | undefined;
   skipped = 0;
   readBytes = 0;
   leftBytes = 0;
   unsentLines = 0;
-  /** Lines over the limit that were left out, and that were cut. */
+  /** The numbers of oversized lines that were skipped and cut. */
   longLinesSkipped = 0;
   longLinesCut = 0;
-  /** The first of them. */
+  /** The first `listedMax` oversized lines. */
   readonly longLines: { file: string; line: number; bytes: number }[] = [];
-  /** Lines that are not valid in their encoding. */
+  /** The number of lines that are not valid in their encoding. */
   unconvertedLines = 0;
-  /** Lines in which a time was looked for, and that have none. */
+  /** The number of lines that were searched for a time and have none. */
   linesWithoutTime = 0;
-  /** Lines that are stored with `parse_error`, and the first of them. */
+  /** The number of lines that are stored with `parse_error`. `marks` lists the first ones. */
   markedLines = 0;
   readonly marks: { file: string; line: number; problem: string }[] = [];
-  /** Bytes that are known to be lost, and the first losses. */
+  /** The number of bytes that are known to be lost. `losses` lists the first losses. */
   lostBytes = 0;
   readonly losses: { file: string; cause: string; bytes: number }[] = [];
 }
 
-/** Of each list in the totals. */
+/** The maximum length of each list in the totals. */
 export const listedMax = 1000;

@@ -1,27 +1,27 @@
-/** `nodes.json`: the nodes of a local cluster, as commands that act on them and people find them. */
+/** `nodes.json` lists the nodes of a local cluster, for people and for the commands that act on the nodes. */
 import { mkdir, open, readFile, rename, rm, stat, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { CommandError } from '../common/failure.js';
 
 /**
- * - `starting` the process runs, and does not serve yet
- * - `running` it serves, or did when it was last looked at
- * - `paused` it is stopped in its tracks (SIGSTOP), with its connections open
- * - `cut` it runs, and its links to the other nodes are interrupted
- * - `stopped` it ended as it was asked to, with everything on disk
- * - `killed` it was killed by `cluster local kill`
- * - `exited` it ended by itself: its log says why
+ * - `starting`: the process runs, and does not serve yet
+ * - `running`: the node was serving at the last check
+ * - `paused`: the process is frozen (SIGSTOP), with its connections open
+ * - `cut`: the node runs, and its peer connections are blocked
+ * - `stopped`: the node stopped gracefully, with everything on disk
+ * - `killed`: the node was killed by `cluster local kill`
+ * - `exited`: the node exited unexpectedly, and its log says why
  */
 export type NodeState = 'starting' | 'running' | 'paused' | 'cut' | 'stopped' | 'killed' | 'exited';
 
-/** A process, and when it began: a pid alone may belong to another process by now. */
+/** Identifies a process. The start time is needed because pids are reused. */
 export interface ProcessEntry {
   readonly pid: number;
   readonly start: string;
 }
 
-/** Names as in the file. */
+/** The fields are named as in the file. */
 export interface NodeEntry {
   readonly name: string;
   readonly node_id: number;
@@ -38,7 +38,7 @@ export interface NodeEntry {
 
 export interface NodeList {
   readonly version: 1;
-  /** Of gRPC of the first node. */
+  /** The gRPC port of the first node. */
   readonly port: number;
   /** The command that runs the cluster; null when none does. */
   readonly supervisor: ProcessEntry | null;
@@ -48,13 +48,10 @@ export interface NodeList {
 }
 
 const lockWaitMs = 5000;
-/** Longer than any change takes. */
+/** A lock of this age is stale, because no change takes so long. */
 const staleLockMs = 3000;
 
-/**
- * Read and changed by several processes: the one that runs the cluster, and those that act on its nodes. A change is made
- * under a lock, and becomes visible all at once.
- */
+/** The supervisor and the commands that act on its nodes share this file. Each change is atomic and made under a lock. */
 export class NodeListFile {
   readonly directory: string;
   readonly #path: string;
@@ -64,7 +61,7 @@ export class NodeListFile {
     this.#path = path.join(this.directory, 'nodes.json');
   }
 
-  /** Undefined when there is none. @throws CommandError when it is not what this version writes */
+  /** Returns undefined if the file does not exist. @throws CommandError if this version cannot read it */
   async read(): Promise<NodeList | undefined> {
     let text: string;
     try {
@@ -87,7 +84,7 @@ export class NodeListFile {
     await this.#locked(() => this.#replace(list));
   }
 
-  /** Changes the entry of one node, from what it is by then. */
+  /** Changes the entry of one node. `change` gets the current entry, which is read under the lock. */
   async update(name: string, change: (entry: NodeEntry) => Partial<NodeEntry>): Promise<NodeEntry> {
     return this.#locked(async () => {
       const list = await this.read();
@@ -100,7 +97,7 @@ export class NodeListFile {
     });
   }
 
-  /** Nobody runs the cluster any more. */
+  /** Records that the cluster has no supervisor. */
   async release(): Promise<void> {
     await this.#locked(async () => {
       const list = await this.read();
@@ -118,7 +115,7 @@ export class NodeListFile {
     const lock = `${this.#path}.lock`;
     const untilMs = Date.now() + lockWaitMs;
     while (!(await tryLock(lock))) {
-      // Left behind by a process that was killed in the middle of a change.
+      // A stale lock was left behind by a process that was killed in the middle of a change.
       if (await isOlder(lock, staleLockMs)) await rm(lock, { force: true });
       else if (Date.now() >= untilMs) throw new CommandError('NODES_FILE_BUSY', `${lock} is held by another process`);
       else await sleep(20);

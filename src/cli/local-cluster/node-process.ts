@@ -1,4 +1,4 @@
-/** The process of one node of a local cluster: started, found again by what `nodes.json` says, signalled. */
+/** Starts, finds and signals the process of one node of a local cluster. */
 import { spawn } from 'node:child_process';
 import { trialListenerFlags } from '../common/trial-listeners.js';
 import type { ChildProcess } from 'node:child_process';
@@ -16,7 +16,7 @@ import type { ProcessState } from './process-identity.js';
 import { cutFileOf } from './run-node.js';
 
 const pollMs = 50;
-/** Longer than a node takes to answer what is in flight and to flush. */
+/** This timeout is longer than a node needs to finish its calls and flush. */
 const stopMs = 30_000;
 const killMs = 10_000;
 const cutMs = 30_000;
@@ -24,10 +24,10 @@ const cutMs = 30_000;
 const longStartMs = 10_000;
 const logTailCharacters = 2000;
 
-/** Settings of the environment that would make all nodes the same one, and a secret that is none of theirs. */
+/** These variables would make all nodes identical, or hold a secret that the nodes should not get. */
 const notPassedOn = ['LOGBOOM_CONFIG', 'LOGBOOM_ADVERTISED_ADDRESSES', 'LOGBOOM_ZONE', 'LOGBOOM_TOKEN'];
 
-/** The process of an entry, when it runs and is that node and no other process that was given its pid. */
+/** Returns the node's process, or undefined if it has exited, even if its pid was reused. */
 export function processOf(entry: NodeEntry): ProcessState | undefined {
   if (entry.pid === null) return undefined;
   const found = findProcess(entry.pid);
@@ -41,7 +41,7 @@ export function isRunning({ pid, start }: ProcessEntry): boolean {
 
 const directoryFlag = (entry: NodeEntry): string => `--data-dir=${entry.data_directory}`;
 
-/** The flags of a node. What comes later wins where a setting is given twice. */
+/** Returns a node's flags. If a setting is given twice, the later flag wins. */
 export function flagsOf(entry: NodeEntry, nodes: readonly NodeEntry[], more: readonly string[]): string[] {
   const given = (flag: string): boolean => more.some((each) => each === flag || each.startsWith(`${flag}=`));
   return [
@@ -59,11 +59,11 @@ export function flagsOf(entry: NodeEntry, nodes: readonly NodeEntry[], more: rea
           `--cluster-link-port=${portOf(entry.links)}`,
         ]),
     ...(given('--log-format') ? [] : ['--log-format=text']),
-    // One directory beside those of the nodes: without a repository the log would never be trimmed.
+    // The nodes share a repository next to their directories. Without one, the Raft log would never be trimmed.
     ...(given('--snapshots-repository')
       ? []
       : [`--snapshots-repository=${path.join(path.dirname(entry.data_directory), '..', 'snapshots')}`]),
-    // To try it out: what a snapshot covers goes at once, and a node that was away begins with it.
+    // The Raft log is trimmed right after a snapshot, so that users can watch a returning node install one.
     ...(given('--trim-delay-ms') ? [] : ['--trim-delay-ms=0']),
     ...trialListenerFlags((name) => given(`--${name}`)),
     ...more,
@@ -73,8 +73,8 @@ export function flagsOf(entry: NodeEntry, nodes: readonly NodeEntry[], more: rea
 export const portOf = (address: string): number => Number(address.slice(address.lastIndexOf(':') + 1));
 
 /**
- * Starts the process of a node, in a process group of its own: a Ctrl-C is for the command that runs the cluster, which
- * stops its nodes in good order. What the node writes is appended to its log.
+ * Starts a node in its own process group, so that Ctrl-C reaches only the supervisor, which stops the nodes gracefully.
+ * The node's output is appended to its log.
  */
 export async function spawnNode(
   entry: NodeEntry,
@@ -83,7 +83,7 @@ export async function spawnNode(
   env: Readonly<Record<string, string | undefined>>,
 ): Promise<{ readonly child: ChildProcess; readonly process: ProcessEntry }> {
   await mkdir(path.dirname(entry.log), { recursive: true });
-  // A node begins with its links, however the one before it ended.
+  // A node starts connected to its peers, even if its previous process was cut off.
   await rm(cutFileOf(entry.data_directory), { force: true });
   const log = await open(entry.log, 'a');
   try {
@@ -106,7 +106,7 @@ export async function spawnNode(
   }
 }
 
-/** This very command: from its build by way of the launcher, or from its sources. */
+/** Returns how to run this program again: through the launcher if it is built, and otherwise from its sources. */
 function launcher(): { readonly program: readonly string[]; readonly environment: Record<string, string> } {
   const fromSources = import.meta.url.endsWith('.ts');
   const file = (relative: string): string => fileURLToPath(packageFile(relative));
@@ -115,7 +115,6 @@ function launcher(): { readonly program: readonly string[]; readonly environment
   return { program: ['--import', loader, file('src/cli/main.ts')], environment: { UV_THREADPOOL_SIZE: '16' } };
 }
 
-/** Whether the node says of itself that it serves. */
 export async function isReady(entry: NodeEntry): Promise<boolean> {
   try {
     const response = await fetch(`${entry.http}/readyz`, { signal: AbortSignal.timeout(2000) });
@@ -129,7 +128,7 @@ export async function isReady(entry: NodeEntry): Promise<boolean> {
 /**
  * Resolves when the node serves.
  *
- * @param onWait told now and then of a node that takes long: with the last line of its log
+ * @param onWait is called periodically during a slow start, with the last line of the node's log
  * @throws CommandError with the end of its log when its process has ended; the signal's reason
  */
 export async function untilReady(
@@ -162,7 +161,7 @@ async function startFailure(entry: NodeEntry, what: string): Promise<CommandErro
   return new CommandError('NODE_START_FAILED', `node ${entry.name} ${what}: ${tail}`, `Its log is ${entry.log}`);
 }
 
-/** Sends a signal to the process of a node; answers whether there was one. */
+/** Sends a signal to the process of a node, and returns whether there was one. */
 export function signalNode(entry: NodeEntry, signal: NodeJS.Signals): boolean {
   if (!processOf(entry)) return false;
   try {
@@ -186,7 +185,7 @@ export async function untilGone(entry: NodeEntry, timeoutMs: number): Promise<bo
 /** Whether the node was cut off from the others, and not healed since. */
 export const isCut = (entry: NodeEntry): boolean => existsSync(cutFileOf(entry.data_directory));
 
-/** Interrupts the links of a node to all others, or lets them be; resolves when it is so. @throws CommandError */
+/** Cuts or restores a node's peer connections, and waits until that has taken effect. @throws CommandError */
 export async function setCut(entry: NodeEntry, shouldBeCut: boolean): Promise<void> {
   const file = cutFileOf(entry.data_directory);
   if (shouldBeCut) await writeFile(file, '');
@@ -216,7 +215,7 @@ function takesConnections(port: number): Promise<boolean> {
   });
 }
 
-/** kill -9. @returns whether there was something to kill */
+/** Sends SIGKILL, and returns whether the process was running. */
 export async function killNode(entry: NodeEntry): Promise<boolean> {
   if (!signalNode(entry, 'SIGKILL')) return false;
   await untilGone(entry, killMs);
@@ -224,9 +223,9 @@ export async function killNode(entry: NodeEntry): Promise<boolean> {
   return true;
 }
 
-/** A stop in good order; one that takes too long is ended. @returns how it ended */
+/** Stops a node gracefully, and kills it if that takes too long. */
 export async function stopNode(entry: NodeEntry): Promise<'stopped' | 'killed' | 'did not run'> {
-  // Behind the request to stop, so that it is the first thing that a paused node finds.
+  // SIGTERM comes before SIGCONT, so that a paused node sees it as soon as it resumes.
   const wasThere = signalNode(entry, 'SIGTERM');
   if (!wasThere) return 'did not run';
   signalNode(entry, 'SIGCONT');

@@ -1,16 +1,15 @@
 import { execFileSync } from 'node:child_process';
 import { readFileSync } from 'node:fs';
 
-/** A process as it is found now. */
 export interface ProcessState {
-  /** When it began, in units of the system: with the pid it tells a process from another that got the same pid later. */
+  /** The start time in the system's units, which distinguishes processes that got the same pid. */
   readonly start: string;
   readonly command: string;
-  /** Stopped by a signal, as with SIGSTOP. */
+  /** Whether a signal such as SIGSTOP has stopped the process. */
   readonly isPaused: boolean;
 }
 
-/** Undefined when there is no such process, or it has ended and only waits to be collected. */
+/** Returns undefined if the process does not exist or is a zombie. */
 export function findProcess(pid: number): ProcessState | undefined {
   return process.platform === 'linux' ? findInProc(pid) : findWithPs(pid);
 }
@@ -39,13 +38,13 @@ function findWithPs(pid: number): ProcessState | undefined {
       stdio: ['ignore', 'pipe', 'ignore'],
       env: { ...process.env, LC_ALL: 'C' },
     });
-    // `S+   Mon Jan  5 10:11:12 2026 node ...`
+    // The output looks like `S+   Mon Jan  5 10:11:12 2026 node ...`
     const [, state = '', start = '', command = ''] =
       /^(\S+)\s+(\w+\s+\w+\s+\d+\s+[\d:]+\s+\d+)\s+(.*)$/m.exec(text.trim()) ?? [];
     if (start === '' || state.startsWith('Z')) return undefined;
     return { start, command, isPaused: state.startsWith('T') };
   } catch {
-    // Its exit code when there is no such process.
+    // ps fails when there is no such process.
     return undefined;
   }
 }

@@ -1,4 +1,4 @@
-/** The process of a node of a local cluster: a server whose links to other nodes are cut while a file says so. */
+/** Runs one node of a local cluster. Its peer connections are cut while a marker file exists. */
 import { existsSync } from 'node:fs';
 import path from 'node:path';
 import type { SwitchedLinks } from '../../node/index.js';
@@ -7,10 +7,9 @@ import { readServerConfiguration } from '../common/server-configuration.js';
 
 const lookMs = 200;
 
-/** @param dataDirectory of the node; the file lies beside it, so that nothing of it is in what the node stores */
+/** The marker file is next to the data directory, so that it stays out of the node's data. */
 export const cutFileOf = (dataDirectory: string): string => path.join(path.dirname(dataDirectory), 'cut');
 
-/** @param flags settings of the server */
 export async function runLocalNode(io: CommandIo, flags: readonly string[]): Promise<void> {
   const configuration = await readServerConfiguration(io, undefined, flags);
   const { runNode, SwitchedLinks: Switched } = await import('../../node/index.js');
@@ -20,7 +19,7 @@ export async function runLocalNode(io: CommandIo, flags: readonly string[]): Pro
   const look = setInterval(() => {
     if (existsSync(file) === isCut) return;
     isCut = !isCut;
-    // Another process on its port: then it is tried again.
+    // If another process has taken the port, the next poll tries again.
     links?.setCut(isCut).catch(() => (isCut = !isCut));
   }, lookMs);
   try {

@@ -8,20 +8,20 @@ import { findProcess } from './process-identity.js';
 
 const watchMs = 250;
 const startMs = 60_000;
-/** From one node's ports to the next one's. */
+/** The distance between the ports of consecutive nodes. */
 const portStep = 10;
 const defaultPort = 7400;
 const defaultNodeCount = 3;
 
 export interface LocalClusterOptions {
-  /** Undefined: as many as the directory has, or three. */
+  /** The default is the existing cluster's node count, or three. */
   readonly nodeCount: number | undefined;
-  /** Of gRPC of the first node; undefined: as the directory has it, or 7400. */
+  /** The gRPC port of the first node. The default is the existing cluster's port, or 7400. */
   readonly port: number | undefined;
   readonly flags: readonly string[];
   readonly env: Readonly<Record<string, string | undefined>>;
   readonly signal: AbortSignal;
-  /** A node's state has changed, and not because this command stops it. */
+  /** Reports a change of a node's state, except while this command stops the cluster. */
   readonly onChange: (entry: NodeEntry) => void;
 }
 
@@ -45,7 +45,7 @@ export class LocalCluster {
   /** Starts all nodes; resolves when they serve. @throws CommandError, UsageError; then nothing is left running */
   async start(): Promise<readonly NodeEntry[]> {
     const list = await this.#claim();
-    // The way out of a second Ctrl-C, which does not wait for anybody.
+    // A second Ctrl-C exits without waiting, and must not leave nodes behind.
     process.on('exit', this.#killAll);
     try {
       for (const { name } of list.nodes) await this.#spawn(name, list);
@@ -73,7 +73,7 @@ export class LocalCluster {
     }
   }
 
-  /** Stops what runs, all nodes at once. @returns names of nodes that had to be killed */
+  /** Stops all running nodes in parallel. @returns names of nodes that had to be killed */
   async stop(): Promise<readonly string[]> {
     const list = await this.#file.read();
     this.#latest = list?.nodes ?? this.#latest;
@@ -123,14 +123,14 @@ export class LocalCluster {
     await this.#note(name, { state: 'starting', pid: started.pid, process_start: started.start });
   }
 
-  /** A process that ended without a word was not asked to. */
+  /** Refreshes an entry. A process that is gone without a recorded stop or kill has exited unexpectedly. */
   async #look(entry: NodeEntry): Promise<void> {
     const isLost = entry.pid !== null && !processOf(entry);
     if (!isLost) return this.#remember(await this.#servesByNow(entry));
     const ended = { pid: null, process_start: null };
     const wasAsked = (state: NodeEntry['state']): boolean => state === 'stopped' || state === 'killed';
     const { pid } = entry;
-    // Whoever ended it may have noted that by now, and may have started it again.
+    // Another command may have recorded the exit by now, and may have restarted the node.
     this.#remember(
       await this.#file.update(entry.name, (now) =>
         now.pid === pid ? { ...ended, ...(wasAsked(now.state) ? {} : { state: 'exited' }) } : {},
@@ -138,7 +138,7 @@ export class LocalCluster {
     );
   }
 
-  /** Whoever started it may have given up waiting. */
+  /** Marks a ready node as running, because the command that started it may have given up waiting. */
   async #servesByNow(entry: NodeEntry): Promise<NodeEntry> {
     if (entry.state !== 'starting' || !(await isReady(entry))) return entry;
     return this.#file.update(entry.name, (now) =>
@@ -157,7 +157,7 @@ export class LocalCluster {
 
 const endedState = ({ state, pid }: NodeEntry): NodeEntry['state'] => (pid === null ? state : 'exited');
 
-/** Addresses of a new cluster; those of an existing one stay, because its nodes know each other by them. */
+/** Assigns the addresses of a new cluster. Those of an existing one stay, because its nodes know each other by them. */
 function layOut(
   directory: string,
   existing: NodeList | undefined,
@@ -203,7 +203,7 @@ function layOutNode(directory: string, firstPort: number, index: number): NodeEn
   };
 }
 
-/** Told before anything runs: of three nodes that wait for each other, the log of the one that failed is hard to find. */
+/** Checks the ports before any node starts. Once the nodes wait for each other, it is hard to see which one failed. */
 async function checkPorts(nodes: readonly NodeEntry[]): Promise<void> {
   for (const { name, grpc, http, links } of nodes) {
     for (const address of [grpc, http, links]) {

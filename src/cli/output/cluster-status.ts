@@ -1,4 +1,4 @@
-/** The diagnosis that `status`, `cluster status` and `partition list` show. */
+/** Fetches and formats the diagnosis that `status`, `cluster status` and `partition list` show. */
 import { diagnose } from '../../server/api/diagnosis/diagnose.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Diagnosis, Finding, LogboomClient } from '../../client/index.js';
@@ -11,7 +11,7 @@ export async function diagnoseCluster({ cluster }: LogboomClient, signal: AbortS
   } catch (error) {
     if (!isLogboomError(error, 'UNIMPLEMENTED')) throw error;
   }
-  // A server of the first release reports, but concludes nothing.
+  // A server of the first release has no Diagnose method, so the findings are computed here.
   const describe = async (): Promise<Diagnosis['cluster']> => {
     const { slotPartitions: _slots, ...described } = await cluster.describe({ signal });
     return described;
@@ -39,7 +39,6 @@ export function requireNoLoss(findings: readonly Finding[]): void {
   if (loss !== undefined) throw new CommandError(loss.code, 'no sound copy of some records is found; see the findings');
 }
 
-/** Below a table. */
 export function findingsText(findings: readonly Finding[], palette: Palette): string {
   return findings.map((finding) => findingText(finding, palette)).join('');
 }

@@ -1,4 +1,4 @@
-/** Exports as text. Locations, filters and a store's error messages are written by others, and so are escaped. */
+/** Formats exports as text. Locations, filters and a store's error messages are written by others, and so are escaped. */
 import type { ExportDescription, ExportGap, ExportInfo, ExportShard } from '../../client/index.js';
 import {
   escapeControls,

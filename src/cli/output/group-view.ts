@@ -1,4 +1,4 @@
-/** Consumer groups as text. Their names, and those of members, are chosen by consumers, and so are escaped. */
+/** Formats consumer groups as text. Their names, and those of members, are chosen by consumers, and so are escaped. */
 import type { CheckpointReset, GroupDescription, GroupInfo, GroupShard } from '../../client/index.js';
 import {
   escapeControls,

@@ -1,4 +1,4 @@
-/** What `status` says of the topics and sources that grow fastest. */
+/** Formats the sections of `status` on the topics and sources that grow fastest. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Growth, LogboomClient } from '../../client/index.js';
 import { asData } from '../common/context.js';
@@ -6,7 +6,10 @@ import { escapeControls, formatBytes, formatDuration, formatTable, type Palette 
 
 const shownMax = 5;
 
-/** Undefined from a server that does not tell. If it fails, the rest of the status is still worth showing. */
+/**
+ * Returns undefined if the server lacks the method. Other server errors go into the result, so that the rest of the
+ * status is still shown.
+ */
 export async function growthOf(client: LogboomClient, signal: AbortSignal): Promise<Growth | undefined> {
   try {
     const growth = await client.cluster.growth({ signal });
@@ -19,7 +22,7 @@ export async function growthOf(client: LogboomClient, signal: AbortSignal): Prom
   }
 }
 
-/** The sections; none while nothing is appended. */
+/** Returns no sections while nothing is appended. */
 export function growthSections(growth: Growth, palette: Palette, columns: number | undefined): string[] {
   const rate = (bytes: number): string => `${formatBytes(bytes)}/s`;
   const section = (title: string, header: string[], rows: string[][], problem: string): string[] => {

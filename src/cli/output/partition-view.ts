@@ -1,21 +1,18 @@
-/** Partitions for people: a table of their LSNs. What does not fit into it are findings, see cluster-status.ts. */
+/** Formats the LSNs of partitions as a table. Problems are shown separately, as findings (cluster-status.ts). */
 import type { PartitionInfo, ReplicaInfo } from '../../client/index.js';
 import { isMetadata, isSilent, leaderOf, replicaLag } from '../../server/api/diagnosis/reports.js';
 import { formatBytes, formatTable } from '../common/format.js';
 
-/** The group may let go of more than this replica has: it waits until it has persisted what goes. */
+/** A replica's trim point may lag the group's, because a replica trims only entries that it has persisted. */
 const lagsGroupTrim = (replica: ReplicaInfo): boolean =>
   !isSilent(replica) && replica.groupTrimPoint > replica.trimPoint;
 
 const roleOf = ({ role, learner }: ReplicaInfo): string => (learner && role === 'follower' ? 'learner' : role);
 
-/**
- * Every LSN of the safety rule "LSN order", from the lowest to the highest, and how far each replica is behind what is
- * committed.
- */
+/** Shows every LSN of the safety rule "LSN order" in ascending order, and each replica's lag behind the commit LSN. */
 export function partitionTable(partitions: readonly PartitionInfo[], width?: number): string {
   const replicas = partitions.flatMap((partition) => partition.replicas);
-  // No columns of dashes where there are no snapshots, and none that repeats the one beside it.
+  // ARCHIVED is left out if there are no snapshots, and GROUP TRIM if it would repeat TRIM.
   const archives = replicas.some(({ archivedLsn }) => (archivedLsn ?? 0) > 0);
   const hasGroupTrim = replicas.some(lagsGroupTrim);
   const lsnsOf = (replica: ReplicaInfo, leader: ReplicaInfo | undefined): (string | number)[] => [

@@ -2,14 +2,14 @@ import { formatBytes, formatCount, formatDuration } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 
 export interface ProgressState {
-  /** Undefined: they are not counted. */
+  /** The number of records, or undefined if they are not counted. */
   readonly records?: number;
   readonly bytes: number;
-  /** That were there when the line began, and say nothing about the rate. */
+  /** The bytes that were done before the display began, which do not count toward the rate. */
   readonly bytesBefore?: number;
-  /** Undefined when it is not known how much will come: then there is no bar. */
+  /** The expected size, or undefined if it is unknown. A bar needs this or `share`. */
   readonly totalBytes: number | undefined;
-  /** Of the whole, 0 to 1, where the bytes do not tell it. */
+  /** The completed fraction from 0 to 1, for work that bytes do not measure. */
   readonly share?: number | undefined;
 }
 
@@ -17,7 +17,7 @@ const intervalMs = 100;
 const barCellsMin = 5;
 const barCellsMax = 24;
 
-/** One line on standard error that is drawn over and over; nothing at all when that is no terminal. */
+/** Redraws one progress line on standard error, if that is a terminal. */
 export class Progress {
   readonly #stream: CommandIo['stderr'];
   readonly #read: () => ProgressState;
@@ -43,7 +43,7 @@ export class Progress {
     this.#stream.write('\r\u001b[K');
   }
 
-  /** Removes the line for a message, which is drawn again below it. */
+  /** Clears the line so that `write` can print a message. The line is later redrawn below it. */
   interrupt(write: () => void): void {
     if (this.#timer) this.#stream.write('\r\u001b[K');
     write();
@@ -55,7 +55,10 @@ export class Progress {
   }
 }
 
-/** `[#####-----]  42 %  1,234 records  12.3 MiB  4.5 MiB/s  12 s left`, with a shorter bar where it would not fit. */
+/**
+ * Returns a line such as `[#####-----]  42 %  1,234 records  12.3 MiB  4.5 MiB/s  12 s left`, with a shorter bar where
+ * it would not fit.
+ */
 export function progressLine(state: ProgressState, elapsedMs: number, columns: number): string {
   const { records, bytes, bytesBefore = 0, totalBytes } = state;
   const bytesPerSecond = elapsedMs > 0 ? ((bytes - bytesBefore) / elapsedMs) * 1000 : 0;

@@ -10,9 +10,9 @@ const lineFeed = Buffer.from('\n');
 interface RecordStyle {
   /** The seq of the record to point at. */
   readonly marked?: number;
-  /** With more than one, each record is shown with its shard. */
+  /** With more than one shard, each record is shown with its shard. */
   readonly shardCount?: number;
-  /** The same whatever the count. */
+  /** Whether to show the shard, regardless of `shardCount`. */
   readonly withShard?: boolean;
   readonly withTopic?: boolean;
 }
@@ -72,20 +72,23 @@ export class RecordPrinter {
   }
 }
 
-/** `key=value`, or `key="two words"` */
+/** Returns `key=value` or `key="two words"`. */
 export function fieldText(key: string, value: string): string {
   const quoted = (text: string): string => escapeControls(/^[^\s"={}]+$/.test(text) ? text : JSON.stringify(text));
   return `${quoted(key)}=${quoted(value)}`;
 }
 
-/** `{key=value key="two words"}`, or nothing for a record without any. */
+/** Returns `{key=value key="two words"}`, or an empty string for a record without a timestamp and attributes. */
 function fieldsText({ timestampNanos, attributes }: LogRecord): string {
   const fields = attributes.map(({ key, value }) => fieldText(key, value));
   if (timestampNanos !== undefined) fields.unshift(formatTime(Number(timestampNanos / 1_000_000n)));
   return fields.length === 0 ? '' : `{${fields.join(' ')}}`;
 }
 
-/** `attributes` has one text for a key, which scripts rely on. These are all values of the keys that have more. */
+/**
+ * Returns all values of repeated keys. They need their own field, because scripts rely on one string per key in
+ * `attributes`.
+ */
 function repeatedOf(attributes: LogRecord['attributes']): object {
   const values = new Map<string, string[]>();
   for (const { key, value } of attributes) if (values.get(key)?.push(value) === undefined) values.set(key, [value]);
@@ -93,7 +96,7 @@ function repeatedOf(attributes: LogRecord['attributes']): object {
   return { repeatedAttributes: asData(Object.fromEntries([...values].filter(([, texts]) => texts.length > 1))) };
 }
 
-/** A record as JSON: `value` when it is text, otherwise `valueBase64`; what a record does not have is left out. */
+/** Returns a record's JSON form, with `value` for valid UTF-8 and `valueBase64` otherwise. Absent fields are left out. */
 export function recordJson(record: LogRecord): object {
   const { value, timestampNanos, attributes, producer } = record;
   return {
@@ -101,7 +104,7 @@ export function recordJson(record: LogRecord): object {
     time: formatTime(record.appendTimeMs),
     ...(isUtf8(value) ? { value: value.toString('utf8') } : { valueBase64: value.toString('base64') }),
     ...(record.erased ? { erased: true } : {}),
-    // A string: JavaScript and jq would round it.
+    // The timestamp is a string, because JavaScript and jq would round the number.
     ...(timestampNanos === undefined ? {} : { timestampUnixNanos: String(timestampNanos) }),
     ...(attributes.length === 0
       ? {}
@@ -112,7 +115,7 @@ export function recordJson(record: LogRecord): object {
   };
 }
 
-/** A time that was understood otherwise than it was meant looks like an empty stream, unless the instant is shown. */
+/** Shows the parsed times, because a misunderstood time would otherwise look like an empty stream. */
 export function noRecordsText({ since, until }: { readonly since?: number; readonly until?: number }): string {
   const bounds = [
     since === undefined ? [] : `at or after ${formatTime(since)} (--since)`,

@@ -1,4 +1,3 @@
-/** Patterns as text or JSON. */
 import type { Pattern, PatternList } from '../../client/index.js';
 import type { CommandContext } from '../common/context.js';
 import {

@@ -1,4 +1,4 @@
-/** What `logboom patterns` does. */
+/** Implements `logboom patterns`. */
 import type { PatternList } from '../../client/index.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { shapeOf } from '../../lib/patterns/mask.js';
@@ -64,7 +64,10 @@ async function printEach(run: QueryRun, query: string, topics: readonly string[]
   await printRecords(run.context, answer.records);
 }
 
-/** For more lines than the node mines. It takes several times as long. A pattern is known only after the last line. */
+/**
+ * Mines patterns in this process when the lines exceed the node's limits, which is several times slower. Nothing is
+ * printed until the last line, because only then are the patterns known.
+ */
 async function mineEach(run: QueryRun, query: string, topics: readonly string[] | undefined): Promise<void> {
   const miner = new OrderedMiner();
   const pages: { topics: string[]; shards: Uint16Array; seqs: Float64Array; shapes: Uint32Array }[] = [];

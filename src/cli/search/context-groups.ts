@@ -1,4 +1,4 @@
-/** `-A`, `-B` and `-C`: the lines around hits, from the same source, in groups as grep makes them. */
+/** Implements `-A`, `-B` and `-C`: fetches the lines of the same source around each hit, and groups them as grep does. */
 import { shardName } from '../../lib/base/shards.js';
 import type { Hit, Search } from '../../client/index.js';
 import type { Line } from './hit-output.js';
@@ -19,21 +19,21 @@ export interface ContextSetup {
 interface Neighbour {
   readonly hit: Hit;
   readonly stream: string;
-  /** Of the line before it in its source, if there is one. */
+  /** The seq of the previous line of the same source, if there is one. */
   readonly previousSeq: number | undefined;
 }
 
 interface Group {
-  /** Ascending by seq. */
+  /** The lines in ascending order of seq. */
   readonly lines: Neighbour[];
-  /** The place of its earliest hit in the order of the search. */
+  /** The position of the group's earliest hit in the order of the search. */
   rank: number;
-  /** Its last hit, while the source has fewer lines after it than are wanted. */
+  /** The group's last hit, while the source has fewer lines after it than are wanted. */
   unfinished: Hit | undefined;
 }
 
 export const contextLinesMax = 5000;
-/** Lines that are held at a time. */
+/** The maximum number of lines that are fetched at a time. */
 const chunkLinesMax = 50_000;
 const rememberedMax = 500_000;
 const waitingMsMax = 60_000;
@@ -47,7 +47,7 @@ export class ContextGroups {
   /** The lines that were shown, in two generations: groups overlap only with recent ones. */
   #shown = [new Set<string>(), new Set<string>()] as const;
   #last: Neighbour | undefined;
-  /** Hits that wait for lines after them, and since when. */
+  /** Maps each hit that waits for following lines to the time when it began to wait. */
   #waiting = new Map<Hit, number>();
 
   constructor(setup: ContextSetup) {
@@ -59,7 +59,8 @@ export class ContextGroups {
   }
 
   /**
-   * The lines to show for the next hits of the search, and those that have come after earlier ones. None is shown twice.
+   * Yields the lines to show for the next hits of the search, and those that have come after earlier ones. None is
+   * shown twice.
    *
    * @param areLast no hit comes after these
    */
@@ -140,7 +141,7 @@ export class ContextGroups {
     return shown;
   }
 
-  /** @returns whether it is new */
+  /** Returns whether the key is new. */
   #remember(key: string): boolean {
     const [recent, older] = this.#shown;
     if (recent.has(key) || older.has(key)) return false;

@@ -1,4 +1,4 @@
-/** Matches over time, as one line of bars. */
+/** Draws the matches over time as one line of bars. */
 import { formatCount, formatTime } from '../common/format.js';
 
 const secondMs = 1000;
@@ -6,7 +6,7 @@ const minuteMs = 60 * secondMs;
 const hourMs = 60 * minuteMs;
 const dayMs = 24 * hourMs;
 
-/** Each divides the next, so that bars can be merged without their times. Beyond the last they double. */
+/** Each width divides the next, so that bars can be merged without their times. Beyond the last they double. */
 const widthsMs = [
   ...[1, 5, 10, 50, 100, 500],
   ...[1, 5, 10, 30].map((count) => count * secondMs),
@@ -17,14 +17,14 @@ const widthsMs = [
 
 const widerThan = (widthMs: number): number => widthsMs.find((each) => each > widthMs) ?? 2 * widthMs;
 
-/** The smallest round step, a second at least, of which so many cover the duration. */
+/** Returns the smallest round step of at least a second that covers the duration in `stepsMax` steps. */
 export function roundStepMs(durationMs: number, stepsMax: number): number {
   let stepMs = secondMs;
   while (stepMs * stepsMax < durationMs) stepMs = widerThan(stepMs);
   return stepMs;
 }
 
-/** A round duration as flags take it: `5m`. */
+/** Formats a round duration as flags take it: `5m`. */
 export function stepText(stepMs: number): string {
   const units = Object.entries({ d: dayMs, h: hourMs, m: minuteMs, s: secondMs });
   const [unit, unitMs] = units.find(([, each]) => stepMs % each === 0) ?? ['ms', 1];
@@ -33,16 +33,16 @@ export function stepText(stepMs: number): string {
 
 const bars = '▁▂▃▄▅▆▇█';
 
-/** A bar for each count, with the largest at full height. */
+/** Returns a bar for each count, with the largest at full height. */
 export function barsOf(counts: readonly number[]): string {
   const peak = Math.max(...counts);
   return counts.map((count) => (count === 0 ? ' ' : bars.charAt(Math.ceil((count / peak) * bars.length) - 1))).join('');
 }
 
-/** Its memory does not grow with the number of matches. */
+/** A histogram's memory does not grow with the number of matches. */
 export class Histogram {
   readonly #barsMax: number;
-  /** By the time of the bar, in widths. */
+  /** The count of each bar, keyed by its start time divided by the width. */
   #counts = new Map<number, number>();
   #widthMs = 1;
   #firstMs = Number.POSITIVE_INFINITY;
@@ -60,7 +60,7 @@ export class Histogram {
     this.#counts.set(bar, (this.#counts.get(bar) ?? 0) + 1);
   }
 
-  /** The bars and what they cover; nothing when all matches have one time. */
+  /** Returns the bars and a caption, or nothing if all matches fall into one bar. */
   lines(): string[] {
     if (this.#counts.size < 2) return [];
     const first = this.#barOf(this.#firstMs);

@@ -1,4 +1,3 @@
-/** Hits as text, JSON or bytes. */
 import { isUtf8 } from 'node:buffer';
 import type { Hit } from '../../client/index.js';
 import { asData, toJsonLine } from '../common/context.js';
@@ -8,7 +7,7 @@ import { fieldText } from '../output/record-output.js';
 import type { Matcher } from './matcher.js';
 
 export interface HitStyle {
-  /** Where each hit is. */
+  /** Whether to show the topic, shard and seq of each hit. */
   readonly lineNumber?: boolean | undefined;
   readonly timestamps?: boolean | undefined;
   readonly attributes?: boolean | undefined;
@@ -21,19 +20,19 @@ export interface HitStyle {
 
 export interface Line {
   readonly hit: Hit;
-  /** It is shown for a match near it. */
+  /** Whether the line is shown only as the context of a match. */
   readonly isContext?: boolean;
-  /** It does not go on from the line before. */
+  /** Whether there is a gap between this line and the previous one. */
   readonly beginsGroup?: boolean;
 }
 
 const lineFeed = Buffer.from('\n');
 
-/** Rounded down, also before 1970. */
+/** Rounds down, even for times before 1970. */
 export const timeMsOf = ({ timeNanos }: Hit): number =>
   Number(timeNanos / 1_000_000n - (timeNanos % 1_000_000n < 0n ? 1n : 0n));
 
-/** JSON leaves some characters as they are that a terminal obeys. */
+/** On a terminal, this also escapes the control characters that JSON leaves unescaped. */
 export function jsonLine({ io }: CommandContext, value: unknown): string {
   const line = toJsonLine(value);
   if (io.stdout.isTTY !== true) return line;
@@ -51,7 +50,7 @@ export class HitPrinter {
     this.#style = this.#forTerminal ? { ...style, lineNumber: true, timestamps: true } : style;
   }
 
-  /** In portions that fit what a pipe takes at once. */
+  /** Writes in chunks of about the size of a pipe's buffer. */
   async print(lines: Iterable<Line>): Promise<void> {
     const { output } = this.#context;
     let parts: Uint8Array[] = [];
@@ -77,7 +76,7 @@ export class HitPrinter {
     return head === '' ? [this.#value(line), lineFeed] : [Buffer.from(head), this.#value(line), lineFeed];
   }
 
-  /** As grep: `:` after the place of a match, `-` after that of a line of context. */
+  /** As in grep, `:` follows the position of a match, and `-` that of a context line. */
   #head({ hit, isContext, beginsGroup }: Line): string {
     const { lineNumber, withTopic, timestamps, attributes, matchedFields } = this.#style;
     const { palette } = this.#context;
@@ -95,7 +94,7 @@ export class HitPrinter {
 
   #value({ hit, isContext }: Line): Uint8Array {
     const highlight = isContext ? undefined : this.#style.highlight;
-    // Decoding would change bytes that are no UTF-8, and in a pipe they are to stay.
+    // Decoding would change invalid UTF-8, which a pipe must get unchanged.
     if (!this.#forTerminal && !(highlight && isUtf8(hit.line))) return hit.line;
     const { palette } = this.#context;
     const whole = hit.text;
@@ -113,7 +112,6 @@ export class HitPrinter {
   }
 }
 
-/** `{key=value key="two words"} ` */
 function fieldsText(fields: readonly (readonly [key: string, value: string])[]): string {
   return `{${fields.map(([key, value]) => fieldText(key, value)).join(' ')}} `;
 }
@@ -127,7 +125,7 @@ function hitJson({ hit, isContext }: Line): object {
     shard,
     seq,
     time: formatTime(timeMsOf(hit)),
-    // A string: JavaScript and jq would round it.
+    // The timestamp is a string, because JavaScript and jq would round the number.
     timestampUnixNanos: String(hit.timeNanos),
     ...(isUtf8(line) ? { value: hit.text } : { valueBase64: line.toString('base64') }),
     labels: asData(hit.labels),

@@ -13,7 +13,7 @@ export interface LogQuery {
   readonly topics?: readonly string[] | undefined;
   readonly style: HitStyle;
   readonly groups?: ContextGroups | undefined;
-  /** Says nothing on standard error that is not asked for, unless that is a terminal. */
+  /** Whether to leave out the closing remarks when standard error is not a terminal. */
   readonly isTerse?: boolean;
 }
 
@@ -47,7 +47,7 @@ class Printing {
   readonly #query: LogQuery;
   readonly #printer: HitPrinter;
   readonly #histogram: Histogram | undefined;
-  /** Where to go on behind what is printed: while there is history, with its token, and then with that of the tail. */
+  /** The position after the printed hits. It is a page token while history remains, and then a tail token. */
   #pageToken: string | undefined;
   #tailToken: string | undefined;
 
@@ -139,9 +139,9 @@ class Printing {
     const run = this.#run;
     const { reverse, follow } = run.options;
     const { format, messagePalette } = run.context;
-    // Also with raw lines, which have no other place for a token.
+    // Raw output gets the note too, because it has no other place for a token.
     const tell = (text: string): void => (format === 'json' ? undefined : run.context.note(messagePalette.dim(text)));
-    // With the times as instants: `10m` will mean another one.
+    // The times are absolute, because a relative one such as `10m` would mean another instant later.
     if (this.#pageToken !== undefined)
       tell(`more with --page-token ${this.#pageToken}${run.timeFlags}${reverse ? ' --reverse' : ''}`);
     else if (follow && this.#tailToken !== undefined) tell(`to continue: --tail-token ${this.#tailToken}`);

@@ -1,11 +1,14 @@
-/** The arguments of `search` as LogQL. */
+/** Translates the arguments of `search` into LogQL. */
 import { labelName } from '../../services/query/common/records.js';
 import { UsageError } from '../common/failure.js';
 import { escapeControls, escapeQuotedControls } from '../common/format.js';
 import { areSubstrings, quoteRegexp, regexpOf } from './patterns.js';
 import type { Patterns } from './patterns.js';
 
-/** A string of LogQL. It has no control characters, so a query can be shown on a terminal and copied from there. */
+/**
+ * Returns a LogQL string literal. It has no control characters, so a query can be shown on a terminal and copied from
+ * there.
+ */
 export function quote(text: string): string {
   if (/["\\]/.test(text) && !text.includes('`') && escapeControls(text) === text) return `\`${text}\``;
   // In LogQL \x85 would be a byte, and not the character.
@@ -14,7 +17,7 @@ export function quote(text: string): string {
 
 export const isGlob = (name: string): boolean => /[*?[]/.test(name);
 
-/** `web,api-*` @throws UsageError */
+/** Parses a list such as `web,api-*`. @throws UsageError */
 export function topicNames(list: string): string[] {
   const names = [...new Set(list.split(',').map((name) => name.trim()))];
   if (names.includes('')) throw new UsageError('the name of a topic is empty', 'For all topics, write "*".');
@@ -24,7 +27,7 @@ export function topicNames(list: string): string[] {
   return names;
 }
 
-/** The same in RE2 and in JavaScript. `*` matches `/` too. */
+/** The result means the same in RE2 and in JavaScript. `*` matches `/` too. */
 export function regexpOfGlob(glob: string): string {
   return glob.replaceAll(/\[([!^]?)([\w./:-]+)\]|\*+|./gs, (token, not?: string, members?: string) => {
     if (members !== undefined) return `[${not ? '^' : ''}${members.replace(/^:/, '\\:')}]`;
@@ -70,8 +73,8 @@ export function logQueryOf(topics: readonly string[], labels: LabelChoices, patt
 const timeMsMax = 9_223_372_036_854;
 
 /**
- * The metric query that counts a log query's hits by topic from `sinceMs` up to `untilMs`, with the time to evaluate it at. Undefined when no
- * record can have such a time.
+ * Returns the metric query that counts a log query's hits by topic from `sinceMs` up to `untilMs`, with the time to
+ * evaluate it at. Returns undefined when no record can have such a time.
  */
 export function countQueryOf(
   logQuery: string,
@@ -82,7 +85,7 @@ export function countQueryOf(
   if (startMs >= endMs) return undefined;
   return {
     query: `sum by (topic) (count_over_time(${logQuery} [${endMs - startMs}ms]))`,
-    // A range has its end and lacks its start; --since and --until are the other way round.
+    // A LogQL range includes its end and excludes its start; --since and --until are the other way round.
     endNanos: BigInt(endMs) * 1_000_000n - 1n,
   };
 }

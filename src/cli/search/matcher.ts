@@ -1,4 +1,4 @@
-/** Finds the patterns in a line on this side: to highlight them, and to tell matches among the lines of a context. */
+/** Matches patterns on the client, to highlight them and to recognize hits among context lines. */
 import { isUtf8 } from 'node:buffer';
 import type { Hit } from '../../client/index.js';
 import { decodeEscapes } from '../../lib/parsers/common/escapes.js';
@@ -13,7 +13,7 @@ import type { FieldKind } from '../../services/query/common/searched-text.js';
 import { regexpOf } from './patterns.js';
 import type { Patterns } from './patterns.js';
 
-/** From `start` up to, but without, `end`, in UTF-16 units. */
+/** A range of UTF-16 code units that excludes `end`. */
 export type Span = readonly [start: number, end: number];
 
 export interface Matcher {
@@ -21,7 +21,7 @@ export interface Matcher {
   selects(text: string, fields?: Pick<Hit, FieldKind>): boolean;
   /** The labels and attributes that have a match, if the line has none. */
   decidingFields(text: string, fields: Pick<Hit, FieldKind>): [name: string, value: string][];
-  /** Ascending, and none is empty. */
+  /** Returns the non-empty matches in ascending order. */
   spans(text: string): Span[];
 }
 
@@ -30,7 +30,7 @@ const spansMax = 200;
 /** Tracing a match back through escapes takes memory for each byte of the line. */
 const tracedLengthMax = 256 * 1024;
 
-/** Undefined when the pattern is not valid: the server says why. */
+/** Returns undefined for an invalid pattern, which the server will report. */
 export async function loadMatcher(patterns: Patterns): Promise<Matcher | undefined> {
   const { RE2JS, RE2JSException } = await import('re2js');
   const edges: { readonly name: string; readonly isStart: boolean }[] = [];
@@ -41,7 +41,7 @@ export async function loadMatcher(patterns: Patterns): Promise<Matcher | undefin
   });
   let regexp: InstanceType<typeof RE2JS>;
   try {
-    // Of `-e err -e error`, grep marks the longer one.
+    // With `-e err -e error`, grep marks the longer match.
     regexp = RE2JS.compile(source, RE2JS.LONGEST_MATCH);
   } catch (error) {
     if (error instanceof RE2JSException) return undefined;
@@ -83,7 +83,7 @@ export async function loadMatcher(patterns: Patterns): Promise<Matcher | undefin
   };
 }
 
-/** The spans of the text, and the parts of it that the spans of its decoded forms come from. */
+/** Returns the spans of the text, and the parts of it that the spans of its decoded forms come from. */
 function spansThroughEscapes(text: string, spansOf: (text: string) => Span[], decodings: number): Span[] {
   const own = spansOf(text);
   if (decodings === 0) return own;

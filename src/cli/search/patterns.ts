@@ -1,16 +1,16 @@
-/** The patterns of `search` as one regular expression in RE2's syntax, with the meaning that grep gives them. */
+/** Combines the patterns of `search` into one regular expression in RE2's syntax, with the meaning that grep gives them. */
 import type { FilterScope } from '../../services/query/common/syntax.js';
 import { UsageError } from '../common/failure.js';
 
 export interface Patterns {
-  /** A line matches when it has one of them. */
+  /** A line matches if it contains any of these. */
   readonly texts: readonly string[];
   readonly isRegexp?: boolean | undefined;
   readonly ignoresCase?: boolean | undefined;
   readonly isWholeWord?: boolean | undefined;
   readonly isWholeLine?: boolean | undefined;
   readonly isInverted?: boolean | undefined;
-  /** Without one, only the bytes of the line are searched. */
+  /** Without a scope, only the bytes of the line are searched. */
   readonly scope?: FilterScope | undefined;
 }
 
@@ -32,7 +32,7 @@ export function areSubstrings({ texts, isRegexp, ignoresCase, isWholeWord, isWho
   return !isRegexp && !ignoresCase && !isWholeWord && !isWholeLine && !texts.includes('');
 }
 
-/** What a line must contain; `isInverted` is left to the caller. @throws UsageError */
+/** Returns the expression that a line must match. `isInverted` is left to the caller. @throws UsageError */
 export function regexpOf(patterns: Patterns, edge: EdgeGroup = (alternatives) => `(?:${alternatives})`): string {
   const { texts, isRegexp, ignoresCase, isWholeWord, isWholeLine } = patterns;
   // -w and -x have the edges already, and the character beside a word can be consumed only once.
@@ -62,7 +62,7 @@ const tokenPattern = new RegExp(
   'gsu',
 );
 
-/** A pattern that speaks of the beginning or the end of the line is not meant for labels and attributes. */
+/** A pattern that is anchored to the beginning or the end of the line is not meant for labels and attributes. */
 export function widestScopeOf({ texts, isRegexp, isWholeLine }: Patterns): FilterScope {
   const tokens = isRegexp ? texts.flatMap((text) => text.match(tokenPattern) ?? []) : [];
   return isWholeLine || tokens.some((token) => ['^', '$', '\\A', '\\z'].includes(token)) ? 'decoded' : 'anywhere';
@@ -73,21 +73,21 @@ const opens = (token: string): boolean => token.startsWith('(') && !isFlags(toke
 const closes = (token: string): boolean => token === ')';
 const repeats = (token = ''): boolean => /^[*+?{]/.test(token);
 
-/** RE2, and what grep has beyond it: `\<`, `\>` and `{,n}`. */
+/** Translates grep's extensions into RE2: `\<`, `\>` and `{,n}`. */
 function translate(pattern: string, edge: EdgeGroup): string {
   const tokens = pattern.match(tokenPattern) ?? [];
   check(pattern, tokens);
   const translated = tokens.map((token, index) => {
     if (token === '\\<') return isOutermost(tokens, index, -1) ? edge(wordStart) : '\\b';
     if (token === '\\>') return isOutermost(tokens, index, 1) ? edge(wordEnd) : '\\b';
-    // Without its \E it would swallow what is put behind the pattern.
+    // Without its \E the quote would swallow any text appended to the pattern.
     if (token.startsWith('\\Q')) return quoteRegexp(token.slice(2).replace(/\\E$/, ''));
     return token.startsWith('{,') ? `{0${token.slice(1)}` : token;
   });
   return translated.join('');
 }
 
-/** Refuses what would mean something else once the pattern is put into a group, or beside another one. */
+/** Refuses a pattern that would mean something else once it is put into a group, or beside another one. */
 function check(pattern: string, tokens: readonly string[]): void {
   const refuse = (problem: string): never => {
     const hint = 'Put a backslash before a special character to match it literally, or leave -E out.';
@@ -108,7 +108,7 @@ function check(pattern: string, tokens: readonly string[]): void {
 /** Whether no part of the pattern can match before (`step` -1) or after (1) the token, so that it may consume a character. */
 function isOutermost(tokens: readonly string[], index: number, step: -1 | 1): boolean {
   const [leaves, enters] = step < 0 ? [opens, closes] : [closes, opens];
-  // In a repeated group, the group's other rounds stand beside it.
+  // In a repeated group, the other repetitions can match next to the token.
   if (tokens.some((token, at) => at > index && closes(token) && repeats(tokens[at + 1]) && encloses(tokens, at, index)))
     return false;
   let inOtherAlternative = false;

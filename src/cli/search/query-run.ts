@@ -1,4 +1,4 @@
-/** What `search` and `query` do around any query: progress, gaps, `--explain`, and errors in the command line's words. */
+/** Handles progress, gaps, `--explain` and error hints for `search`, `query` and `patterns`. */
 import { gapText } from '../../lib/base/shards.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { LogboomError } from '../../lib/base/errors.js';
@@ -20,9 +20,8 @@ import { suggestName } from '../common/stream-names.js';
 import { Progress } from '../output/progress.js';
 import type { HitStyle } from './hit-output.js';
 
-/** The options of both commands. */
 export interface QueryCommandOptions extends CommonOptions, HitStyle {
-  /** `--deadline`, when it was given: its default would cut long queries short. */
+  /** The value of `--deadline` if the user gave it. The default would cut long queries short. */
   readonly pageDeadlineMs: number | undefined;
   readonly since?: number;
   readonly until?: number;
@@ -69,7 +68,7 @@ export class QueryRun {
     this.options = options;
   }
 
-  /** What every request of this run is made with. */
+  /** The options that all requests of this run share. */
   get request(): QueryOptions {
     const { since, until, partial, pageDeadlineMs } = this.options;
     return {
@@ -96,30 +95,30 @@ export class QueryRun {
     return this.#gaps.size > 0;
   }
 
-  /** As when a selector names a topic that is misspelt, or that the token may not read. */
+  /** Whether no shard was searched, as when a selector names a topic that is misspelt, or that the token may not read. */
   get searchedNothing(): boolean {
     return this.#pages.every(({ shards }) => shards === 0) && !this.isIncomplete;
   }
 
-  /** To be called before a query is sent. */
+  /** Call this before a query is sent. */
   begin(query: string): void {
     this.#queries.push(query);
     if (this.options.explain) this.context.note(`query    ${query.split('\n').map(harmless).join('\n         ')}`);
   }
 
-  /** To be called with each answer. */
+  /** Call this with the statistics of each response. */
   count(stats: QueryStats): void {
     this.#pages.push(stats);
   }
 
-  /** Shows progress on a terminal while the answer is awaited. */
+  /** Shows progress on a terminal while the response is awaited. */
   async awaited<Answer>(answer: Promise<Answer>): Promise<Answer> {
     const progress = new Progress(this.context.io.stderr, () => {
       const { recordsDone = 0, recordsTotal = 0, bytesScanned = 0 } = this.#progress ?? {};
       const share = recordsTotal > 0 ? recordsDone / recordsTotal : undefined;
       return { records: recordsDone, bytes: bytesScanned, totalBytes: undefined, share };
     });
-    // A quick answer leaves the terminal alone, which the command after a pipe may be writing to.
+    // A quick response leaves the terminal alone, which the command after a pipe may be writing to.
     const timer = setTimeout(() => progress.start(), progressDelayMs);
     try {
       return await answer;
@@ -129,12 +128,12 @@ export class QueryRun {
     }
   }
 
-  /** A remark for people, and for no program. */
+  /** Prints a note only with text output. */
   remark(text: string): void {
     if (this.context.format === 'text') this.context.note(this.context.messagePalette.dim(text));
   }
 
-  /** A time that was understood otherwise than it was meant looks like an empty result, unless the instant is shown. */
+  /** Returns the parsed times as flags, because a misunderstood time would otherwise look like an empty result. */
   get timeFlags(): string {
     const { since, until } = this.options;
     const flag = (name: string, timeMs?: number): string =>
@@ -142,13 +141,13 @@ export class QueryRun {
     return flag('--since', since) + flag('--until', until);
   }
 
-  /** What the last line of JSON has of every query. */
+  /** Returns the fields that every query has in its last JSON line. */
   summary(): object {
     const gaps = [...this.#gaps.values()];
     return { gaps, explain: this.options.explain ? { queries: this.#queries, ...this.#work() } : undefined };
   }
 
-  /** Tells the work so far, with `--explain`. */
+  /** Prints the statistics so far, if `--explain` was given. */
   explain(): void {
     if (!this.options.explain) return;
     const work = this.#work();
@@ -176,7 +175,7 @@ export class QueryRun {
     };
   }
 
-  /** Every page tells of a shard that is away. */
+  /** Reports each gap once, although every page repeats that of an unavailable shard. */
   #tellGap(gap: Gap): void {
     const { topic, shard, reason, fromSeq, toSeq } = gap;
     const key = [topic, shard, reason, fromSeq, toSeq].join(' ');
@@ -188,7 +187,7 @@ export class QueryRun {
   }
 }
 
-/** For `--explain`. None if all records were on the disks. */
+/** Returns the lines of `--explain` on repository reads, or none if all records were on the disks. */
 export function remoteLines(work: Pick<QueryStats, 'remoteRequests' | 'remoteBytes' | 'cachedBytes'>): string[] {
   const { remoteRequests, remoteBytes, cachedBytes } = work;
   if (remoteRequests + cachedBytes === 0) return [];
@@ -216,7 +215,7 @@ export async function withQueryRun(
     try {
       await action(run);
     } catch (error) {
-      // Whoever makes a copy must not take a part of it for the whole.
+      // An interrupt is an error, so that a script does not mistake a partial result for a complete one.
       if (io.interrupted.aborted) throw new CommandError('INTERRUPTED', 'interrupted: not everything was searched');
       if (context.output.closed.aborted) return;
       if (isLogboomError(error) && !hasOwnHint(error)) {
@@ -246,7 +245,7 @@ async function hintOf(error: LogboomError, { client, lastQuery, options }: Query
 
 const excerptCharacters = 60;
 
-/** The line of the query, and a caret below the column. Both count from 1, the column in characters. */
+/** Returns the line of the query, and a caret below the column. Both count from 1, the column in characters. */
 export function pointAt(query: string, line: number, column: number): string {
   const characters = [...(query.split('\n')[line - 1] ?? '').replace(/\r$/, '').replaceAll('\t', ' ')];
   const [start, end] = [Math.max(0, column - 1 - excerptCharacters), column - 1 + excerptCharacters];

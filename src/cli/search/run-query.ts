@@ -1,4 +1,4 @@
-/** What `logboom query` does. */
+/** Implements `logboom query`. */
 import type { MetricResult } from '../../client/index.js';
 import { asData } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
@@ -14,7 +14,7 @@ export interface LogqlOptions extends QueryCommandOptions {
   readonly step?: number;
 }
 
-/** With `--since` and without `--step`. */
+/** The maximum number of steps when `--since` is given without `--step`. */
 const defaultStepsMax = 60;
 
 /** In a metric query, a function stands before the first selector. */
@@ -64,13 +64,13 @@ async function printMetrics(run: QueryRun, query: string, givenStepMs: number | 
   run.explain();
 }
 
-/** As Prometheus writes them. */
+/** Spells infinities as Prometheus does. */
 const valueText = (value: number): string =>
   String(value)
     .replace(/^Infinity$/, '+Inf')
     .replace('Infinity', 'Inf');
 
-/** A row for each value, in the order of the result: `sort` and `topk` mean it. */
+/** Returns a row for each value. The order is kept, because it matters for `sort` and `topk`. */
 function tableOf({ type, series }: MetricResult): { header: string[]; rows: string[][] } {
   const names = [...new Set(series.flatMap(({ labels }) => Object.keys(labels)))].sort();
   const hasTimes = type === 'matrix';

@@ -1,4 +1,4 @@
-/** What `logboom search` does. */
+/** Implements `logboom search`. */
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { Hit } from '../../client/index.js';
 import { CommandError, NoMatch, UsageError } from '../common/failure.js';
@@ -35,7 +35,7 @@ export interface SearchOptions extends QueryCommandOptions {
 interface Search {
   readonly query: string;
   readonly names: readonly string[];
-  /** For the request: the names, unless the selector alone can say which topics are meant. */
+  /** The topics to name in the request, or undefined if there are globs, which only the selector can express. */
   readonly topics: readonly string[] | undefined;
   readonly labels: LabelChoices;
   readonly patterns: Patterns;
@@ -91,7 +91,10 @@ export async function runSearch(
   if (found === 0 && !options.follow) throw new NoMatch();
 }
 
-/** Release 0.2.0 stops at the word of the scope. A later node that needs such a peer names it. */
+/**
+ * Release 0.2.0 reports a syntax error at the scope keyword. A newer node that depends on such a peer names it in
+ * `node_id`.
+ */
 function refusesScope(error: unknown, query: string): boolean {
   if (!isLogboomError(error)) return false;
   const { reason, facts } = error;
@@ -126,7 +129,7 @@ function contextLines({ context = 0, beforeContext, afterContext }: SearchOption
   return { before: beforeContext ?? context, after: afterContext ?? context };
 }
 
-/** The topics that there are now. A name that is wrong must not look like a search without matches. */
+/** Returns the existing topics that match. A name that is wrong must not look like a search without matches. */
 export async function expandGlobs(
   {
     client,
@@ -175,7 +178,7 @@ async function findFirst(run: QueryRun, { query, topics }: Search): Promise<numb
 
 const namesSeveral = (names: readonly string[]): boolean => names.length > 1 || names.some(isGlob);
 
-/** As grep: a number, or with several topics `topic:number` for each. */
+/** Prints a number as grep does, or with several topics `topic:number` for each. */
 async function printCounts(run: QueryRun, search: Search, searched: readonly string[]): Promise<number> {
   const { context, options } = run;
   const counts = new Map(searched.map((topic) => [topic, 0]));
@@ -221,7 +224,7 @@ async function printMatches(run: QueryRun, search: Search, options: SearchOption
       if (!isTold) context.note('some context is missing: its lines lie further away than query.contextBytes');
       isTold = true;
     },
-    // The token that an interrupted follower prints stands behind whole pages.
+    // With --follow, an interrupt lets the page finish, because the printed token resumes after a whole page.
     signal: options.follow ? context.output.closed : context.signal,
   });
   const style = {

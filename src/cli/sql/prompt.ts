@@ -1,4 +1,4 @@
-/** `logboom sql` in a terminal. */
+/** Implements the interactive prompt of `logboom sql`. */
 import { createInterface } from 'node:readline';
 import { failureText, UsageError } from '../common/failure.js';
 import { escapeControls, formatFields } from '../common/format.js';
@@ -13,7 +13,8 @@ const help = `End a statement with ; and cancel it with Ctrl-C.
 
 export async function runPrompt(run: SqlRun): Promise<void> {
   const { io, signal } = run.context;
-  // On standard error, so that `logboom sql > FILE` keeps only results. The history stays in memory: statements may hold secrets.
+  // The prompt uses standard error, so that `logboom sql > FILE` keeps only results. The history stays in memory:
+  // statements may hold secrets.
   const terminal = createInterface({ input: io.stdin, output: io.stderr, terminal: true, historySize: 1000, signal });
   let typed = '';
   let running: AbortController | undefined;
@@ -33,7 +34,7 @@ export async function runPrompt(run: SqlRun): Promise<void> {
     prompt();
   });
 
-  /** A failure is told, and ends only this work. */
+  /** Reports a failure without ending the session. */
   const attempt = async (work: (own: SqlRun) => Promise<void>): Promise<void> => {
     running = new AbortController();
     const either = AbortSignal.any([signal, running.signal]);
@@ -69,7 +70,7 @@ export async function runPrompt(run: SqlRun): Promise<void> {
   }
 }
 
-/** As it must be written in a statement. */
+/** Quotes a name if a statement would need the quotes. */
 const quoted = (name: string): string => (/^[a-z_][a-z\d_]*$/.test(name) ? name : `"${name}"`);
 
 async function runCommand(run: SqlRun, command: string): Promise<void> {

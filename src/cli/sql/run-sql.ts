@@ -1,4 +1,4 @@
-/** What `logboom sql` does. */
+/** Implements `logboom sql`. */
 import { isUtf8 } from 'node:buffer';
 import { addAbortSignal } from 'node:stream';
 import { buffer } from 'node:stream/consumers';
@@ -16,14 +16,14 @@ export async function runSql(io: CommandIo, statement: string | undefined, optio
   await withClient(options, async (client) => {
     const run = { client, context, options };
     if (statement === undefined && io.stdin.isTTY === true) {
-      // Before anything is typed: a server that is not there, or a token that is refused.
+      // This call detects an unreachable server or a refused token before the user types anything.
       await client.topics.list({ signal: context.signal }).next();
       return runPrompt(run);
     }
     try {
       await runScript(run, statement ?? (await readScript(io)));
     } catch (error) {
-      // Whoever makes a copy must not take a part of it for the whole.
+      // An interrupt is an error, so that a script does not mistake a partial result for a complete one.
       if (io.interrupted.aborted) throw new CommandError('INTERRUPTED', 'interrupted: the result is not complete');
       if (!context.output.closed.aborted) throw error;
     }

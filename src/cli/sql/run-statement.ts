@@ -24,7 +24,7 @@ export interface SqlCommandOptions extends CommonOptions {
   readonly partial?: boolean;
   readonly explain?: boolean;
   readonly pushdown: boolean;
-  /** `--deadline`, if it was given. */
+  /** The value of `--deadline`, if the user gave it. */
   readonly statementDeadlineMs: number | undefined;
 }
 
@@ -62,7 +62,7 @@ export async function runStatement({ client, context, options }: SqlRun, stateme
   report(context, gaps, options.explain ? stats : undefined);
 }
 
-/** CSV, and in part JSON, leave characters as they are that a terminal obeys. */
+/** On a terminal, this escapes the control characters that CSV and JSON leave unescaped. */
 async function printLines({ io, output, format }: CommandContext, chunks: AsyncIterable<Uint8Array>): Promise<void> {
   const escape = format === 'json' ? escapeQuotedControls : escapeControls;
   const forTerminal = (chunk: Uint8Array): string =>
@@ -70,7 +70,7 @@ async function printLines({ io, output, format }: CommandContext, chunks: AsyncI
   for await (const chunk of chunks) await output.write(io.stdout.isTTY === true ? forTerminal(chunk) : chunk);
 }
 
-/** On standard error in every format, because standard output has only rows. */
+/** Writes to standard error in every format, because standard output has only rows. */
 function report(context: CommandContext, gaps: readonly Gap[], stats: SqlStats | undefined): void {
   if (context.format === 'json' && (gaps.length > 0 || stats))
     context.io.stderr.write(`${escapeQuotedControls(toJsonLine({ gaps, explain: stats }).trimEnd())}\n`);

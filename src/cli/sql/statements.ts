@@ -1,16 +1,16 @@
 /** Finds where statements end. The server parses them. */
 
 /**
- * What may hold a semicolon that ends nothing, each also unfinished at the end of the text, but of a block comment only its start;
- * a word; any other character.
+ * Matches a line comment, the start of a block comment, quoted text (even if unterminated), a word, or any other
+ * character. A semicolon within a comment or quotes does not end a statement.
  */
 const token =
   /--.*|\/\*|[eE]'(?:\\[^]|''|[^'\\])*(?:'|\\?$)|'[^']*'?|"[^"]*"?|(\$(?:[\p{L}_][\p{L}\d_]*)?\$)[^]*?(?:\1|$)|[\p{L}\d_][\p{L}\d_$]*|\S/gu;
 
 export interface Split {
-  /** Each without its semicolon. Those that have only comments are left out. */
+  /** The statements without their semicolons. Those that have only comments are left out. */
   readonly statements: string[];
-  /** What follows the last semicolon; empty if that is only space and finished comments. */
+  /** The text after the last semicolon; empty if that is only space and finished comments. */
   readonly rest: string;
 }
 
@@ -34,7 +34,7 @@ export function splitStatements(text: string): Split {
   return { statements, rest: start === undefined ? '' : text.slice(start) };
 }
 
-/** Comments nest. Undefined if this one does not end. */
+/** Returns the end of a block comment, which may be nested, or undefined if it is unterminated. */
 function commentEnd(text: string, start: number): number | undefined {
   let depth = 0;
   for (const { 0: edge, index } of text.slice(start).matchAll(/\/\*|\*\//g)) {

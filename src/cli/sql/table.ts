@@ -1,4 +1,4 @@
-/** A result as a table, printed while it arrives. */
+/** Prints a result as a table while it arrives. */
 import type { SqlColumn, SqlPage, SqlValue } from '../../client/index.js';
 import type { CommandContext } from '../common/context.js';
 import { cellsOf, escapeControls } from '../common/format.js';
@@ -11,7 +11,7 @@ const widthMax = 60;
 
 const numericType = /^(U?(TINY|SMALL|BIG|HUGE)INT|U?INTEGER|FLOAT|DOUBLE|DECIMAL\([\d, ]+\))$/;
 
-/** Also in a pipe: a row is a line. */
+/** Cells are escaped in a pipe too, so that each row is one line. */
 const asCell = (text: string): string => escapeControls(text).replaceAll('\t', '\\t');
 
 function cellOf(value: SqlValue): string {
@@ -20,7 +20,7 @@ function cellOf(value: SqlValue): string {
   return asCell(typeof value === 'object' ? JSON.stringify(value) : String(value));
 }
 
-/** Answers the number of rows. */
+/** Returns the number of rows. */
 export async function printTable({ output, palette }: CommandContext, pages: AsyncIterable<SqlPage>): Promise<number> {
   let columns: readonly SqlColumn[] = [];
   let held: string[][] = [];

@@ -29,7 +29,7 @@ interface ConsumeCommandOptions extends CommonOptions, PrintOptions {
 
 /** At most so many records are written twice when the output breaks off. */
 const pageRecords = 500;
-/** After an interrupt, a reader that takes nothing is waited for so long. */
+/** How long the command waits for a blocked standard output after an interrupt. */
 const outputGraceMs = 2000;
 
 const examples = `
@@ -140,7 +140,7 @@ async function printAll(
   }
 }
 
-/** In every format: a loss is never silent. */
+/** Reports the loss in every output format, so that it is never silent. */
 function tellLoss({ io, format, messagePalette }: CommandContext, loss: RecordLoss): void {
   const { topic, shard, firstSeq, nextSeq } = loss;
   const text = `lost ${plural(nextSeq - firstSeq, 'record')} to retention: ${topic} shard ${shard}, seq ${firstSeq} to ${nextSeq - 1}`;

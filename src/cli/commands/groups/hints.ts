@@ -16,7 +16,7 @@ const hints: Partial<Record<Reason, string>> = {
   SEQ_BEYOND_END: 'See `logboom topic describe NAME` for the positions of each shard.',
 };
 
-/** As `withClient`, with the hints that fit groups. */
+/** Works like `withClient`, and adds hints about consumer groups to errors. */
 export function withGroupClient(
   options: CommonOptions & { readonly group?: string | undefined },
   action: (client: LogboomClient) => Promise<void>,

@@ -1,4 +1,4 @@
-/** Single requests to the Kubernetes API server, whose failures say what to do. */
+/** Sends single requests to the Kubernetes API server, and adds advice to their errors. */
 import { findApiServer, isHttpUrl, kubernetesApi } from '../../../lib/kubernetes/api-server.js';
 import { HttpStatusError } from '../../../lib/kubernetes/json-api.js';
 import type { JsonApi } from '../../../lib/kubernetes/json-api.js';
@@ -9,7 +9,7 @@ export interface ApiOptions {
   readonly apiServer?: string;
 }
 
-/** Undefined when the object does not exist. @throws UsageError, CommandError */
+/** Returns undefined if the object does not exist. @throws UsageError, CommandError */
 export async function askApiServer<Answer>(
   io: CommandIo,
   options: ApiOptions,

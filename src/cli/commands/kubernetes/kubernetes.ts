@@ -1,4 +1,4 @@
-/** `logboom kubernetes`: what the pods of the Helm chart have to decide. */
+/** `logboom kubernetes` has the steps that the Helm chart runs in its pods. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { durationArgument, positiveArgument, withCommonOptions } from '../../common/context.js';

@@ -18,10 +18,10 @@ interface ScaleDownOptions extends CommonOptions, ApiOptions {
   readonly serviceDelay: number;
 }
 
-/** The chart's Service for clients selects the pods on which it is true. */
+/** The chart's Service for clients selects the pods on which this label is true. */
 const servesLabel = 'logboom.io/serves-clients';
 const pollMs = 500;
-/** Longer than elections take, and than a Service takes to forget a pod. */
+/** Transient failures are retried for this long, which exceeds an election and the removal of a pod from a Service. */
 const failingMsMax = 120_000;
 
 export async function scaleDown(io: CommandIo, options: ScaleDownOptions): Promise<void> {
@@ -32,7 +32,7 @@ export async function scaleDown(io: CommandIo, options: ScaleDownOptions): Promi
   const set = await askApiServer(io, options, (api) =>
     api.get<{ spec: { replicas: number } }>(setPath, io.interrupted),
   );
-  // Without asking the servers: an upgrade may be what they need to start.
+  // This case must not contact the servers, because they may need this very upgrade to start.
   if (set === undefined || set.spec.replicas <= replicas) return say('no node has to leave');
 
   // A removed node exits at once, and the Service would send clients to it until its pod is seen to be unready.
@@ -59,7 +59,7 @@ export type ScaleDownStep =
   | { readonly type: 'wait'; readonly because: string }
   | { readonly type: 'done'; readonly removed: readonly number[] };
 
-/** Decided from the metadata alone, so that a repeated command goes on where the last one stopped. @throws CommandError */
+/** Decides from the metadata alone, so that a repeated command resumes where the last one stopped. @throws CommandError */
 export function nextStep({ members, placements, settings }: Membership, replicas: number): ScaleDownStep {
   const above = members.filter(({ id }) => id > replicas);
   const leaving = above.filter(({ state }) => state !== 'removed');
@@ -84,7 +84,7 @@ export function nextStep({ members, placements, settings }: Membership, replicas
   return next === undefined ? { type: 'done', removed: above.map(({ id }) => id) } : { type: 'remove', node: next.id };
 }
 
-/** Answers the ids of all removed nodes above `replicas`. */
+/** Returns the ids of all removed nodes above `replicas`. */
 async function removeAbove(
   { cluster }: LogboomClient,
   replicas: number,
@@ -116,7 +116,7 @@ async function removeAbove(
   }
 }
 
-/** A node that was just removed may be the one that is asked. */
+/** NODE_REMOVED counts as transient, because the call may have reached a node that was just removed. */
 const mayPass = (error: unknown): boolean =>
   isClientError(error) ||
   (isLogboomError(error) && (error.retryable || ['NODE_REMOVED', 'DEADLINE_EXCEEDED'].includes(error.reason)));

@@ -1,4 +1,4 @@
-/** `logboom operator`: the controller of LogPipeline resources in Kubernetes. */
+/** `logboom operator` runs the controller of LogPipeline resources in Kubernetes. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { durationArgument, positiveArgument } from '../../common/context.js';
@@ -32,7 +32,7 @@ export function addOperatorCommand(program: Command, io: CommandIo): void {
     .option('--api-ca <file>', 'CA certificates of --api-server')
     .option('--metrics <host:port>', 'serve Prometheus metrics and health checks there')
     .addHelpText('after', examples)
-    // Loaded late: other commands do not need it.
+    // The import is lazy, because other commands do not need the operator.
     .action(async (_: unknown, command: Command) => (await import('./run.js')).run(io, command.opts()));
   withJsonOption(operator, io);
 }

@@ -51,7 +51,7 @@ export async function run(io: CommandIo, flags: OperatorFlags): Promise<void> {
     throw new UsageError('this is not a pod: give --api-server, such as that of kubectl proxy');
   if (!isHttpUrl(apiServer.url)) throw new UsageError('--api-server must be a URL such as https://HOST:6443');
 
-  // Parts of users' resources are in these lines.
+  // Control characters are escaped, because these lines contain parts of users' resources.
   const write = (line: string): void => void io.stderr.write(`${escapeQuotedControls(line.slice(0, -1))}\n`);
   const logger = makeLogger({ level: 'info', format: flags.output === 'json' ? 'json' : 'text' }, { write });
   const settings = { group, restTopic, retentionAgeMs, perNamespaceMax, intervalMs, apiServer };

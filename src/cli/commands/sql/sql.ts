@@ -1,4 +1,4 @@
-/** `sql`. What it does is loaded when it runs. */
+/** Defines `logboom sql`. The implementation is loaded only when it runs. */
 import type { Command } from 'commander';
 import { describeDefaultDeadline, givenDeadline, withCommonOptions } from '../../common/context.js';
 import type { CommandIo } from '../../common/io.js';
