@@ -1,11 +1,11 @@
 /**
- * The two builds of @cloudpss/zstd, through its private exports. Each is loaded at its first use, so that a program pays only
- * for what it needs.
+ * Loads the two builds of @cloudpss/zstd, through its private exports. Each is loaded at its first use, so that a
+ * program pays only for what it needs.
  *
- * - The native `compress` and `decompress` have one context for the whole process, without a lock. Two threads in them at once
- *   get each other's data, or crash. So only a server's main thread calls them.
- * - The native streaming classes have a context per object. But each call takes 128 KiB for its output until V8 collects them,
- *   which at a thousand small batches a second doubles the tail latency.
+ * - The native `compress` and `decompress` have one context for the whole process, without a lock. Two threads in them
+ *   at once get each other's data, or crash. So only a server's main thread calls them.
+ * - The native streaming classes have a context per object. But each call takes 128 KiB for its output until V8
+ *   collects them, which at a thousand small batches a second doubles the tail latency.
  * - The WebAssembly build has an instance per thread. With large input it is a quarter slower.
  */
 import { createRequire } from 'node:module';

@@ -14,13 +14,13 @@ import {
 import { ZstdThreads } from './threads.js';
 
 /**
- * Up to this size compressing here (50 us) costs this thread little more than the two messages to a worker and back, and
- * the answer comes sooner. Decompressing is always done here: it takes 80 us for 64 KiB.
+ * Up to this size compressing here (50 us) costs this thread little more than the two messages to a worker and back,
+ * and the result comes sooner. Decompressing is always done here: it takes 80 us for 64 KiB.
  */
 const inlineBytesMax = 16 * 1024;
 /** Above this size the native decoder is quicker, and the memory that it wastes is small beside the content. */
 const wasmDecompressBytesMax = 64 * 1024;
-/** How much is decompressed before the size of the output is looked at. */
+/** The number of input bytes that are decompressed between checks of the output's size. */
 const inputStepBytes = 64 * 1024;
 
 export class ClientZstd implements Compressor {
@@ -47,7 +47,10 @@ export class ClientZstd implements Compressor {
     this.#compressHere ??= await this.#loadCompressor();
   }
 
-  /** Answers synchronously for what needs no thread, so that a batch can leave at once. */
+  /**
+   * Compresses synchronously, so that a batch can be sent at once. Returns undefined if the input needs a thread or the
+   * package is not loaded.
+   */
   compressNow(bytes: Uint8Array): Uint8Array | undefined {
     return this.#isInline || bytes.length <= inlineBytesMax ? this.#compressHere?.(bytes) : undefined;
   }
@@ -102,7 +105,7 @@ export class ClientZstd implements Compressor {
     this.#decoder = undefined;
     const output = Buffer.allocUnsafeSlow(declared);
     let produced = 0;
-    // The callback cannot stop the decoder, so it counts and drops what is too much.
+    // The callback cannot stop the decoder, so it counts and drops the excess.
     const take = (part: Buffer): void => {
       if (produced + part.length <= declared) output.set(part, produced);
       produced += part.length;

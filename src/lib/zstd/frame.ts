@@ -15,10 +15,11 @@ const blockBytesMax = 128 * 1024;
 export const blockType = { raw: 0, rle: 1, compressed: 2, reserved: 3 } as const;
 
 /**
- * Size of the content that the frame declares, after checking that `bytes` are exactly one frame: all of its blocks, and
- * nothing behind them.
+ * Returns the size of the content that the frame declares, after checking that `bytes` are exactly one frame: all of
+ * its blocks, and nothing behind them.
  *
- * @throws CompressionError when they are not, or the frame declares no size or more than `maxBytes`, or needs a dictionary
+ * @throws CompressionError when they are not, or the frame declares no size or more than `maxBytes`, or needs a
+ *   dictionary
  */
 export function zstdContentBytes(bytes: Uint8Array, maxBytes = Infinity): number {
   if (bytes.byteLength < 6) throw new CompressionError(`${bytes.byteLength} bytes are too few for a zstd frame`);
@@ -66,7 +67,8 @@ const storedFrameBytes = (contentBytes: number): number =>
 export const zstdBytesMax = (contentBytes: number): number => contentBytes + Math.ceil(contentBytes / 256) + 64;
 
 /**
- * The frame that holds `content` as it is, for what cannot be made smaller: one segment, raw blocks, no checksum.
+ * Returns a frame that holds `content` uncompressed, for data that cannot be made smaller: one segment, raw blocks, no
+ * checksum.
  *
  * @param content of less than 4 GiB
  */
@@ -76,7 +78,7 @@ export function storedZstdFrame(content: Uint8Array): Buffer {
   return frame;
 }
 
-/** Writes the frame of `storedZstdFrame`, which has at most `zstdBytesMax`, and answers where it ends. */
+/** Writes the frame of `storedZstdFrame`, which has at most `zstdBytesMax`, and returns where it ends. */
 export function writeStoredFrame(target: Buffer, at: number, content: Uint8Array): number {
   target.writeUInt32LE(magic, at);
   target.writeUInt8(storedDescriptor, at + 4);
@@ -89,9 +91,9 @@ export function writeStoredFrame(target: Buffer, at: number, content: Uint8Array
 }
 
 /**
- * The content of a frame as `storedZstdFrame` makes them; `undefined` for every other one, which is the decoder's to judge.
+ * Returns the content of a frame made by `storedZstdFrame`, or undefined for any other frame, which needs the decoder.
  *
- * @param frame for which `zstdContentBytes` has answered `contentBytes`
+ * @param contentBytes the result of `zstdContentBytes` for this frame
  */
 export function contentOfStoredFrame(frame: Uint8Array, contentBytes: number): Uint8Array | undefined {
   if (frame[4] !== storedDescriptor || frame.length !== storedFrameBytes(contentBytes)) return undefined;
@@ -146,9 +148,9 @@ function endOfBlocks(view: DataView, start: number, contentBytes: number): numbe
 }
 
 /**
- * A frame of a streaming encoder, which could not know the content size when it wrote the header, with that size put
- * into it: four more bytes, and their flag in the descriptor. The encoder makes frames with a window, without a
- * dictionary and without a size; another one comes back as it is.
+ * Inserts the content size into a frame from a streaming encoder, which did not know it when it wrote the header. This
+ * adds four bytes and sets their flag in the descriptor. The encoder's frames have a window, no dictionary and no size;
+ * other frames are returned unchanged.
  */
 export function declareContentBytes(frame: Uint8Array, contentBytes: number): Uint8Array {
   if (!hasWindow(frame) || ((frame[4] as number) & 0b1100_0011) !== 0) return frame;
@@ -162,7 +164,7 @@ export function declareContentBytes(frame: Uint8Array, contentBytes: number): Ui
 
 const windowAt = 5;
 const windowEndsAt = windowAt + 1;
-/** What RFC 8878 asks every decoder to support. */
+/** The window size that RFC 8878 asks every decoder to support. */
 const portableWindowBytes = 8 * 1024 * 1024;
 
 /** Whether the bytes begin like a frame that names its window. That of a single segment is its content. */
@@ -175,9 +177,9 @@ function hasWindow(bytes: Uint8Array): boolean {
 const windowFor = (bytes: number): number => (32 - Math.clz32(Math.max(bytes, blockBytesMax) - 1) - 10) << 3;
 
 /**
- * The frame with a window that every decoder accepts; whatever else comes back as it is. Encoders that do not know the
- * size of their input ask for up to 2 GiB, which streaming decoders refuse, but no match reaches further back than the
- * content is long. The checksum of a frame covers its content alone, and stays right.
+ * Returns the frame with a window that every decoder accepts; other input is returned unchanged. Encoders that do not
+ * know the size of their input ask for up to 2 GiB, which streaming decoders refuse, but no match reaches further back
+ * than the content is long. The checksum of a frame covers its content alone, and stays right.
  */
 export function limitWindow(frame: Uint8Array, contentBytes: number): Uint8Array {
   if (!hasWindow(frame)) return frame;
@@ -188,8 +190,8 @@ export function limitWindow(frame: Uint8Array, contentBytes: number): Uint8Array
 }
 
 /**
- * The frame in two parts, for a streaming decoder, with a window over all of its content. Such a decoder then reads whatever
- * a one-call decoder has read, which ignores the window, and allocates no more than the content takes.
+ * Splits the frame in two for a streaming decoder, with a window over all of its content. Such a decoder then reads
+ * whatever a one-call decoder has read, which ignores the window, and allocates no more than the content takes.
  */
 export function splitWithWholeWindow(frame: Uint8Array, contentBytes: number): [head: Uint8Array, rest: Uint8Array] {
   const head = Buffer.from(frame.subarray(0, windowEndsAt));

@@ -1,4 +1,4 @@
-/** The server's compressor. It decompresses what anybody may have sent, so it uses only decoders that cannot leave their buffer. */
+/** The server's compressor. It decompresses untrusted input, so it uses only decoders that cannot leave their buffer. */
 import { asBuffer } from '../base/byte-buffer.js';
 import { Codec, CompressionError } from '../base/ports/compressor.js';
 import type { Compressor } from '../base/ports/compressor.js';
@@ -14,20 +14,27 @@ import { ZstdThreads } from './threads.js';
 const inlineDecompressBytesMax = 64 * 1024;
 const inlineCompressBytesMax = 8 * 1024;
 /**
- * Frames with the threads at a time. A kilobyte may declare megabytes: results that come faster than they are looked at would fill the
- * memory, and all that have come are handed over before the event loop goes on.
+ * The maximum number of frames in the threads at a time. A kilobyte may expand to megabytes, so results that arrive
+ * faster than they are consumed would fill the memory. All waiting results are also delivered before the event loop
+ * continues.
  */
 const decompressingMax = 8;
 
-/** Looked at of what would go to a thread: records are often compressed already, and trying it once more costs 3 ms of CPU a MiB. */
+/**
+ * Input is sampled before it goes to a thread, because records are often compressed already, and compressing them again
+ * costs 3 ms of CPU per MiB.
+ */
 const samples = 8;
 const sampleBytes = 4 * 1024;
-/** Less is not worth it. */
+/** Compression that saves a smaller fraction is not worth its cost. */
 const savedShareMin = 1 / 32;
 
 const native = await loadNative();
 
-/** Only the main thread may use it (see bindings.ts). Callers bound the inputs: each was admitted with its bytes. */
+/**
+ * Only the main thread may use this class (see bindings.ts). Callers bound the inputs: each was admitted with its
+ * bytes.
+ */
 export class ServerZstd implements Compressor {
   readonly #threads: ZstdThreads<'wasm'>;
   readonly #decompressing = new Semaphore(decompressingMax);
@@ -45,7 +52,8 @@ export class ServerZstd implements Compressor {
   async decompress(codec: Codec, bytes: Uint8Array, maxBytes: number): Promise<Uint8Array> {
     if (codec === Codec.none) return withinLimit(bytes, maxBytes);
     const contentBytes = zstdContentBytes(bytes, maxBytes);
-    // As most records are that were compressed before: copying them takes less than handing them to a thread does.
+    // Records that were already compressed are mostly in stored frames. Copying those is cheaper than passing them to a
+    // thread.
     const stored = contentOfStoredFrame(bytes, contentBytes);
     if (stored !== undefined) return stored;
     // The native decoder's limit is exclusive.
@@ -62,7 +70,7 @@ export class ServerZstd implements Compressor {
     try {
       return await this.#threads.run('decompress', bytes);
     } finally {
-      // In a later turn of the event loop: it would not go on as long as results come.
+      // The permit is released in a later turn of the event loop, which a steady flow of results would otherwise block.
       setImmediate(release);
     }
   }
@@ -73,7 +81,10 @@ export class ServerZstd implements Compressor {
   }
 }
 
-/** Whether any of a few pieces, of bytes that have room for them, becomes smaller; takes 0.2 ms at most. */
+/**
+ * Returns whether any of a few samples shrinks, which takes at most 0.2 ms. Input that is too short to sample counts as
+ * compressible.
+ */
 function isCompressible(bytes: Uint8Array): boolean {
   if (bytes.byteLength < 2 * samples * sampleBytes) return true;
   const stepBytes = (bytes.byteLength - sampleBytes) / (samples - 1);

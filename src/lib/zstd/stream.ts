@@ -15,11 +15,14 @@ type ErrorOf = (
 interface Part {
   readonly bytes: number;
   readonly isField?: true;
-  /** The file may end before it. */
+  /** Whether the part begins a frame, so that the file may end before it. */
   readonly beginsFrame?: true;
 }
 
-/** The parts of a sequence of frames (RFC 8878, section 3.1). Is sent the little-endian value of each field. */
+/**
+ * Yields the parts of a sequence of frames (RFC 8878, section 3.1). The caller passes back the little-endian value of
+ * each field.
+ */
 function* partsOfFrames(errorOf: ErrorOf): Generator<Part, never, number> {
   for (;;) {
     const magic = yield { bytes: 4, isField: true, beginsFrame: true };
@@ -44,8 +47,8 @@ function* partsOfFrames(errorOf: ErrorOf): Generator<Part, never, number> {
 }
 
 /**
- * The content of all frames of a zstd file. The decoder can neither be paused nor tell whether a frame is complete, so the
- * frames are followed here too: it gets one block at a time, which yields 128 KiB at most.
+ * Yields the content of all frames of a zstd file. The decoder can neither be paused nor tell whether a frame is
+ * complete, so the frames are followed here too: it gets one block at a time, which yields 128 KiB at most.
  *
  * @throws what `errorOf` makes, after the content that could be read
  */

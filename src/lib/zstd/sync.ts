@@ -7,14 +7,14 @@ import { zstdBytesMax } from './frame.js';
 
 const { compress, raw: wasm } = await loadWasm();
 
-/** What `ZSTD_decompressBound` answers for bytes that are no frames. */
+/** The result of `ZSTD_decompressBound` for bytes that are not valid frames. */
 const noBound = 2 ** 32 - 2;
 
 export function compressZstd(bytes: Uint8Array): Uint8Array {
   return compress(bytes, level);
 }
 
-/** Writes one frame, for which `target` has `zstdBytesMax` from `at` on, and answers where it ends. */
+/** Writes one frame at `at`, and returns where it ends. `target` must have `zstdBytesMax` bytes of space there. */
 export function compressZstdInto(target: Uint8Array, at: number, bytes: Uint8Array, ownLevel: number): number {
   const capacity = zstdBytesMax(bytes.length);
   return withMemory(bytes.length + capacity, (source) => {
@@ -28,7 +28,8 @@ export function compressZstdInto(target: Uint8Array, at: number, bytes: Uint8Arr
 }
 
 /**
- * The content of any number of frames, whether or not they declare their size; undefined when it exceeds `bytesMax`.
+ * Returns the content of any number of frames, whether or not they declare their size; undefined when it exceeds
+ * `bytesMax`.
  *
  * @throws CompressionError
  */
@@ -66,7 +67,7 @@ export function decompressZstdInto(bytes: Uint8Array, content: Uint8Array): void
 }
 
 /**
- * The RecordSet of a stored batch in any codec.
+ * Returns the RecordSet of a stored batch in any codec.
  *
  * @param roomFor gives a Buffer of exactly so many bytes to decompress into
  */

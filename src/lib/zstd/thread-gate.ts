@@ -8,7 +8,10 @@ const isClosed = 2;
 /** A thread that has died inside never leaves. */
 const waitMsMax = 5000;
 
-/** For a thread whose `workerData` is a gate's `state`. After an `enter` that answers true, it must `leave`. */
+/**
+ * The source code for a thread whose `workerData` is a gate's `state`. After an `enter` that returns true, it must
+ * `leave`.
+ */
 export const gateSource = `
 const { workerData: gate } = require('node:worker_threads');
 const enter = () => Atomics.compareExchange(gate, 0, 0, ${isInside}) === 0;
@@ -26,14 +29,14 @@ function closeAll(): void {
 export class ThreadGate {
   readonly state = new Int32Array(new SharedArrayBuffer(4));
 
-  /** Has it closed when the program ends. */
+  /** Arranges for the gate to close when the program exits. */
   watch(): void {
     // A listener that calls `process.exit` skips those after it.
     if (watched.size === 0) process.prependListener('exit', closeAll);
     watched.add(this);
   }
 
-  /** For a thread that has ended. */
+  /** Call this when the thread has exited. */
   forget(): void {
     if (watched.delete(this) && watched.size === 0) process.off('exit', closeAll);
   }

@@ -8,7 +8,7 @@ import { level, loaderSource } from './bindings.js';
 import type { Build } from './bindings.js';
 import { gateSource, ThreadGate } from './thread-gate.js';
 
-/** What is safe to call in a thread. */
+/** The operations of each build that are safe in a thread. */
 interface Operations {
   wasm: 'compress' | 'decompress';
   napi: 'compressAsStream';
@@ -93,7 +93,7 @@ export class ZstdThreads<Of extends Build> {
     return new Promise((resolve, reject) => {
       if (this.#isStopped) throw stopped();
       const { worker, jobs } = this.#leastBusy();
-      // A view would take the whole buffer behind it along.
+      // Posting a view would copy its whole underlying buffer.
       const copy = input.buffer instanceof SharedArrayBuffer ? undefined : new Uint8Array(input);
       worker.postMessage({ operation, bytes: copy ?? input }, copy ? [copy.buffer] : []);
       if (jobs.push({ resolve, reject }) === 1) worker.ref();
