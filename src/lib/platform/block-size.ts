@@ -1,7 +1,7 @@
 /**
- * The unit in which statfs counts blocks. On Linux that is `f_frsize`, which Node does not report; its `bsize` is the preferred size
- * of a transfer. The two are mostly the same, but the mounts of Docker Desktop have 1 MiB and 4 KiB, where NFS has 1 MiB for both.
- * So the unit is derived from the size that `df` reports, once for each file system.
+ * Finds the unit in which statfs counts blocks. On Linux that is `f_frsize`, which Node does not report; its `bsize` is
+ * the preferred size of a transfer. The two are mostly the same, but the mounts of Docker Desktop have 1 MiB and 4 KiB,
+ * where NFS has 1 MiB for both. So the unit is derived from the size that `df` reports, once for each file system.
  */
 import { execFile } from 'node:child_process';
 import type { StatsFs } from 'node:fs';
@@ -11,7 +11,7 @@ import { promisify } from 'node:util';
 /** The usual local file systems, whose `bsize` is their unit, have no more than this. */
 const plainBlockBytesMax = 4096;
 const dfTimeoutMs = 5000;
-/** Where there is no `df`, not every look at the free space is to try a process. */
+/** The attempts are limited, so that a system without `df` does not spawn a process for every free-space check. */
 const failuresMax = 3;
 
 type Statistics = Pick<StatsFs, 'type' | 'bsize' | 'blocks'>;
@@ -20,12 +20,12 @@ export class BlockSizes {
   readonly #df: (path: string) => Promise<string>;
   readonly #fileSystems = new Map<string, { bytes: Promise<number> | undefined; failures: number }>();
 
-  /** @param df what `df -Pk` prints for a path */
+  /** @param df returns the output of `df -Pk` for a path */
   constructor(df = runDf) {
     this.#df = df;
   }
 
-  /** `bsize` when `df` does not tell: a smaller guess would refuse appends on a disk that has room. */
+  /** Falls back to `bsize` if `df` fails, because a smaller guess would refuse appends on a disk with free space. */
   async of(path: string, { type, bsize, blocks }: Statistics): Promise<number> {
     if (bsize <= plainBlockBytesMax || blocks === 0) return bsize;
     try {
@@ -46,7 +46,7 @@ export class BlockSizes {
     // The names of the device and of the mount point may contain spaces and digits.
     const totalKib = Number(/ (\d+) +-?\d+ +-?\d+ +(?:\d+%|-) +\//.exec(await this.#df(path))?.[1]);
     if (!(totalKib > 0)) throw new Error(`df gives no size for ${path}`);
-    // A power of two, also when the size has changed a little between the two looks, as that of a ZFS dataset does.
+    // Rounding to a power of two tolerates a small change of size between statfs and `df`, as on a ZFS dataset.
     return 2 ** Math.round(Math.log2((totalKib * 1024) / blocks));
   }
 }

@@ -1,22 +1,22 @@
-/** Small files for people and machines: JSON with a checksum over its fields and the version of its format. */
+/** Reads and writes small JSON files that have a format version and a checksum over their fields. */
 import { LogboomError } from '../base/errors.js';
 import { readJsonFile, writeJsonFile } from '../base/json-file.js';
 import type { Environment } from '../base/ports/environment.js';
 
 type Parts = Pick<Environment, 'disk' | 'crc32'>;
 
-/** As found in the file, without `crc32`. */
+/** The fields of the file, without `crc32`. */
 export type SealedFields = Readonly<Record<string, unknown>>;
 
 export interface SealedFormat {
-  /** The newest that this build reads. */
+  /** The newest format version that this build reads. */
   readonly versionMax: number;
-  /** What to do about a damaged file. */
+  /** The advice in the error for a damaged file. */
   readonly advice: string;
 }
 
 /**
- * The fields of a sealed file; undefined when there is none.
+ * Returns the fields of the file, or undefined if it does not exist.
  *
  * @throws LogboomError DATA_CORRUPT, or DATA_DIRECTORY_MISMATCH for a newer format
  */
@@ -29,7 +29,7 @@ export async function readChecksummedJson(
   if (content === undefined) return undefined;
   const { crc32: stored, ...fields } = content;
   const { formatVersion: version } = fields;
-  // Before the checksum: a newer format may compute it in another way.
+  // The version is checked first, because a newer format may compute its checksum differently.
   if (typeof version === 'number' && version > versionMax) {
     throw new LogboomError(
       'DATA_DIRECTORY_MISMATCH',
@@ -42,7 +42,7 @@ export async function readChecksummedJson(
   return fields;
 }
 
-/** Replaces the file as a whole; durable when it resolves. */
+/** Replaces the whole file, and resolves when it is durable. */
 export async function writeChecksummedJson({ disk, crc32 }: Parts, file: string, fields: SealedFields): Promise<void> {
   await writeJsonFile(disk, file, { ...fields, crc32: checksum(crc32, fields) });
 }
@@ -51,7 +51,7 @@ export function damaged(file: string, problem: string, advice: string): LogboomE
   return new LogboomError('DATA_CORRUPT', `${file} is damaged: ${problem}. ${advice}`, { facts: { file } });
 }
 
-/** Over the compact JSON of the fields in alphabetical order, so that formatting by hand does no harm. */
+/** The checksum covers the compact JSON of the fields in alphabetical order, so that formatting by hand does no harm. */
 function checksum(crc32: Parts['crc32'], fields: SealedFields): string {
   const sorted = Object.keys(fields).toSorted();
   const text = JSON.stringify(sorted.map((name) => [name, fields[name]]));

@@ -1,7 +1,7 @@
-/** Where the lines of the log go: to a file descriptor, each before `write` returns. */
+/** Writes log lines synchronously to a file descriptor. */
 import { writeSync } from 'node:fs';
 
-/** A pipe that does not block is full until somebody reads from it. */
+/** A full non-blocking pipe is retried at this interval. */
 const busyWaitMs = 10;
 const busyWaitsMax = 100;
 
@@ -13,7 +13,7 @@ export class DescriptorLines {
   /** The last line was written in part. */
   #isTorn = false;
 
-  /** @param onDropped lines can be written again, after so many that could not */
+  /** @param onDropped gets the number of dropped lines once writes succeed again */
   constructor(fd: number, onDropped: (lines: number) => void) {
     this.#fd = fd;
     this.#onDropped = onDropped;
@@ -34,7 +34,7 @@ export class DescriptorLines {
     this.#onDropped(lines);
   }
 
-  /** How many of them. */
+  /** Returns the number of bytes written. */
   #writeBytes(bytes: Buffer): number {
     let written = 0;
     let waits = 0;
@@ -42,7 +42,7 @@ export class DescriptorLines {
       try {
         written += writeSync(this.#fd, bytes, written);
       } catch (error) {
-        // Who does not read for that long is not waited for at each further line.
+        // Once a line was dropped, later lines do not wait for the stalled reader.
         const mayWait = this.#dropped === 0 && waits < busyWaitsMax;
         if (!mayWait || (error as NodeJS.ErrnoException).code !== 'EAGAIN') break;
         waits += 1;

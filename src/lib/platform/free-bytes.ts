@@ -1,4 +1,4 @@
-/** Gives large buffers back at once. V8 lets each thread gather 64 MB of dead ones before it looks for them. */
+/** Frees large buffers at once. V8 lets each thread accumulate 64 MB of dead ones before it collects them. */
 import * as threads from 'node:worker_threads';
 
 const { port1: nowhere } = new threads.MessageChannel();
@@ -21,7 +21,8 @@ export function freeBytes(bytes: ArrayBufferView): void {
 }
 
 /**
- * The size to allocate for a large buffer that is soon freed. Up to 32 MiB, glibc answers a freed buffer by keeping twice its size in
- * the arena of every thread from then on. A larger one goes back to the kernel, and its untouched pages cost nothing.
+ * Returns the size to allocate for a large buffer that is soon freed. Up to 32 MiB, glibc reacts to a freed buffer by
+ * keeping twice its size in the arena of every thread from then on. A larger one goes back to the kernel, and its
+ * untouched pages cost nothing.
  */
 export const returnedSizeOf = (bytes: number): number => (bytes < 2 ** 22 ? bytes : Math.max(bytes, 2 ** 25 + 2 ** 16));

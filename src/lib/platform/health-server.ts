@@ -72,7 +72,7 @@ export class HealthServer {
     this.#server.timeout = 30_000;
   }
 
-  /** Listens, and answers the port. */
+  /** Listens, and returns the port. */
   async run(): Promise<number> {
     const { host, port, logger, explainListenError } = this.#parts;
     try {

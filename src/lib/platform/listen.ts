@@ -1,16 +1,15 @@
-/** Addresses and what goes wrong with them. */
 import { hostname } from 'node:os';
 import { formatAddress, isEverywhere } from '../base/address.js';
 import { LogboomError } from '../base/errors.js';
 
 export { formatAddress };
 
-/** Where others reach a node that listens there. */
+/** Returns the address at which others reach a node that listens on `host`. */
 export function reachableAddress(host: string, port: number): string {
   return formatAddress(isEverywhere(host) ? hostname() : host, port);
 }
 
-/** The error of a failed bind, naming the setting that changes the address. */
+/** Returns the error of a failed bind, naming the setting that changes the address. */
 export function listenError(
   error: unknown,
   address: string,

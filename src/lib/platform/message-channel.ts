@@ -1,8 +1,9 @@
 /**
- * Plain data between two processes. As between threads, each typed array arrives with a buffer of its own, and a Buffer as a Uint8Array.
+ * Passes plain data between two processes. As between threads, each typed array arrives with a buffer of its own, and a
+ * Buffer as a Uint8Array.
  *
- * A frame has the length of its head and the number of its large arrays, their lengths, the head, and those arrays. The head is the
- * value in V8's serialization. Large arrays are written from where they are, and read to where they stay.
+ * A frame has the length of its head and the number of its large arrays, their lengths, the head, and those arrays. The
+ * head is the value in V8's serialization. Large arrays are written from where they are, and read to where they stay.
  */
 import type { Duplex } from 'node:stream';
 import { DefaultDeserializer, DefaultSerializer } from 'node:v8';
@@ -84,7 +85,7 @@ function* places(onMessage: (message: unknown) => void): Generator<Uint8Array, n
 export class MessageReader {
   readonly #places: Generator<Uint8Array, never>;
   readonly #scratch = Buffer.allocUnsafeSlow(4 * largeBytes);
-  /** What the current place still lacks. */
+  /** The unfilled part of the current target buffer. */
   #rest: Uint8Array;
 
   constructor(onMessage: (message: unknown) => void) {
@@ -92,7 +93,7 @@ export class MessageReader {
     this.#rest = this.#places.next().value;
   }
 
-  /** Where to read to next. That saves `add` the copy of a large array. */
+  /** The buffer for the next read. Reading into it saves `add` from copying a large array. */
   get room(): Uint8Array {
     return this.#rest.length >= largeBytes ? this.#rest : this.#scratch;
   }

@@ -1,13 +1,13 @@
 /**
- * The values behind the metrics port. An observation is a look-up of its series and a few additions; texts are made when
- * somebody asks for them.
+ * Stores the values of metrics. An observation costs a series lookup and a few additions. Text is rendered only on
+ * request.
  */
 import { assert } from '../base/assert.js';
 import type { MetricLabels } from '../base/ports/metrics.js';
 
-/** Series of one metric; more are dropped and counted, so that labels cannot fill the memory. */
+/** The maximum number of series per metric. Further ones are dropped and counted, so that labels cannot fill the memory. */
 const seriesMax = 5000;
-/** Label objects whose series is found without a look at their labels: whoever observes often, does so with the same ones. */
+/** The number of label objects whose series is cached by identity. Frequent callers reuse the same objects. */
 const knownMax = 8;
 const noLabels: MetricLabels = {};
 
@@ -34,16 +34,16 @@ export class MetricFamily<Series extends MetricSeries> {
   readonly #onFirst: () => void;
   readonly #onDropped: () => void;
   readonly #series = new Map<string, { readonly labels: MetricLabels; readonly series: Series }>();
-  /** What goes together has the same place. Labels are never changed once they are given. */
+  /** These parallel arrays are the cache. Callers never change a label object after they have passed it. */
   #knownLabels: MetricLabels[] = [];
   #knownSeries: Series[] = [];
   #knownNext = 0;
-  /** Undefined before the first series. */
+  /** The sorted label names, or undefined before the first series. */
   #labelNames: string | undefined;
 
   /**
-   * @param onFirst there is a first series: metrics without any are not shown
-   * @param onDropped a value belongs to a series too many
+   * `onFirst` is called for the first series, because a metric without series is not shown. `onDropped` is called for
+   * each value whose series would exceed the limit.
    */
   constructor(
     of: { readonly kind: MetricKind; readonly name: string; readonly help: string },
@@ -58,7 +58,7 @@ export class MetricFamily<Series extends MetricSeries> {
     this.#onDropped = events.onDropped;
   }
 
-  /** The series with these labels; undefined when there are too many. */
+  /** Returns the series with these labels, or undefined when there are too many. */
   of(labels: MetricLabels = noLabels): Series | undefined {
     const known = this.#knownLabels.indexOf(labels);
     return known >= 0 ? this.#knownSeries[known] : this.#look(labels);

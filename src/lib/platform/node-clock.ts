@@ -1,9 +1,9 @@
-/** Apart from the rest of the environment, whose disk loads LevelDB. */
+/** The clock has its own module, because the rest of the environment loads LevelDB. */
 import { timerMsMax } from '../async/deadlines.js';
 import type { Clock } from '../base/ports/clock.js';
 
 export const nodeClock: Clock = {
-  // Not performance.timeOrigin + now(): that never sees the system clock being set.
+  // performance.timeOrigin + now() would not notice when the system clock is set.
   wallMs: () => Date.now(),
   monotonicMs: () => performance.now(),
   setTimer(delayMs, callback) {

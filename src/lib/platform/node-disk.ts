@@ -96,7 +96,7 @@ export const nodeDisk: Disk = {
   lock: takeLock,
 };
 
-/** What link(2) answers on a file system without hard links. */
+/** The errors of link(2) on a file system without hard links. */
 const noLinkCodes = ['EPERM', 'ENOTSUP', 'EOPNOTSUPP', 'ENOSYS'];
 
 function kindOf(of: { isFile(): boolean; isDirectory(): boolean }): DiskEntryKind {
@@ -111,7 +111,7 @@ async function openFile(path: string, mode: 'read' | 'read-write' | 'create'): P
   return new NodeDiskFile(path, descriptor, mode !== 'read');
 }
 
-/** The plain descriptor and the callback functions: FileHandle's promises cost an append some ten microseconds more. */
+/** Uses plain descriptors and callbacks, because FileHandle's promises add some ten microseconds to an append. */
 function openDescriptor(path: string, flags: string): Promise<number> {
   return new Promise((resolve, reject) => {
     fs.open(path, flags, 0o640, (error, opened) => {
@@ -122,12 +122,12 @@ function openDescriptor(path: string, flags: string): Promise<number> {
 }
 
 const descriptorPauseMs = 200;
-/** A minute of them: a shortage that lasts longer may be one that only a restart ends. */
+/** The pauses add up to a minute. A longer shortage may need a restart. */
 const descriptorPausesMax = 300;
 
 /**
- * Waits while process or machine has no file descriptor left, as in a storm of connections: an open that failed for that has
- * changed nothing, and to the write-ahead log any failure is final. `run` must not mind to be run again.
+ * Retries while the process or machine is out of file descriptors, as in a connection storm. Such a failed open has
+ * changed nothing, whereas the write-ahead log treats any failure as fatal. `run` must be safe to repeat.
  */
 async function withDescriptor<Result>(path: string, operation: string, run: () => Promise<Result>): Promise<Result> {
   for (let pauses = 0; ; pauses += 1) {
@@ -146,9 +146,9 @@ class NodeDiskFile implements DiskFile {
   readonly path: string;
   private readonly descriptor: number;
   private readonly isWritable: boolean;
-  /** For writes past the page cache. */
+  /** The descriptor for writes that bypass the page cache. */
   private readonly uncached: SecondDescriptor;
-  /** For writes that are durable when they return. */
+  /** The descriptor for writes that are durable when they return. */
   private readonly synced: SecondDescriptor;
   private closed = false;
 
@@ -176,13 +176,16 @@ class NodeDiskFile implements DiskFile {
     return options?.uncached === true ? this.writeUncached(buffers, position) : this.writeCached(buffers, position);
   }
 
-  /** The blocks that are whole go past the page cache, if the disk takes them so; both ends and what it refuses do not. */
+  /**
+   * Whole blocks bypass the page cache if the disk allows it. The unaligned ends, and any refused blocks, go through
+   * the cache.
+   */
   private async writeUncached(buffers: readonly Uint8Array[], position: number): Promise<void> {
     const length = totalLength(buffers);
     const { from, to } = wholeBlocks(position, length);
     const descriptor = from === to ? undefined : await this.second(this.uncached);
     if (descriptor === undefined) return this.writeCached(buffers, position);
-    // All have ended before this does: nobody may change the buffers under a write.
+    // All writes must settle before this returns, because the caller may then change the buffers.
     const outcomes = await Promise.allSettled([
       this.writeBlocks(descriptor, slice(buffers, from - position, to - position), from),
       this.writeCached(slice(buffers, 0, from - position), position),
@@ -201,7 +204,7 @@ class NodeDiskFile implements DiskFile {
   private async second(descriptor: SecondDescriptor): Promise<number | undefined> {
     if (this.closed || !this.isWritable) return undefined;
     const opened = await descriptor.get();
-    // Closed meanwhile: its number may belong to another file by now.
+    // If the file was closed meanwhile, the descriptor's number may belong to another file.
     return this.closed ? undefined : opened;
   }
 
@@ -229,7 +232,7 @@ class NodeDiskFile implements DiskFile {
       const done = (error: NodeJS.ErrnoException | null, count: number): void => {
         if (error) reject(toDiskError(error, this.path, 'write'));
         else if (count === length) resolve();
-        // A short write: the next attempt either goes on or is told why it cannot.
+        // After a short write, the next attempt either continues or gets the error.
         else resolve(this.writeTo(descriptor, dropFront(buffers, count), position + count));
       };
       const only = buffers.length === 1 ? buffers[0] : undefined;
@@ -268,7 +271,7 @@ class NodeDiskFile implements DiskFile {
     this.closed = true;
     const seconds = [await this.uncached.end(), await this.synced.end()];
     const descriptors = [...seconds, this.descriptor].filter((descriptor) => descriptor !== undefined);
-    // All of them, whatever becomes of one: nobody can try again.
+    // Every descriptor is closed even if one fails, because `close` cannot be retried.
     const closed = await Promise.allSettled(descriptors.map((descriptor) => this.closeDescriptor(descriptor)));
     for (const result of closed) if (result.status === 'rejected') throw result.reason;
   }
@@ -307,7 +310,7 @@ function totalLength(buffers: readonly Uint8Array[]): number {
   return total;
 }
 
-/** Bytes [from, to) of what the buffers hold together. */
+/** Returns the bytes [from, to) of the concatenated buffers. */
 function slice(buffers: readonly Uint8Array[], from: number, to: number): Uint8Array[] {
   const parts: Uint8Array[] = [];
   let start = 0;
@@ -349,7 +352,7 @@ async function takeLock(path: string): Promise<DiskLock> {
   return { release: () => database.close() };
 }
 
-/** By LevelDB's code: its messages name the file, and so each of them has the word "lock" in it. */
+/** Recognizes a held lock by LevelDB's error code. Every message names the file, and so contains the word "lock". */
 function lockError(path: string, error: unknown): DiskError {
   const { code, message } = ((error as Error).cause ?? error) as { code?: string; message: string };
   if (code === 'LEVEL_LOCKED' && !message.includes('No locks available'))
@@ -358,7 +361,7 @@ function lockError(path: string, error: unknown): DiskError {
   return new DiskError(known, path, `lock: ${message}`, { cause: error });
 }
 
-/** LevelDB gives the system's words, not its numbers. */
+/** LevelDB reports the system's error text, and not its errno. */
 const lockErrorCodes: readonly (readonly [string, DiskErrorCode])[] = [
   ['No space left on device', 'ENOSPC'],
   ['Disk quota exceeded', 'ENOSPC'],
@@ -369,7 +372,7 @@ const lockErrorCodes: readonly (readonly [string, DiskErrorCode])[] = [
 
 const errorCodes: Readonly<Record<string, DiskErrorCode>> = {
   ENOENT: 'ENOENT',
-  // Nothing can be where a file is in the place of a directory.
+  // A path cannot exist if one of its directories is a file.
   ENOTDIR: 'ENOENT',
   EEXIST: 'EEXIST',
   ENOSPC: 'ENOSPC',

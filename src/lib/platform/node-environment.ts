@@ -1,4 +1,4 @@
-/** Time, randomness, checksums and disk of the real world. The server adds compressor, logger and metrics. */
+/** Provides the real clock, randomness, checksums and disk. The server adds compressor, logger and metrics. */
 import { randomFillSync, webcrypto } from 'node:crypto';
 import { crc32 } from '@node-rs/crc32';
 import type { Environment } from '../base/ports/environment.js';
@@ -7,7 +7,7 @@ import { withShortCrc32 } from '../base/short-crc32.js';
 import { nodeClock } from './node-clock.js';
 import { nodeDisk } from './node-disk.js';
 
-/** The operating system's generator, taken in pages: a call of its own for each number would cost microseconds. */
+/** Reads the operating system's generator a page at a time, because a call for each number would cost microseconds. */
 export const nodeRandom: Random = {
   nextUint32() {
     if (randomNext === randomPage.length) {
@@ -25,8 +25,9 @@ export const nodeEnvironmentParts: Pick<Environment, 'clock' | 'random' | 'disk'
   clock: nodeClock,
   random: nodeRandom,
   disk: nodeDisk,
-  // The same sum as zlib's, three times as fast: Node's is built without the processor's instructions for it.
+  // This gives the same checksum as Node's zlib, which is built without the processor's CRC instructions, at three
+  // times the speed.
   crc32: withShortCrc32(crc32),
-  // The only hash of Node that runs on a thread of its pool.
+  // WebCrypto has the only hash in Node that runs on the thread pool.
   sha256: async (bytes) => Buffer.from(await webcrypto.subtle.digest('SHA-256', bytes)).toString('hex'),
 };

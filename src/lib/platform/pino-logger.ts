@@ -1,4 +1,4 @@
-/** Logger port over pino. */
+/** Implements the Logger port with pino. */
 import { Writable } from 'node:stream';
 import { pino } from 'pino';
 import type { DestinationStream, Logger as Pino } from 'pino';
@@ -8,7 +8,7 @@ import { DescriptorLines } from './descriptor-lines.js';
 export interface LoggerOptions {
   readonly level: 'debug' | 'info' | 'warn' | 'error';
   readonly format: 'json' | 'text';
-  /** Also gets every line, as JSON in either format. */
+  /** Gets a copy of every line as JSON, regardless of `format`. */
   readonly copy?: (line: string) => void;
 }
 

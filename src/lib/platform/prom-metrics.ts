@@ -1,4 +1,4 @@
-/** Metrics port over prom-client, which makes the text and measures the process. */
+/** Implements the Metrics port with prom-client, which renders the text and measures the process. */
 import { readFileSync } from 'node:fs';
 import { Counter, Gauge, Registry, collectDefaultMetrics, type Metric } from 'prom-client';
 import { assert } from '../base/assert.js';
@@ -10,12 +10,12 @@ function anonymousBytes(): number {
     const kib = /^RssAnon:\s+(\d+) kB$/m.exec(readFileSync('/proc/self/status', 'utf8'))?.[1];
     return Number(kib ?? 0) * 1024;
   } catch {
-    // No /proc: not Linux.
+    // Only Linux has this file.
     return 0;
   }
 }
 
-/** One registry a node, so that several nodes of a process stay apart. */
+/** Each node has its own registry, so that several nodes of a process stay apart. */
 export class PromMetrics implements Metrics {
   readonly registry = new Registry();
   readonly #families = new Map<string, MetricFamily<MetricSeries>>();
@@ -72,18 +72,18 @@ export class PromMetrics implements Metrics {
     for (const family of this.#families.values()) family.forget(labels);
   }
 
-  /** The Prometheus text format. */
+  /** Renders all metrics in the Prometheus text format. */
   text(): Promise<string> {
     return this.registry.metrics();
   }
 
-  /** Stops what prom-client runs by itself. */
   close(): void {
     this.registry.clear();
   }
 
   #collectProcessMetrics(): void {
-    // It is a timer of its own, which at prom-client's default of 10 ms would cost an idle node more than all else it does.
+    // Event loop monitoring runs a timer, which at prom-client's default of 10 ms would cost an idle node more than all
+    // else it does.
     collectDefaultMetrics({ register: this.registry, eventLoopMonitoringPrecision: 100 });
     // Three of its gauges end in _total, which Prometheus keeps for counters. Dashboards know these names, so the type changes instead.
     for (const metric of this.registry.getMetricsAsArray()) {
@@ -119,7 +119,10 @@ export class PromMetrics implements Metrics {
   }
 }
 
-/** What the registry needs of a metric to make text of it; the classes of prom-client, which it is declared for, do much more. */
+/**
+ * Implements only the members that the registry needs to render a metric. The declared type, prom-client's classes, has
+ * many more.
+ */
 function asMetric(family: MetricFamily<MetricSeries>): Metric {
   const { name, help, kind } = family;
   const get = (): Promise<object> => Promise.resolve({ name, help, type: kind, values: family.values() });

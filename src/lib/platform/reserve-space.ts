@@ -1,12 +1,15 @@
-/** Disk space for a file without writing it. Node has no fallocate(2), so the program of util-linux or BusyBox makes the call. */
+/**
+ * Reserves disk space for a file without writing it. Node has no fallocate(2), so the program of util-linux or BusyBox
+ * makes the call.
+ */
 import { spawn } from 'node:child_process';
 import * as fs from 'node:fs';
 import type { Socket } from 'node:net';
 import { promisify } from 'node:util';
 
 /**
- * By the numbers of statfs(2): ext4, XFS and tmpfs. They let a write into reserved space succeed on a full disk. Others may accept
- * the call and promise less.
+ * These are the statfs(2) types of ext4, XFS and tmpfs. They let a write into reserved space succeed on a full disk.
+ * Others may accept the call and promise less.
  */
 const trustedFileSystems: readonly number[] = [0xef53, 0x5846_5342, 0x0102_1994];
 const statBlockBytes = 512;
@@ -18,12 +21,14 @@ const answerMsMax = 10_000;
 let shell: FallocateShell | undefined;
 
 /**
- * Answers whether the file now has `sizeBytes`, and blocks for all of them. Why not is of no interest: the caller then writes the
- * bytes, and that write reports a full or broken disk. The descriptor must stay open until then.
+ * Returns whether the file now has `sizeBytes`, all allocated. The cause of a failure does not matter, because the
+ * caller then writes the bytes, and that write reports a full or broken disk. The descriptor must stay open until this
+ * resolves.
  */
 export async function reserveSpace(descriptor: number, sizeBytes: number): Promise<boolean> {
   try {
-    // Not the file's path: the program may outlive a killed node, and the path belong to another file by then.
+    // The file's own path is unsafe: the program may outlive a killed node, and the path may then belong to another
+    // file.
     const path = `/proc/${await fs.promises.readlink('/proc/self')}/fd/${descriptor}`;
     if (!trustedFileSystems.includes((await fs.promises.statfs(path)).type)) return false;
     if (!(await currentShell().run(path, sizeBytes))) return false;
@@ -44,12 +49,13 @@ function currentShell(): FallocateShell {
   return (shell = started);
 }
 
-/** Answers each line with one character. */
+/** The script prints one character for each request line. */
 const script = 'while read -r size path; do if fallocate -l "$size" "$path"; then printf y; else printf n; fi; done';
 
 /**
- * Starts the program for this process, whose own fork is too dear for every file: with 300 MB of memory it stops the thread for
- * 10 ms, and the page faults that follow take up to 60 ms. It ends with its input, so also when this process is killed.
+ * Runs fallocate from a long-lived shell, because forking this process for every file is too expensive. With 300 MB of
+ * memory, a fork blocks the thread for 10 ms, and the page faults that follow take up to 60 ms. The shell exits when
+ * its input closes, even if this process is killed.
  */
 class FallocateShell {
   readonly #input: Socket;
@@ -59,7 +65,7 @@ class FallocateShell {
 
   constructor() {
     const env = { PATH: process.env['PATH'] ?? '/usr/bin:/bin' };
-    // In its own process group, so that it can be killed together with the program.
+    // The shell gets its own process group, so that it can be killed together with the program.
     const child = spawn('/bin/sh', ['-c', script], { stdio: ['pipe', 'pipe', 'ignore'], env, detached: true });
     this.#pid = child.pid;
     // Whatever goes wrong, the output closes.
@@ -70,7 +76,7 @@ class FallocateShell {
       for (const answer of answers) this.#waiting.shift()?.(answer === 'y');
       if (this.#waiting.length === 0) this.#output.unref();
     });
-    // Not before a program that the shell started has ended as well: it has the same output.
+    // The output closes only after any running fallocate has exited too, because it shares the pipe.
     this.#output.on('close', () => {
       for (const answer of this.#waiting.splice(0)) answer(false);
     });
@@ -80,7 +86,8 @@ class FallocateShell {
     if (this.#output.destroyed) return Promise.resolve(false);
     this.#output.ref();
     this.#input.write(`${sizeBytes} ${path}\n`);
-    // The answer still waits for the program's end: a late one could otherwise find another file under the descriptor.
+    // Even after a timeout, the result waits for the program to exit. A late fallocate could otherwise find another
+    // file under the descriptor.
     const timer = setTimeout(() => this.#kill(), answerMsMax);
     return new Promise<boolean>((resolve) => this.#waiting.push(resolve)).finally(() => clearTimeout(timer));
   }
@@ -89,11 +96,11 @@ class FallocateShell {
     try {
       if (this.#pid !== undefined) process.kill(-this.#pid, 'SIGKILL');
     } catch {
-      // It has just ended by itself.
+      // The shell has just exited.
     }
   }
 
-  /** What was asked for is still answered. */
+  /** Pending requests still complete. */
   end(): void {
     this.#input.end();
   }

@@ -1,7 +1,6 @@
-/** An open file opened once more, with other flags. */
 import * as fs from 'node:fs';
 
-/** Another descriptor of the same file, from its first use on. */
+/** A second descriptor of an open file, with other flags. It is opened on first use. */
 export class SecondDescriptor {
   readonly #open: () => Promise<number | undefined>;
   #opening: Promise<number | undefined> | undefined;
@@ -11,17 +10,17 @@ export class SecondDescriptor {
     this.#open = open;
   }
 
-  /** When it is open already: for those who have no time for a promise. */
+  /** Returns the descriptor if it is already open, which saves hot paths a promise. */
   get opened(): number | undefined {
     return this.#descriptor;
   }
 
-  /** Undefined inside: there is none to be had. */
+  /** Resolves to undefined if the descriptor cannot be opened. */
   get(): Promise<number | undefined> {
     return (this.#opening ??= this.#open().then((descriptor) => (this.#descriptor = descriptor)));
   }
 
-  /** The descriptor to be closed, if there is one; nobody may ask for it afterwards. */
+  /** Returns the descriptor, if any, for the caller to close. `get` must not be called afterwards. */
   async end(): Promise<number | undefined> {
     const descriptor = await this.#opening;
     this.#descriptor = undefined;
@@ -30,8 +29,8 @@ export class SecondDescriptor {
 }
 
 /**
- * Opens the file of a descriptor for writing, with `flag` as well; undefined where the system or the file system has no such thing.
- * By its descriptor, because its path may belong to another file by now.
+ * Reopens a file for writing with `flag`, or returns undefined if the system or file system does not support that. It
+ * goes through the descriptor, because the path may belong to another file by now.
  */
 export function reopen(descriptor: number, flag: number | undefined): Promise<number | undefined> {
   if (flag === undefined) return Promise.resolve(undefined);

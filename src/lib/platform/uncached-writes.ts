@@ -1,26 +1,29 @@
 /**
- * Writes past the page cache (O_DIRECT), for large ones that are seldom read back: what the kernel would copy into fresh
- * pages, write, and keep, the disk takes from memory of this process.
+ * Bypasses the page cache (O_DIRECT) for large writes that are seldom read back. The disk takes the data from this
+ * process's memory, so the kernel need not copy it into fresh pages and keep it.
  */
 import * as fs from 'node:fs';
 import { reopen } from './second-descriptor.js';
 
 /** The alignment of memory, file offset and length alike. No disk asks for more. */
 const blockBytes = 4096;
-/** What goes to the disk in one step. */
+/** The maximum size of one write to the disk. */
 const stagingBytes = 4 << 20;
-/** For a group of the log, its next segment, and blob files; who finds none free writes through the page cache. */
+/**
+ * The staging buffers serve a WAL group commit, the next WAL segment, and blob files. A write that finds none free uses
+ * the page cache.
+ */
 const stagingsMax = 4;
 
-/** TypeScript's ES library leaves it out. */
+/** TypeScript's ES library leaves WebAssembly out. */
 declare const WebAssembly: {
   readonly Memory: new (descriptor: { initial: number; maximum: number }) => { readonly buffer: ArrayBuffer };
 };
 const wasmPageBytes = 65_536;
 
 /**
- * Node cannot say at which address a buffer lies; the memory of WebAssembly begins at a page of the machine's. Undefined where there
- * is none to be had: it takes gigabytes of addresses, which a limit of the process may not allow.
+ * Allocates an aligned buffer. Node does not expose a buffer's address, but WebAssembly memory is page-aligned. Returns
+ * undefined if a process limit forbids the gigabytes of address space that this reserves.
  */
 function makeStaging(): Buffer | undefined {
   const pages = stagingBytes / wasmPageBytes;
@@ -35,22 +38,22 @@ function makeStaging(): Buffer | undefined {
 const freeStagings: Buffer[] = [];
 let stagingsInUse = 0;
 
-/** The whole blocks within a write: what of it can go past the page cache. */
+/** Returns the range of whole blocks within a write, which can bypass the page cache. */
 export function wholeBlocks(position: number, bytes: number): { readonly from: number; readonly to: number } {
   const from = Math.ceil(position / blockBytes) * blockBytes;
   const to = Math.floor((position + bytes) / blockBytes) * blockBytes;
   return { from, to: Math.max(from, to) };
 }
 
-/** The same open file once more, for {@link writeBlocks}; undefined where the system or the file system has no such thing. */
+/** Reopens the file for {@link writeBlocks}, or returns undefined if O_DIRECT is not supported. */
 export function openUncached(descriptor: number): Promise<number | undefined> {
-  // macOS, for one, does not have it.
+  // Some systems, such as macOS, have no O_DIRECT.
   return reopen(descriptor, (fs.constants as { readonly O_DIRECT?: number }).O_DIRECT);
 }
 
 /**
- * Writes whole blocks. Answers how many of their bytes, from the start, are written: fewer than all when the file system takes no
- * more of them like this.
+ * Writes whole blocks. Returns how many of their bytes, from the start, are written: fewer than all when the file
+ * system takes no more of them like this.
  *
  * @throws NodeJS.ErrnoException
  */
@@ -74,7 +77,7 @@ export async function writeBlocks(descriptor: number, bytes: readonly Uint8Array
   }
 }
 
-/** What write(2) answers to those who ask for too much: of alignment, or of the file system. */
+/** The errors of write(2) when the alignment or the file system does not allow a direct write. */
 const refusals: readonly unknown[] = ['EINVAL', 'EOPNOTSUPP', 'ENOTSUP'];
 
 function writeOnce(descriptor: number, staging: Buffer, length: number, position: number): Promise<number> {
@@ -87,7 +90,7 @@ function writeOnce(descriptor: number, staging: Buffer, length: number, position
   });
 }
 
-/** Bytes in several pieces, taken from the front. */
+/** Reads several buffers in sequence. */
 class PieceCursor {
   readonly #pieces: readonly Uint8Array[];
   #piece = 0;
@@ -99,7 +102,7 @@ class PieceCursor {
     this.left = pieces.reduce((total, { length }) => total + length, 0);
   }
 
-  /** Answers how many bytes were copied: as many as are left, or fit. */
+  /** Returns how many bytes were copied: as many as are left, or fit. */
   copyTo(target: Buffer): number {
     let copied = 0;
     while (this.left > 0 && copied < target.length) {

@@ -1,6 +1,6 @@
 /**
- * A thread of a child process that ends it past its memory limit, near its container's, and when its node is gone. Neither V8's limit
- * nor DuckDB's counts all memory, and the main thread may be busy for long.
+ * This thread kills its child process past its memory limit, near its container's, and when its node is gone. Neither
+ * V8's limit nor DuckDB's counts all memory, and the main thread may be busy for long.
  */
 import { writeSync } from 'node:fs';
 import { workerData } from 'node:worker_threads';
@@ -9,7 +9,7 @@ import { containerMemoryMarker, memoryMarker, type WatchdogData } from './watche
 
 /** A thread cannot touch more than some 20 MB of new memory in this time. */
 const intervalMs = 10;
-/** Nobody notifies it, so a run of short jobs does not wake this thread for each. */
+/** Nothing notifies this array, so a run of short jobs does not wake this thread for each. */
 const pause = new Int32Array(new SharedArrayBuffer(4));
 
 const { memoryBytes, parentPid, group, isIdle } = workerData as WatchdogData;

@@ -1,15 +1,15 @@
-/** What the child processes of queries and of SQL share: they end before they can harm their node, and with it. */
+/** Makes the child processes of queries and SQL exit before they can harm their node, and when the node exits. */
 import { closeSync, existsSync, fstatSync, readdirSync } from 'node:fs';
 import { writeFile } from 'node:fs/promises';
 import { Worker } from 'node:worker_threads';
 import { programFile } from './package-files.js';
 
-/** What a child writes to standard error before it ends itself at a limit. */
+/** A child writes one of these markers to standard error before it kills itself at a limit. */
 export const memoryMarker = 'logboom: past the memory limit of the process';
 export const containerMemoryMarker = "logboom: near the container's memory limit";
 
 export interface WatchOptions {
-  /** Resident, of the whole process. */
+  /** The limit on the resident memory of the whole process. */
   readonly memoryBytes: number;
   readonly parentPid: number;
   /** The directory of a control group whose limit the process must not reach. */
@@ -17,7 +17,7 @@ export interface WatchOptions {
 }
 
 export interface WatchdogData extends WatchOptions {
-  /** 1 while the process waits for a job, in a read that ends with the node. */
+  /** Holds 1 while the process waits for a job, in a read that ends with the node. */
   readonly isIdle: Int32Array;
 }
 
@@ -33,12 +33,12 @@ function closeInheritedFiles(): void {
     try {
       if (descriptor > 2 && fstatSync(descriptor).isFile()) closeSync(descriptor);
     } catch {
-      // It was that of the listing.
+      // The descriptor belonged to the directory listing, and is already closed.
     }
   }
 }
 
-/** For the child, before it opens any file. */
+/** The child must call this before it opens any file. */
 export function watchThisProcess(options: WatchOptions): Watch {
   closeInheritedFiles();
   // A terminal sends these to the node's whole process group. The node decides when its children end.
@@ -55,7 +55,7 @@ export function watchThisProcess(options: WatchOptions): Watch {
   };
 }
 
-/** For the node: when memory runs out, Linux is to kill this child first. */
+/** Asks Linux to kill this child first when memory runs out. */
 export function offerToKernel(pid: number): void {
   writeFile(`/proc/${pid}/oom_score_adj`, '1000', { flag: 'r+' }).catch(() => {});
 }

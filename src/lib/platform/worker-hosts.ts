@@ -1,4 +1,4 @@
-/** Where the tasks of a pool run: in a thread of this process, or in a child process. */
+/** Runs a pool's worker in a thread of this process, or in a child process. */
 import { spawn } from 'node:child_process';
 import { Socket, type OnReadOpts, type SocketConstructorOpts } from 'node:net';
 import type { Duplex } from 'node:stream';
@@ -21,27 +21,30 @@ export interface HostOptions {
   readonly onMessage: (message: unknown) => void;
 }
 
-/** The pool's end. */
+/** The pool's end of the connection to a worker. */
 export interface Host {
-  /** Resolves when it is gone, and never rejects. */
+  /** Resolves when the worker has exited, and never rejects. */
   readonly ended: Promise<Ending>;
   send(message: unknown, moved: readonly ArrayBuffer[]): void;
   kill(): void;
 }
 
-/** The worker's end. */
+/** The worker's end of the connection to its pool. */
 interface PoolPort {
-  /** @param cpuMs of the process since the last message came; undefined in a thread, which has no figure of its own */
+  /**
+   * `cpuMs` is the process's CPU time since the last message arrived. It is undefined in a thread, which has no figure
+   * of its own.
+   */
   send(message: (cpuMs: number | undefined) => unknown, moved: readonly ArrayBuffer[]): void;
 }
 
 const mib = 2 ** 20;
-/** V8's own is 48 MiB a thread; what a task allocates for one record dies long before this is full. */
+/** V8's default is 48 MiB per thread. A task's allocations for one record are garbage long before this is full. */
 const youngGenerationMib = 16;
-/** Not standard output, to which a native library may print. */
+/** The channel avoids standard output, to which a native library may print. */
 const channelDescriptor = 3;
 const keptErrorLength = 16_384;
-/** Those for libraries, the allocator, zones and locales. The others may hold credentials. */
+/** A child gets only the variables for libraries, the allocator, zones and locales. The others may hold credentials. */
 const passedVariables = /^(?:(?:DY)?LD_\w+|MALLOC_\w+|TZ|TZDIR|LANG|LC_\w+|ICU_\w+|NODE_ICU_DATA|NODE_ENV)$/;
 
 /** Loaders and the like are for the main thread; a profile is of use only with the workers in it. */
@@ -77,7 +80,7 @@ export function startProcess({ module, heapBytes, onMessage }: HostOptions): Hos
     ...profileFlags(),
     `--max-old-space-size=${Math.ceil(heapBytes / mib)}`,
     `--max-semi-space-size=${youngGenerationMib / 2}`,
-    // As in bin/logboom.cjs, and about the stack that a thread has.
+    // The heap grows as in bin/logboom.cjs, and the stack is about as large as a thread's.
     '--heap-growing-percent=300',
     '--stack-size=3900',
     '--no-deprecation',
@@ -97,7 +100,7 @@ export function startProcess({ module, heapBytes, onMessage }: HostOptions): Hos
       resolve({ cause: causeIn(output), error });
     });
   });
-  // For lack of descriptors there is no process, and no channel.
+  // The spawn failed for lack of file descriptors, so there is no channel either.
   if (child.pid === undefined) return { ended, send() {}, kill() {} };
   offerToKernel(child.pid);
   child.stderr?.on('data', (bytes: Buffer) => (output = (output + bytes.toString()).slice(-keptErrorLength)));
@@ -131,14 +134,14 @@ function causeIn(output: string): Ending['cause'] {
   return isOfV8 || output.includes(memoryMarker) ? 'memory' : 'other';
 }
 
-/** For a worker of either kind. The pool sends a message only when the worker has sent one. */
+/** Works in a thread and in a child process. The pool sends a message only when the worker has sent one. */
 export function connectToPool(onMessage: (message: unknown) => void): PoolPort {
   if (parentPort !== null) {
     const port = parentPort.on('message', onMessage);
     return { send: (message, moved) => port.postMessage(message(undefined), moved.filter(isTransferable)) };
   }
   const { setIdle } = watchThisProcess(JSON.parse(process.argv[2] ?? '') as WatchOptions);
-  // A service manager may send it to all processes of the node, which still has queries to drain.
+  // A service manager may send SIGTERM to all processes of the node, which still has queries to drain.
   process.on('SIGTERM', () => {});
   let before = process.cpuUsage();
   const reader = new MessageReader((message) => {

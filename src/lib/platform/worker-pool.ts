@@ -1,4 +1,4 @@
-/** Workers for whatever decodes records, so that the thread that runs consensus does not. */
+/** Workers decode records, so that the thread that runs consensus does not have to. */
 import { orAborted } from '../async/abort.js';
 import { LogboomError } from '../base/errors.js';
 import type { ErrorFacts, Reason } from '../base/errors.js';
@@ -41,13 +41,16 @@ interface Job {
   readonly input: unknown;
 }
 
-/** An error loses its class and fields on the way. */
+/** A refusal is sent as plain data, because an error would lose its class and fields. */
 type Outcome = { readonly cpuMs?: number | undefined } & (
   | { readonly output: unknown }
   | { readonly refusal: { readonly reason: Reason; readonly message: string; readonly facts: ErrorFacts } }
 );
 
-/** All that a worker's module does. A task that throws anything but a LogboomError ends the worker, whose state may be broken. */
+/**
+ * Serves a pool's tasks in a worker. A task that throws anything but a LogboomError ends the worker, whose state may be
+ * broken.
+ */
 export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
   const byName = new Map(tasks.map((task) => [task.name, task]));
   const send = (outcome: Outcome, moved: ArrayBuffer[] = []): void =>
@@ -84,7 +87,7 @@ export interface WorkerPoolOptions {
    * the memory in the arena of a thread that has ended, and gives the next thread another arena.
    */
   readonly idleMs?: number;
-  /** For errors: the section of the settings that these limits are from, and what helps against them. */
+  /** The words for error messages: the section of the settings that these limits are from, and what helps against them. */
   readonly wording: { readonly section: string; readonly advice: string };
   readonly logger: Logger;
 }
@@ -101,7 +104,7 @@ interface Failure {
 
 interface PoolWorker {
   readonly host: Host;
-  /** Of the task that it runs, or of its start. */
+  /** Receives the outcome of the current task, or of the worker's start. */
   onOutcome: (outcome: Outcome) => void;
   onEnded: (ending: Ending) => void;
   idleTimer?: NodeJS.Timeout;
@@ -114,10 +117,10 @@ interface PoolWorker {
 export class WorkerPool implements Workers {
   readonly #options: WorkerPoolOptions;
   readonly #workers = new Set<PoolWorker>();
-  /** The last is the one that worked last, and is taken first: its code is optimized, and the others can end. */
+  /** The most recently used worker is taken first: its code is optimized, and the others can end. */
   readonly #idle: PoolWorker[] = [];
   readonly #turns: FairQueue;
-  /** Of the last tasks. */
+  /** The moving average of recent task durations. */
   #usualMs = 0;
   #isStopped = false;
 
@@ -140,9 +143,10 @@ export class WorkerPool implements Workers {
     const end = (cpuMs = Infinity): void => {
       const tookMs = performance.now() - startMs;
       this.#usualMs += (tookMs - this.#usualMs) / 8;
-      // Processor time where it is known, so that a busy machine makes no small task a large one.
+      // The cost is CPU time where that is known, so that a busy machine does not make a small task look large.
       const costMs = Math.min(cpuMs, tookMs);
-      // What follows from a short task gets a moment to join the queue, or each step of a small query would wait for a long task.
+      // The successor of a short task gets a moment to join the queue, or each step of a small query would wait for a
+      // long task.
       const graceMs = Math.min(graceMsMax, this.#usualMs / 10);
       if (share === undefined || !this.#turns.isAwaited) release(costMs);
       else if (graceMs >= 1 && tookMs < this.#usualMs / 2) setTimeout(release, graceMs, costMs);
@@ -238,7 +242,7 @@ export class WorkerPool implements Workers {
     const { section, advice } = wording;
     const worker = inProcesses ? 'worker process' : 'worker thread';
     logger.error(`a task failed in its ${worker}`, { task, cause, error });
-    // Not WORKER_FAILED, which blames the request, and on which senders discard it.
+    // WORKER_FAILED would blame the request, and senders would discard it.
     if (!isLoaded) {
       return new LogboomError('INTERNAL', `a ${worker} cannot start; the node's log has the cause`, { cause: error });
     }
