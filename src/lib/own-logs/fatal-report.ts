@@ -7,11 +7,14 @@ import { openSync, readSync, unlinkSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import path from 'node:path';
 
-/** The descriptor of that file. Undefined if the user has asked for reports, or no directory can be written. */
+/**
+ * Returns the descriptor of the report file, or undefined if the user has asked for reports, or no directory can be
+ * written.
+ */
 export function arrangeFatalReport(): number | undefined {
   const { report } = process;
   if (report.reportOnFatalError || report.reportOnSignal || report.reportOnUncaughtException) return undefined;
-  // Memory first: the temporary directory may be on the volume of the log.
+  // /dev/shm comes first, because the temporary directory may be on the volume of the log.
   for (const directory of ['/dev/shm', tmpdir()]) {
     try {
       const file = path.join(directory, `logboom-${randomUUID()}`);
@@ -29,7 +32,7 @@ export function arrangeFatalReport(): number | undefined {
   return undefined;
 }
 
-/** Such as "Allocation failed - JavaScript heap out of memory"; undefined without a report. */
+/** Returns an event such as "Allocation failed - JavaScript heap out of memory", or undefined without a report. */
 export function fatalEventIn(fd: number): string | undefined {
   const header = Buffer.alloc(1024);
   const bytes = readSync(fd, header, 0, header.length, 0);

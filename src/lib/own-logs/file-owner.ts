@@ -1,15 +1,18 @@
-/** Which file a node or agent writes, so that none touches another's on a shared volume. */
+/** Decides which file a node or agent writes, so that none touches another's on a shared volume. */
 import { appendFile, mkdir, readFile, stat } from 'node:fs/promises';
 import path from 'node:path';
 import type { LogFileOptions } from './writer-protocol.js';
 
 export interface OwnFile {
   readonly file: string;
-  /** Who has the configured file, if that is somebody else. */
+  /** The name of the other node or agent that owns the configured file, if any. */
   readonly owner?: string;
 }
 
-/** A path without `{name}` belongs to the first who used it. The others put their names before its extension. */
+/**
+ * A path without `{name}` belongs to the first node or agent that used it. The others put their names before its
+ * extension.
+ */
 export async function findOwnFile(options: LogFileOptions): Promise<OwnFile> {
   const name = encodeURIComponent(options.name);
   const file = options.file.replaceAll('{name}', name);

@@ -15,7 +15,10 @@ export const filesInTotalMin = 3;
 
 export const rotationIntervalRule = 'must divide a minute, an hour or a day, such as 15min or 6h, or be whole days';
 
-/** As rotating-file-stream writes it; undefined if rotations could not fall on the same times of every day. */
+/**
+ * Returns the interval in the syntax of rotating-file-stream, or undefined if rotations could not fall on the same
+ * times of every day.
+ */
 export function rotationInterval(ageMs: number): string | undefined {
   if (ageMs % dayMs === 0) return `${ageMs / dayMs}d`;
   const units = [
@@ -30,5 +33,5 @@ export function rotationInterval(ageMs: number): string | undefined {
 /** A longer line is cut for the file and the topic. */
 export const lineBytesMax = 32 * kib;
 
-/** Lines that wait for the file, and those that wait for the topic. Past it, new lines are dropped. */
+/** The capacity of the file's queue and of the topic's queue. A full queue drops new lines. */
 export const queueBytesMax = 4 * mib;

@@ -1,4 +1,4 @@
-/** Lines that wait for a destination. A full queue drops new lines, so that whoever logs never waits. */
+/** Queues log lines for a destination. A full queue drops new lines, so that logging never blocks. */
 import { queueBytesMax } from './limits.js';
 
 export interface Gap {
@@ -10,13 +10,13 @@ export interface Gap {
 
 export interface DropListener {
   onDrop(isFirst: boolean): void;
-  /** The queue takes lines again, and the next one stands where the gap is. */
+  /** Reports that the queue accepts lines again. The next line takes the position of the gap. */
   onGap(gap: Gap): void;
 }
 
 export class LineQueue {
   readonly #listener: DropListener;
-  /** Strings: a small Buffer would keep its whole pool in memory. */
+  /** The lines are kept as strings, because a small Buffer would keep its whole pool in memory. */
   readonly #lines: string[] = [];
   #bytes = 0;
   #gap: { lines: number; fromMs: number; untilMs: number } | undefined;
@@ -43,17 +43,18 @@ export class LineQueue {
     this.#listener.onDrop(this.#gap.lines === 1);
   }
 
-  /** Lines from position `first` on, until they have `characters` together. They stay in the queue. */
+  /** Returns lines from position `first` on, until they have `characters` together. They stay in the queue. */
   peek(first: number, characters: number): string[] {
     let end = first;
     for (let left = characters; left > 0 && end < this.#lines.length; end += 1) left -= this.#lines[end]?.length ?? 0;
     return this.#lines.slice(first, end);
   }
 
-  /** The destination has the oldest `count` lines. */
+  /** Removes the oldest `count` lines, once the destination has stored them. */
   remove(count: number): void {
     for (const line of this.#lines.splice(0, count)) this.#bytes -= Buffer.byteLength(line);
-    // Not before half is free: a slow destination would otherwise get a gap after every few lines.
+    // A gap ends only when half of the queue is free. A slow destination would otherwise get a gap after every few
+    // lines.
     if (this.#gap === undefined || this.#bytes > queueBytesMax / 2) return;
     const { lines, fromMs, untilMs } = this.#gap;
     this.#gap = undefined;

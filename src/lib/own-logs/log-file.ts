@@ -24,7 +24,10 @@ const sendCharacters = 64 * 1024;
 interface Writer {
   readonly lines: Socket;
   readonly answers: Socket;
-  /** How many of the queue's lines it has been sent. `unsent` is the part of them that did not fit into the pipe yet. */
+  /**
+   * How many of the queue's lines the writer has been sent. `unsent` is the part of them that did not fit into the pipe
+   * yet.
+   */
   sentLines: number;
   unsent: Buffer;
   unparsed: string;
@@ -104,7 +107,7 @@ export class LogFile {
     this.#send();
   }
 
-  /** As much as the pipe takes. The rest follows with the next line or answer. */
+  /** Sends as much as the pipe accepts. The rest is sent at the next line or response. */
   #send(): void {
     const writer = this.#writer;
     while (writer) {
@@ -162,12 +165,15 @@ export class LogFile {
   }
 }
 
-/** The stream would buffer what its pipe does not take, and nothing can flush that buffer on exit. -1 once it is closed. */
+/**
+ * Returns the raw descriptor, or -1 once it is closed. The stream is bypassed, because it would buffer data that its
+ * pipe does not accept, and nothing can flush that buffer on exit.
+ */
 function descriptorOf(socket: Socket): number {
   return (socket as unknown as { _handle: { fd: number } | null })._handle?.fd ?? -1;
 }
 
-/** The pipes do not block. 0 bytes when one is full, empty or closed. */
+/** Returns 0 if the non-blocking pipe is full, empty or closed. */
 function withoutWaiting(transfer: () => number): number {
   try {
     return transfer();

@@ -29,20 +29,20 @@ export class LogTopic {
   #store: TopicStore | undefined;
   #running: Promise<void> | undefined;
 
-  /** @param logger whose lines do not come here */
+  /** @param logger must not write to this topic */
   constructor(queue: LineQueue, logger: Logger) {
     this.#queue = queue;
     this.#logger = logger;
   }
 
-  /** Lines wait until then. */
+  /** Lines are queued until this is called. */
   start(store: TopicStore): void {
     this.#store = store;
     this.#run();
   }
 
   write(line: string): void {
-    // There are debug lines for single calls, also on other nodes.
+    // Debug lines are left out, because single calls cause them, even on other nodes.
     if (line.startsWith('{"level":"debug"') || this.#stopped.signal.aborted) return;
     const cause = this.#store?.causes?.(JSON.parse(line) as LineFields);
     if (cause !== 'direct') this.#queue.push(line);
@@ -86,7 +86,7 @@ async function pause(delayMs: number, signal: AbortSignal): Promise<void> {
   await sleep(delayMs, undefined, { signal }).catch(() => {});
 }
 
-/** What a record of the topic has beside the line itself. */
+/** Extracts the level and the time for the line's record. */
 export function recordOf(line: string): { readonly level: string; readonly timeNanos: bigint } {
   const [, level = '', time = ''] = /^\{"level":"(\w+)","time":"([^"]+)"/.exec(line) ?? [];
   return { level, timeNanos: BigInt(Date.parse(time) || Date.now()) * 1_000_000n };

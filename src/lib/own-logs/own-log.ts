@@ -9,7 +9,7 @@ import type { Logger } from '../base/ports/logger.js';
 import type { LoggerOptions } from '../platform/pino-logger.js';
 
 export interface OwnLogSettings extends Pick<LoggerOptions, 'level' | 'format'> {
-  /** Empty: none. */
+  /** An empty path disables the log file. */
   readonly file?: string;
   readonly fileBytes?: number;
   readonly fileAgeMs?: number;
@@ -21,9 +21,9 @@ type Destination = 'file' | 'topic';
 
 export class OwnLog {
   readonly logger: Logger;
-  /** To be started by whoever can append. */
+  /** The caller starts the topic once it can append. */
   readonly topic: LogTopic | undefined;
-  /** Lines so far, for each destination that is configured. */
+  /** The number of lines dropped so far, for each configured destination. */
   readonly dropped = new Map<Destination, number>();
   onDrop: (destination: Destination) => void = () => {};
   readonly #file: LogFile | undefined;
@@ -39,7 +39,7 @@ export class OwnLog {
       this.topic?.write(cut(line));
     };
     this.logger = makeLogger({ level, format, copy: toBoth }, standardError);
-    // At every level: a gap must not go untold.
+    // This logger ignores the configured level, because a gap must always be reported.
     this.#notices = makeLogger({ level: 'warn', format, copy: toBoth }, standardError).child({ name });
     this.#fileOnly = makeLogger({ level, format: 'json' }, { write: toFile }).child({ name });
     if (settings.topic) {
@@ -59,7 +59,7 @@ export class OwnLog {
     process.on('uncaughtExceptionMonitor', this.#onUncaught).on('exit', this.#onExit);
   }
 
-  /** For the error that ends the command. Standard error gets it from there, so this writes it to the file only. */
+  /** Logs the error that ends the command, to the file only. The command itself prints it on standard error. */
   failed(error: unknown): void {
     this.#fileOnly.error('exiting after an error', { error });
   }
@@ -87,7 +87,7 @@ export class OwnLog {
   }
 }
 
-/** The line, or a shorter one that is still JSON and has the same level and time. */
+/** Returns the line, or a shorter one that is still JSON and has the same level and time. */
 function cut(line: string): string {
   const bytes = Buffer.byteLength(line);
   if (bytes <= lineBytesMax) return line;

@@ -1,8 +1,9 @@
 /**
- * The files that rotation leaves beside a log file: `FILE.TIME` until it is compressed, then `FILE.TIME.gz`.
+ * Manages the files that rotation leaves beside a log file: `FILE.TIME` until it is compressed, then `FILE.TIME.gz`.
  *
- * rotating-file-stream can compress and delete them too, but not on a full volume: its list of files is a file that it rewrites,
- * and a failed compression leaves a descriptor open. Here the directory is the only state, so every step can be repeated.
+ * rotating-file-stream can compress and delete them too, but not on a full volume: its list of files is a file that it
+ * rewrites, and a failed compression leaves a descriptor open. Here the directory is the only state, so every step can
+ * be repeated.
  */
 import { createReadStream, createWriteStream } from 'node:fs';
 import { readdir, rename, rm, stat } from 'node:fs/promises';
@@ -18,7 +19,7 @@ export function rotatedName(file: string, timeMs: number): string {
   return `${file}.${new Date(timeMs).toISOString().replaceAll(/[-:]/g, '')}`;
 }
 
-/** Oldest first. */
+/** Returns the oldest file first. */
 async function rotatedFiles(file: string): Promise<string[]> {
   const base = path.basename(file);
   return (await readdir(path.dirname(file)))
@@ -55,7 +56,7 @@ async function compress(rotated: string): Promise<void> {
   }
 }
 
-/** For a full volume: new lines are worth more than the oldest. The newest rotated file is kept. */
+/** Frees space on a full volume, where new lines are worth more than the oldest. The newest rotated file is kept. */
 export async function deleteOldest(file: string): Promise<void> {
   const [oldest, next] = await rotatedFiles(file);
   if (oldest !== undefined && next !== undefined) await rm(oldest, { force: true });

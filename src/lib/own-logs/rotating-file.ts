@@ -15,7 +15,7 @@ export class RotatingFile {
   #rotatedMs = 0;
   #isTidy = false;
 
-  /** @param onRotated `tidy` is due */
+  /** @param onRotated notifies the caller that `tidy` is due */
   constructor(options: LogFileOptions, onRotated: () => void) {
     this.#options = options;
     this.#onRotated = onRotated;
@@ -58,7 +58,7 @@ export class RotatingFile {
     }
   }
 
-  /** Between two writes, so that the files never have more than `totalBytes`. */
+  /** Call this between writes, so that the files never have more than `totalBytes`. */
   async tidy(): Promise<void> {
     if (this.#isTidy) return;
     const { file, fileBytes, totalBytes } = this.#options;
@@ -67,7 +67,10 @@ export class RotatingFile {
     await tidyRotated(file, totalBytes - 2 * fileBytes);
   }
 
-  /** How many bytes of a write at `offset` are in the file that it has rotated. Half a line is cut off, to go whole into the next file. */
+  /**
+   * Returns how many bytes of a write at `offset` are in the file that it has rotated. Half a line is cut off, to go
+   * whole into the next file.
+   */
   async #keptInRotated(bytes: Buffer, offset: number): Promise<number> {
     const rotated = rotatedName(this.#options.file, this.#rotatedMs);
     const grown = ((await this.#size(rotated)) ?? 0) - offset;
@@ -79,7 +82,7 @@ export class RotatingFile {
 
   async #open(): Promise<RotatingFileStream> {
     const { file, fileBytes, fileAgeMs } = this.#options;
-    // The time of the rotation, not of its interval: names must sort in the order of their lines.
+    // A name has the time of the rotation, not of its interval: names must sort in the order of their lines.
     const nameOf = (time: number | Date | null): string =>
       time === null ? file : rotatedName(file, (this.#rotatedMs = Math.max(Date.now(), this.#rotatedMs + 1)));
     const stream = createStream(nameOf, {
@@ -91,7 +94,7 @@ export class RotatingFile {
       initialRotation: true,
       mode: fileMode,
     });
-    // The callback of the next write gets it too.
+    // The callback of the next write gets the error too.
     stream.on('error', () => {});
     stream.on('rotation', () => (this.#rotations += 1));
     stream.on('rotated', () => {

@@ -1,10 +1,10 @@
 /**
- * What a process and the writer of its log file tell each other. The writer gets its options as one argument, in JSON, and the
- * lines on standard input.
+ * Defines the messages between a process and the writer of its log file. The writer gets its options as one argument,
+ * in JSON, and the lines on standard input.
  */
 
 export interface LogFileOptions {
-  /** Absolute. May contain `{name}`. */
+  /** An absolute path, which may contain `{name}`. */
   readonly file: string;
   /** The name of the node or agent. */
   readonly name: string;
@@ -13,20 +13,20 @@ export interface LogFileOptions {
   readonly totalBytes: number;
 }
 
-/** Each is one line of JSON on the writer's descriptor `answerFd`. */
+/** Each response is one line of JSON on the writer's descriptor `answerFd`. */
 export type WriterAnswer =
   | { readonly type: 'written'; readonly lines: number }
   | { readonly type: 'failing'; readonly cause: string }
   | { readonly type: 'taken'; readonly owner: string; readonly file: string };
 
 export const answerFd = 3;
-/** The file of fatal-report.ts. */
+/** The writer's descriptor for the report file of fatal-report.ts. */
 export const reportFd = 4;
 
-/** The last line of a process that ends by its own code. */
+/** The last line that a process sends, unless it is killed or crashes. */
 export const farewell = '\n';
 
-/** A line as the logger writes it, for where there is no logger. */
+/** Formats an error line as the logger would, for code that has no logger. */
 export function errorLine(msg: string, fields: object): string {
   return `${JSON.stringify({ level: 'error', time: new Date().toISOString(), ...fields, msg })}\n`;
 }

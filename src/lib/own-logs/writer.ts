@@ -65,7 +65,7 @@ async function untilDone<Result>(attempt: () => Promise<Result>): Promise<Result
   }
 }
 
-/** Whole lines, of at most `lineBytesMax` together. */
+/** Dequeues whole lines of at most `lineBytesMax` together. */
 function takeLines(): string[] {
   let bytes = 0;
   const over = lines.findIndex((line) => (bytes += Buffer.byteLength(line)) > lineBytesMax);
@@ -98,7 +98,7 @@ process.stdin
     hasEnded = true;
     explainEnd();
     wake();
-    // Not process.exit(), which waits for a thread that hangs in the volume.
+    // process.exit() would wait for a thread that hangs on the volume.
     setTimeout(() => process.kill(process.pid, 'SIGKILL'), orphanMs);
   });
 try {
