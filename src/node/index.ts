@@ -1,4 +1,4 @@
-/** What the command line, tests and benchmarks need of the server. */
+/** Exports the parts of the server that the command line, tests and benchmarks need. */
 export { loadConfiguration } from '../server/config/index.js';
 export type { Configuration, SettingEntry } from '../server/config/index.js';
 export { startNode } from './node-process.js';

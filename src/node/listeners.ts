@@ -12,7 +12,7 @@ import type { Listener, ListenerParts } from '../services/protocols/common/liste
 import type { GrpcHandler } from '../services/protocols/grpc/handlers.js';
 import type { KafkaNode } from '../services/protocols/kafka/server/kafka-listener.js';
 
-/** Loaded when they are switched on, so that a node without them starts as quickly as it can. */
+/** Listeners are loaded only if they are enabled, so that a node without them starts as quickly as it can. */
 const makers: Record<ListenerName, (parts: ListenerParts & KafkaNode) => Promise<Listener>> = {
   api: async (parts) => {
     const { apiListener } = await import('../services/protocols/http/api-listener.js');
@@ -80,13 +80,13 @@ export class Listeners {
     }
   }
 
-  /** What senders call on the node's own gRPC port. */
+  /** Returns the handlers that senders call on the node's own gRPC port. */
   async grpcHandlers(): Promise<GrpcHandler[]> {
     if (!this.parts.configuration.otlp.grpc) return [];
     return [(await import('../services/protocols/otlp/grpc-export.js')).otlpGrpcHandler(this.parts)];
   }
 
-  /** Before the API drains: what the listeners have received still has to pass through it. */
+  /** This must run before the API drains, because the records that the listeners have received still need the API. */
   async drain(): Promise<void> {
     const { environment, configuration, sink } = this.parts;
     const done = new AbortController();
@@ -95,7 +95,7 @@ export class Listeners {
       .then(() => done.abort());
     await sleep(environment.clock, configuration.shutdown.drainMs, done.signal);
     sink.stop();
-    // A moment to tell senders that they are to send again.
+    // The listeners get a moment to ask their senders to retry.
     if (!done.signal.aborted) await Promise.race([drained, sleep(environment.clock, 200, done.signal)]);
   }
 

@@ -1,4 +1,7 @@
-/** A node in a real process: puts a `NodeServer` on the real clock, disk, network and LevelDB, and adds logs, metrics and HTTP. */
+/**
+ * Runs a node in a real process: puts a `NodeServer` on the real clock, disk, network and LevelDB, and adds logs,
+ * metrics and HTTP.
+ */
 import { hostname } from 'node:os';
 import path from 'node:path';
 import { makeGrpcClient } from '../client/common/channels.js';
@@ -42,44 +45,44 @@ import type { NodeIdentity } from '../server/cluster/common/data-directory.js';
 import type { Api } from '../server/api/api.js';
 
 export interface StartOptions {
-  /** Standard error when it is not given. */
+  /** The default logger writes to standard error. */
   readonly logger?: Logger;
   /** The log that `logger` writes to. The node reports its drops, and stores it in its topic. */
   readonly log?: OwnLog;
-  /** Called when the node must not go on: its WAL has failed. Ends the process with code 1 when it is not given. */
+  /** Handles a fatal error, such as a WAL failure. By default the process exits with code 1. */
   readonly onFatal?: (error: Error) => void;
-  /** Replaces parts of the environment; for tests. */
+  /** Tests use this to replace parts of the environment. */
   readonly environment?: Partial<Environment>;
-  /** Takes the place of the node's links; for a cluster on one machine, where they can be cut. */
+  /** A local cluster uses this to supply peer connections that can be cut. */
   readonly makeLinks?: MakeLinks;
 }
 
 export interface RunningNode {
-  /** For callers in this process. */
+  /** The API for callers in this process. */
   readonly api: Api;
   readonly sink: Sink;
   readonly sql: Sql;
   readonly addresses: Partial<Record<ListenerName, string>> & {
-    /** `HOST:PORT` of gRPC. */
+    /** The `HOST:PORT` of the gRPC listener. */
     readonly grpc: string;
-    /** `http://HOST:PORT` of metrics and health. */
+    /** The `http://HOST:PORT` of metrics and health checks. */
     readonly http: string;
-    /** `HOST:PORT` of links between nodes, as others find it; empty: nothing listens, or on any free port. */
+    /** The `HOST:PORT` at which peers reach the node. It is empty if nothing listens, or if any free port was chosen. */
     readonly links: string;
-    /** What clients are told. */
+    /** The addresses that the node advertises to clients. */
     readonly advertised: readonly string[];
   };
   readonly name: string;
   readonly version: string;
   readonly identity: NodeIdentity;
   readonly clusterId: string;
-  /** Absolute. */
+  /** The absolute path of the data directory. */
   readonly dataDirectory: string;
   readonly isNewDirectory: boolean;
-  /** What the start took, all in all. */
+  /** The total duration of the start. */
   readonly startMs: number;
   readonly replayedEntries: number;
-  /** Health NOT_SERVING, nothing new is taken, tails end, what is in flight is answered. Resolves when it is. */
+  /** Reports NOT_SERVING, refuses new calls and ends tails. Resolves when the calls in flight have finished. */
   drain(): Promise<void>;
   /** Drains, flushes, closes, and releases the data directory. */
   stop(): Promise<void>;
@@ -177,7 +180,7 @@ class NodeProcess implements RunningNode {
       module: programFile('sealed-worker'),
       wording: { section: 'query', advice: 'read less at a time' },
       logger: this.#environment.logger,
-      // It keeps what it has decoded for the next read.
+      // The single thread caches decoded data for the next read.
       threads: 1,
       idleMs: Infinity,
       heapBytes: indexHeapBytesMin,
@@ -223,7 +226,7 @@ class NodeProcess implements RunningNode {
       () => this.#indexWorkers.stop(),
       () => this.#sealedWorkers.stop(),
     );
-    // First: a certificate that cannot be used is told before anything is made.
+    // Security comes first, so that an unusable certificate is reported before anything is created.
     const security = await NodeSecurity.open(this.#environment, this.#configuration);
     security.run();
     this.#stops.push(() => security.stop());
@@ -255,9 +258,9 @@ class NodeProcess implements RunningNode {
     });
   }
 
-  /** Gives back what a start that failed has taken; nothing was acknowledged, so nothing is drained. */
+  /** Releases the resources of a failed start. Nothing was acknowledged, so nothing is drained. */
   async abandon(): Promise<void> {
-    // What fails here was logged; the caller is to hear why the start failed.
+    // Errors here were logged, and must not hide why the start failed.
     await this.#stops.run().catch(() => {});
   }
 

@@ -1,4 +1,4 @@
-/** The module of the query pool's processes: all that they can do. */
+/** This is the entry point of the query pool's processes. */
 import { ruleTasks } from '../services/alerts/rules/tasks.js';
 import { alertTasks } from '../services/alerts/search/tasks.js';
 import { fileTasks } from '../services/export/files/tasks.js';
@@ -26,7 +26,7 @@ serveTasks([
   ...ruleTasks,
   {
     name: 'check-pipelines',
-    // Loaded late: most processes only search.
+    // The import is lazy, because most processes only search.
     run: async (given) => (await import('../server/pipelines/central.js')).checkPipelines(given),
   },
   {

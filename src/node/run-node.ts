@@ -1,4 +1,4 @@
-/** A node as the whole business of a process: signals in, exit code out. */
+/** Runs a node as the main job of a process, with signal handling and an exit code. */
 import { StopRequests } from '../lib/async/stop-requests.js';
 import { OwnLog } from '../lib/own-logs/own-log.js';
 import { nodeNameOf, startNode } from './node-process.js';
@@ -7,10 +7,10 @@ import type { Configuration } from '../server/config/index.js';
 import type { RunningNode, StartOptions } from './node-process.js';
 
 export interface RunNodeOptions {
-  /** Called once the node serves: the place for a banner. */
+  /** This callback runs once the node serves, for example to print a banner. */
   readonly onStarted?: (node: RunningNode) => void;
   readonly logger?: Logger;
-  /** In place of the one that the configuration describes. It is closed with the node. */
+  /** Replaces the log that the configuration describes. It is closed with the node. */
   readonly log?: OwnLog;
   readonly makeLinks?: StartOptions['makeLinks'];
 }

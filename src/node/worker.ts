@@ -1,4 +1,4 @@
-/** The module of the node's worker threads: all that they can do. */
+/** This is the entry point of the ingest worker threads. */
 import { decodeTask } from '../services/ingest/decode-task.js';
 import { serveTasks } from '../lib/platform/worker-pool.js';
 import { jsonFormat } from '../services/protocols/http/records/json-format.js';
