@@ -1,4 +1,7 @@
-/** The answer of DescribeCluster. Every client asks for it when a leader changes, and nearly all of it is slots, which hardly ever do. */
+/**
+ * Encodes the response of DescribeCluster, which every client requests when a leader changes. The encoded slots are
+ * cached, because they are nearly all of it and rarely change.
+ */
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import type { DescribeClusterResponse } from '../../../lib/proto/generated/logboom/v1/cluster.js';
@@ -14,6 +17,6 @@ export function encodeClusterDescription(
 ): Buffer {
   const slots = encodedSlots.get(slotPartitions) ?? encodeColdResponse(methods.DescribeCluster, { slotPartitions });
   encodedSlots.set(slotPartitions, slots);
-  // Two messages in a row are one with the fields of both.
+  // In protobuf, two concatenated messages decode as one with the fields of both.
   return Buffer.concat([encodeColdResponse(methods.DescribeCluster, rest), slots]);
 }

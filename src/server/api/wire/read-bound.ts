@@ -4,8 +4,8 @@ import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
 export const readBoundField = 15;
 
 /**
- * The LSN that a replica must have applied to answer: 0 is whatever it has. Undefined: the answer must show everything that was
- * acknowledged before the call.
+ * The LSN that a replica must have applied before it responds; 0 accepts any state. Undefined means that the response
+ * must include everything that was acknowledged before the call.
  */
 export type MinLsn = number | undefined;
 
@@ -19,7 +19,7 @@ export function decodeReadBound(reader: ProtobufReader): MinLsn {
   return minLsn;
 }
 
-/** Read in place, for those who pass a request on. Undefined also for bytes that are no message. */
+/** Reads only the bound, for code that forwards a request. Returns undefined for a malformed request too. */
 export function readBoundOf(request: Uint8Array): MinLsn {
   try {
     let minLsn: MinLsn;

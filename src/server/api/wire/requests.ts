@@ -1,9 +1,10 @@
 /**
- * Requests of the hot methods, read from the wire in place: no message object is built, and a batch is a view of the
- * bytes that came. Field numbers are those of proto/logboom/v1/streams.proto.
+ * Decodes the requests of the hot methods in place: no message object is built, and a batch is a view of the bytes that
+ * came. Field numbers are those of proto/logboom/v1/streams.proto.
  *
- * Unknown fields are skipped, of a repeated scalar field the last value counts, as protobuf demands. A message field that
- * comes twice is refused instead of merged: no encoder writes it, and a merged batch would not be the producer's bytes.
+ * Unknown fields are skipped, of a repeated scalar field the last value counts, as protobuf demands. A message field
+ * that comes twice is refused instead of merged: no encoder writes it, and a merged batch would not be the producer's
+ * bytes.
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError, ProtobufReader, skipVarint, WireType } from '../../../lib/base/protobuf.js';
@@ -26,14 +27,14 @@ export interface AppendRequest {
 
 /** One append of a session: an AppendSessionRequest, or a SessionAppend in one, which is encoded alike. */
 export interface SessionAppend {
-  /** The varint as it came: it goes back as it is, whatever its 64 bits are. */
+  /** The raw varint, which the response echoes so that all 64 bits are kept. */
   readonly requestId: Uint8Array;
   /** An encoded AppendRequest; undefined when there is none. */
   readonly append: Uint8Array | undefined;
 }
 
 export interface AppendSessionRequest extends SessionAppend {
-  /** Encoded SessionAppends; with any of them, there is no `append`, and `requestId` says nothing. */
+  /** The encoded SessionAppends. If there are any, `append` is undefined and `requestId` is meaningless. */
   readonly appends: readonly Uint8Array[];
 }
 
@@ -63,7 +64,7 @@ export interface GetContextRequest {
   readonly minLsn: MinLsn;
 }
 
-/** Runs a decoder; answers INVALID_ARGUMENT for what is no encoding of the message. */
+/** Runs a decoder, and throws INVALID_ARGUMENT for a malformed message. */
 function decode<Message>(name: string, bytes: Uint8Array, read: (reader: ProtobufReader) => Message): Message {
   try {
     return read(new ProtobufReader(bytes));
@@ -162,10 +163,13 @@ function readProducerPosition(reader: ProtobufReader): ProducerPosition {
 
 const noAppends: readonly Uint8Array[] = [];
 
-/** The appends in one message: as many as a turn of the event loop can take on beside its other work. */
+/** The maximum number of appends in one message: as many as a turn of the event loop can take on beside its other work. */
 export const messageAppendsMax = 256;
 
-/** Refuses `appends` in it: its bytes may be forwarded as a message, and the leader would take them for that message's. */
+/**
+ * Refuses nested `appends`, because these bytes may be forwarded as a message, and the leader would take them for that
+ * message's.
+ */
 export function decodeSessionAppend(bytes: Uint8Array): SessionAppend {
   return decodeAppendSessionRequest(bytes, 0);
 }
@@ -190,7 +194,7 @@ export function decodeAppendSessionRequest(bytes: Uint8Array, appendsMax = messa
           break;
         case 3:
           appends ??= [];
-          // Not afterwards: a message has room for millions of empty ones.
+          // The limit is checked while decoding, because a message can hold millions of empty appends.
           if (appends.length >= appendsMax) throw tooManyAppends(appendsMax);
           appends.push(reader.bytes());
           break;
@@ -372,7 +376,7 @@ export function decodeGetContextRequest(bytes: Uint8Array): GetContextRequest {
   });
 }
 
-/** The `start` of ReadRequest and TailRequest, whose field numbers are the same. */
+/** Reads the `start` of ReadRequest and TailRequest, whose field numbers are the same. */
 function readStart(reader: ProtobufReader): ReadStart {
   switch (reader.field) {
     case 2:
@@ -386,7 +390,7 @@ function readStart(reader: ProtobufReader): ReadStart {
   }
 }
 
-/** Enums a page of which is enough: more are skipped over, so that a request cannot grow a list without bound. */
+/** Further codecs are skipped, so that a request cannot grow the list without bound. */
 const codecsMax = 64;
 
 function readCodecs(reader: ProtobufReader, into: number[]): void {

@@ -1,19 +1,19 @@
-/** Responses of the hot methods, written to the wire; payloads are copied once, into the message that goes out. */
+/** Encodes the responses of the hot methods. Payloads are copied once, into the message that goes out. */
 import { ProtobufWriter } from '../../../lib/base/protobuf.js';
 import { errorRegistry } from '../../../lib/base/errors.js';
 import { boundedFacts, boundedText } from '../../../lib/proto/status.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { AppendedResult, ContextPage, Page, PageSlice } from '../../../core/streams/index.js';
 
-/** As AppendResponse has it. */
+/** The fields of an AppendResponse. */
 export type AppendAnswer = AppendedResult & { readonly throttleMs?: number };
 
 const durabilityQuorumSynced = 1;
-/** Every answer to a read has this field. */
+/** Every response to a read has this field. */
 const appliedLsnField = 15;
 const pageEnd = { limit: 1, stream: 2 } as const;
 
-/** As grpc-js wants its messages, without a copy. */
+/** Wraps the bytes in the Buffer that grpc-js needs, without copying them. */
 function toBuffer(writer: ProtobufWriter): Buffer {
   const bytes = writer.finish();
   return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength);
@@ -63,7 +63,10 @@ export function encodeAppendSessionAnswers(answers: readonly Uint8Array[]): Buff
   return toBuffer(writer);
 }
 
-/** Adds to the first answer of a session how many appends a message may have: fields of a message come in any order. */
+/**
+ * Adds the limit on appends per message to a session's first response. Concatenation works because protobuf fields may
+ * come in any order.
+ */
 export function withAppendsMax(answer: Uint8Array, appendsMax: number): Buffer {
   return Buffer.concat([answer, new ProtobufWriter().uint64(5, appendsMax).finish()]);
 }

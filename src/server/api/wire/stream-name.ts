@@ -1,8 +1,8 @@
 import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
 
 /**
- * The stream that a request names, read in place: field 1 of every request of StreamService that has a stream. Undefined
- * for bytes that are no message, about which the method itself has more to say.
+ * Reads only the stream name, which is field 1 of every StreamService request that has one. Returns undefined for a
+ * malformed request, which the method itself reports.
  */
 export function streamNameOf(request: Uint8Array): string | undefined {
   try {
