@@ -3,9 +3,12 @@ import { toServiceError } from './errors.js';
 import type { ServerInterceptor, ServerInterceptingCallInterface as ServerCall } from '@grpc/grpc-js';
 import type { Authenticator } from '../../../server/auth/authenticator.js';
 
-/** Of load balancers and supervisors, which have no token; it tells whether the node serves, and nothing else. */
+/**
+ * The health service needs no token, because load balancers and supervisors have none. It reveals only whether the node
+ * serves.
+ */
 const openService = '/grpc.health.v1.Health/';
-/** Of its requests, which name a service. */
+/** A health request holds only the name of a service. */
 const openRequestBytesMax = 1024;
 
 /**
@@ -17,14 +20,15 @@ const openRequestBytesMax = 1024;
 export function rejectUnauthenticated(authenticator: Authenticator, basicPaths: readonly string[]): ServerInterceptor {
   const intercept = ({ path }: { readonly path: string }, call: ServerCall): ServerCall => {
     if (path.startsWith(openService)) {
-      // The limit of the server is one for appends, and a connection has thousands of calls.
+      // The server's limit is sized for appends, and one connection can have thousands of calls.
       const { decoder } = call as unknown as { readonly decoder: { maxReadMessageLength: number } };
       decoder.maxReadMessageLength = openRequestBytesMax;
       return call;
     }
     const method = path.slice(path.lastIndexOf('/') + 1);
     const start = call.start.bind(call);
-    // In place of the call's own, and not a call around it, which every message of a session would pass through.
+    // This replaces `start` instead of wrapping the call, because every message of a session would pass through a
+    // wrapper.
     call.start = (listener): void =>
       start({
         onReceiveMetadata: (metadata) => {
@@ -39,6 +43,6 @@ export function rejectUnauthenticated(authenticator: Authenticator, basicPaths: 
       });
     return call;
   };
-  // grpc-js asks for the class of calls around calls, and uses the interface.
+  // The type in grpc-js demands its wrapper class, but its code uses only the interface.
   return intercept as unknown as ServerInterceptor;
 }

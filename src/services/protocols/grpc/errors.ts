@@ -4,12 +4,11 @@ import { boundedText, encodeStatus, statusBytesMax, statusTrailer } from '../../
 import { ForwardedError } from '../../../server/api/common/forwarded-error.js';
 import type { ServiceError } from '@grpc/grpc-js';
 
-/** The status of a call, as grpc-js takes it. */
 export function toServiceError(error: LogboomError): ServiceError {
   const metadata = new Metadata();
   if (error instanceof ForwardedError) {
     const { code, message, details: encoded } = error.remoteStatus;
-    // A node of 0.1.0 may send more than a client takes.
+    // A node of 0.1.0 may send a larger status than a client accepts.
     if (encoded) metadata.set(statusTrailer, encoded.length <= statusBytesMax ? encoded : encodeStatus(error));
     const details = boundedText(message);
     return Object.assign(new Error(details), { code, details, metadata });

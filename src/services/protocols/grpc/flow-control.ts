@@ -1,34 +1,34 @@
 /**
- * How much a client may send ahead, over its connection and in one call.
+ * Sets the HTTP/2 flow-control windows of connections and calls.
  *
- * HTTP/2 begins with 65,535 bytes, for each call and for the whole connection, and grpc-js leaves its servers with that. All the
- * sessions of a client share one connection, so a turn of the event loop took in 64 KiB of a thousand streams at most, and
- * then stood still until the client had heard that there is room again: with turns of 20 ms, 3 MB/s.
+ * Both windows default to 65,535 bytes, and grpc-js keeps that default for servers. All sessions of a client share one
+ * connection, so a turn of the event loop would receive at most 64 KiB, even for a thousand streams, and then stall
+ * until the client got a window update. With turns of 20 ms, that is 3 MB/s.
  *
- * The window of the connection is no bound of memory: Node opens it again as data arrives, also that of calls which are not
- * read from. What a call may make a node hold unread is its window, beside the message that is being put together, which may be
+ * The connection's window does not bound memory, because Node reopens it as data arrives, even for calls that are not
+ * being read. A call can make the node buffer its own window, plus the message that is being assembled, which may be
  * several times as large.
  */
 import type { Http2Server, ServerHttp2Session } from 'node:http2';
 import type { Server } from '@grpc/grpc-js';
 
-/** What comes in a turn of the event loop, for all calls of a connection. */
+/** The most that can arrive in a turn of the event loop, for all calls of a connection. */
 export const connectionWindowBytes = 4 * 1024 * 1024;
-/** Times `grpc.maxConcurrentStreams`, what a connection may make a node hold unread. */
+/** A connection can make the node buffer this many unread bytes for each of its `grpc.maxConcurrentStreams` calls. */
 export const callWindowBytes = 256 * 1024;
 
-/** Widens the windows of all connections that are accepted after the call: one call, as soon as the server listens. */
+/** Widens the windows of all future connections. Call it once, as soon as the server listens. */
 export function widenWindows(server: Server): void {
   for (const http2Server of http2ServersOf(server)) http2Server.on('session', widen);
 }
 
-/** grpc-js has no public way to them. */
+/** grpc-js does not expose its HTTP/2 servers. */
 export function http2ServersOf(server: Server): Iterable<Http2Server> {
   return (server as unknown as { readonly http2Servers: ReadonlyMap<Http2Server, unknown> }).http2Servers.keys();
 }
 
 function widen(session: ServerHttp2Session): void {
   session.setLocalWindowSize(connectionWindowBytes);
-  // Each frame, of 16 KiB by default, is a way through Node's streams and grpc-js.
+  // Frames are enlarged from the default of 16 KiB, because each costs a pass through Node's streams and grpc-js.
   session.settings({ initialWindowSize: callWindowBytes, maxFrameSize: callWindowBytes });
 }

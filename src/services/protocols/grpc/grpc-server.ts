@@ -17,7 +17,7 @@ import type { GrpcHandler } from './handlers.js';
 export interface GrpcServerParts {
   readonly host: string;
   readonly port: number;
-  /** Of the largest request. */
+  /** The maximum size of a request. */
   readonly messageBytesMax: number;
   readonly maxConcurrentStreams: number;
   readonly keepaliveMs: number;
@@ -27,17 +27,16 @@ export interface GrpcServerParts {
   readonly handlers: readonly GrpcHandler[];
 }
 
-/** What a node asks of its gRPC server. */
 export interface ServesGrpc {
   /**
-   * Listens; answers the port.
+   * Listens, and returns the port.
    *
    * @throws LogboomError ADDRESS_IN_USE, CONFIGURATION_INVALID
    */
   run(): Promise<number>;
-  /** What the health service says. */
+  /** Sets the status that the health service reports. */
   setServing(serving: boolean): void;
-  /** Takes no new connection and asks clients to leave theirs; resolves when all have. */
+  /** Stops accepting connections, asks clients to close theirs, and resolves when all are closed. */
   drain(): Promise<void>;
   /** Closes every connection at once. */
   stop(): void;
@@ -63,7 +62,7 @@ export class GrpcServer implements ServesGrpc {
       'grpc.max_concurrent_streams': parts.maxConcurrentStreams,
       'grpc.keepalive_time_ms': parts.keepaliveMs,
       'grpc.keepalive_timeout_ms': parts.keepaliveTimeoutMs,
-      // It would count and trace every call and message.
+      // Channelz would count and trace every call and message.
       'grpc.enable_channelz': 0,
       ...(parts.authenticator.isOpen ? {} : { interceptors: [rejectUnauthenticated(parts.authenticator, basicPaths)] }),
     });
@@ -81,14 +80,14 @@ export class GrpcServer implements ServesGrpc {
     try {
       return await this.#bind(formatAddress(host, port));
     } catch (error) {
-      // A kernel without IPv6 still has all its addresses of IPv4, as for the other listeners.
+      // On a kernel without IPv6, the server listens on all IPv4 addresses, as the other listeners do.
       if (!isEverywhere(host) || !(error as Error).message.includes('EAFNOSUPPORT')) throw error;
       return this.#bind(formatAddress('0.0.0.0', port));
     }
   }
 
   #bind(address: string): Promise<number> {
-    // What fails is told through callbacks; grpc-js would print it on standard error besides.
+    // Callbacks report all failures, so grpc-js need not print them on standard error too.
     setLogVerbosity(logVerbosity.NONE);
     return new Promise((resolve, reject) => {
       this.#server.bindAsync(address, this.#parts.credentials, (error, port) => {
@@ -99,7 +98,7 @@ export class GrpcServer implements ServesGrpc {
             dropLongTimeouts(http2Server);
             http2Server.on('session', pingAfterGoaway);
             http2Server.on('session', retireAfterManyResets);
-            // A connection that cannot be accepted, for lack of descriptors, is its client's loss alone.
+            // A failed accept, for lack of descriptors, must affect only that client.
             http2Server.on('error', () => {});
           }
           resolve(port);

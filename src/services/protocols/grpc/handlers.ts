@@ -21,7 +21,7 @@ export interface GrpcHandler {
   readonly method: { readonly path: string; readonly kind: Method['kind'] | 'clientStream' };
   /** The token may also be the password of basic authentication. */
   readonly takesBasic?: boolean;
-  /** Its messages are Buffers. */
+  /** The handler receives and sends Buffers. */
   readonly handle: UntypedHandleCall;
 }
 
@@ -124,7 +124,7 @@ function incoming(call: AnyCall, clock: Clock): IncomingCall {
     authorization: call.metadata.get('authorization')[0]?.toString(),
     isForwarded,
     deadlineUnixMs,
-    // grpc-js emits it at the end of every call, whether it was cancelled, answered or cut off.
+    // grpc-js emits 'cancelled' at the end of every call, whether it was cancelled, answered or cut off.
     onEnded: (callback) =>
       void call.once('cancelled', () => callback(deadlineUnixMs <= clock.wallMs() ? deadlinePassed : callerGaveUp)),
     disconnect: () => disconnect(call, isForwarded),

@@ -2,7 +2,7 @@ import type { Http2Server } from 'node:http2';
 import { grpcTimeoutMsMax } from '../../../lib/async/deadlines.js';
 
 const timeoutHeader = 'grpc-timeout';
-/** Eight digits of a smaller unit stay below the limit. */
+/** Smaller units are left out, because the header's eight digits cannot exceed the limit with them. */
 const unitsMs: Readonly<Record<string, number>> = { H: 3_600_000, M: 60_000, S: 1000 };
 
 /** Takes a timeout off its call before grpc-js sees it, if it would overflow there and end the call at once. */

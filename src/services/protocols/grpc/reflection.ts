@@ -1,6 +1,6 @@
 /**
- * Server reflection, from descriptors that a protobuf compiler made. Those that protobufjs derives from the proto files at run
- * time name map entries wrongly, among other things, and strict clients refuse the whole file for it.
+ * Serves reflection from descriptors that a protobuf compiler made. Those that protobufjs derives from the proto files
+ * at run time name map entries wrongly, among other things, and strict clients refuse the whole file for it.
  */
 import { readFileSync } from 'node:fs';
 import type { handleBidiStreamingCall, MethodDefinition, Server } from '@grpc/grpc-js';

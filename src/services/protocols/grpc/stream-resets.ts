@@ -9,7 +9,10 @@
 import { constants, type ServerHttp2Session, type ServerHttp2Stream } from 'node:http2';
 import { status } from '@grpc/grpc-js';
 
-/** Half of nghttp2's allowance: it also counts resets that cross the end of their call, which Node does not report. */
+/**
+ * This is half of nghttp2's allowance, because nghttp2 also counts resets that cross the end of their call, which Node
+ * does not report.
+ */
 const resetsMax = 500;
 const resetsPerSecond = 16;
 
