@@ -1,4 +1,4 @@
-/** Topics and the status of the cluster: the methods of the gRPC API, with the field names of proto/. */
+/** These routes expose the gRPC methods for topics and cluster status, with the field names of proto/. */
 import { z } from 'zod';
 import {
   mapSettings,
