@@ -23,7 +23,7 @@ export class EngineProcess {
   /** Resolves when the process is gone. */
   readonly ended: Promise<void>;
   readonly #child: ChildProcess;
-  /** Undefined if the process could not be started for lack of descriptors. */
+  /** The channel is undefined if the process could not be started for lack of descriptors. */
   readonly #channel: Duplex | undefined;
   readonly #received: Buffer[] = [];
   #receivedBytes = 0;
@@ -63,7 +63,7 @@ export class EngineProcess {
       (bytes: Buffer) => (this.#errorText = (this.#errorText + bytes.toString()).slice(-keptErrorLength)),
     );
     this.#channel = child.stdio[channelDescriptor] as Duplex;
-    // The end of the process reports it.
+    // The exit of the process reports the failure.
     this.#channel.on('error', () => {});
     this.#channel.on('data', (bytes: Buffer) => {
       this.#received.push(bytes);
@@ -88,7 +88,7 @@ export class EngineProcess {
     for (;;) {
       const size =
         this.#receivedBytes < lengthBytes ? Infinity : Buffer.concat(this.#received, lengthBytes).readUInt32LE();
-      // The child sends nothing further before it has an answer.
+      // The child sends nothing further before it has a response.
       if (this.#receivedBytes >= lengthBytes + size) {
         this.#receivedBytes = 0;
         return deserialize(Buffer.concat(this.#received.splice(0)).subarray(lengthBytes)) as Question | Outcome;
@@ -117,7 +117,7 @@ export class EngineProcess {
   }
 }
 
-/** When processors or memory are short, the node comes first. Neither is possible everywhere. */
+/** Gives the node priority over the child for CPU and memory, where the system allows it. */
 function yieldToNode(pid: number): void {
   offerToKernel(pid);
   try {
