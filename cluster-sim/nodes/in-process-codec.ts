@@ -16,7 +16,7 @@ import { unreadable } from '../../src/services/query/segment/part.js';
 import { buildSealed, damagedBatch, type SealedBatch } from '../../src/services/query/sealed/build.js';
 import { FetchedBytes } from '../../src/services/query/segment/fetched-bytes.js';
 import { PlainDecoder } from '../../src/services/query/sealed/plain-file.js';
-import { openSealed, recordSetsOf, spansOf, tableOf } from '../../src/services/query/sealed/sealed-file.js';
+import { openSealed, recordSetsOf, spansOf, batchTableOf } from '../../src/services/query/sealed/sealed-file.js';
 
 interface Parts {
   readonly disk: Pick<Disk, 'readFile'>;
@@ -40,7 +40,7 @@ export function inProcessSegmentCodec({ disk, compressor }: Parts): SegmentCodec
   };
   return {
     draft: (layout) => draftOf(layout, compressor),
-    table: async (source, signal) => tableOf(await open(source, signal), pathOfSource(source)),
+    table: async (source, signal) => batchTableOf(await open(source, signal), pathOfSource(source)),
     producerSpans: async (source, signal) => spansOf(await open(source, signal), pathOfSource(source)),
     async payloads(source, { indexes }, signal) {
       const file = await open(source, signal);

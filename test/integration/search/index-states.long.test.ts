@@ -2,7 +2,7 @@
 import { cp, readFile, readdir, rm, truncate, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { parseSegmentName } from '../../../src/services/query/index/segment-name.js';
+import { parseDerivedFileName } from '../../../src/services/query/index/segment-name.js';
 import {
   Comparison,
   appendRandomRecords,
@@ -155,7 +155,7 @@ test('after retention has cut into segments', async () => {
         kept = kept.filter((each) => each.topic !== topic || each.shard !== shard || each.seq >= firstSeq);
         const segments = files
           .filter((file) => path.dirname(file).endsWith(`-${epoch}`))
-          .flatMap((file) => parseSegmentName('', path.basename(file)) ?? []);
+          .flatMap((file) => parseDerivedFileName('', path.basename(file)) ?? []);
         if (segments.some(({ fromSeq, toSeq }) => fromSeq < firstSeq && firstSeq < toSeq)) segmentsCut++;
       }
     }

@@ -4,9 +4,9 @@ import path from 'node:path';
 import { expect, test } from 'vitest';
 import { shardName } from '../../../src/lib/base/shards.js';
 import { allTime } from '../../../src/services/query/common/records.js';
-import type { Segment } from '../../../src/services/query/common/segments.js';
-import { parseSegmentName } from '../../../src/services/query/index/segment-name.js';
-import { readRows } from '../../../src/services/query/scan/segment-rows.js';
+import type { SearchSegment } from '../../../src/services/query/common/segments.js';
+import { parseDerivedFileName } from '../../../src/services/query/index/segment-name.js';
+import { readSegmentRows } from '../../../src/services/query/scan/segment-rows.js';
 import type { Part } from '../../../src/services/query/segment/part.js';
 import { withSegmentFile } from '../../../src/services/query/segment/segment-file.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
@@ -80,16 +80,16 @@ const ofWholeAttributes = [
   "SELECT count(*) FROM web NATURAL JOIN (SELECT '{}'::JSON AS attributes)",
 ].map((start) => `${start} WHERE (attributes->>'missing') IS NULL AND seq < 30`);
 
-function segmentsOf({ directory }: TestNode): Segment[] {
+function segmentsOf({ directory }: TestNode): SearchSegment[] {
   return readdirSync(directory, { recursive: true, encoding: 'utf8' }).flatMap(
-    (file) => parseSegmentName(path.join(directory, path.dirname(file)), path.basename(file)) ?? [],
+    (file) => parseDerivedFileName(path.join(directory, path.dirname(file)), path.basename(file)) ?? [],
   );
 }
 
-const textsOf = (segment: Segment): Part[] =>
+const textsOf = (segment: SearchSegment): Part[] =>
   withSegmentFile(segment, ({ directory }) => directory.groups.flatMap(({ blocks }) => blocks.map(({ text }) => text)));
 
-function flip({ path: file }: Segment, offsets: readonly number[]): void {
+function flip({ path: file }: SearchSegment, offsets: readonly number[]): void {
   const bytes = readFileSync(file);
   for (const offset of offsets) bytes[offset] = (bytes[offset] as number) ^ 0x10;
   writeFileSync(file, bytes);
@@ -119,7 +119,7 @@ test('answers are the same with segments absent, present, partial and damaged', 
 
   await node.stop();
   node = await startTestNode({ flags: [blocks, often], directory: node.directory });
-  const indexed = async (): Promise<Segment[]> => {
+  const indexed = async (): Promise<SearchSegment[]> => {
     await indexCaughtUp(node);
     return segmentsOf(node);
   };
@@ -138,9 +138,9 @@ test('answers are the same with segments absent, present, partial and damaged', 
   expect(await discarded()).toBeGreaterThan(8);
 
   const harms = [
-    (segment: Segment): void => rmSync(segment.path),
-    (segment: Segment): void => truncateSync(segment.path, 100),
-    (segment: Segment): void => flip(segment, [random.below(readFileSync(segment.path).length)]),
+    (segment: SearchSegment): void => rmSync(segment.path),
+    (segment: SearchSegment): void => truncateSync(segment.path, 100),
+    (segment: SearchSegment): void => flip(segment, [random.below(readFileSync(segment.path).length)]),
   ];
   for (let round = 0; round < rounds(6, 100); round++) {
     for (const segment of await indexed()) if (random.below(3) === 0) harms[round % harms.length]?.(segment);
@@ -221,18 +221,18 @@ async function keepsAttributes(node: TestNode): Promise<void> {
     expect(await rowsOf(node, text), text).toEqual(await rowsOf(node, text, { noPushdown: true }));
 }
 
-function goesOnInAnotherTask(segment: Segment): void {
+function goesOnInAnotherTask(segment: SearchSegment): void {
   const wanted = { time: true, appendTime: true, line: true, attributes: true };
   const input = { segment, range: segment, time: allTime, query: '{}', topic: 'web', wanted };
   const rows = [];
   for (let left: readonly number[] | undefined; left?.length !== 0;) {
-    const output = readRows({ ...input, blocks: left, budgetMs: 0 });
+    const output = readSegmentRows({ ...input, blocks: left, budgetMs: 0 });
     if (output.type !== 'read') throw new Error(`the segment is ${output.type}`);
     expect(output.rows).toHaveLength(1);
     rows.push(...output.rows);
     ({ left } = output);
   }
-  expect(readRows({ ...input, budgetMs: Infinity })).toEqual({ type: 'read', rows, left: [] });
+  expect(readSegmentRows({ ...input, budgetMs: Infinity })).toEqual({ type: 'read', rows, left: [] });
 }
 
 test('a segment without text gives its columns, and retention leaves one gap', async () => {

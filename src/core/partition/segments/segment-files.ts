@@ -39,7 +39,7 @@ export class SegmentFiles {
    */
   readonly #damaged = new Map<string, SegmentDamage>();
   /** The candidates for deletion, each with the applied LSN at which the state was first found not to refer to it. */
-  readonly #doubted = new Map<string, number | undefined>();
+  readonly #deletionCandidates = new Map<string, number | undefined>();
   readonly #storing = new Map<string, Promise<void>>();
   readonly #removals = new Map<string, Promise<void>>();
   readonly #pins = new Set<{ readonly lsn: number }>();
@@ -200,11 +200,11 @@ export class SegmentFiles {
   /** Makes the file a candidate for deletion, because the state may no longer refer to it. */
   doubt(segment: SegmentRef): void {
     const name = nameOf(segment);
-    if (this.#names.has(name) || this.#storing.has(name)) this.#doubted.set(name, undefined);
+    if (this.#names.has(name) || this.#storing.has(name)) this.#deletionCandidates.set(name, undefined);
   }
 
   doubtAll(): void {
-    for (const name of this.#names) this.#doubted.set(name, undefined);
+    for (const name of this.#names) this.#deletionCandidates.set(name, undefined);
   }
 
   /**
@@ -214,11 +214,11 @@ export class SegmentFiles {
    * @param claimsNow is called again after each wait
    */
   async sweep(claimsNow: () => SegmentClaims): Promise<void> {
-    for (const name of [...this.#doubted.keys()]) {
+    for (const name of [...this.#deletionCandidates.keys()]) {
       const claims = claimsNow();
       const id = Number(namePattern.exec(name)?.[1]);
       const sealed = claims.sealed(id);
-      if (sealed !== undefined && nameOf(sealed) === name) this.#doubted.delete(name);
+      if (sealed !== undefined && nameOf(sealed) === name) this.#deletionCandidates.delete(name);
       else if (id <= claims.appliedLsn && !claims.isBegun(id) && !this.#storing.has(name))
         await this.#retire(name, claims);
     }
@@ -233,7 +233,7 @@ export class SegmentFiles {
 
   /** Returns the ids of the files that are here, are being written, or are being deleted. */
   ids(): number[] {
-    const names = [this.#names, this.#storing.keys(), this.#doubted.keys(), this.#removals.keys()];
+    const names = [this.#names, this.#storing.keys(), this.#deletionCandidates.keys(), this.#removals.keys()];
     return names.flatMap((some) => Array.from(some, (name) => Number.parseInt(name, 10)));
   }
 
@@ -258,8 +258,8 @@ export class SegmentFiles {
   }
 
   async #retire(name: string, { appliedLsn, persistedLsn }: SegmentClaims): Promise<void> {
-    const unnamedLsn = this.#doubted.get(name) ?? appliedLsn;
-    this.#doubted.set(name, unnamedLsn);
+    const unnamedLsn = this.#deletionCandidates.get(name) ?? appliedLsn;
+    this.#deletionCandidates.set(name, unnamedLsn);
     if (unnamedLsn > Math.min(persistedLsn, ...Array.from(this.#pins, ({ lsn }) => lsn))) return;
     await this.#remove(name);
   }
@@ -268,7 +268,7 @@ export class SegmentFiles {
     this.#names.delete(name);
     this.#damaged.delete(name);
     await this.#environment.disk.removeTree(`${this.directory}/${name}`);
-    this.#doubted.delete(name);
+    this.#deletionCandidates.delete(name);
   }
 
   async #store(segment: SegmentRef, source: Parameters<SegmentFiles['store']>[1]): Promise<void> {
@@ -281,7 +281,7 @@ export class SegmentFiles {
       await this.#write(part, bytes);
       await source.check?.(part);
       await disk.rename(part, path);
-      this.#doubted.set(name, undefined);
+      this.#deletionCandidates.set(name, undefined);
       await this.#syncNames();
     } catch (error) {
       await disk.removeTree(part).catch(() => {});

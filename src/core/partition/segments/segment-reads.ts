@@ -61,7 +61,7 @@ function shared<Value>(cache: LruCache<Value>, bytesOf: (value: Value) => number
   };
 }
 
-interface Ways<Value> {
+interface ReadPaths<Value> {
   local(path: string): Promise<Value>;
   remote(batches: ColdBatches, cold: ColdReads): Promise<Value>;
 }
@@ -123,24 +123,24 @@ export class SegmentReads implements SegmentReader {
     return orAborted(value, signal);
   }
 
-  async #read<Value>(segment: PlacedSegment, ways: Ways<Value>): Promise<Value> {
+  async #read<Value>(segment: PlacedSegment, paths: ReadPaths<Value>): Promise<Value> {
     const path = this.#files.pathOf(segment);
     const remote = this.#remote;
     if (remote === undefined || !this.isRemote(segment)) {
       try {
-        return await ways.local(path);
+        return await paths.local(path);
       } catch (error) {
         if (!(error instanceof SegmentUnreadable)) throw error;
         // `noteDamage` ignores a file that was deliberately deleted meanwhile.
         this.#files.noteDamage(segment, error.message);
         if (remote === undefined || !remote.cold.holds(segment)) throw this.#unreadable(segment, error);
-        return ways.remote(remote.batches, remote.cold);
+        return paths.remote(remote.batches, remote.cold);
       }
     }
-    return ways.remote(remote.batches, remote.cold).catch(async (error: unknown) => {
+    return paths.remote(remote.batches, remote.cold).catch(async (error: unknown) => {
       if (!isLogboomError(error) || this.#files.problemOf(segment) === undefined) throw error;
       // Most of a damaged file can still be read.
-      return ways.local(path).catch(() => Promise.reject(error));
+      return paths.local(path).catch(() => Promise.reject(error));
     });
   }
 

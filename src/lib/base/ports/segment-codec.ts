@@ -282,5 +282,5 @@ export interface ColdSegments {
   /** Reserves memory for the ranges that a caller keeps, and resolves with the function that releases it. */
   reserve(bytes: number, signal: AbortSignal): Promise<() => void>;
   /** A caller calls this after a checksum has failed. Once it resolves, `ranges` returns verified bytes. */
-  mend(segment: PlacedSegment, signal: AbortSignal): Promise<void>;
+  repair(segment: PlacedSegment, signal: AbortSignal): Promise<void>;
 }

@@ -1,11 +1,11 @@
 /** The rows of one block, each with its state in the search. A thread searches one block at a time. */
 import type { RecordView, SeqRange } from '../common/records.js';
-import { probedRoom } from '../filter/byte-probe.js';
+import { probeBuffer } from '../filter/byte-probe.js';
 import { groupRowsMax, type Block, type GroupPart } from '../segment/directory.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { RowView } from '../segment/row-view.js';
 import type { SegmentFile } from '../segment/segment-file.js';
-import type { Period } from './period.js';
+import type { SegmentPeriod } from './period.js';
 
 export const rejected = 0;
 /** The row has passed all column filters so far. */
@@ -52,7 +52,7 @@ export class BlockRows {
   get text(): Buffer {
     if (!this.#file.directory.hasText) throw new TextMissing();
     if (this.#text === undefined) this.requireText();
-    return (this.#text ??= this.#file.readInto(this.block.text, probedRoom));
+    return (this.#text ??= this.#file.readInto(this.block.text, probeBuffer));
   }
 
   /** Announces that the text and these columns are about to be read, so that they are fetched together. */
@@ -66,7 +66,7 @@ export class BlockRows {
   }
 
   /** Marks the run's rows within the range and the period as passed, and rejects the others. */
-  begin(run: Run, range: SeqRange, period: Period): void {
+  begin(run: Run, range: SeqRange, period: SegmentPeriod): void {
     const { states, group, block } = this;
     states.fill(passed, run.from, run.to);
     if (block.fromSeq < range.fromSeq || block.toSeq > range.toSeq) {

@@ -8,22 +8,29 @@ import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
 import { errorLabel, isErrorLabel, type Compilation, type Place } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { passed, unsure, type BlockRows } from './block-rows.js';
-import { compileComparison, compileCondition, compileVerdict, fails, leaveUnknown, type Step } from './conditions.js';
-import { LineTest } from './line-test.js';
-import { namesAfterDrop, namesAfterParser, storedNames, type Names } from './names.js';
-import type { Period } from './period.js';
+import {
+  compileComparison,
+  compileCondition,
+  compileVerdict,
+  fails,
+  leaveUnknown,
+  type ColumnStep,
+} from './conditions.js';
+import { BlockLineFilter } from './line-test.js';
+import { namesAfterDrop, namesAfterParser, storedNames, type ColumnResolver } from './names.js';
+import type { SegmentPeriod } from './period.js';
 
 const lineChangers: readonly Stage['type'][] = ['line-format', 'decolorize', 'unpack'];
 
 export class ColumnPipeline {
   /** Resolves label names as they are after the last stage. */
-  names: Names;
+  names: ColumnResolver;
   readonly #compilation: Compilation;
   readonly #implied: ImpliedNames | undefined;
   /** Each function returns whether a run's labels alone fail one matcher of the selector. */
   readonly #rulesOut: readonly ((run: Run) => boolean)[];
-  readonly #steps: Step[] = [];
-  readonly #lineTests: readonly LineTest[];
+  readonly #steps: ColumnStep[] = [];
+  readonly #lineTests: readonly BlockLineFilter[];
   #hasParser = false;
   #hasDrop = false;
 
@@ -45,12 +52,12 @@ export class ColumnPipeline {
     const changed = stages.findIndex(({ type }) => lineChangers.includes(type));
     this.#lineTests = stages
       .slice(0, changed < 0 ? undefined : changed)
-      .flatMap((stage) => (stage.type === 'line-filter' ? [new LineTest(stage, this.#placeOf(stage))] : []))
+      .flatMap((stage) => (stage.type === 'line-filter' ? [new BlockLineFilter(stage, this.#placeOf(stage))] : []))
       .filter((test) => !test.passesAll);
   }
 
   /** Compiles a filter that follows `unwrap`. */
-  conditionOf(stage: Stage & { readonly type: 'label-filter' }): Step {
+  conditionOf(stage: Stage & { readonly type: 'label-filter' }): ColumnStep {
     return compileCondition(stage.filter, this.#placeOf(stage), this.names);
   }
 
@@ -61,7 +68,7 @@ export class ColumnPipeline {
   }
 
   /** Applies everything except the line filters, without reading text. */
-  select(rows: BlockRows, range: SeqRange, period: Period): void {
+  select(rows: BlockRows, range: SeqRange, period: SegmentPeriod): void {
     rows.runs = rows.runs.filter((run) => {
       if (!period.touches(run.minMs, run.maxMs) || this.#rulesOut.some((rulesOut) => rulesOut(run))) return false;
       rows.begin(run, range, period);
@@ -81,7 +88,7 @@ export class ColumnPipeline {
 
   /** Returns false if the stage cannot be evaluated on columns. */
   #add(stage: Stage): boolean {
-    let names: Names | undefined;
+    let names: ColumnResolver | undefined;
     switch (stage.type) {
       case 'line-filter':
         return true;

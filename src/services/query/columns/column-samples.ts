@@ -4,7 +4,7 @@ import type { SampleCollector } from '../metrics/samples.js';
 import { errorLabel } from '../pipeline/stage.js';
 import { groupRowsMax } from '../segment/directory.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
-import { noCode, type Column, type Values } from '../segment/values.js';
+import { noCode, type Column, type ColumnValues } from '../segment/values.js';
 import { passed, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnPipeline } from './column-pipeline.js';
 import { leaveUnknown } from './conditions.js';
@@ -151,7 +151,12 @@ function nextOutside(times: Float64Array, from: number, to: number, { start, end
   return row;
 }
 
-function combine({ states }: BlockRows, { from, to }: Run, ids: Uint16Array, { codes, size }: Values): Uint16Array {
+function combine(
+  { states }: BlockRows,
+  { from, to }: Run,
+  ids: Uint16Array,
+  { codes, size }: ColumnValues,
+): Uint16Array {
   const known = new Map<number, number>();
   for (let row = from; row < to; row += 1) {
     if (states[row] !== passed) continue;

@@ -3,12 +3,12 @@ import type { LabelFilter } from '../common/syntax.js';
 import { comparisons, compileLabelFilter } from '../pipeline/label-filter.js';
 import type { Place } from '../pipeline/stage.js';
 import type { Run } from '../segment/group-reader.js';
-import { unknownCode, type Values } from '../segment/values.js';
+import { unknownCode, type ColumnValues } from '../segment/values.js';
 import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
-import type { Names } from './names.js';
+import type { ColumnResolver } from './names.js';
 
 /** Changes the states of a run's rows. */
-export type Step = (rows: BlockRows, run: Run) => void;
+export type ColumnStep = (rows: BlockRows, run: Run) => void;
 
 type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' }>;
 
@@ -16,10 +16,10 @@ type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' }>;
 const verdicts = { open: 0, holds: 1, fails: 2, unsure: 3 } as const;
 type Verdict = (typeof verdicts)[keyof typeof verdicts];
 
-export function compileCondition(filter: LabelFilter, place: Place, names: Names): Step {
+export function compileCondition(filter: LabelFilter, place: Place, names: ColumnResolver): ColumnStep {
   let spareState = unsure;
   /** The step moves rows that fail the filter from state `open` to state `failed`. */
-  const compile = (part: LabelFilter, open: number, failed: number): Step => {
+  const compile = (part: LabelFilter, open: number, failed: number): ColumnStep => {
     if (!('left' in part)) return compileComparison(part, compileVerdict(part, place), names, open, failed);
     const leftFailed = part.type === 'and' ? failed : ++spareState;
     const left = compile(part.left, open, leftFailed);
@@ -34,7 +34,7 @@ export function compileCondition(filter: LabelFilter, place: Place, names: Names
 }
 
 /** Marks the rows whose value the column does not know as `unsure`. */
-export function leaveUnknown(rows: BlockRows, run: Run, column: ReturnType<Names>): void {
+export function leaveUnknown(rows: BlockRows, run: Run, column: ReturnType<ColumnResolver>): void {
   if (column === undefined) return rows.change(run, passed, unsure);
   if (typeof column === 'string' || !column.hasUnknown) return;
   const { states } = rows;
@@ -64,12 +64,12 @@ export const fails = (verdict: Verdict): boolean => verdict === verdicts.fails;
 export function compileComparison(
   filter: Comparison,
   verdictOf: (text: string) => Verdict,
-  names: Names,
+  names: ColumnResolver,
   open = passed,
   failed = rejected,
-): Step {
-  const known = new WeakMap<Values, Uint8Array>();
-  const decide = (values: Values, code: number): Verdict => {
+): ColumnStep {
+  const known = new WeakMap<ColumnValues, Uint8Array>();
+  const decide = (values: ColumnValues, code: number): Verdict => {
     if (code === unknownCode) return verdicts.unsure;
     const number = filter.type === 'number' ? values.plainNumber(code) : NaN;
     if (filter.type !== 'number' || Number.isNaN(number)) return verdictOf(values.text(code));

@@ -4,9 +4,9 @@
  */
 import type { Interval } from '../metrics/windows.js';
 import { nanosOf } from '../segment/directory.js';
-import { Period } from './period.js';
+import { SegmentPeriod } from './period.js';
 
-export class KeyedPeriod extends Period {
+export class KeyedPeriod extends SegmentPeriod {
   readonly key: Interval['key'];
 
   constructor(interval: Interval) {

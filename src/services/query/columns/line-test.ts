@@ -17,7 +17,7 @@ interface FieldMarks {
   readonly shapes: Uint8Array;
 }
 
-export class LineTest {
+export class BlockLineFilter {
   readonly #isNegated: boolean;
   readonly #looksAtFields: boolean;
   readonly #view = new StoredView();

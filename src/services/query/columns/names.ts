@@ -9,12 +9,12 @@ import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import type { ImpliedNames } from '../pipeline/implied.js';
 import { errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
-import { firstCode, noCode, unknownCode, type Column, type Values } from '../segment/values.js';
+import { firstCode, noCode, unknownCode, type Column, type ColumnValues } from '../segment/values.js';
 
 /** The column is valid for the rows of the run that have passed the stages so far. */
-export type Names = (group: GroupReader, run: Run, name: string) => Column;
+export type ColumnResolver = (group: GroupReader, run: Run, name: string) => Column;
 
-export function storedNames(implied: ImpliedNames | undefined): Names {
+export function storedNames(implied: ImpliedNames | undefined): ColumnResolver {
   return (group, { labels }, name) => {
     if (isErrorLabel(name)) return '';
     const stored = labels.get(name) ?? group.column('attributes', name);
@@ -29,8 +29,8 @@ export function storedNames(implied: ImpliedNames | undefined): Names {
 /** Returns undefined for a stage that compares values. */
 export function namesAfterDrop(
   { type, labels }: Stage & { readonly type: 'drop' | 'keep' },
-  before: Names,
-): Names | undefined {
+  before: ColumnResolver,
+): ColumnResolver | undefined {
   if (labels.some((label) => typeof label !== 'string')) return undefined;
   const listed = new Set(labels);
   if (type === 'drop' && listed.has(errorLabel)) listed.add(errorDetailsLabel);
@@ -41,7 +41,7 @@ export function namesAfterDrop(
 }
 
 interface ParserPlace {
-  readonly before: Names;
+  readonly before: ColumnResolver;
   readonly implied: ImpliedNames | undefined;
   /** Whether an earlier stage may have removed an attribute. The parser still cannot use that attribute's name. */
   readonly isBehindDrop: boolean;
@@ -54,7 +54,7 @@ interface ParserPlace {
 export function namesAfterParser(
   stage: Stage & { readonly type: 'json' | 'logfmt' },
   { before, implied, isBehindDrop }: ParserPlace,
-): Names | undefined {
+): ColumnResolver | undefined {
   const { type, extractions } = stage;
   if (type === 'logfmt' && stage.isStrict) return undefined;
   const keyOf = type === 'json' ? topLevelKeyOf : labelName;
@@ -93,20 +93,20 @@ function topLevelKeyOf(expression: string): string {
 const isWhole = (column: Column): boolean => column === undefined || (typeof column === 'string' && column !== '');
 
 /** Joined columns are cached for as long as their group lives. */
-const joined = new WeakMap<Values, Map<Column, Values>>();
+const joined = new WeakMap<ColumnValues, Map<Column, ColumnValues>>();
 
 /** Returns a column with the first non-empty value of each row. */
 function firstOf(first: Column, second: Column): Column {
   if (typeof first !== 'object') return first === '' ? second : first;
   if (second === '') return first;
   if (first.size + (typeof second === 'object' ? second.size : 1) > 2 ** 16) return undefined;
-  const known = joined.get(first) ?? new Map<Column, Values>();
+  const known = joined.get(first) ?? new Map<Column, ColumnValues>();
   const values = known.get(second) ?? join(first, second);
   joined.set(first, known.set(second, values));
   return values;
 }
 
-function join(first: Values, second: Column): Values {
+function join(first: ColumnValues, second: Column): ColumnValues {
   const { size } = first;
   if (typeof second !== 'object') {
     return {
@@ -127,13 +127,13 @@ function join(first: Values, second: Column): Values {
   };
 }
 
-const filledWith = ({ codes }: Values, other: number): Uint16Array =>
+const filledWith = ({ codes }: ColumnValues, other: number): Uint16Array =>
   codes.map((code) => (code === noCode ? other : code));
 
 /** Each of a group's thousands of sources may imply another text, so those share their codes. */
-const filled = new WeakMap<Values, Uint16Array>();
+const filled = new WeakMap<ColumnValues, Uint16Array>();
 
-function filledWithText(values: Values): Uint16Array {
+function filledWithText(values: ColumnValues): Uint16Array {
   const codes = filled.get(values) ?? filledWith(values, values.size);
   filled.set(values, codes);
   return codes;

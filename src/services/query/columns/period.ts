@@ -11,7 +11,7 @@ export function instantOf(nanos: bigint): Instant {
   return { ms: Number((nanos - rest) / 1_000_000n), nanos: Number(rest) };
 }
 
-export class Period {
+export class SegmentPeriod {
   readonly start: Instant;
   readonly end: Instant;
 

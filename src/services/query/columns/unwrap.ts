@@ -3,10 +3,10 @@ import type { Unwrap } from '../common/syntax.js';
 import { unwrapConversions } from '../metrics/samples.js';
 import { groupRowsMax } from '../segment/directory.js';
 import type { Run } from '../segment/group-reader.js';
-import { noCode, unknownCode, type Values } from '../segment/values.js';
+import { noCode, unknownCode, type ColumnValues } from '../segment/values.js';
 import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnPipeline } from './column-pipeline.js';
-import type { Step } from './conditions.js';
+import type { ColumnStep } from './conditions.js';
 
 /** The unwrapped number of each row. */
 const numbers = new Float64Array(groupRowsMax);
@@ -14,9 +14,9 @@ const numbers = new Float64Array(groupRowsMax);
 export class ColumnUnwrap {
   readonly #unwrap: Unwrap;
   readonly #pipeline: ColumnPipeline;
-  readonly #filters: readonly Step[];
+  readonly #filters: readonly ColumnStep[];
   /** The number of each code, which is NaN until it is first needed. */
-  readonly #known = new WeakMap<Values, Float64Array>();
+  readonly #known = new WeakMap<ColumnValues, Float64Array>();
 
   constructor(unwrap: Unwrap, pipeline: ColumnPipeline) {
     this.#unwrap = unwrap;
@@ -40,7 +40,7 @@ export class ColumnUnwrap {
     return numbers;
   }
 
-  #convert({ states }: BlockRows, { from, to }: Run, values: Values): void {
+  #convert({ states }: BlockRows, { from, to }: Run, values: ColumnValues): void {
     const byCode = this.#known.get(values) ?? new Float64Array(values.size).fill(NaN);
     this.#known.set(values, byCode);
     const { codes } = values;
@@ -56,7 +56,7 @@ export class ColumnUnwrap {
     }
   }
 
-  #numberOf(values: Values, code: number): number {
+  #numberOf(values: ColumnValues, code: number): number {
     const plain = this.#unwrap.conversion === 'number' ? values.plainNumber(code) : NaN;
     return Number.isNaN(plain) ? this.#parse(values.text(code)) : plain + 0;
   }

@@ -19,7 +19,7 @@ export function localShard(replica: StreamsReplica, streamId: number): LocalShar
         appendTimeMs,
         codec,
         uncompressedBytes,
-        payload: alone(payload),
+        payload: detached(payload),
       }));
     },
   };
@@ -40,11 +40,11 @@ function archivedAt(replica: StreamsReplica, streamId: number, seq: number): Arc
     isLocal: files.has(sealed),
     ranges: (ranges, options) => cold.ranges(sealed, ranges, options),
     reserve: (bytes, signal) => cold.reserve(bytes, signal),
-    mend: (signal) => cold.mend(sealed, signal),
+    repair: (signal) => cold.repair(sealed, signal),
   };
 }
 
 /** A view is copied to a thread with all of its buffer, which may be a whole request or a slab of the WAL. */
-function alone(view: Uint8Array): Uint8Array {
+function detached(view: Uint8Array): Uint8Array {
   return view.buffer.byteLength > 2 * view.length + 256 ? new Uint8Array(view) : view;
 }

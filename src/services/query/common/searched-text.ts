@@ -39,19 +39,19 @@ export const isSearched = (kind: FieldKind, name: string): boolean => !unsearche
  */
 export const namesField = (pattern: string): boolean => /\w=/.test(pattern);
 
-function makeRoom(): (bytes: number) => Buffer {
+function makeScratch(): (bytes: number) => Buffer {
   const usual = Buffer.allocUnsafe(64 * 1024);
   return (bytes) => (bytes <= usual.length ? usual : Buffer.allocUnsafe(bytes));
 }
 
-const decodingRooms = Array.from({ length: decodingsMax }, makeRoom);
-const fieldRoom = makeRoom();
+const decodingBuffers = Array.from({ length: decodingsMax }, makeScratch);
+const fieldBuffer = makeScratch();
 
 /** Whether `test` holds for a decoded form of the text. A form is valid only during the call of `test`. */
 export function someDecoded(text: Text, test: (form: Decoded) => boolean): boolean {
   let form: Decoded | undefined;
-  for (const room of decodingRooms) {
-    form = decodeEscapes(form ?? text, room);
+  for (const bufferFor of decodingBuffers) {
+    form = decodeEscapes(form ?? text, bufferFor);
     if (form === undefined) return false;
     if (test(form)) return true;
     if (form.isFinal) break;
@@ -61,7 +61,7 @@ export function someDecoded(text: Text, test: (form: Decoded) => boolean): boole
 
 /** Returns the value, or `name=value` if a name is given. The bytes are valid until the next call. */
 export function textOfField(value: string, name?: string): Text {
-  const bytes = fieldRoom(3 * (value.length + (name?.length ?? 0)) + 1);
+  const bytes = fieldBuffer(3 * (value.length + (name?.length ?? 0)) + 1);
   const start = name === undefined ? 0 : write(bytes, write(bytes, 0, name), '=');
   return { bytes, start: 0, end: write(bytes, start, value) };
 }

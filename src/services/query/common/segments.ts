@@ -3,13 +3,13 @@ import type { StreamView } from '../../../core/streams/index.js';
 import type { SeqRange } from './records.js';
 
 /** A range of records, with the least and the greatest of their event times. */
-export interface Span extends SeqRange {
+export interface RecordSpan extends SeqRange {
   readonly minNanos: bigint;
   readonly maxNanos: bigint;
 }
 
 /** Describes a file of whole batches. This is plain data, because only workers read the file. */
-export interface Segment extends Span {
+export interface SearchSegment extends RecordSpan {
   readonly path: string;
   readonly blockCount: number;
   /** The sum of `weightOf` its batches. */
@@ -27,7 +27,7 @@ export interface Segment extends Span {
   readonly ordinal?: number;
 }
 
-export const usedRangeOf = (segment: Segment): SeqRange => segment.used ?? segment;
+export const usedRangeOf = (segment: SearchSegment): SeqRange => segment.used ?? segment;
 
 /** The weight of a whole segment is that of 32 blocks. Large blocks do not raise it further, because a build holds all of it in memory. */
 export const segmentWeightOf = (blockBytes: number): number => 32 * Math.min(blockBytes, 2 ** 20);
@@ -38,7 +38,7 @@ export interface SegmentIndex {
    * and may begin below its `firstSeq` or end above its `nextSeq`. If a file is gone or damaged by the time it is read,
    * its batches are scanned.
    */
-  segmentsOf(stream: StreamView): Promise<readonly Segment[]>;
+  segmentsOf(stream: StreamView): Promise<readonly SearchSegment[]>;
   /** Reports an unreadable segment, so that it is rebuilt or, if it is sealed, repaired. */
-  discard(segment: Segment): void;
+  discard(segment: SearchSegment): void;
 }

@@ -14,7 +14,7 @@ export interface ArchivedFile extends SeqRange {
   readonly isLocal: boolean;
   ranges(ranges: readonly ByteRange[], options: ColdReadOptions): Promise<Uint8Array[]>;
   reserve(bytes: number, signal: AbortSignal): Promise<() => void>;
-  mend(signal: AbortSignal): Promise<void>;
+  repair(signal: AbortSignal): Promise<void>;
 }
 
 export interface LoadOptions {
@@ -103,9 +103,9 @@ export interface ShapesSearch {
 
 export type ShardSearch = HitsSearch | SamplesSearch | SourcesSearch | ShapesSearch;
 
-export type Work = Omit<QueryStats, 'shards' | 'elapsedMs'>;
+export type SearchStats = Omit<QueryStats, 'shards' | 'elapsedMs'>;
 
-export const noWork: Work = {
+export const noSearchStats: SearchStats = {
   blocksSkipped: 0,
   blocksCounted: 0,
   blocksScanned: 0,
@@ -119,7 +119,9 @@ export const noWork: Work = {
   cachedBytes: 0,
 };
 
-export const remoteWorkOf = (usage: ColdUsage): Pick<Work, 'remoteRequests' | 'remoteBytes' | 'cachedBytes'> => ({
+export const remoteWorkOf = (
+  usage: ColdUsage,
+): Pick<SearchStats, 'remoteRequests' | 'remoteBytes' | 'cachedBytes'> => ({
   remoteRequests: usage.requests,
   remoteBytes: usage.bytes,
   cachedBytes: usage.cachedBytes,
@@ -143,7 +145,7 @@ export interface ShardResult {
    * workers decode it.
    */
   readonly partial: Uint8Array;
-  readonly work: Work;
+  readonly work: SearchStats;
   /** Parts of the range that retention deleted before they were searched. */
   readonly trimmed: readonly SeqRange[];
   readonly gaps: readonly ShardGap[];
@@ -154,7 +156,7 @@ export interface ShardSearchOptions {
   /** The query's own handle on the pool, through which queries share the workers fairly. */
   readonly workers?: Workers;
   /** The callback receives the cumulative statistics. */
-  readonly onProgress: (work: Work) => void;
+  readonly onProgress: (work: SearchStats) => void;
   /** The search calls this before each wait for the repository. */
   readonly onRemote?: () => void;
   /** A sealed segment that cannot be read for one of these reasons is a gap. Any other reason fails the search. */

@@ -1,8 +1,8 @@
 /** Operations on the seq ranges and time bounds of segments and blocks. */
-import type { Span } from './segments.js';
+import type { RecordSpan } from './segments.js';
 import type { Batch, SeqRange, TimeRange } from './records.js';
 
-type Times = Pick<Span, 'minNanos' | 'maxNanos'>;
+type Times = Pick<RecordSpan, 'minNanos' | 'maxNanos'>;
 
 export const isIn = (nanos: bigint, time: TimeRange): boolean => nanos >= time.startNanos && nanos < time.endNanos;
 
@@ -19,7 +19,7 @@ export const overlaps = (a: SeqRange, b: SeqRange): boolean => a.fromSeq < b.toS
 
 export const recordsIn = (range: SeqRange): number => range.toSeq - range.fromSeq;
 
-export const bothSpans = (a: Span, b: Span): Span => ({
+export const bothSpans = (a: RecordSpan, b: RecordSpan): RecordSpan => ({
   fromSeq: Math.min(a.fromSeq, b.fromSeq),
   toSeq: Math.max(a.toSeq, b.toSeq),
   minNanos: a.minNanos < b.minNanos ? a.minNanos : b.minNanos,

@@ -8,10 +8,10 @@ import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import { Share } from '../../../lib/async/fair-queue.js';
 import { Semaphore, type WaitingLimit } from '../../../lib/async/semaphore.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
-import { RemoteTurn, type Attempt } from './remote-turn.js';
+import { RemotePermit, type Attempt } from './remote-permit.js';
 
 /** The resources of an admitted query, or of a shard search for another node. */
-export interface Turn {
+export interface QueryPermit {
   readonly share: Share;
   /** The pool, with its tasks charged to `share`. */
   readonly workers: Workers;
@@ -23,16 +23,16 @@ export interface Turn {
 }
 
 /** @param leave releases the permit, or the queue position */
-type LocalWork<Result> = (turn: Omit<Turn, 'onRemote'>, leave: () => void) => Promise<Result>;
+type LocalWork<Result> = (permit: Omit<QueryPermit, 'onRemote'>, leave: () => void) => Promise<Result>;
 
 export interface AdmissionOptions {
   readonly workers: Workers;
   /** The number of permits for local queries. Queries that read the repository have the same number again. */
-  readonly turns: number;
+  readonly permits: number;
   readonly waiting: WaitingLimit;
   /** The bytes that all queries which run ahead may hold together. */
   readonly aheadBytes: number;
-  readonly onRunning?: (turns: number) => void;
+  readonly onRunning?: (permits: number) => void;
 }
 
 /** After this much worker time, a query that runs ahead gets only the time that permit holders leave unused. */
@@ -51,23 +51,27 @@ interface Ahead {
 
 export class Admission {
   readonly #options: AdmissionOptions;
-  readonly #turns: Semaphore;
-  readonly #remoteTurns: Semaphore;
+  readonly #permits: Semaphore;
+  readonly #remotePermits: Semaphore;
   readonly #ahead = new Set<Ahead>();
 
   constructor(options: AdmissionOptions) {
     this.#options = options;
-    this.#turns = new Semaphore(options.turns, options.waiting);
-    this.#remoteTurns = new Semaphore(options.turns, options.waiting);
+    this.#permits = new Semaphore(options.permits, options.waiting);
+    this.#remotePermits = new Semaphore(options.permits, options.waiting);
   }
 
   /** @throws LogboomError QUEUE_FULL; the signal's reason */
-  async run<Result>(signal: AbortSignal, work: (turn: Turn) => Promise<Result>): Promise<Result> {
+  async run<Result>(signal: AbortSignal, work: (permit: QueryPermit) => Promise<Result>): Promise<Result> {
     signal.throwIfAborted();
-    const remote = new RemoteTurn(this.#remoteTurns, signal, () => this.#report());
+    const remote = new RemotePermit(this.#remotePermits, signal, () => this.#report());
     try {
-      return await this.#runLocal(signal, (turn, leave) =>
-        work({ ...turn, attempt: (once) => remote.attempt(turn.attempt, once), onRemote: () => remote.change(leave) }),
+      return await this.#runLocal(signal, (permit, leave) =>
+        work({
+          ...permit,
+          attempt: (once) => remote.attempt(permit.attempt, once),
+          onRemote: () => remote.change(leave),
+        }),
       );
     } finally {
       remote.end();
@@ -77,7 +81,7 @@ export class Admission {
 
   async #runLocal<Result>(signal: AbortSignal, work: LocalWork<Result>): Promise<Result> {
     const share = new Share();
-    let release = this.#turns.tryAcquire(1);
+    let release = this.#permits.tryAcquire(1);
     if (release === undefined) return this.#runAhead(share, signal, work);
     const leave = (): void => {
       release?.();
@@ -96,13 +100,13 @@ export class Admission {
   }
 
   async #runAhead<Result>(share: Share, signal: AbortSignal, work: LocalWork<Result>): Promise<Result> {
-    const refusal = this.#turns.refusal();
+    const refusal = this.#permits.refusal();
     if (refusal !== undefined) throw refusal;
     const ahead: Ahead = { share, bytes: 0, stop: undefined };
     this.#ahead.add(ahead);
     share.allowanceMs = aheadMs;
     const left = new AbortController();
-    const granted = this.#turns.acquire(1, left.signal).then(
+    const granted = this.#permits.acquire(1, left.signal).then(
       (release) => {
         this.#ahead.delete(ahead);
         share.allowanceMs = Infinity;
@@ -114,7 +118,7 @@ export class Admission {
     const hold = (bytes: number): void => {
       if (!this.#ahead.has(ahead)) return;
       ahead.bytes = Math.max(0, ahead.bytes + bytes);
-      this.#makeRoom();
+      this.#enforceLimits();
     };
     const workers: Workers = {
       run: async (task, input, moved, stop) => {
@@ -131,7 +135,7 @@ export class Admission {
       const unlink = linkAbort(stop, signal);
       ahead.stop = stop;
       try {
-        this.#makeRoom();
+        this.#enforceLimits();
         const result = await again(stop.signal);
         if (!stop.signal.aborted) return result;
       } catch (error) {
@@ -158,7 +162,7 @@ export class Admission {
     }
   }
 
-  #makeRoom(): void {
+  #enforceLimits(): void {
     for (let next = this.#nextToStop(); next !== undefined; next = this.#nextToStop()) {
       this.#ahead.delete(next);
       next.stop?.abort();
@@ -174,7 +178,7 @@ export class Admission {
   }
 
   #report(): void {
-    this.#options.onRunning?.(this.#turns.used + this.#remoteTurns.used);
+    this.#options.onRunning?.(this.#permits.used + this.#remotePermits.used);
   }
 }
 

@@ -31,8 +31,7 @@ export function fanOutMethods(
   const metricParts = { ...parts, largeEvaluations: new Semaphore(Math.max(1, parts.configuration.query.threads - 1)) };
   return {
     runs,
-    query: (request, sink, context) =>
-      runs.run(request, context, (run) => answerQuery(metricParts, run, request, sink)),
+    query: (request, sink, context) => runs.run(request, context, (run) => serveQuery(metricParts, run, request, sink)),
     listSources: (request, context) =>
       runs.run(request, context, async (run) => {
         const sources = await run.attempt(() => sourceList(parts, run, request));
@@ -43,7 +42,7 @@ export function fanOutMethods(
   };
 }
 
-async function answerQuery(
+async function serveQuery(
   parts: MetricParts,
   run: QueryRun,
   request: QueryRequest,
@@ -52,11 +51,11 @@ async function answerQuery(
   const { signal } = run.context;
   // Writes use the query's signal, so that a caller that stops reading loses its permit at the timeout.
   const write = (message: Init<QueryResponse> | Buffer): Promise<void> => orAborted(sink.write(message), signal);
-  const query = await parseInWorker(run.turn, request.query, signal);
+  const query = await parseInWorker(run.permit, request.query, signal);
   // Whether an instant query is a vector or a scalar is known only with its result.
   const metricType = request.stepMs > 0 ? ResultType.RESULT_TYPE_MATRIX : ResultType.RESULT_TYPE_UNSPECIFIED;
   const expected = query.type === 'log' ? ResultType.RESULT_TYPE_HITS : metricType;
-  const answer = await withProgress(
+  const result = await withProgress(
     { clock: parts.environment.clock, signal },
     () => write({ type: expected, stats: run.stats, done: false }),
     () =>
@@ -64,7 +63,7 @@ async function answerQuery(
         query.type === 'log' ? logPage(parts, run, request, query) : metricResult(parts, run, request, query),
       ),
   );
-  const { type, messages, nextPageToken = '', tailToken = '' } = answer;
+  const { type, messages, nextPageToken = '', tailToken = '' } = result;
   const head = encodeColdResponse(methods.Query, { type, stats: run.stats, done: false });
   for (const message of messages) await write(Buffer.concat([head, message]));
   await write({ type, stats: run.stats, done: true, nextPageToken, tailToken, gaps: run.gaps });
@@ -100,10 +99,10 @@ export class QueryRuns {
     running.set(0);
     this.#admission = new Admission({
       workers: parts.workers,
-      turns: concurrent,
+      permits: concurrent,
       waiting: { max: waiting, setting: 'query.waiting', what: 'queries' },
       aheadBytes: resultBytes,
-      onRunning: (turns) => running.set(turns),
+      onRunning: (permits) => running.set(permits),
     });
   }
 
@@ -117,8 +116,8 @@ export class QueryRuns {
     let outcome = 'complete';
     try {
       return await withTimeLimit(this.#parts, outer, (context) =>
-        this.#admission.run(context.signal, async (turn) => {
-          const run = new QueryRun(this.#searches, clock, context, turn, allowPartial);
+        this.#admission.run(context.signal, async (permit) => {
+          const run = new QueryRun(this.#searches, clock, context, permit, allowPartial);
           try {
             return await work(run);
           } finally {

@@ -1,7 +1,7 @@
 /** Shares the loading of stored batches fairly among searches. */
 import { FairQueue } from '../../../lib/async/fair-queue.js';
 import { isRemoteAt, type LocalShard } from '../common/shard-search.js';
-import type { Turn } from './admission.js';
+import type { QueryPermit } from './admission.js';
 
 /**
  * The limit applies to all searches together. A load of many small batches costs the main thread some 10 ms, and those
@@ -13,17 +13,17 @@ const loadedBytesPerMs = 200_000;
 export class Loads {
   readonly #queue = new FairQueue(loadsAtOnce);
 
-  inTurns(shard: LocalShard, turn: Pick<Turn, 'share' | 'hold'>, signal: AbortSignal): LocalShard {
+  queued(shard: LocalShard, permit: Pick<QueryPermit, 'share' | 'hold'>, signal: AbortSignal): LocalShard {
     return {
       ...shard,
       load: async (range, storedBytesMax, options) => {
         // Loads from the repository have their own budget, and would otherwise hold these slots while they wait.
-        const release = isRemoteAt(shard, range.fromSeq) ? undefined : await this.#queue.acquire(turn.share, signal);
+        const release = isRemoteAt(shard, range.fromSeq) ? undefined : await this.#queue.acquire(permit.share, signal);
         let bytes = 0;
         try {
           const batches = await shard.load(range, storedBytesMax, options);
           bytes = batches.reduce((sum, { payload }) => sum + payload.length, 0);
-          turn.hold(bytes);
+          permit.hold(bytes);
           return batches;
         } finally {
           release?.(bytes / loadedBytesPerMs);

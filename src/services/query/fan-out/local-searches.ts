@@ -8,11 +8,17 @@ import type { SearchShardRequest } from '../../../lib/proto/generated/logboom/v1
 import type { Init } from '../../../lib/proto/codec.js';
 import { methods, type ResponseOf } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
-import { noWork } from '../common/shard-search.js';
-import type { ShardResult, ShardSearch, ShardSearcher, ShardSearchOptions, Work } from '../common/shard-search.js';
+import { noSearchStats } from '../common/shard-search.js';
+import type {
+  ShardResult,
+  ShardSearch,
+  ShardSearcher,
+  ShardSearchOptions,
+  SearchStats,
+} from '../common/shard-search.js';
 import { leavesOf } from '../logql/leaves.js';
 import { mergeSamplesTask } from '../shard/pool-tasks.js';
-import { Admission, type Turn } from './admission.js';
+import { Admission, type QueryPermit } from './admission.js';
 import { Loads } from './loads.js';
 import { holdsShard, openShard } from './open-shard.js';
 import { parseInWorker } from './plan.js';
@@ -25,8 +31,8 @@ import { withTimeLimit } from './time-limit.js';
 /** The number of shards that one query searches concurrently. */
 export const shardsAtOnce = 4;
 
-export interface SearchInTurn extends Pick<ShardSearchOptions, 'signal' | 'onProgress' | 'gapReasons'> {
-  readonly turn: Turn;
+export interface AdmittedSearch extends Pick<ShardSearchOptions, 'signal' | 'onProgress' | 'gapReasons'> {
+  readonly permit: QueryPermit;
 }
 
 export class LocalSearches {
@@ -44,7 +50,7 @@ export class LocalSearches {
     this.#searcher = searcher;
     this.#admission = new Admission({
       workers: parts.workers,
-      turns: concurrent * shardsAtOnce,
+      permits: concurrent * shardsAtOnce,
       waiting: { max: waiting, setting: 'query.waiting', what: 'searches' },
       aheadBytes: resultBytes,
     });
@@ -59,10 +65,10 @@ export class LocalSearches {
     return holdsShard(this.#parts, shard);
   }
 
-  async search(shard: PinnedShard, search: ShardSearch, options: SearchInTurn): Promise<ShardResult> {
-    const { signal, onProgress, gapReasons = [], turn } = options;
-    const { workers, onRemote } = turn;
-    const local = this.#loads.inTurns(await openShard(this.#parts, shard, signal), turn, signal);
+  async search(shard: PinnedShard, search: ShardSearch, options: AdmittedSearch): Promise<ShardResult> {
+    const { signal, onProgress, gapReasons = [], permit } = options;
+    const { workers, onRemote } = permit;
+    const local = this.#loads.queued(await openShard(this.#parts, shard, signal), permit, signal);
     const range = { fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
     this.#runningGauge.set(++this.#running);
     try {
@@ -83,26 +89,26 @@ export class LocalSearches {
       const search = shardSearchOf(request, configuration.query);
       const write = (message: Init<ResponseOf<'SearchShard'>>): Promise<void> =>
         orAborted(sink.write(methods.SearchShard.response.encode(message)), signal);
-      let [stats, readsRepository] = [noWork, false];
-      const onProgress = (work: Work): void => void (stats = work);
+      let [stats, readsRepository] = [noSearchStats, false];
+      const onProgress = (work: SearchStats): void => void (stats = work);
       const { gapReasons } = request;
       await this.#admission.run(signal, async (given) => {
         const onRemote = (): void => {
           readsRepository = true;
           given.onRemote();
         };
-        const turn = { ...given, onRemote };
+        const permit = { ...given, onRemote };
         const result = await withProgress(
           { clock: environment.clock, signal },
           () => write({ stats, readsRepository }),
           () =>
-            turn.attempt(async (attempt) => {
-              await this.#check(search, turn, attempt);
+            permit.attempt(async (attempt) => {
+              await this.#check(search, permit, attempt);
               this.#requireReplica(shard);
-              const found = await this.search(shard, search, { signal: attempt, onProgress, gapReasons, turn });
+              const found = await this.search(shard, search, { signal: attempt, onProgress, gapReasons, permit });
               if (search.type !== 'samples' || request.samples?.binary === true) return found;
               const input = { ...search, limits: configuration.query, partials: [found.partial], asJson: true };
-              return { ...found, partial: await turn.workers.run(mergeSamplesTask, input, [], attempt) };
+              return { ...found, partial: await permit.workers.run(mergeSamplesTask, input, [], attempt) };
             }),
         );
         for (const message of shardResponsesOf(result)) await write(message);
@@ -111,8 +117,8 @@ export class LocalSearches {
   }
 
   /** Validates the search, because any client that may read the shard can call SearchShard. */
-  async #check(search: ShardSearch, turn: Turn, signal: AbortSignal): Promise<void> {
-    const query = await parseInWorker(turn, search.type === 'sources' ? search.selector : search.query, signal);
+  async #check(search: ShardSearch, permit: QueryPermit, signal: AbortSignal): Promise<void> {
+    const query = await parseInWorker(permit, search.type === 'sources' ? search.selector : search.query, signal);
     const fits =
       query.type === 'log'
         ? search.type === 'hits' || search.type === 'shapes' || (search.type === 'sources' && query.stages.length === 0)

@@ -8,9 +8,9 @@ import type { LogQuery } from '../common/syntax.js';
 import { HitMerge, keyInShard, type RankedHit } from './hit-merge.js';
 import { decodeQueryPageToken, encodeQueryPageToken, type PagePosition, type PageScope } from './page-token.js';
 import { matchingShards } from './plan.js';
-import type { Answer, QueryRun, ShardJob } from './query-run.js';
+import type { QueryOutput, QueryRun, ShardJob } from './query-run.js';
 import { directionOf, limitOf, timeOf } from './requests.js';
-import { readRight } from './shard-listing.js';
+import { readPermission } from './shard-listing.js';
 import { gapOf, shardOf, type PinnedShard } from './shards.js';
 import { encodeTailToken } from './tail-token.js';
 
@@ -18,7 +18,12 @@ const defaultLimit = 100;
 
 type Start = Omit<PagePosition, 'last'> & Partial<PagePosition>;
 
-export async function logPage(parts: QueryParts, run: QueryRun, request: QueryRequest, log: LogQuery): Promise<Answer> {
+export async function logPage(
+  parts: QueryParts,
+  run: QueryRun,
+  request: QueryRequest,
+  log: LogQuery,
+): Promise<QueryOutput> {
   const { hits: hitsMax, resultBytes: bytesMax } = parts.configuration.query;
   const { query, topics, pageToken } = request;
   const limit = limitOf(request.limit ?? Math.min(defaultLimit, hitsMax), 'query.hits', hitsMax);
@@ -73,7 +78,7 @@ export async function logPage(parts: QueryParts, run: QueryRun, request: QueryRe
 
 async function firstStart(parts: QueryParts, run: QueryRun, request: QueryRequest, query: LogQuery): Promise<Start> {
   const { shards, gaps } = await matchingShards(
-    { ...parts, ...run.turn },
+    { ...parts, ...run.permit },
     { ...request, text: request.query, query },
     run.context,
   );
@@ -85,7 +90,7 @@ function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial }
   const position = decodeQueryPageToken(scope, pageToken);
   // The token may be another caller's.
   for (const topic of new Set(position.shards.map((shard) => shard.topic)))
-    run.context.caller.require(readRight, topic);
+    run.context.caller.require(readPermission, topic);
   if (!position.isPartial) return position;
   if (!allowPartial) {
     const message = 'The page token is of a partial result. Allow partial results, or begin without a token.';

@@ -11,7 +11,7 @@ import type { SampleLimits } from '../metrics/sample-table.js';
 import { buffersOf, partialsOf, type Partials } from '../shard/partials.js';
 import { evaluateTask, joinSeriesTask } from '../shard/pool-tasks.js';
 import { matchingShards } from './plan.js';
-import type { Answer, QueryRun, ShardJob } from './query-run.js';
+import type { QueryOutput, QueryRun, ShardJob } from './query-run.js';
 import { invalidField, stepsOf } from './requests.js';
 import type { PinnedShard } from './shards.js';
 
@@ -40,14 +40,14 @@ export async function metricResult(
   run: QueryRun,
   request: QueryRequest,
   parsed: MetricQuery,
-): Promise<Answer> {
+): Promise<QueryOutput> {
   const { configuration, environment } = parts;
   const { query } = request;
   if (request.pageToken !== '') throw invalidField('page_token', 'is for log queries; a metric query has no pages');
   const steps = stepsOf(request, environment.clock.wallMs());
   const limits = { series: configuration.query.series, resultBytes: configuration.query.resultBytes };
   const { byLeaf, gaps } = await matchingShards(
-    { ...parts, ...run.turn },
+    { ...parts, ...run.permit },
     { ...request, text: query, query: parsed },
     run.context,
   );
@@ -60,11 +60,11 @@ export async function metricResult(
 }
 
 /** The samples behind a small result, such as that of `topk`, need not fit into memory at once: no step depends on another. */
-async function inPasses(run: QueryRun, pass: Pass, steps: Steps): Promise<Answer> {
+async function inPasses(run: QueryRun, pass: Pass, steps: Steps): Promise<QueryOutput> {
   let messages: Uint8Array[] = [];
   for (let done = 0, width = steps.count; done < steps.count;) {
     const count = Math.min(width, steps.count - done);
-    let later: Answer;
+    let later: QueryOutput;
     try {
       later = await overSteps(run, pass, {
         ...steps,
@@ -79,16 +79,16 @@ async function inPasses(run: QueryRun, pass: Pass, steps: Steps): Promise<Answer
     }
     if (count === steps.count) return later;
     const input = { messages: [...messages, ...later.messages], limits: pass.limits };
-    messages = await run.turn.workers.run(joinSeriesTask, input, [], run.context.signal);
+    messages = await run.permit.workers.run(joinSeriesTask, input, [], run.context.signal);
     done += count;
     width = Math.ceil(widening * width);
   }
   return { type: ResultType.RESULT_TYPE_MATRIX, messages };
 }
 
-async function overSteps(run: QueryRun, pass: Pass, steps: Steps): Promise<Answer> {
+async function overSteps(run: QueryRun, pass: Pass, steps: Steps): Promise<QueryOutput> {
   const { query, isInstant, limits, byLeaf, largeEvaluations } = pass;
-  const { workers } = run.turn;
+  const { workers } = run.permit;
   const { signal } = run.context;
   // A query may have a hundred range aggregations. This is far more than evaluating them would accept.
   const heldBytesMax = 4 * limits.resultBytes + 64 * mib;

@@ -1,15 +1,15 @@
 /** The statistics of a query so far, and the messages that report it. */
 import { orAborted } from '../../../lib/async/abort.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import { noWork, type Work } from '../common/shard-search.js';
+import { noSearchStats, type SearchStats } from '../common/shard-search.js';
 
-const counters = Object.keys(noWork) as (keyof Work)[];
+const counters = Object.keys(noSearchStats) as (keyof SearchStats)[];
 
 /** A sum of searches that each report their own total so far. */
 export class Tally {
-  readonly #sum: Record<keyof Work, number> = { ...noWork };
+  readonly #sum: Record<keyof SearchStats, number> = { ...noSearchStats };
 
-  get work(): Work {
+  get work(): SearchStats {
     return { ...this.#sum };
   }
 
@@ -24,8 +24,8 @@ export class Tally {
   }
 
   /** Returns the function that one search reports to. */
-  track(): (work: Work) => void {
-    let before = noWork;
+  track(): (work: SearchStats) => void {
+    let before = noSearchStats;
     return (reported) => {
       const work = { ...reported, recordsTotal: 0 };
       for (const name of counters) this.#sum[name] += work[name] - before[name];

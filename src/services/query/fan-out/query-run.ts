@@ -8,12 +8,12 @@ import { inParallel } from '../../../lib/async/in-parallel.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Gap, QueryStats, ResultType } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { SeqRange } from '../common/records.js';
-import { noWork, type ShardResult, type ShardSearch } from '../common/shard-search.js';
-import type { Turn } from './admission.js';
+import { noSearchStats, type ShardResult, type ShardSearch } from '../common/shard-search.js';
+import type { QueryPermit } from './admission.js';
 import { shardsAtOnce } from './local-searches.js';
 import { Tally } from './progress.js';
 import type { RoutedSearches } from './routed-searches.js';
-import { readRight } from './shard-listing.js';
+import { readPermission } from './shard-listing.js';
 import { failureOf, gapOf, isUnreachable, type PinnedShard } from './shards.js';
 
 export interface ShardJob {
@@ -25,7 +25,7 @@ export interface ShardJob {
 }
 
 /** The result of a Query call, ready to be sent. */
-export interface Answer {
+export interface QueryOutput {
   readonly type: ResultType;
   /** Encoded QueryResponses that have only hits or series. */
   readonly messages: Iterable<Uint8Array>;
@@ -42,7 +42,7 @@ const segmentReasons: readonly string[] = ['DATA_CORRUPT', 'REPOSITORY_UNAVAILAB
 const recordsOf = ({ firstSeq, nextSeq }: PinnedShard): number => nextSeq - firstSeq;
 
 export class QueryRun {
-  readonly turn: Turn;
+  readonly permit: QueryPermit;
   #context: CallContext;
   readonly #searches: RoutedSearches;
   readonly #clock: Clock;
@@ -55,8 +55,14 @@ export class QueryRun {
   readonly #deleted = new Set<PinnedShard>();
   #shards = 0;
 
-  constructor(searches: RoutedSearches, clock: Clock, context: CallContext, turn: Turn, allowsPartial: boolean) {
-    this.turn = turn;
+  constructor(
+    searches: RoutedSearches,
+    clock: Clock,
+    context: CallContext,
+    permit: QueryPermit,
+    allowsPartial: boolean,
+  ) {
+    this.permit = permit;
     this.#context = context;
     this.#searches = searches;
     this.#clock = clock;
@@ -79,7 +85,7 @@ export class QueryRun {
 
   /** Runs `work` as `QueryPermit.attempt` does. A second attempt starts with fresh statistics and gaps. */
   attempt<Result>(work: () => Promise<Result>): Promise<Result> {
-    return this.turn.attempt((signal) => {
+    return this.permit.attempt((signal) => {
       this.#context = { ...this.#context, signal };
       this.#tally = new Tally();
       for (const known of [this.#failed, this.#gaps, this.#deleted]) known.clear();
@@ -116,7 +122,8 @@ export class QueryRun {
       this.#tally.settle();
     }
     // The caller's permission may have been revoked meanwhile.
-    for (const topic of new Set(jobs.map(({ shard }) => shard.topic))) this.context.caller.require(readRight, topic);
+    for (const topic of new Set(jobs.map(({ shard }) => shard.topic)))
+      this.context.caller.require(readPermission, topic);
   }
 
   async #do(job: ShardJob, signal: AbortSignal): Promise<void> {
@@ -126,14 +133,14 @@ export class QueryRun {
     const { authorization, deadlineUnixMs } = this.context;
     const search = job.search();
     const onProgress = this.#tally.track();
-    const { turn } = this;
+    const { permit } = this;
     const how = { authorization, deadlineUnixMs, gapReasons: this.#allowsPartial ? segmentReasons : [] };
-    const call = { ...how, shard, search, signal, turn, onProgress, failed: this.#failed };
+    const call = { ...how, shard, search, signal, permit, onProgress, failed: this.#failed };
     const result = await this.#searches.search(call).catch((error: unknown) => {
       signal.throwIfAborted();
       this.#fail(shard, error);
     });
-    onProgress({ ...(result?.work ?? noWork), recordsDone: recordsOf(shard) });
+    onProgress({ ...(result?.work ?? noSearchStats), recordsDone: recordsOf(shard) });
     if (result === undefined) return;
     for (const gap of result.gaps) this.miss({ ...gapOf(shard, gap), fromSeq: gap.fromSeq, toSeq: gap.toSeq });
     // A count that misses only the beginning of a shard equals the count a moment later, so it has no gap. log-page.ts

@@ -12,13 +12,13 @@ import { sleep } from '../../../lib/base/ports/clock.js';
 import { leaderWaitMs, type RemoteNode } from '../../../server/cluster/leadership/leaders.js';
 import { methods } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
-import type { ShardResult, ShardSearch, Work } from '../common/shard-search.js';
+import type { ShardResult, ShardSearch, SearchStats } from '../common/shard-search.js';
 import { isUnreadable } from '../../../core/streams/index.js';
-import type { LocalSearches, SearchInTurn } from './local-searches.js';
+import type { LocalSearches, AdmittedSearch } from './local-searches.js';
 import { shardRequestOf, ShardResponses } from './shard-messages.js';
-import { isUnreachable, lastWordOn, type PinnedShard } from './shards.js';
+import { isUnreachable, finalErrorOf, type PinnedShard } from './shards.js';
 
-export interface RoutedSearch extends SearchInTurn, Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
+export interface RoutedSearch extends AdmittedSearch, Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
   readonly shard: PinnedShard;
   readonly search: ShardSearch;
   /** The partitions that the query has given up on, so that it waits only once for each. */
@@ -47,7 +47,7 @@ export class RoutedSearches {
     const failure = failed.get(partition);
     if (failure !== undefined && !this.#local.holds(shard)) throw failure;
     let untilMs: number | undefined;
-    const onProgress = (work: Work): void => {
+    const onProgress = (work: SearchStats): void => {
       // A long search may meet more than one election.
       if (work.recordsDone > 0) untilMs = undefined;
       call.onProgress(work);
@@ -64,7 +64,7 @@ export class RoutedSearches {
             // The segment was not repaired in time, and a partial result should still include the rest of the shard.
             if (isUnreadable(error) && gapReasons.length > 0)
               return this.#attempt({ ...call, gapReasons: [...gapReasons, error.reason] }, partition);
-            const last = lastWordOn(partition, error);
+            const last = finalErrorOf(partition, error);
             failed.set(partition, last);
             throw last;
           }
@@ -115,9 +115,9 @@ export class RoutedSearches {
     const write = (message: Buffer): Promise<void> => {
       silence.cancel();
       silence = watch();
-      call.turn.hold(message.length);
+      call.permit.hold(message.length);
       const decoded = response.decode(message);
-      if (decoded.readsRepository) call.turn.onRemote();
+      if (decoded.readsRepository) call.permit.onRemote();
       responses.add(decoded);
       call.onProgress(responses.work);
       return Promise.resolve();

@@ -18,11 +18,12 @@ import { leavesOf } from '../logql/leaves.js';
 import type { QueryParts } from '../common/parts.js';
 import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
-import type { Turn } from './admission.js';
+import type { QueryPermit } from './admission.js';
 import { invalidField } from './requests.js';
-import { compareShards, gapOf, isUnreachable, lastWordOn, shardOf, shardsMax, type PinnedShard } from './shards.js';
+import { compareShards, gapOf, isUnreachable, finalErrorOf, shardOf, shardsMax, type PinnedShard } from './shards.js';
 
-export type ListingParts = Pick<QueryParts, 'environment' | 'services' | 'cluster'> & Partial<Pick<Turn, 'hold'>>;
+export type ListingParts = Pick<QueryParts, 'environment' | 'services' | 'cluster'> &
+  Partial<Pick<QueryPermit, 'hold'>>;
 
 export interface ListingRequest {
   /** Each topic must be readable. An empty list means all topics that the query's equalities on `topic` allow. */
@@ -38,7 +39,7 @@ export interface ShardListing {
   readonly gaps: readonly Gap[];
 }
 
-export const readRight = { on: 'stream', anyOf: ['read'] } as const;
+export const readPermission = { on: 'stream', anyOf: ['read'] } as const;
 
 const topicsMax = 10_000;
 const callsAtOnce = 32;
@@ -47,7 +48,7 @@ const streamsAtOnce = 128;
 /** The approximate memory that a query holds per shard. */
 const shardBytes = 512;
 /** The timeout for an unresponsive leader leaves time for an election. */
-const answerWithinMs = 2 * leaderWaitMs;
+const responseTimeoutMs = 2 * leaderWaitMs;
 
 /** @throws LogboomError PERMISSION_DENIED, STREAM_NOT_FOUND, STREAM_NAME_INVALID */
 export async function listShards(
@@ -61,12 +62,12 @@ export async function listShards(
   const lister = new Lister(parts, context);
   for (const topic of topics) {
     requireTopicName(topic);
-    context.caller.require(readRight, topic);
+    context.caller.require(readPermission, topic);
   }
   const named = topics.length > 0 ? topics : topicsOf(query);
   if (named === undefined) await lister.list('');
   else await lister.get([...new Set(named)].filter((name) => topicOfStream(name) === name));
-  const missing = topics.find((topic) => lister.lacks(topic));
+  const missing = topics.find((topic) => lister.isMissing(topic));
   if (missing !== undefined && !allowMissingTopics) throw topicNotFound(missing);
   return lister.listing();
 }
@@ -86,7 +87,7 @@ class Lister {
   /** A partition is waited for once, not for each of its shards. */
   readonly #failed = new Map<PartitionId, LogboomError>();
   readonly #unlisted: Gap[] = [];
-  readonly #turns = new Semaphore(1);
+  readonly #yields = new Semaphore(1);
   /** The number of streams that were listed without yielding to the event loop. */
   #unpaused = 0;
 
@@ -126,7 +127,7 @@ class Lister {
     }
   }
 
-  lacks(topic: string): boolean {
+  isMissing(topic: string): boolean {
     return this.#streams.get(topic)?.deleting ?? !this.#failed.has(this.#parts.services.router.partitionOf(topic));
   }
 
@@ -139,17 +140,17 @@ class Lister {
         nextSeq,
         erasedLsn,
       }))
-      .filter(({ topic }) => !this.lacks(topic));
+      .filter(({ topic }) => !this.isMissing(topic));
     const missed = [...this.#missed]
       .map(([name, failure]) => ({ ...shardOf(name), failure }))
-      .filter(({ topic }) => !this.lacks(topic));
+      .filter(({ topic }) => !this.isMissing(topic));
     const gaps = missed.toSorted(compareShards).map((shard) => gapOf(shard, shard.failure));
     return { shards: shards.toSorted(compareShards), gaps: [...gaps, ...this.#unlisted] };
   }
 
   /** GetStream and ListStreams also show streams that the caller may only append to or administer. */
   #mayRead(stream: string): boolean {
-    return !isSystemStream(stream) && this.#context.caller.mayOn(stream, readRight.anyOf);
+    return !isSystemStream(stream) && this.#context.caller.mayOn(stream, readPermission.anyOf);
   }
 
   #add(stream: Stream): void {
@@ -199,7 +200,7 @@ class Lister {
     do {
       // Only one page is listed per turn of the event loop, because the pages of all partitions together would delay
       // consensus.
-      if (!isSmall || pageToken !== '') await this.#turns.run(() => setImmediate());
+      if (!isSmall || pageToken !== '') await this.#yields.run(() => setImmediate());
       const asked = request.encode({ partition, prefix, limit: readLimits.listMax, pageToken });
       const page = response.decode(await send(asked, context));
       for (const stream of page.streams) {
@@ -219,8 +220,8 @@ class Lister {
     if (this.#failed.has(partition)) return this.#failed.get(partition);
     const limited = new AbortController();
     const unlink = linkAbort(limited, signal);
-    const timer = this.#parts.environment.clock.setTimer(answerWithinMs, () => {
-      const message = `the leader of partition ${partition} does not answer within ${answerWithinMs} ms`;
+    const timer = this.#parts.environment.clock.setTimer(responseTimeoutMs, () => {
+      const message = `the leader of partition ${partition} does not answer within ${responseTimeoutMs} ms`;
       limited.abort(new LogboomError('NODE_UNREACHABLE', message));
     });
     try {
@@ -229,7 +230,7 @@ class Lister {
     } catch (error) {
       signal.throwIfAborted();
       if (!isUnreachable(error)) throw error;
-      this.#failed.set(partition, lastWordOn(partition, error));
+      this.#failed.set(partition, finalErrorOf(partition, error));
       return this.#failed.get(partition);
     } finally {
       timer.cancel();

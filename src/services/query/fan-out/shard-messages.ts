@@ -4,7 +4,7 @@ import type { Init } from '../../../lib/proto/codec.js';
 import type { SearchShardRequest, SearchShardResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { allTime, type EncodedHit, type SeqRange, type TimeRange } from '../common/records.js';
 import { inMessages, messageBytes } from '../common/messages.js';
-import { noWork, type ShardResult, type ShardSearch, type Work } from '../common/shard-search.js';
+import { noSearchStats, type ShardResult, type ShardSearch, type SearchStats } from '../common/shard-search.js';
 import { byOf, directionOf, invalidField, nanosPerMs, stepsMax, timeOf } from './requests.js';
 import { shardOf, type PinnedShard } from './shards.js';
 
@@ -123,7 +123,7 @@ export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchSha
 export class ShardResponses {
   readonly #hits: EncodedHit[] = [];
   readonly #partial: Uint8Array[] = [];
-  work: Work = noWork;
+  work: SearchStats = noSearchStats;
   /** The result is undefined until the last message has arrived. */
   result: ShardResult | undefined;
 

@@ -56,7 +56,7 @@ export const isUnreachable = (error: unknown): error is LogboomError =>
  * Returns the error for a partition that the query gives up on. NOT_LEADER loses its leader hint, because that node
  * cannot help.
  */
-export function lastWordOn(partition: number, error: LogboomError): LogboomError {
+export function finalErrorOf(partition: number, error: LogboomError): LogboomError {
   if (error.reason !== 'NOT_LEADER') return error;
   return new LogboomError('NOT_LEADER', `partition ${partition} has no leader that answers`);
 }

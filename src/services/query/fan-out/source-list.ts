@@ -14,18 +14,18 @@ export async function sourceList(parts: QueryParts, run: QueryRun, request: List
   const selector = request.selector.trim() === '' ? '{}' : request.selector;
   const limit = limitOf(request.limit ?? sourcesMax, 'query.sources', sourcesMax);
   const search = { type: 'sources', selector, time: timeOf(request), by, namesOnly, limit } as const;
-  const query = await parseInWorker(run.turn, selector, signal);
+  const query = await parseInWorker(run.permit, selector, signal);
   if (query.type !== 'log' || query.stages.length > 0) {
     throw invalidField('selector', 'must be a selector alone, such as {app="web"}');
   }
   const { shards, gaps } = await matchingShards(
-    { ...parts, ...run.turn },
+    { ...parts, ...run.permit },
     { ...request, text: selector, query },
     run.context,
   );
   for (const gap of gaps) run.miss(gap);
 
-  const held = partialsOf(run.turn.workers, { search, limits: parts.configuration.query }, signal);
+  const held = partialsOf(run.permit.workers, { search, limits: parts.configuration.query }, signal);
   await run.search(
     shards.map((shard, rank) => ({ shard, search: () => search, take: ({ partial }) => held.add(rank, partial) })),
   );

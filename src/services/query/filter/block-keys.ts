@@ -2,7 +2,7 @@
 import { escapeFinder, type Decoded } from '../../../lib/parsers/common/escapes.js';
 import type { Labels } from '../common/records.js';
 import { someDecoded, textOfField, type Text } from '../common/searched-text.js';
-import { buildFilter, noFilter, type Filter } from './bloom.js';
+import { buildFilter, noFilter, type BloomFilter } from './bloom.js';
 import { KeySet, windowReachBytes } from './keys.js';
 import { looksRandom } from './looks-random.js';
 
@@ -53,7 +53,7 @@ export class BlockKeys {
   }
 
   /** @param storedBytes the size of the block in the file */
-  filter(storedBytes: number): Filter {
+  filter(storedBytes: number): BloomFilter {
     const keys = this.isRandom ? undefined : this.#keys.keys();
     return keys === undefined ? noFilter : buildFilter(keys, storedBytes);
   }

@@ -12,12 +12,12 @@ export interface FilterShape {
   readonly probes: number;
 }
 
-export interface Filter extends FilterShape {
+export interface BloomFilter extends FilterShape {
   /** The stripes, one after another. */
   readonly bits: Uint8Array;
 }
 
-export const noFilter: Filter = { stripeBytes: 0, probes: 0, bits: new Uint8Array(0) };
+export const noFilter: BloomFilter = { stripeBytes: 0, probes: 0, bits: new Uint8Array(0) };
 
 /** A filter takes the usual share of the block's stored bytes, if that gives each key between `enough` and `most` bits. */
 const share = { usual: 0.22, most: 0.35 };
@@ -29,7 +29,7 @@ const stripeBytesMin = 4;
 const probesMax = 8;
 
 /** The filter takes at most 35 % of `storedBytes`, or 256 bytes if that is more. */
-export function buildFilter(keys: Int32Array, storedBytes: number): Filter {
+export function buildFilter(keys: Int32Array, storedBytes: number): BloomFilter {
   const bytesAt = (bits: number): number => (keys.length * bits) / 8;
   const usual = Math.max(bytesAt(bitsPerKey.enough), share.usual * storedBytes);
   const wanted = Math.min(usual, bytesAt(bitsPerKey.most), share.most * storedBytes);

@@ -32,22 +32,22 @@ let loaded: Uint8Array | undefined;
  * Returns a buffer that `findProbe` searches without copying. It is valid until the next call, or until `findProbe`
  * gets other bytes.
  */
-export function probedRoom(bytes: number): Buffer {
+export function probeBuffer(bytes: number): Buffer {
   wasm.reserve(bytes + slackBytes);
-  const room = wasm.heap.subarray(0, bytes);
-  loaded = room;
-  return room;
+  const buffer = wasm.heap.subarray(0, bytes);
+  loaded = buffer;
+  return buffer;
 }
 
 /**
  * Returns the first position in `[from, to)` where the probe's bytes are, or -1. The probe must lie within `bytes` for
- * each of these positions. Unless it is the last `probedRoom`, `bytes` is copied the first time, and must not change
+ * each of these positions. Unless it is the last `probeBuffer`, `bytes` is copied the first time, and must not change
  * between calls.
  */
 export function findProbe(probe: Probe, bytes: Uint8Array, from: number, to: number): number {
   if (from >= to) return -1;
   if (bytes !== loaded) {
-    probedRoom(bytes.length).set(bytes);
+    probeBuffer(bytes.length).set(bytes);
     loaded = bytes;
   }
   const { bytes: wanted, distances } = probe;

@@ -37,7 +37,7 @@ const listingShare = 20;
  * The number of shard tails that start per turn of the event loop. Each delays consensus by a fraction of a
  * millisecond.
  */
-const startsPerTurn = 16;
+const startsPerYield = 16;
 
 export function filteredTails(parts: QueryParts): ServiceMethods<'QueryService'>['tailQuery'] {
   const { tails: max } = parts.configuration.query;
@@ -70,7 +70,7 @@ class FilteredTail {
   readonly #ended = new AbortController();
   /** The position of each stream. A position advances only under the lock, together with the message that reports it. */
   readonly #positions = new Map<string, TailPosition>();
-  readonly #turn = new Semaphore(1);
+  readonly #lock = new Semaphore(1);
   #sentMs = 0;
 
   constructor(parts: QueryParts, request: TailQueryRequest, sink: MessageSink<Buffer>, context: CallContext) {
@@ -92,7 +92,7 @@ class FilteredTail {
       this.#add(await this.#startsOf(query));
       await this.#send([]);
       await this.#followAll([...this.#positions.keys()]);
-      this.#beside(this.#keepAlive());
+      this.#inBackground(this.#keepAlive());
       return await this.#followNewShards(query);
     } finally {
       unlink();
@@ -146,9 +146,9 @@ class FilteredTail {
 
   async #followAll(streams: readonly string[]): Promise<void> {
     for (const [index, stream] of streams.entries()) {
-      if (index > 0 && index % startsPerTurn === 0) await setImmediate();
+      if (index > 0 && index % startsPerYield === 0) await setImmediate();
       this.#ended.signal.throwIfAborted();
-      this.#beside(this.#follow(stream));
+      this.#inBackground(this.#follow(stream));
     }
   }
 
@@ -166,11 +166,11 @@ class FilteredTail {
       const pageToken = encodePageToken({ name: stream, epoch: start.epoch }, position, environment.crc32);
       try {
         for await (const page of api.stream('Tail', { stream, pageToken, acceptCodecs }, context)) {
-          await this.#inTurn(() => this.#pass(stream, page.streamEpoch, page.batches.map(sliceOf)));
+          await this.#withLock(() => this.#pass(stream, page.streamEpoch, page.batches.map(sliceOf)));
         }
         throw new LogboomError('NOT_LEADER', `the tail of ${JSON.stringify(stream)} was ended`, { retryAfterMs: 100 });
       } catch (error) {
-        const hasEnded = await this.#inTurn(() => this.#skip(stream, error));
+        const hasEnded = await this.#withLock(() => this.#skip(stream, error));
         if (hasEnded) return;
       }
     }
@@ -233,7 +233,7 @@ class FilteredTail {
     const dueInMs = (): number => this.#sentMs + this.#parts.configuration.read.tailKeepaliveMs - clock.monotonicMs();
     for (;;) {
       await sleep(clock, Math.max(0, dueInMs()), this.#ended.signal);
-      await this.#inTurn(async () => (dueInMs() <= 0 ? this.#send([]) : undefined));
+      await this.#withLock(async () => (dueInMs() <= 0 ? this.#send([]) : undefined));
     }
   }
 
@@ -244,8 +244,8 @@ class FilteredTail {
     this.#sentMs = this.#parts.environment.clock.monotonicMs();
   }
 
-  async #inTurn<Result>(work: () => Promise<Result>): Promise<Result> {
-    const release = await this.#turn.acquire(1, this.#ended.signal);
+  async #withLock<Result>(work: () => Promise<Result>): Promise<Result> {
+    const release = await this.#lock.acquire(1, this.#ended.signal);
     try {
       return await work();
     } finally {
@@ -253,7 +253,7 @@ class FilteredTail {
     }
   }
 
-  #beside(work: Promise<unknown>): void {
+  #inBackground(work: Promise<unknown>): void {
     work.catch((error: unknown) => this.#ended.abort(error));
   }
 }

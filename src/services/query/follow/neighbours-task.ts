@@ -8,7 +8,7 @@ import { encodeHit } from '../records/hit.js';
 import { noSource, type Slice } from './pages.js';
 
 /** A forward request covers the record itself and those after it; a backward request covers those before it. */
-export interface Wanted {
+export interface NeighbourRequest {
   readonly seq: number;
   /** The source is undefined until a page has contained the record. */
   readonly source: string | undefined;
@@ -21,7 +21,7 @@ export interface NeighboursInput {
   /** The slices are in ascending order. */
   readonly slices: readonly Slice[];
   readonly direction: Direction;
-  readonly wanted: readonly Wanted[];
+  readonly wanted: readonly NeighbourRequest[];
   readonly bytesMax: number;
 }
 

@@ -43,13 +43,13 @@ interface Context {
 export function sourceContexts(parts: QueryParts): ServiceMethods<'QueryService'>['getSourceContext'] {
   const { concurrent, waiting, resultBytes } = parts.configuration.query;
   const limit = { max: waiting, setting: 'query.waiting', what: 'searches for context' };
-  const [localTurns, remoteTurns] = [new Semaphore(concurrent, limit), new Semaphore(concurrent, limit)];
+  const [localPermits, remotePermits] = [new Semaphore(concurrent, limit), new Semaphore(concurrent, limit)];
   return async (request, sink, context) => {
     requireValid(request);
     const send = async (seqs: readonly number[]): Promise<void> => {
       const fits = await withTimeLimit(parts, context, async (call) => {
         const isRemote = isInRepository(parts, shardName(request.topic, request.shard), Math.min(...seqs));
-        const release = await (isRemote ? remoteTurns : localTurns).acquire(1, call.signal);
+        const release = await (isRemote ? remotePermits : localPermits).acquire(1, call.signal);
         try {
           const search = new GroupSearch(parts, request, call, seqs);
           if (!(await search.run())) return false;
@@ -86,8 +86,8 @@ function groupsOf({ seqs, before, after }: GetSourceContextRequest): number[][] 
   const groups: number[][] = [];
   for (const seq of seqs) {
     const last = groups.at(-1);
-    const hasRoom = last !== undefined && (last.length + 1) * (before + after + 1) <= groupRecordsMax;
-    if (hasRoom && Math.abs(seq - (last[0] ?? 0)) < readLimits.recordsMax) last.push(seq);
+    const hasCapacity = last !== undefined && (last.length + 1) * (before + after + 1) <= groupRecordsMax;
+    if (hasCapacity && Math.abs(seq - (last[0] ?? 0)) < readLimits.recordsMax) last.push(seq);
     else groups.push([seq]);
   }
   return groups;
@@ -140,11 +140,11 @@ class GroupSearch {
     const { workers, configuration } = this.#parts;
     const { topic, shard } = this.#request;
     const isForward = direction === 'forward';
-    const lacking = (): Context[] =>
+    const incomplete = (): Context[] =>
       this.#contexts.filter(({ source, seqs }) => source !== noSource && seqs[direction].length < count);
     let start: Start = { fromSeq, maxBytes: firstPageBytes };
     let walkedBytes = 0;
-    for (let open = lacking(); open.length > 0; open = lacking()) {
+    for (let open = incomplete(); open.length > 0; open = incomplete()) {
       const page = await this.#read(direction, start);
       if (page === undefined) break;
       const slices = (isForward ? page.batches : page.batches.toReversed()).map(sliceOf);
@@ -168,7 +168,7 @@ class GroupSearch {
       if (open.some(({ seq }) => (isForward ? seq >= high : seq < low))) continue;
       walkedBytes += slices.reduce((sum, { uncompressedBytes }) => sum + uncompressedBytes, 0);
       if (walkedBytes < configuration.query.contextBytes) continue;
-      for (const context of lacking()) context.truncated = true;
+      for (const context of incomplete()) context.truncated = true;
       break;
     }
     const missing = this.#contexts.find(({ source }) => source === undefined);

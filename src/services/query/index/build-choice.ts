@@ -1,6 +1,6 @@
 /** Chooses the records that get a segment next, and the segments to merge. */
 import type { SeqRange } from '../common/records.js';
-import type { Segment } from '../common/segments.js';
+import type { SearchSegment } from '../common/segments.js';
 import { overlaps } from '../common/spans.js';
 
 /** A segment that reaches this fraction of the full weight is final, and is never merged. */
@@ -22,12 +22,12 @@ export function gapsOf(range: SeqRange, covered: readonly SeqRange[]): SeqRange[
 
 /** Returns consecutive small segments outside the `taken` ranges, or none if no merge is worth its cost. */
 export function toBeMerged(
-  segments: readonly Segment[],
+  segments: readonly SearchSegment[],
   taken: readonly SeqRange[],
   weightMax: number,
   mayBeFinal: boolean,
-): Segment[] {
-  const runs: Segment[][] = [];
+): SearchSegment[] {
+  const runs: SearchSegment[][] = [];
   for (const segment of segments.filter(({ weight }) => weight < finalShare * weightMax)) {
     if (taken.some((range) => overlaps(range, segment))) continue;
     const run = runs.at(-1);
@@ -42,12 +42,12 @@ export function toBeMerged(
 }
 
 /** Returns the newest segments of the run that together weigh less than a final segment. */
-function smallEndOf(run: readonly Segment[], weightMax: number): Segment[] {
+function smallEndOf(run: readonly SearchSegment[], weightMax: number): SearchSegment[] {
   let weight = 0;
   return run.slice(run.findLastIndex((segment) => (weight += segment.weight) >= finalShare * weightMax) + 1);
 }
 
-function chooseOf(run: readonly Segment[], weightMax: number): Segment[] {
+function chooseOf(run: readonly SearchSegment[], weightMax: number): SearchSegment[] {
   let weight = 0;
   const whole = run.findIndex((segment) => (weight += segment.weight) >= (7 / 8) * weightMax);
   if (whole >= 0) return run.slice(0, whole + 1);

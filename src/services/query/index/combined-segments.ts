@@ -3,7 +3,7 @@
  * if that is intact.
  */
 import { indexAbove } from '../../../core/streams/index.js';
-import { usedRangeOf, type Segment } from '../common/segments.js';
+import { usedRangeOf, type SearchSegment } from '../common/segments.js';
 import { recordsIn } from '../common/spans.js';
 import { gapsOf } from './build-choice.js';
 import type { SealedView } from './sealed-view.js';
@@ -12,13 +12,13 @@ import type { SealedView } from './sealed-view.js';
  * Returns the segment once for each of its parts outside the ranges, so that sealing part of a derived segment needs no
  * rebuild.
  */
-export function usesOf(segment: Segment, { ranges }: Pick<SealedView, 'ranges'>): Segment[] {
+export function usesOf(segment: SearchSegment, { ranges }: Pick<SealedView, 'ranges'>): SearchSegment[] {
   return gapsOf(segment, ranges).map((used) =>
     recordsIn(used) === recordsIn(segment) ? segment : { ...segment, used },
   );
 }
 
-export function combined(sealed: SealedView, derived: readonly Segment[]): readonly Segment[] {
+export function combined(sealed: SealedView, derived: readonly SearchSegment[]): readonly SearchSegment[] {
   if (sealed.ranges.length + sealed.unsound.length === 0) return derived;
   // A range without a segment may have any time, so one lost file would otherwise fail every search of its stream.
   const lastResorts = sealed.unsound.flatMap((segment) => usesOf(segment, { ranges: derived }));
@@ -30,4 +30,4 @@ export function combined(sealed: SealedView, derived: readonly Segment[]): reado
   return sealed.segments.slice(0, at).concat(mixed.sort(bySeq));
 }
 
-const bySeq = (a: Segment, b: Segment): number => usedRangeOf(a).fromSeq - usedRangeOf(b).fromSeq;
+const bySeq = (a: SearchSegment, b: SearchSegment): number => usedRangeOf(a).fromSeq - usedRangeOf(b).fromSeq;

@@ -6,26 +6,26 @@ import type { SealedView } from './sealed-view.js';
 import type { FiledSegment } from './stream-index.js';
 
 /** One stream's contribution to the totals. */
-export interface Share {
+export interface IndexTotals {
   readonly bytes: number;
   readonly blocks: number;
   /** The number of retained records that count as indexed. */
   readonly records: number;
 }
 
-export const noShare: Share = { bytes: 0, blocks: 0, records: 0 };
+export const noIndexTotals: IndexTotals = { bytes: 0, blocks: 0, records: 0 };
 
 /**
  * Sealed files are the records themselves, so their bytes are not those of the index.
  *
  * @param unsearched the ranges that a follower skips; no search scans them, so they do not count as unindexed
  */
-export function shareOf(
+export function indexTotalsOf(
   sealed: SealedView,
   derived: readonly FiledSegment[],
   unsearched: readonly SeqRange[],
   firstSeq: number,
-): Share {
+): IndexTotals {
   const sum = <Item>(items: readonly Item[], of: (item: Item) => number): number =>
     items.reduce((total, item) => total + of(item), 0);
   const indexed = [...sealed.ranges, ...derived.flatMap((segment) => gapsOf(segment, sealed.ranges))];
@@ -42,7 +42,7 @@ export class IndexMetrics {
   readonly rebuilds: Counter;
   readonly failures: Counter;
   readonly #gauges: Readonly<Record<'bytes' | 'blocks' | 'unindexedRecords' | 'waitingStreams', Gauge>>;
-  readonly #total = { ...noShare };
+  readonly #total = { ...noIndexTotals };
 
   constructor(metrics: Metrics) {
     this.rounds = metrics.counter(
@@ -79,7 +79,7 @@ export class IndexMetrics {
     return this.#total.bytes;
   }
 
-  replace(before: Share, after: Share): void {
+  replace(before: IndexTotals, after: IndexTotals): void {
     for (const field of ['bytes', 'blocks', 'records'] as const) this.#total[field] += after[field] - before[field];
   }
 

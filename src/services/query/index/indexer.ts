@@ -21,11 +21,11 @@ import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import type { SeqRange } from '../common/records.js';
-import { segmentWeightOf, type SegmentIndex, type Segment } from '../common/segments.js';
+import { segmentWeightOf, type SegmentIndex, type SearchSegment } from '../common/segments.js';
 import { combined } from './combined-segments.js';
-import { EndPace, endPatience, endShareMin } from './end-pace.js';
-import { IndexMetrics, noShare, shareOf, type Share } from './index-metrics.js';
-import { Purges, type PurgeOrder } from './purges.js';
+import { TailThrottle, endWeightFactor, endShareMin } from './tail-throttle.js';
+import { IndexMetrics, noIndexTotals, indexTotalsOf, type IndexTotals } from './index-metrics.js';
+import { Purges, type IndexPurgeRequest } from './purges.js';
 import { SealForecast, type ForecastParts } from './seal-forecast.js';
 import { SealedChecks } from './sealed-checks.js';
 import { sealedViewOf, type SealedView } from './sealed-view.js';
@@ -44,7 +44,7 @@ export interface IndexerParts {
 }
 
 /** The indexer's state for a stream that is large enough to index, or that has a folder. */
-interface Followed {
+interface TrackedStream {
   readonly replica: StreamsReplica;
   readonly id: number;
   readonly epoch: number;
@@ -57,20 +57,20 @@ interface Followed {
   mayIndexEnd: boolean;
   /** The unsealed records that were skipped at the last step because the replica was on standby. */
   leftOnStandby: readonly SeqRange[];
-  readonly pace: EndPace;
+  readonly throttle: TailThrottle;
   readonly forecast: SealForecast;
   /** The number of the last poll that found the stream due. */
-  survey: number;
+  poll: number;
   failures: number;
   retryAtMs: number;
   /** The stream's current contribution to the metrics. */
-  share: Share;
+  totals: IndexTotals;
 }
 
-interface FollowedReplica {
+interface TrackedReplica {
   readonly replica: StreamsReplica;
   /** The tracked streams, by id. */
-  readonly streams: Map<number, Followed>;
+  readonly streams: Map<number, TrackedStream>;
   /** The sealed views of streams that have indexing disabled and have been searched, by id. */
   readonly unindexed: Map<number, SealedView>;
   readonly standby: Standby;
@@ -81,9 +81,9 @@ interface FollowedReplica {
 /** A stream is skipped if its growth is less than a block even at this compression ratio. */
 const compressionMax = 32;
 /** These durations are multiples of `query.indexIntervalMs`. */
-const intervals = { grace: 5, fetch: 30, sweep: 60, look: 60, retryMax: 600, trimmed: 3600, searched: 3600 };
+const intervals = { grace: 5, fetch: 30, sweep: 60, check: 60, retryMax: 600, trimmed: 3600, searched: 3600 };
 /** The indexer yields after this many streams, because checking a hundred thousand at once would delay consensus. */
-const streamsPerTurn = 4096;
+const streamsPerYield = 4096;
 /**
  * The index leaves this fraction of its own size free. It can be larger than the records, whose WAL and garbage need
  * space to grow.
@@ -105,23 +105,23 @@ export class Indexer implements SegmentIndex {
   readonly #metrics: IndexMetrics;
   readonly #logRates = new Map<string, LogRate>();
   /** The tracked replicas, by partition. */
-  readonly #replicas = new Map<number, FollowedReplica>();
+  readonly #replicas = new Map<number, TrackedReplica>();
   /** The streams that have pending work even if no entry is applied: a retry, a lost file, or replaced files. */
-  readonly #unsettled = new Set<Followed>();
+  readonly #unsettled = new Set<TrackedStream>();
   /** Streams are taken from the front and requeued at the end, so they are served round-robin. */
-  readonly #queue = new Set<Followed>();
+  readonly #queue = new Set<TrackedStream>();
   /** Each file that is being written holds one permit. */
   readonly #builds: Semaphore;
-  #surveys = 0;
-  #endPatience = 1;
+  #polls = 0;
+  #endWeightFactor = 1;
   /**
    * Whether some stream's newest records were deferred since the last poll. Such a round is not counted in the metric
    * of completed passes.
    */
-  #hasLeftEnds = false;
-  #surveyAtMs = 0;
+  #hasDeferredEnds = false;
+  #pollAtMs = 0;
   #sweepAtMs = 0;
-  readonly #underWay = new Semaphore(1);
+  readonly #lock = new Semaphore(1);
   readonly #stop = new AbortController();
 
   constructor(parts: IndexerParts) {
@@ -136,10 +136,10 @@ export class Indexer implements SegmentIndex {
       environment,
       workers,
       blockBytes,
-      endWeightMin: () => this.#endPatience * endShareMin * blockBytes,
+      endWeightMin: () => this.#endWeightFactor * endShareMin * blockBytes,
       graceMs: intervals.grace * indexIntervalMs,
       trimmedMs: intervals.trimmed * indexIntervalMs,
-      putOffMs: intervals.retryMax * indexIntervalMs,
+      deferMs: intervals.retryMax * indexIntervalMs,
       fetchMs: intervals.fetch * indexIntervalMs,
       signal: this.#stop.signal,
       requireSpace: () => this.#requireSpace(),
@@ -152,7 +152,7 @@ export class Indexer implements SegmentIndex {
     const intervalMs = Math.max(indexIntervalMs, parts.sealing.options.intervalMs);
     this.#forecastParts = { ...parts.sealing, compressor: environment.compressor, intervalMs };
     this.#builds = new Semaphore(configuration.query.threads);
-    this.#rounds = new Rounds(environment.clock, indexIntervalMs, () => this.#inTurn(false));
+    this.#rounds = new Rounds(environment.clock, indexIntervalMs, () => this.#runRound(false));
   }
 
   run(): void {
@@ -162,13 +162,13 @@ export class Indexer implements SegmentIndex {
   async stop(): Promise<void> {
     this.#stop.abort();
     await this.#rounds.stop();
-    await this.#underWay.drained();
+    await this.#lock.drained();
     await this.#sealedChecks.drained();
   }
 
   /** Checks all streams and folders now, and resolves when no more work is possible. */
   catchUp(): Promise<void> {
-    return this.#inTurn(true);
+    return this.#runRound(true);
   }
 
   /**
@@ -178,19 +178,19 @@ export class Indexer implements SegmentIndex {
   purge(lsns: ReadonlyMap<number, number>): PurgeProgress {
     const wasAsked = this.#purges.isAsked;
     const progress = this.#purges.ask(lsns, this.#parts.router.replicas());
-    if (!wasAsked && !this.#isStopped) void this.#underWay.run(() => this.#purgeIfAsked());
+    if (!wasAsked && !this.#isStopped) void this.#lock.run(() => this.#purgeIfAsked());
     return progress;
   }
 
-  async segmentsOf({ name, id, epoch }: StreamView): Promise<readonly Segment[]> {
+  async segmentsOf({ name, id, epoch }: StreamView): Promise<readonly SearchSegment[]> {
     try {
       const replica = this.#parts.router.replicaOfStream(name);
       const stream = indexedStream({ replica, id, epoch });
       if (stream === undefined) return this.#sealedOnly(replica, id, epoch);
-      const own = this.#followReplica(replica);
+      const own = this.#trackReplica(replica);
       own.standby.noteSearch(this.#parts.environment.clock.monotonicMs());
       if (this.#isSmall(replica, stream) && !own.streams.has(id)) return [];
-      return await this.#follow(own, stream).index.segments(stream);
+      return await this.#track(own, stream).index.segments(stream);
     } catch (error) {
       // The search continues without derived files, and runs into any problem of the replica itself.
       if (!isLogboomError(error)) this.#warn('the search index of a stream cannot be read', { stream: name, error });
@@ -198,21 +198,21 @@ export class Indexer implements SegmentIndex {
     }
   }
 
-  discard(segment: Segment): void {
+  discard(segment: SearchSegment): void {
     const owner = ownerOf(basename(dirname(segment.path)));
     if (owner === undefined) {
       const checking = this.#sealedChecks.check(this.#parts.router.replicas(), segment.path);
       checking.catch((error: unknown) => this.#warnUnlessUnavailable(error));
     }
-    const followed = owner && this.#replicas.get(owner.partition)?.streams.get(owner.id);
-    if (followed?.index.discard(segment) === true) this.#unsettled.add(followed);
+    const tracked = owner && this.#replicas.get(owner.partition)?.streams.get(owner.id);
+    if (tracked?.index.discard(segment) === true) this.#unsettled.add(tracked);
   }
 
   /** A topic keeps the columns that were sealed before its index was switched off. */
-  #sealedOnly(replica: StreamsReplica, id: number, epoch: number): readonly Segment[] {
+  #sealedOnly(replica: StreamsReplica, id: number, epoch: number): readonly SearchSegment[] {
     const stream = replica.machine.streamById(id);
     if (stream?.epoch !== epoch) return [];
-    const { unindexed } = this.#followReplica(replica);
+    const { unindexed } = this.#trackReplica(replica);
     const view = sealedViewOf(replica, stream, unindexed.get(id));
     if (view.sealed.length > 0) unindexed.set(id, view);
     return combined(view, []);
@@ -226,60 +226,60 @@ export class Indexer implements SegmentIndex {
     return this.#stop.signal.aborted;
   }
 
-  #inTurn(looksAtAll: boolean): Promise<void> {
-    return this.#underWay
-      .run(() => this.#round(looksAtAll))
+  #runRound(checksAll: boolean): Promise<void> {
+    return this.#lock
+      .run(() => this.#round(checksAll))
       .catch((error: unknown) => this.#warn('search indexer pass failed', { error }));
   }
 
-  async #round(looksAtAll: boolean): Promise<void> {
+  async #round(checksAll: boolean): Promise<void> {
     const { clock } = this.#parts.environment;
-    if (looksAtAll) this.#sweepAtMs = 0;
-    await this.#survey();
+    if (checksAll) this.#sweepAtMs = 0;
+    await this.#poll();
     try {
       // A file that was written puts its stream back into the queue.
       for (; this.#queue.size > 0 && !this.#isStopped; await this.#builds.drained()) {
-        for (const followed of this.#queue) {
+        for (const tracked of this.#queue) {
           if (this.#isStopped) return;
-          this.#queue.delete(followed);
-          await this.#step(followed, await this.#builds.acquire(1));
+          this.#queue.delete(tracked);
+          await this.#step(tracked, await this.#builds.acquire(1));
           if (this.#purges.isAsked) await this.#purgeIfAsked();
-          if (this.#surveyAtMs <= clock.monotonicMs()) await this.#survey();
+          if (this.#pollAtMs <= clock.monotonicMs()) await this.#poll();
         }
       }
     } finally {
       await this.#builds.drained();
     }
     this.#report();
-    if (!this.#hasLeftEnds) this.#metrics.rounds.add(1);
+    if (!this.#hasDeferredEnds) this.#metrics.rounds.add(1);
   }
 
-  async #survey(): Promise<void> {
+  async #poll(): Promise<void> {
     const nowMs = this.#parts.environment.clock.monotonicMs();
-    this.#surveyAtMs = nowMs + this.#intervalMs;
-    this.#surveys += 1;
-    this.#hasLeftEnds = false;
-    const present = new Set(Array.from(this.#parts.router.replicas(), (replica) => this.#followReplica(replica)));
+    this.#pollAtMs = nowMs + this.#intervalMs;
+    this.#polls += 1;
+    this.#hasDeferredEnds = false;
+    const present = new Set(Array.from(this.#parts.router.replicas(), (replica) => this.#trackReplica(replica)));
     for (const own of this.#replicas.values()) {
-      if (!present.has(own)) this.#unfollowReplica(own);
+      if (!present.has(own)) this.#untrackReplica(own);
       else await this.#walk(own, nowMs).catch((error: unknown) => this.#warnUnlessUnavailable(error));
     }
-    this.#endPatience = endPatience([...present].reduce((sum, { streams }) => sum + streams.size, 0));
+    this.#endWeightFactor = endWeightFactor([...present].reduce((sum, { streams }) => sum + streams.size, 0));
     if (this.#sweepAtMs <= nowMs) {
       this.#sweepAtMs = nowMs + intervals.sweep * this.#intervalMs;
       await this.#sweep().catch((error: unknown) => this.#warnUnlessUnavailable(error));
     }
-    for (const followed of this.#unsettled) this.#enqueueIfDue(followed, nowMs);
+    for (const tracked of this.#unsettled) this.#enqueueIfDue(tracked, nowMs);
     if (this.#queue.size > 0) this.#report();
   }
 
   /** Finds the streams that have grown, changed or gone. */
-  async #walk(own: FollowedReplica, nowMs: number): Promise<void> {
+  async #walk(own: TrackedReplica, nowMs: number): Promise<void> {
     const { clock, disk } = this.#parts.environment;
     const { replica, streams } = own;
     const { reader, machine } = replica;
-    if (own.standby.survey(nowMs)) {
-      for (const followed of streams.values()) if (followed.leftOnStandby.length > 0) this.#unsettle(followed);
+    if (own.standby.poll(nowMs)) {
+      for (const tracked of streams.values()) if (tracked.leftOnStandby.length > 0) this.#unsettle(tracked);
     }
     const lsn = replica.lsns.applied;
     // Files are damaged, and leave the disk, without an entry in the log.
@@ -291,21 +291,21 @@ export class Indexer implements SegmentIndex {
       if (stream === undefined || !isDisabled(stream)) own.unindexed.delete(id);
     }
     const isSameStore = own.walked?.reader === reader;
-    let [records, looked, found] = [0, 0, 0];
+    let [records, checked, found] = [0, 0, 0];
     for (const stream of machine.streams()) {
-      if (++looked % streamsPerTurn === 0) await sleep(clock, 0);
+      if (++checked % streamsPerYield === 0) await sleep(clock, 0);
       if (isDisabled(stream)) continue;
       records += stream.nextSeq - stream.firstSeq;
       const known = streams.get(stream.id);
       if (known === undefined && this.#isSmall(replica, stream)) continue;
       found += 1;
-      if (known?.settled !== stream || !isSameStore || known.index.hasSealedNews(stream))
-        this.#enqueueIfDue(this.#follow(own, stream), nowMs);
+      if (known?.settled !== stream || !isSameStore || known.index.hasSealedChanges(stream))
+        this.#enqueueIfDue(this.#track(own, stream), nowMs);
     }
-    for (const followed of found === streams.size ? [] : streams.values()) {
-      if (indexedStream(followed) !== undefined) continue;
-      this.#unfollow(own, followed);
-      await disk.removeTree(followed.index.folder);
+    for (const tracked of found === streams.size ? [] : streams.values()) {
+      if (indexedStream(tracked) !== undefined) continue;
+      this.#untrack(own, tracked);
+      await disk.removeTree(tracked.index.folder);
     }
     own.walked = { lsn, reader, records };
   }
@@ -314,24 +314,24 @@ export class Indexer implements SegmentIndex {
   async #sweep(): Promise<void> {
     const { clock, disk } = this.#parts.environment;
     const names = await this.#folders();
-    const withFolder = new Set<Followed>();
+    const withFolder = new Set<TrackedStream>();
     for (const [at, name] of names.entries()) {
-      if (at % streamsPerTurn === streamsPerTurn - 1) await sleep(clock, 0);
+      if (at % streamsPerYield === streamsPerYield - 1) await sleep(clock, 0);
       if (this.#isStopped) return;
       const owner = ownerOf(name);
       if (owner === undefined) continue;
       const own = this.#replicas.get(owner.partition);
       const isNeeded = unlessUnavailable(() => {
         const stream = own && indexedStream({ ...owner, replica: own.replica });
-        if (own && stream) withFolder.add(this.#follow(own, stream));
+        if (own && stream) withFolder.add(this.#track(own, stream));
         return stream !== undefined;
       });
       if (isNeeded === false) await disk.removeTree(`${this.#root}/${name}`);
     }
     for (const { replica, streams } of this.#replicas.values()) {
       if (unlessUnavailable(() => replica.machine) === undefined) continue;
-      for (const followed of streams.values()) {
-        const segment = followed.share.blocks > 0 && !withFolder.has(followed) && followed.index.knownSegments[0];
+      for (const tracked of streams.values()) {
+        const segment = tracked.totals.blocks > 0 && !withFolder.has(tracked) && tracked.index.knownSegments[0];
         if (segment) this.discard(segment);
       }
     }
@@ -351,58 +351,63 @@ export class Indexer implements SegmentIndex {
   async #purgeIfAsked(): Promise<void> {
     while (this.#purges.isAsked && !this.#isStopped) {
       await this.#builds.drained();
-      await this.#purges.run((orders) => this.#purgeFolders(orders));
+      await this.#purges.run((requests) => this.#purgeFolders(requests));
     }
   }
 
-  async #purgeFolders(orders: ReadonlyMap<number, PurgeOrder>): Promise<void> {
+  async #purgeFolders(requests: ReadonlyMap<number, IndexPurgeRequest>): Promise<void> {
     const { disk } = this.#parts.environment;
     const names = await this.#folders();
     for (const name of names) {
       this.#stop.signal.throwIfAborted();
       const owner = ownerOf(name);
-      if (owner === undefined || !orders.has(owner.partition)) continue;
-      const replica = orders.get(owner.partition)?.replica;
+      if (owner === undefined || !requests.has(owner.partition)) continue;
+      const replica = requests.get(owner.partition)?.replica;
       const stream = replica && indexedStream({ ...owner, replica });
       if (replica === undefined || stream === undefined) {
         await disk.removeTree(`${this.#root}/${name}`);
         continue;
       }
-      const followed = this.#follow(this.#followReplica(replica), stream);
-      followed.settled = undefined;
-      this.#unsettled.add(followed);
-      await followed.index.purge(stream);
+      const tracked = this.#track(this.#trackReplica(replica), stream);
+      tracked.settled = undefined;
+      this.#unsettled.add(tracked);
+      await tracked.index.purge(stream);
     }
     // A sweep may have deleted the last folder.
     await syncIfThere(disk, this.#root);
   }
 
-  #followReplica(replica: StreamsReplica): FollowedReplica {
+  #trackReplica(replica: StreamsReplica): TrackedReplica {
     const known = this.#replicas.get(replica.partitionId);
     if (known?.replica === replica) return known;
-    if (known !== undefined) this.#unfollowReplica(known);
+    if (known !== undefined) this.#untrackReplica(known);
     const standby = new Standby(replica, intervals.searched * this.#intervalMs);
-    const own = { replica, standby, streams: new Map<number, Followed>(), unindexed: new Map<number, SealedView>() };
+    const own = {
+      replica,
+      standby,
+      streams: new Map<number, TrackedStream>(),
+      unindexed: new Map<number, SealedView>(),
+    };
     this.#replicas.set(replica.partitionId, own);
     return own;
   }
 
-  #unfollowReplica(own: FollowedReplica): void {
-    for (const followed of own.streams.values()) this.#unfollow(own, followed);
+  #untrackReplica(own: TrackedReplica): void {
+    for (const tracked of own.streams.values()) this.#untrack(own, tracked);
     this.#replicas.delete(own.replica.partitionId);
     this.#sweepAtMs = 0;
   }
 
-  #follow(own: FollowedReplica, { id, epoch }: StreamView): Followed {
+  #track(own: TrackedReplica, { id, epoch }: StreamView): TrackedStream {
     const { replica, streams } = own;
     const known = streams.get(id);
     if (known?.epoch === epoch) return known;
     if (known !== undefined) {
-      this.#unfollow(own, known);
+      this.#untrack(own, known);
       this.#sweepAtMs = 0;
     }
     const index = new StreamIndex(this.#streamParts, replica, `${this.#root}/${replica.partitionId}-${id}-${epoch}`);
-    const followed = {
+    const tracked = {
       replica,
       id,
       epoch,
@@ -412,135 +417,135 @@ export class Indexer implements SegmentIndex {
       settledAtMs: 0,
       mayIndexEnd: true,
       leftOnStandby: [],
-      survey: 0,
-      pace: new EndPace(segmentWeightOf(this.#streamParts.blockBytes), this.#intervalMs),
+      poll: 0,
+      throttle: new TailThrottle(segmentWeightOf(this.#streamParts.blockBytes), this.#intervalMs),
       forecast: new SealForecast(this.#forecastParts, replica),
       failures: 0,
       retryAtMs: 0,
-      share: noShare,
+      totals: noIndexTotals,
     };
-    streams.set(id, followed);
-    this.#unsettled.add(followed);
-    return followed;
+    streams.set(id, tracked);
+    this.#unsettled.add(tracked);
+    return tracked;
   }
 
-  #unfollow(own: FollowedReplica, followed: Followed): void {
-    own.streams.delete(followed.id);
-    for (const list of [this.#queue, this.#unsettled]) list.delete(followed);
-    this.#setShare(followed, noShare);
+  #untrack(own: TrackedReplica, tracked: TrackedStream): void {
+    own.streams.delete(tracked.id);
+    for (const list of [this.#queue, this.#unsettled]) list.delete(tracked);
+    this.#setTotals(tracked, noIndexTotals);
   }
 
-  #unsettle(followed: Followed): void {
-    followed.settled = undefined;
-    this.#unsettled.add(followed);
+  #unsettle(tracked: TrackedStream): void {
+    tracked.settled = undefined;
+    this.#unsettled.add(tracked);
   }
 
-  #isFollowed(followed: Followed): boolean {
-    return this.#replicas.get(followed.replica.partitionId)?.streams.get(followed.id) === followed;
+  #isTracked(tracked: TrackedStream): boolean {
+    return this.#replicas.get(tracked.replica.partitionId)?.streams.get(tracked.id) === tracked;
   }
 
-  #setShare(followed: Followed, share: Share): void {
-    this.#metrics.replace(followed.share, share);
-    followed.share = share;
+  #setTotals(tracked: TrackedStream, totals: IndexTotals): void {
+    this.#metrics.replace(tracked.totals, totals);
+    tracked.totals = totals;
   }
 
-  #enqueueIfDue(followed: Followed, nowMs: number): void {
-    const { settled, index } = followed;
+  #enqueueIfDue(tracked: TrackedStream, nowMs: number): void {
+    const { settled, index } = tracked;
     const isDue = unlessUnavailable(() => {
-      const stream = indexedStream(followed);
+      const stream = indexedStream(tracked);
       if (stream === undefined) return false;
       // A full disk is the usual failure, and it needs the space of that file now.
-      if (index.hasTrimmedFile(stream)) followed.retryAtMs = 0;
-      if (followed.retryAtMs > nowMs) return false;
+      if (index.hasTrimmedFile(stream)) tracked.retryAtMs = 0;
+      if (tracked.retryAtMs > nowMs) return false;
       if (stream.firstSeq !== settled?.firstSeq) return true;
       return (
-        this.#hasGrown(followed, stream.storedBytes - settled.storedBytes, nowMs) || index.needsCare(stream, nowMs)
+        this.#hasGrown(tracked, stream.storedBytes - settled.storedBytes, nowMs) ||
+        index.needsMaintenance(stream, nowMs)
       );
     });
     if (isDue !== true) return;
-    this.#queue.add(followed);
+    this.#queue.add(tracked);
     // A stream can be found due twice in one poll.
-    if (followed.survey === this.#surveys) return;
-    followed.survey = this.#surveys;
-    const stream = indexedStream(followed) as StreamView;
-    followed.forecast.observe(stream, nowMs);
-    followed.mayIndexEnd = !followed.pace.waits(stream.nextSeq, nowMs);
-    this.#hasLeftEnds ||= !followed.mayIndexEnd;
+    if (tracked.poll === this.#polls) return;
+    tracked.poll = this.#polls;
+    const stream = indexedStream(tracked) as StreamView;
+    tracked.forecast.observe(stream, nowMs);
+    tracked.mayIndexEnd = !tracked.throttle.waits(stream.nextSeq, nowMs);
+    this.#hasDeferredEnds ||= !tracked.mayIndexEnd;
   }
 
   /**
    * A check loads all unindexed new records. With many streams it therefore waits for more growth, up to a timeout in
    * case the stream goes idle.
    */
-  #hasGrown(followed: Followed, grownBytes: number, nowMs: number): boolean {
+  #hasGrown(tracked: TrackedStream, grownBytes: number, nowMs: number): boolean {
     if (grownBytes < this.#growthBytes) return false;
-    this.#unsettled.add(followed);
-    const hasWaited = nowMs - followed.settledAtMs >= intervals.look * this.#intervalMs;
-    return hasWaited || grownBytes >= this.#endPatience * this.#growthBytes;
+    this.#unsettled.add(tracked);
+    const hasWaited = nowMs - tracked.settledAtMs >= intervals.check * this.#intervalMs;
+    return hasWaited || grownBytes >= this.#endWeightFactor * this.#growthBytes;
   }
 
   /** Begins the stream's next file, if it needs one. `release` is called when that is written. */
-  async #step(followed: Followed, release: () => void): Promise<void> {
-    const { index } = followed;
-    const isWaiting = followed.retryAtMs > this.#parts.environment.clock.monotonicMs();
-    const stream =
-      this.#isFollowed(followed) && !isWaiting ? unlessUnavailable(() => indexedStream(followed)) : undefined;
+  async #step(tracked: TrackedStream, release: () => void): Promise<void> {
+    const { index } = tracked;
+    const isWaiting = tracked.retryAtMs > this.#parts.environment.clock.monotonicMs();
+    const stream = this.#isTracked(tracked) && !isWaiting ? unlessUnavailable(() => indexedStream(tracked)) : undefined;
     if (stream === undefined) return release();
-    this.#unsettle(followed);
-    let givesWay = false as boolean;
-    const build = await this.#attempt(followed, stream, async () => {
-      const forecast = await followed.forecast.of(stream, this.#parts.environment.clock.monotonicMs());
+    this.#unsettle(tracked);
+    let yieldsToSealer = false as boolean;
+    const build = await this.#attempt(tracked, stream, async () => {
+      const forecast = await tracked.forecast.of(stream, this.#parts.environment.clock.monotonicMs());
       const mayStandBy = forecast.isSealedInTime || forecast.isIncompressible === true;
-      followed.leftOnStandby = mayStandBy ? followed.standby.leftOf(stream) : [];
-      const left = [...forecast.left, ...followed.leftOnStandby];
-      const next = await index.nextBuild(stream, followed.mayIndexEnd, { ...forecast, left });
-      givesWay = forecast.isBacklog;
-      this.#hasLeftEnds ||= forecast.left.length > 0;
-      if (next !== undefined || index.isBuilding || !this.#isFollowed(followed)) return next;
-      followed.failures = 0;
+      tracked.leftOnStandby = mayStandBy ? tracked.standby.leftOf(stream) : [];
+      const left = [...forecast.left, ...tracked.leftOnStandby];
+      const next = await index.nextBuild(stream, tracked.mayIndexEnd, { ...forecast, left });
+      yieldsToSealer = forecast.isBacklog;
+      this.#hasDeferredEnds ||= forecast.left.length > 0;
+      if (next !== undefined || index.isBuilding || !this.#isTracked(tracked)) return next;
+      tracked.failures = 0;
       if (index.hasEndLeft || forecast.left.length > 0) return undefined;
-      followed.settled = stream;
-      followed.settledAtMs = this.#parts.environment.clock.monotonicMs();
-      if (!index.needsCare(stream, Number.MAX_VALUE)) this.#unsettled.delete(followed);
+      tracked.settled = stream;
+      tracked.settledAtMs = this.#parts.environment.clock.monotonicMs();
+      if (!index.needsMaintenance(stream, Number.MAX_VALUE)) this.#unsettled.delete(tracked);
       return undefined;
     });
     if (build === undefined) return release();
     if (build.endWeight !== undefined) {
-      followed.mayIndexEnd = false;
-      followed.pace.built(build.endWeight, this.#parts.environment.clock.monotonicMs());
+      tracked.mayIndexEnd = false;
+      tracked.throttle.built(build.endWeight, this.#parts.environment.clock.monotonicMs());
     }
     // Another thread can continue with the same stream.
-    this.#queue.add(followed);
-    const building = this.#attempt(followed, stream, async () => {
+    this.#queue.add(tracked);
+    const building = this.#attempt(tracked, stream, async () => {
       await build.run();
-      if (this.#isFollowed(followed)) this.#queue.add(followed);
+      if (this.#isTracked(tracked)) this.#queue.add(tracked);
     }).finally(release);
     // During a sealing backlog builds run one at a time, which leaves the other threads to the sealer.
-    if (givesWay) await building;
+    if (yieldsToSealer) await building;
   }
 
   /** Returns undefined if the work fails. */
   async #attempt<Result>(
-    followed: Followed,
+    tracked: TrackedStream,
     stream: StreamView,
     work: () => Promise<Result>,
   ): Promise<Result | undefined> {
     try {
       return await work();
     } catch (error) {
-      if (this.#isStopped || passes(error)) return undefined;
+      if (this.#isStopped || isInterruption(error)) return undefined;
       const waitMs = backoffMs(
         { minMs: this.#intervalMs, maxMs: intervals.retryMax * this.#intervalMs },
-        ++followed.failures,
+        ++tracked.failures,
       );
-      followed.retryAtMs = this.#parts.environment.clock.monotonicMs() + waitMs;
+      tracked.retryAtMs = this.#parts.environment.clock.monotonicMs() + waitMs;
       this.#metrics.failures.add(1);
       this.#warn('search indexing failed; searches scan the unindexed records', { stream: stream.name, error });
       return undefined;
     } finally {
-      const { index, leftOnStandby } = followed;
-      if (this.#isFollowed(followed))
-        this.#setShare(followed, shareOf(index.knownSealed, index.knownSegments, leftOnStandby, stream.firstSeq));
+      const { index, leftOnStandby } = tracked;
+      if (this.#isTracked(tracked))
+        this.#setTotals(tracked, indexTotalsOf(index.knownSealed, index.knownSegments, leftOnStandby, stream.firstSeq));
     }
   }
 
@@ -557,7 +562,7 @@ export class Indexer implements SegmentIndex {
   #report(): void {
     let records = 0;
     for (const { walked } of this.#replicas.values()) records += walked?.records ?? 0;
-    const failed = [...this.#unsettled].filter((followed) => followed.failures > 0 && !this.#queue.has(followed));
+    const failed = [...this.#unsettled].filter((tracked) => tracked.failures > 0 && !this.#queue.has(tracked));
     this.#metrics.report({ records, waitingStreams: this.#queue.size + failed.length });
   }
 
@@ -585,15 +590,19 @@ const isDisabled = ({ config }: StreamView): boolean => config.indexDisabled ===
  * Returns the stream's current state, or undefined if it is gone or has indexing disabled. @throws LogboomError while
  * the replica cannot be read
  */
-function indexedStream({ replica, id, epoch }: Pick<Followed, 'replica' | 'id' | 'epoch'>): StreamView | undefined {
+function indexedStream({
+  replica,
+  id,
+  epoch,
+}: Pick<TrackedStream, 'replica' | 'id' | 'epoch'>): StreamView | undefined {
   const stream = replica.machine.streamById(id);
   return stream?.epoch === epoch && !isDisabled(stream) ? stream : undefined;
 }
 
 /** Returns undefined while a replica has stopped, or its store is being reopened. */
-function unlessUnavailable<Answer>(look: () => Answer): Answer | undefined {
+function unlessUnavailable<Result>(check: () => Result): Result | undefined {
   try {
-    return look();
+    return check();
   } catch (error) {
     if (isLogboomError(error)) return undefined;
     throw error;
@@ -601,7 +610,7 @@ function unlessUnavailable<Answer>(look: () => Answer): Answer | undefined {
 }
 
 /** Whether retention, a deletion, a shutdown or a reopened store interrupted the work, which is not a failure. */
-function passes(error: unknown): boolean {
+function isInterruption(error: unknown): boolean {
   if (!isLogboomError(error)) return error instanceof Interrupted;
   return ['RECORD_TRIMMED', 'STREAM_NOT_FOUND', 'SHUTTING_DOWN', 'PARTITION_STOPPED'].includes(error.reason);
 }

@@ -8,7 +8,7 @@ import { batchHolding, historyReader, isUnreadable, type StreamView } from '../.
  * and append times ascend, so it stands for the earlier batches and their times as well. Returns undefined if there is
  * no such batch, or its sealed file cannot be read.
  */
-export async function originOf(
+export async function segmentOriginOf(
   { machine, segments }: StreamsReplica,
   reader: StateReader,
   stream: StreamView,

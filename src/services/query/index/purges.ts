@@ -8,7 +8,7 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
  * A request names its replica and store, because a new replica or a reopened store may have built files from an older
  * state.
  */
-export interface PurgeOrder {
+export interface IndexPurgeRequest {
   readonly lsn: number;
   /** The replica is undefined if this node has none of the partition. */
   readonly replica: StreamsReplica | undefined;
@@ -17,8 +17,8 @@ export interface PurgeOrder {
 
 export class Purges {
   /** The pending requests, by partition. A request is added only after the replica has applied its LSN. */
-  readonly #asked = new Map<number, PurgeOrder>();
-  readonly #done = new Map<number, PurgeOrder>();
+  readonly #asked = new Map<number, IndexPurgeRequest>();
+  readonly #done = new Map<number, IndexPurgeRequest>();
   #problem = '';
 
   get isAsked(): boolean {
@@ -33,26 +33,27 @@ export class Purges {
   }
 
   /** Runs the pending requests. After a failure, the next `ask` reports it and requests the purge again. */
-  async run(purge: (orders: ReadonlyMap<number, PurgeOrder>) => Promise<void>): Promise<void> {
-    const orders = new Map(this.#asked);
+  async run(purge: (requests: ReadonlyMap<number, IndexPurgeRequest>) => Promise<void>): Promise<void> {
+    const requests = new Map(this.#asked);
     try {
-      await purge(orders);
+      await purge(requests);
       this.#problem = '';
-      for (const [partition, order] of orders) this.#done.set(partition, order);
+      for (const [partition, request] of requests) this.#done.set(partition, request);
     } catch (error) {
       this.#problem = error instanceof Error ? error.message : String(error);
     }
-    for (const [partition, order] of orders) if (this.#asked.get(partition) === order) this.#asked.delete(partition);
+    for (const [partition, request] of requests)
+      if (this.#asked.get(partition) === request) this.#asked.delete(partition);
   }
 
   /** Returns the reason why the purge is still pending, or '' if it is done. */
   #askOne(partition: number, lsn: number, replica: StreamsReplica | undefined): string {
     try {
-      const order = { lsn, replica, reader: replica?.reader };
-      if (covers(this.#done.get(partition), order)) return '';
+      const request = { lsn, replica, reader: replica?.reader };
+      if (covers(this.#done.get(partition), request)) return '';
       if (replica !== undefined && replica.lsns.applied < lsn)
         return `the search index waits for the replica of partition ${partition} to apply LSN ${lsn}`;
-      if (!covers(this.#asked.get(partition), order)) this.#asked.set(partition, order);
+      if (!covers(this.#asked.get(partition), request)) this.#asked.set(partition, request);
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       return `the search index waits for the replica of partition ${partition}: ${error.message}`;
@@ -63,5 +64,5 @@ export class Purges {
   }
 }
 
-const covers = (known: PurgeOrder | undefined, { lsn, replica, reader }: PurgeOrder): boolean =>
+const covers = (known: IndexPurgeRequest | undefined, { lsn, replica, reader }: IndexPurgeRequest): boolean =>
   known !== undefined && known.lsn >= lsn && known.replica === replica && known.reader === reader;

@@ -47,7 +47,7 @@ const noForecast: Forecast = { left: [], isSealedInTime: false, isBacklog: false
 
 const intervals = {
   /** A stream that is due and gets no segment for this many intervals is not going to get one soon. */
-  patience: 30,
+  timeout: 30,
   /**
    * If a stream is barely due and the leader begins no segment for this many intervals, the leader does not consider it
    * due.
@@ -124,8 +124,8 @@ export class SealForecast {
     // not wait for it.
     if (isAsFound && isDoubtful) return notDue;
     const waited = (nowMs - (this.#dueSinceMs ??= nowMs)) / this.#parts.intervalMs;
-    if (waited >= intervals.patience || segments > burstSegments) this.#hasKeptUp = false;
-    if (waited >= intervals.patience) return { ...noForecast, isBacklog: isSealing };
+    if (waited >= intervals.timeout || segments > burstSegments) this.#hasKeptUp = false;
+    if (waited >= intervals.timeout) return { ...noForecast, isBacklog: isSealing };
     if (waited >= intervals.doubt && isDoubtful) return notDue;
     if (this.#hasKeptUp) return inTime;
     const toSeq = fromSeq + Math.ceil((records * reachSegments) / segments);

@@ -6,7 +6,7 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 export class SealedChecks {
   readonly #paths = new Set<string>();
   /** Checks run one at a time, because each holds a whole file in memory. */
-  readonly #turn = new Semaphore(1);
+  readonly #lock = new Semaphore(1);
 
   /**
    * Verifies the file's hash, which records any damage. A failed search is no proof: it may have run out of file
@@ -20,10 +20,10 @@ export class SealedChecks {
     const sealed = replica?.machine.segments.byId(Number.parseInt(basename(path), 10));
     if (replica === undefined || sealed === undefined || this.#paths.has(path)) return;
     this.#paths.add(path);
-    await this.#turn.run(() => replica.segments.files.readChecked(sealed)).finally(() => this.#paths.delete(path));
+    await this.#lock.run(() => replica.segments.files.readChecked(sealed)).finally(() => this.#paths.delete(path));
   }
 
   drained(): Promise<void> {
-    return this.#turn.drained();
+    return this.#lock.drained();
   }
 }

@@ -9,13 +9,13 @@ import {
   type StreamView,
 } from '../../../core/streams/index.js';
 import type { SeqRange } from '../common/records.js';
-import type { Segment } from '../common/segments.js';
+import type { SearchSegment } from '../common/segments.js';
 import { overlap, overlaps, recordsIn } from '../common/spans.js';
 import { derivedVersion } from '../segment/directory.js';
 
 export interface SealedView {
   /** The searchable segments, in seq order. */
-  readonly segments: readonly Segment[];
+  readonly segments: readonly SearchSegment[];
   /** The ranges that `segments` cover, with adjacent ones joined. */
   readonly covered: readonly SeqRange[];
   /** The records below this seq are only in the repository. */
@@ -29,7 +29,7 @@ export interface SealedView {
    * The `absent` segments in the form that a search uses. Their time bounds remain valid, and most of a damaged file
    * can be read.
    */
-  readonly unsound: readonly Segment[];
+  readonly unsound: readonly SearchSegment[];
   /** The descriptors from which the view was built. */
   readonly sealed: readonly SealedSegment[];
   /** The ordinal of the first descriptor in `sealed`. */
@@ -147,7 +147,7 @@ function within(view: SealedView, range: SeqRange): SealedView {
 /** Returns the view extended by the descriptors of `view.sealed` from index `from` on. */
 function extended(view: SealedView, from: number, replica: Replica, stream: StreamView): SealedView {
   const [segments, covered, absent, unsound] = [
-    [] as Segment[],
+    [] as SearchSegment[],
     [...view.covered],
     [...view.absent],
     [...view.unsound],

@@ -3,13 +3,13 @@
  * built from.
  */
 import { createHash } from 'node:crypto';
-import type { Segment } from '../common/segments.js';
+import type { SearchSegment } from '../common/segments.js';
 import { derivedVersion, formatVersion } from '../segment/directory.js';
 
 const namePattern = /^(\d+)_(\d+)_(\d+)_(\d+)_([01])_(-?\d+)_(-?\d+)_[0-9a-f]{16}\.seg$/;
 
 /** @param origin identifies the segment's last batch, and so all batches before it */
-export function segmentName(segment: Omit<Segment, 'path'>, origin: string): string {
+export function derivedFileName(segment: Omit<SearchSegment, 'path'>, origin: string): string {
   const { fromSeq, toSeq, blockCount, weight, hasText, minNanos, maxNanos } = segment;
   const stem = [fromSeq, toSeq, blockCount, weight, Number(hasText), minNanos, maxNanos].join('_');
   const seal = createHash('sha256')
@@ -19,8 +19,8 @@ export function segmentName(segment: Omit<Segment, 'path'>, origin: string): str
   return `${stem}_${seal}.seg`;
 }
 
-/** Parses the name without verifying it. The result is valid if `segmentName` produces the same name from it. */
-export function parseSegmentName(folder: string, name: string): Segment | undefined {
+/** Parses the name without verifying it. The result is valid if `derivedFileName` produces the same name from it. */
+export function parseDerivedFileName(folder: string, name: string): SearchSegment | undefined {
   const [, fromSeq, toSeq, blockCount, weight, hasText, minNanos, maxNanos] = namePattern.exec(name) ?? [];
   if (minNanos === undefined || maxNanos === undefined) return undefined;
   return {

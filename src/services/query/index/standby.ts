@@ -29,7 +29,7 @@ export class Standby {
   }
 
   /** The indexer calls this once per poll. Returns whether the standby has just ended. */
-  survey(nowMs: number): boolean {
+  poll(nowMs: number): boolean {
     const wasOn = this.#isOn;
     this.#isOn = !this.#replica.isLeader && nowMs - this.#searchedAtMs >= this.#remembersMs;
     return wasOn && !this.#isOn;

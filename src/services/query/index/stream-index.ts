@@ -13,16 +13,21 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import { isUnreadable, type StreamView } from '../../../core/streams/index.js';
 import type { SeqRange } from '../common/records.js';
-import { segmentWeightOf, type Segment } from '../common/segments.js';
+import { segmentWeightOf, type SearchSegment } from '../common/segments.js';
 import { overlaps } from '../common/spans.js';
 import { gapsOf, toBeMerged } from './build-choice.js';
 import { combined, usesOf } from './combined-segments.js';
-import { originOf } from './origin.js';
-import { loadPiece } from './piece.js';
+import { segmentOriginOf } from './origin.js';
+import { loadIndexInput } from './index-input.js';
 import type { Forecast } from './seal-forecast.js';
 import { markedRanges, noSealedView, sealedViewOf, type SealedView } from './sealed-view.js';
-import { parseSegmentName, segmentName } from './segment-name.js';
-import { writeSegmentName, type DamagedBatches, type SegmentOrder, type SegmentOutcome } from './segment-order.js';
+import { parseDerivedFileName, derivedFileName } from './segment-name.js';
+import {
+  writeSegmentName,
+  type DamagedBatches,
+  type SegmentBuildRequest,
+  type SegmentOutcome,
+} from './build-messages.js';
 
 export interface StreamIndexParts {
   readonly environment: Pick<Environment, 'disk' | 'clock'>;
@@ -35,7 +40,7 @@ export interface StreamIndexParts {
   /** A file of which retention has deleted some records is rebuilt without them after this time. */
   readonly trimmedMs: number;
   /** A build that is likely to fail again is deferred this long, while other builds continue. */
-  readonly putOffMs: number;
+  readonly deferMs: number;
   /** The indexer waits this long for a missing sealed file before it builds a derived one in its place. */
   readonly fetchMs: number;
   /** Aborts when the indexer stops. */
@@ -43,10 +48,10 @@ export interface StreamIndexParts {
   /** @throws when the disk has too little space */
   readonly requireSpace: () => Promise<void>;
   readonly onDamagedBatch: (stream: string, problem: string) => void;
-  readonly onDiscarded: (segment: Segment) => void;
+  readonly onDiscarded: (segment: SearchSegment) => void;
 }
 
-export interface FiledSegment extends Segment {
+export interface FiledSegment extends SearchSegment {
   readonly fileBytes: number;
 }
 
@@ -60,13 +65,13 @@ interface Checked {
 }
 
 /** A file that is to be written. Its range is reserved until `run` has ended. */
-export interface Build {
+export interface IndexBuild {
   /** The weight of the file, if it holds the stream's newest records. */
   readonly endWeight: number | undefined;
   run(): Promise<void>;
 }
 
-interface PutOff extends SeqRange {
+interface DeferredBuild extends SeqRange {
   readonly isMerge: boolean;
   readonly untilMs: number;
 }
@@ -83,20 +88,20 @@ export class StreamIndex {
   #segments: readonly FiledSegment[] = [];
   #sealed = noSealedView;
   /** The sealed view as `nextBuild` last saw it. */
-  #caredFor = noSealedView;
+  #lastSeen = noSealedView;
   /** The time since which each sealed file has been absent, by its id. */
   #absentSinceMs = new Map<number, number>();
-  #combined: { sealed: SealedView; derived: readonly Segment[]; all: readonly Segment[] } | undefined;
+  #combined: { sealed: SealedView; derived: readonly SearchSegment[]; all: readonly SearchSegment[] } | undefined;
   /** Paths that could not be read. Their names are valid, so they would otherwise be loaded again. */
   readonly #discarded = new Set<string>();
   /** The end of each replaced file's grace period, by path. */
-  readonly #spared = new Map<string, number>();
+  readonly #graceUntilMs = new Map<string, number>();
   #tidyAtMs = Infinity;
   /** The time at which the first segment is rebuilt without the records that retention has deleted. */
   #rewrite: { readonly path: string; readonly atMs: number } | undefined;
   /** The ranges of the files that are being written. */
   readonly #building = new Set<SeqRange>();
-  #putOff: readonly PutOff[] = [];
+  #deferred: readonly DeferredBuild[] = [];
   /** Whether `nextBuild` had to skip the stream's newest records, without checking if they are enough for a file. */
   hasEndLeft = false;
 
@@ -121,15 +126,15 @@ export class StreamIndex {
   }
 
   /** Whether `nextBuild` has work, apart from new or trimmed records. */
-  needsCare(stream: StreamView, nowMs: number): boolean {
-    const dueMs = Math.min(this.#tidyAtMs, this.#rewrite?.atMs ?? Infinity, this.#putOff[0]?.untilMs ?? Infinity);
+  needsMaintenance(stream: StreamView, nowMs: number): boolean {
+    const dueMs = Math.min(this.#tidyAtMs, this.#rewrite?.atMs ?? Infinity, this.#deferred[0]?.untilMs ?? Infinity);
     const awaitsFile = this.#sealed.absent.length > 0;
-    return dueMs <= nowMs || awaitsFile || this.#checkedFor(stream) === undefined || this.hasSealedNews(stream);
+    return dueMs <= nowMs || awaitsFile || this.#checkedFor(stream) === undefined || this.hasSealedChanges(stream);
   }
 
   /** Whether a segment was sealed, retired, fetched, evicted or found damaged since the last `nextBuild`. */
-  hasSealedNews(stream: StreamView): boolean {
-    return this.sealed(stream) !== this.#caredFor;
+  hasSealedChanges(stream: StreamView): boolean {
+    return this.sealed(stream) !== this.#lastSeen;
   }
 
   sealed(stream: StreamView): SealedView {
@@ -142,7 +147,7 @@ export class StreamIndex {
   }
 
   /** Returns the sealed and the derived segments. @param stream the stream's current state */
-  async segments(stream: StreamView): Promise<readonly Segment[]> {
+  async segments(stream: StreamView): Promise<readonly SearchSegment[]> {
     const checked = await this.#check(stream);
     const [sealed, derived] = [this.sealed(stream), this.#segments];
     if (checked !== this.#checked) return combined(sealed, []);
@@ -152,7 +157,7 @@ export class StreamIndex {
   }
 
   /** Returns false if the segment is no longer in use. */
-  discard(segment: Segment): boolean {
+  discard(segment: SearchSegment): boolean {
     if (this.#discarded.has(segment.path) || !this.#segments.some(({ path }) => path === segment.path)) return false;
     this.#discarded.add(segment.path);
     this.#parts.onDiscarded(segment);
@@ -173,14 +178,14 @@ export class StreamIndex {
    * @param mayIndexEnd is false until the next round once the end was indexed, so that a busy stream does not get a
    *   file per append
    */
-  async nextBuild(stream: StreamView, mayIndexEnd: boolean, forecast: Forecast): Promise<Build | undefined> {
+  async nextBuild(stream: StreamView, mayIndexEnd: boolean, forecast: Forecast): Promise<IndexBuild | undefined> {
     const checked = await this.#check(stream);
     if (checked !== this.#checked) throw new Interrupted();
     const nowMs = this.#parts.environment.clock.monotonicMs();
     this.#dropTrimmed(stream, nowMs);
     const left = [...forecast.left, ...this.#followSealed(stream, nowMs), ...markedRanges(this.#sealed.sealed, stream)];
     if (this.#tidyAtMs <= nowMs) await this.#tidy(checked);
-    this.#putOff = this.#putOff.filter(({ untilMs }) => untilMs > nowMs);
+    this.#deferred = this.#deferred.filter(({ untilMs }) => untilMs > nowMs);
     const { blockBytes, signal } = this.#parts;
     const weightMax = segmentWeightOf(blockBytes);
     const gapsNow = (): SeqRange[] => this.#gaps(checked, stream, left);
@@ -189,20 +194,20 @@ export class StreamIndex {
       const isOfEnd = gap.toSeq === stream.nextSeq;
       this.hasEndLeft ||= isOfEnd && !mayIndexEnd;
       if (isOfEnd && !mayIndexEnd) continue;
-      const piece = await loadPiece(this.#replica, stream, gap, weightMax, signal).catch((error: unknown) =>
-        this.#putOffUnreadable(gap, error),
+      const input = await loadIndexInput(this.#replica, stream, gap, weightMax, signal).catch((error: unknown) =>
+        this.#deferUnreadable(gap, error),
       );
-      if (piece === undefined || 'damage' in piece) {
-        this.#noteDamage(checked, stream, piece ? [piece] : []);
+      if (input === undefined || 'damage' in input) {
+        this.#noteDamage(checked, stream, input ? [input] : []);
         gaps = gapsNow();
-      } else if (!isOfEnd || piece.fromSeq > gap.fromSeq || piece.weight >= this.#parts.endWeightMin())
-        return this.#prepare(checked, stream, piece, {
-          endWeight: isOfEnd ? piece.weight : undefined,
-          loads: piece.loads,
+      } else if (!isOfEnd || input.fromSeq > gap.fromSeq || input.weight >= this.#parts.endWeightMin())
+        return this.#prepare(checked, stream, input, {
+          endWeight: isOfEnd ? input.weight : undefined,
+          loads: input.loads,
           merged: [],
         });
     }
-    const taken = [...this.#building, ...this.#putOff, ...left, ...this.#sealed.ranges];
+    const taken = [...this.#building, ...this.#deferred, ...left, ...this.#sealed.ranges];
     const merged = toBeMerged(this.#segments, taken, weightMax, !forecast.isSealedInTime);
     const range = { fromSeq: merged[0]?.fromSeq ?? 0, toSeq: merged.at(-1)?.toSeq ?? 0 };
     return merged.length === 0
@@ -226,9 +231,9 @@ export class StreamIndex {
    * for.
    */
   #followSealed(stream: StreamView, nowMs: number): SeqRange[] {
-    const sealed = (this.#caredFor = this.sealed(stream));
+    const sealed = (this.#lastSeen = this.sealed(stream));
     const covered = new Set(this.#segments.filter((segment) => usesOf(segment, sealed).length === 0));
-    for (const { path } of covered) this.#spare(path);
+    for (const { path } of covered) this.#deleteAfterGrace(path);
     if (covered.size > 0) this.#segments = this.#segments.filter((segment) => !covered.has(segment));
     const sinceMs = (id: number): number => this.#absentSinceMs.get(id) ?? nowMs;
     this.#absentSinceMs = new Map(sealed.absent.map(({ id }) => [id, sinceMs(id)]));
@@ -236,10 +241,10 @@ export class StreamIndex {
   }
 
   /** Nothing can be built from a sealed file until it is repaired. @throws any other error */
-  #putOffUnreadable(gap: SeqRange, error: unknown): undefined {
+  #deferUnreadable(gap: SeqRange, error: unknown): undefined {
     if (!isUnreadable(error)) throw error;
     const sealed = this.#replica.machine.segments.byId(Number(error.facts['segment']));
-    this.#putOffBuild({ fromSeq: sealed?.fromSeq ?? gap.fromSeq, toSeq: gap.toSeq }, false);
+    this.#deferBuild({ fromSeq: sealed?.fromSeq ?? gap.fromSeq, toSeq: gap.toSeq }, false);
     return undefined;
   }
 
@@ -261,18 +266,18 @@ export class StreamIndex {
   }
 
   #gaps({ damaged }: Checked, { firstSeq, nextSeq }: StreamView, left: readonly SeqRange[]): SeqRange[] {
-    const putOff = this.#putOff.filter(({ isMerge }) => !isMerge);
+    const deferred = this.#deferred.filter(({ isMerge }) => !isMerge);
     const covered = [...this.#sealed.ranges, ...this.#segments, ...this.#building];
-    return gapsOf({ fromSeq: firstSeq, toSeq: nextSeq }, [...covered, ...damaged, ...putOff, ...left]);
+    return gapsOf({ fromSeq: firstSeq, toSeq: nextSeq }, [...covered, ...damaged, ...deferred, ...left]);
   }
 
   #isReserved(range: SeqRange): boolean {
     return [...this.#building].some((building) => overlaps(building, range));
   }
 
-  #putOffBuild({ fromSeq, toSeq }: SeqRange, isMerge: boolean): void {
-    const untilMs = this.#parts.environment.clock.monotonicMs() + this.#parts.putOffMs;
-    this.#putOff = [...this.#putOff, { fromSeq, toSeq, isMerge, untilMs }];
+  #deferBuild({ fromSeq, toSeq }: SeqRange, isMerge: boolean): void {
+    const untilMs = this.#parts.environment.clock.monotonicMs() + this.#parts.deferMs;
+    this.#deferred = [...this.#deferred, { fromSeq, toSeq, isMerge, untilMs }];
   }
 
   #noteDamage(checked: Checked, stream: StreamView, batches: readonly DamagedBatches[]): void {
@@ -318,7 +323,7 @@ export class StreamIndex {
 
   async #findSegments(reader: StateReader, stream: StreamView): Promise<FiledSegment[]> {
     const claimed = (await this.#names())
-      .flatMap((name) => parseSegmentName(this.folder, name) ?? [])
+      .flatMap((name) => parseDerivedFileName(this.folder, name) ?? [])
       .filter(({ path, toSeq }) => toSeq > stream.firstSeq && toSeq <= stream.nextSeq && !this.#discarded.has(path))
       .filter((segment) => usesOf(segment, this.sealed(stream)).length > 0)
       // The newest files come first, and a merged file precedes those that it has replaced.
@@ -333,9 +338,9 @@ export class StreamIndex {
     return found.reverse();
   }
 
-  async #verify(reader: StateReader, stream: StreamView, segment: Segment): Promise<FiledSegment | undefined> {
-    const origin = await originOf(this.#replica, reader, stream, segment.toSeq);
-    if (origin === undefined || segmentName(segment, origin) !== basename(segment.path)) return undefined;
+  async #verify(reader: StateReader, stream: StreamView, segment: SearchSegment): Promise<FiledSegment | undefined> {
+    const origin = await segmentOriginOf(this.#replica, reader, stream, segment.toSeq);
+    if (origin === undefined || derivedFileName(segment, origin) !== basename(segment.path)) return undefined;
     const status = await this.#parts.environment.disk.status(segment.path).catch(() => undefined);
     return status && { ...segment, fileBytes: status.sizeBytes };
   }
@@ -352,16 +357,16 @@ export class StreamIndex {
   async #tidy(checked: Checked): Promise<void> {
     const { clock, disk } = this.#parts.environment;
     const nowMs = clock.monotonicMs();
-    for (const [path, untilMs] of this.#spared) if (untilMs <= nowMs) this.#spared.delete(path);
-    this.#tidyAtMs = this.#spared.size === 0 ? Infinity : nowMs + this.#parts.graceMs;
+    for (const [path, untilMs] of this.#graceUntilMs) if (untilMs <= nowMs) this.#graceUntilMs.delete(path);
+    this.#tidyAtMs = this.#graceUntilMs.size === 0 ? Infinity : nowMs + this.#parts.graceMs;
     const inUse = new Set(this.#segments.map(({ path }) => path));
     const discarded = [...this.#discarded].filter((path) => !inUse.has(path));
     for (const name of await this.#names()) {
       const path = `${this.folder}/${name}`;
       if (checked !== this.#checked) return;
-      if (inUse.has(path) || this.#spared.has(path) || this.#segments.some((segment) => segment.path === path))
+      if (inUse.has(path) || this.#graceUntilMs.has(path) || this.#segments.some((segment) => segment.path === path))
         continue;
-      const named = parseSegmentName(this.folder, name);
+      const named = parseDerivedFileName(this.folder, name);
       if (named !== undefined && this.#isReserved(named)) this.#tidyAtMs = Math.min(this.#tidyAtMs, nowMs);
       else await disk.removeTree(path);
     }
@@ -372,16 +377,16 @@ export class StreamIndex {
     checked: Checked,
     stream: StreamView,
     { fromSeq, toSeq }: SeqRange,
-    { endWeight, ...sources }: Pick<Build, 'endWeight'> & Pick<SegmentOrder, 'loads' | 'merged'>,
-  ): Promise<Build> {
+    { endWeight, ...sources }: Pick<IndexBuild, 'endWeight'> & Pick<SegmentBuildRequest, 'loads' | 'merged'>,
+  ): Promise<IndexBuild> {
     await this.#parts.requireSpace();
-    const origin = await originOf(this.#replica, checked.reader, stream, toSeq);
+    const origin = await segmentOriginOf(this.#replica, checked.reader, stream, toSeq);
     const now = this.#replica.machine.streamById(stream.id);
     // The batches may be of another store, or have other times or records, than the origin says.
     if (origin === undefined || now === undefined || this.#checkedFor(now) !== checked) throw new Interrupted();
     const { folder } = this;
     const { blockBytes } = this.#parts;
-    const order = {
+    const request = {
       folder,
       topic: topicOfStream(stream.name),
       origin,
@@ -392,25 +397,30 @@ export class StreamIndex {
     const range = { fromSeq, toSeq };
     this.#building.add(range);
     const run = (): Promise<void> =>
-      this.#write(checked, stream, order)
+      this.#write(checked, stream, request)
         .catch((error: unknown) => {
           if (isLogboomError(error, 'WORKER_FAILED') || isLogboomError(error, 'DEADLINE_EXCEEDED'))
-            this.#putOffBuild(range, order.merged.length > 0);
+            this.#deferBuild(range, request.merged.length > 0);
           throw error;
         })
         .finally(() => this.#building.delete(range));
     return { endWeight, run };
   }
 
-  async #write(checked: Checked, stream: StreamView, order: SegmentOrder): Promise<void> {
+  async #write(checked: Checked, stream: StreamView, request: SegmentBuildRequest): Promise<void> {
     const { workers, signal } = this.#parts;
-    const moved = order.loads.map(({ buffer }) => buffer as ArrayBuffer);
-    const outcome = await workers.run<SegmentOrder, SegmentOutcome>({ name: writeSegmentName }, order, moved, signal);
+    const moved = request.loads.map(({ buffer }) => buffer as ArrayBuffer);
+    const outcome = await workers.run<SegmentBuildRequest, SegmentOutcome>(
+      { name: writeSegmentName },
+      request,
+      moved,
+      signal,
+    );
     if (outcome.type === 'unwritable') throw new Error(outcome.problem);
     if (outcome.type === 'unreadable') {
       this.discard(outcome.segment);
       // The file that is built in its place may be no better, and building and merging would then never end.
-      this.#putOffBuild(outcome.segment, true);
+      this.#deferBuild(outcome.segment, true);
     } else if (outcome.type === 'damaged') this.#noteDamage(checked, stream, outcome.batches);
     else if (checked === this.#checked || (await this.#passesNewCheck(outcome.segment)))
       this.#use({ ...outcome.segment, fileBytes: outcome.fileBytes });
@@ -421,7 +431,7 @@ export class StreamIndex {
    * Verifies a file that was written during a rescan of the folder. Another rescan would invalidate the next build in
    * the same way.
    */
-  async #passesNewCheck(segment: Segment): Promise<boolean> {
+  async #passesNewCheck(segment: SearchSegment): Promise<boolean> {
     this.#discarded.delete(segment.path);
     const checked = this.#checked;
     if (checked === undefined) return false;
@@ -429,9 +439,9 @@ export class StreamIndex {
     return (await this.#verify(checked.reader, checked.stream, segment)) !== undefined && checked === this.#checked;
   }
 
-  #spare(path: string): void {
+  #deleteAfterGrace(path: string): void {
     const untilMs = this.#parts.environment.clock.monotonicMs() + this.#parts.graceMs;
-    this.#spared.set(path, untilMs);
+    this.#graceUntilMs.set(path, untilMs);
     this.#tidyAtMs = Math.min(this.#tidyAtMs, untilMs);
   }
 
@@ -439,7 +449,7 @@ export class StreamIndex {
     const kept: FiledSegment[] = [];
     for (const segment of this.#segments) {
       if (!overlaps(segment, written)) kept.push(segment);
-      else if (segment.path !== written.path) this.#spare(segment.path);
+      else if (segment.path !== written.path) this.#deleteAfterGrace(segment.path);
     }
     this.#segments = [...kept, written].sort((a, b) => a.fromSeq - b.fromSeq);
     this.#discarded.delete(written.path);

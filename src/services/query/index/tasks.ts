@@ -8,51 +8,56 @@ import { corruptBatch } from '../../../lib/records/reader.js';
 import { recordSetOf } from '../../../lib/zstd/sync.js';
 import { segmentWeightOf } from '../common/segments.js';
 import { unpackStored, type BatchFacts, type StoredBatch, type WholeBatch } from '../segment/batch-facts.js';
-import { decodeBatches } from '../segment/decode.js';
+import { decodeAllBatches } from '../segment/decode.js';
 import { encodeSegment } from '../segment/encode.js';
 import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../segment/segment-file.js';
 import { finalShare } from './build-choice.js';
-import { segmentName } from './segment-name.js';
-import { writeSegmentName, type DamagedBatches, type SegmentOrder, type SegmentOutcome } from './segment-order.js';
+import { derivedFileName } from './segment-name.js';
+import {
+  writeSegmentName,
+  type DamagedBatches,
+  type SegmentBuildRequest,
+  type SegmentOutcome,
+} from './build-messages.js';
 
-export const writeSegmentTask: Task<SegmentOrder, SegmentOutcome> = {
+export const writeSegmentTask: Task<SegmentBuildRequest, SegmentOutcome> = {
   name: writeSegmentName,
-  run(order) {
+  run(request) {
     let batches: WholeBatch[] = [];
     try {
-      for (const segment of order.merged) {
+      for (const segment of request.merged) {
         try {
-          batches = batches.concat(withSegmentFile(segment, decodeBatches));
+          batches = batches.concat(withSegmentFile(segment, decodeAllBatches));
         } catch (error) {
           if (error instanceof SegmentUnreadable) return { type: 'unreadable', segment };
           throw error;
         }
       }
-      const { whole, damaged } = decompress(order.loads.flatMap(unpackStored));
+      const { whole, damaged } = decompress(request.loads.flatMap(unpackStored));
       batches = batches.concat(whole);
       if (damaged.length > 0) return { type: 'damaged', batches: damaged };
       return write(
-        batches.filter(({ facts }) => facts.firstSeq + facts.recordCount > order.firstSeq),
-        order,
+        batches.filter(({ facts }) => facts.firstSeq + facts.recordCount > request.firstSeq),
+        request,
       );
     } finally {
-      for (const bytes of [...order.loads, ...batches.map(({ content }) => content)]) freeBytes(bytes);
+      for (const bytes of [...request.loads, ...batches.map(({ content }) => content)]) freeBytes(bytes);
     }
   },
 };
 
 function decompress(stored: readonly StoredBatch[]): { whole: WholeBatch[]; damaged: DamagedBatches[] } {
-  const room = Buffer.allocUnsafeSlow(
+  const buffer = Buffer.allocUnsafeSlow(
     returnedSizeOf(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, 0)),
   );
   let used = 0;
-  const roomFor = (bytes: number): Buffer => room.subarray(used, (used += bytes));
+  const bufferFor = (bytes: number): Buffer => buffer.subarray(used, (used += bytes));
   const whole: WholeBatch[] = [];
   const damaged: DamagedBatches[] = [];
   for (const { facts, payload } of stored) {
     try {
-      const content = recordSetOf(facts, payload, roomFor);
+      const content = recordSetOf(facts, payload, bufferFor);
       if (crc32(content) !== facts.contentCrc) throw corruptBatch('it fails its checksum');
       whole.push({ facts, content });
     } catch (error) {
@@ -62,7 +67,10 @@ function decompress(stored: readonly StoredBatch[]): { whole: WholeBatch[]; dama
   return { whole, damaged };
 }
 
-function write(batches: readonly WholeBatch[], { folder, topic, origin, blockBytes }: SegmentOrder): SegmentOutcome {
+function write(
+  batches: readonly WholeBatch[],
+  { folder, topic, origin, blockBytes }: SegmentBuildRequest,
+): SegmentOutcome {
   let encoded: ReturnType<typeof encodeSegment>;
   try {
     encoded = encodeSegment(batches, {
@@ -70,7 +78,7 @@ function write(batches: readonly WholeBatch[], { folder, topic, origin, blockByt
       blockBytes,
       // Only a final segment can do without its text, since a merge reads it.
       textlessWeightMin: finalShare * segmentWeightOf(blockBytes),
-      nameOf: (facts) => segmentName(facts, origin),
+      nameOf: (facts) => derivedFileName(facts, origin),
     });
   } catch (error) {
     const [first, last] = [batches[0], batches.at(-1)] as [WholeBatch, WholeBatch];

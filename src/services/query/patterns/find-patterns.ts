@@ -50,10 +50,10 @@ async function computePatterns(
   const limits = parts.configuration.query;
   if (request.each && request.compareMs > 0) throw invalidField('each', 'cannot be used in a comparison');
   const asked = timeOf(request);
-  const parsed = await parseInWorker(run.turn, query, run.context.signal);
+  const parsed = await parseInWorker(run.permit, query, run.context.signal);
   if (parsed.type !== 'log') throw invalidField('query', 'must be a log query, such as {app="web"} |= "error"');
   const listing = await matchingShards(
-    { ...parts, ...run.turn },
+    { ...parts, ...run.permit },
     { ...request, text: query, query: parsed },
     run.context,
   );
@@ -69,7 +69,7 @@ async function computePatterns(
       : { range: await boundedRange(source, asked, nowNanos) };
   const input = await readWithinLimits(source, ranges, request);
   const options = { each: request.each, byLevel: request.byLevel, needsByte: isLokiMode(query) };
-  const folded = await run.turn.workers.run(foldTask, { ...input, ...options }, [], run.context.signal);
+  const folded = await run.permit.workers.run(foldTask, { ...input, ...options }, [], run.context.signal);
   return { ...folded, shards: shards.length };
 }
 

@@ -95,7 +95,7 @@ export async function countsOf(source: PatternSource, range: TimeRange, stepMs: 
       async take({ partial }) {
         if (partial.length === 0) return;
         const input = { query, steps, isInstant: false, limits, partials: [partial] };
-        const { messages } = await run.turn.workers.run(evaluateTask, input, [], run.context.signal);
+        const { messages } = await run.permit.workers.run(evaluateTask, input, [], run.context.signal);
         for (const { timesUnixMs, values } of QueryResponse.decode(Buffer.concat(messages)).series) {
           timesUnixMs.forEach((timeMs, at) => {
             const step = Math.ceil((timeMs - Number(steps.firstNanos / 1_000_000n)) / windowMs);
@@ -225,7 +225,7 @@ class Cursor {
       if (this.#after !== undefined || range.fromSeq > shard.firstSeq) run.lose(shard, range);
     if (hits.length > 0 && usage.bytes <= usage.bytesMax) {
       const input = { hits: encodeHits(hits), originNanos: this.#originNanos };
-      const page = await run.turn.workers.run(maskTask, input, [], run.context.signal);
+      const page = await run.permit.workers.run(maskTask, input, [], run.context.signal);
       this.#pages.push(page);
       this.#records += hits.length;
       usage.bytes += page.length;

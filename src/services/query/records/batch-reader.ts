@@ -26,7 +26,7 @@ export class BatchReader implements RecordView {
   /** The record as it is stored. */
   readonly stored: RecordReader;
   readonly #topic: string;
-  readonly #roomFor: (bytes: number) => Buffer;
+  readonly #bufferFor: (bytes: number) => Buffer;
   #firstSeq = 0;
   #appendTimeMs = 0;
   /** The label sets that were decoded so far, by their number. */
@@ -35,10 +35,10 @@ export class BatchReader implements RecordView {
   #attributes: Labels | undefined;
   readonly #knownAttributes = new KnownAttributes();
 
-  /** @param roomFor returns a Buffer of exactly the given size to decompress a batch into */
-  constructor(topic: string, roomFor = reusedRoom()) {
+  /** @param bufferFor returns a Buffer of exactly the given size to decompress a batch into */
+  constructor(topic: string, bufferFor = reusedRoom()) {
     this.#topic = topic;
-    this.#roomFor = roomFor;
+    this.#bufferFor = bufferFor;
     this.stored = new RecordReader(this.#corrupt);
   }
 
@@ -51,7 +51,7 @@ export class BatchReader implements RecordView {
   open(batch: Batch, bytes?: Buffer): void {
     this.#firstSeq = batch.firstSeq;
     this.#appendTimeMs = batch.appendTimeMs;
-    this.bytes = bytes ?? recordSetOf(batch, batch.payload, this.#roomFor, this.#corrupt);
+    this.bytes = bytes ?? recordSetOf(batch, batch.payload, this.#bufferFor, this.#corrupt);
     this.stored.open(this.bytes, batch.codec === Codec.zstdLabels, batch.recordCount);
     this.seq = batch.firstSeq - 1;
     this.#knownAttributes.clear();

@@ -6,29 +6,29 @@ import type { RecordPlace } from '../records/batch-reader.js';
 import { encodeHit } from '../records/hit.js';
 import { Candidates } from './candidates.js';
 import { pipelineOf } from './compiled.js';
-import { goalOf } from './goal.js';
-import type { Goal, Subject } from './goal.js';
-import { HitPage, keyOrder } from './hit-page.js';
+import { compileSearch } from './compiled-search.js';
+import type { CompiledSearch, SearchTaskInput } from './compiled-search.js';
+import { TopHits, keyOrder } from './top-hits.js';
 import { packHits, unpackBatches } from './packing.js';
 import type { PackedBatches, PackedHits } from './packing.js';
 
-export interface ScanInput extends Subject {
+export interface ScanInput extends SearchTaskInput {
   readonly batches: PackedBatches;
   readonly range: SeqRange;
-  /** The current `HitPage.bound` of the search. */
+  /** The current `TopHits.bound` of the search. */
   readonly bound?: HitKey | undefined;
 }
 
 export interface ScanOutput {
   readonly hits: PackedHits;
-  /** The task's `HitPage.restFromSeq`. */
+  /** The task's `TopHits.restFromSeq`. */
   readonly restFromSeq: number;
   readonly partial: Uint8Array;
   readonly elapsedMs: number;
 }
 
-export function scanBatches(input: ScanInput): ScanOutput {
-  const goal = goalOf(input);
+export function searchBatches(input: ScanInput): ScanOutput {
+  const goal = compileSearch(input);
   const startMs = performance.now();
   const found = input.search.type === 'hits' ? findHits(input, input.search, goal) : collect(input, goal);
   return {
@@ -40,7 +40,10 @@ export function scanBatches(input: ScanInput): ScanOutput {
   };
 }
 
-function collect({ topic, batches, range }: ScanInput, { pipeline, time, collector }: Goal): Partial<ScanOutput> {
+function collect(
+  { topic, batches, range }: ScanInput,
+  { pipeline, time, collector }: CompiledSearch,
+): Partial<ScanOutput> {
   if (collector === undefined) return {};
   const candidates = new Candidates(topic, pipeline.requirements, range);
   const { reader } = candidates;
@@ -53,10 +56,10 @@ function collect({ topic, batches, range }: ScanInput, { pipeline, time, collect
   return { partial: collector.finish() };
 }
 
-function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: Goal): Partial<ScanOutput> {
+function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: CompiledSearch): Partial<ScanOutput> {
   const { after, direction, limit, bytesMax } = search;
   const order = keyOrder(direction);
-  const page = new HitPage(search, input.bound);
+  const page = new TopHits(search, input.bound);
   const candidates = new Candidates(input.topic, pipeline.requirements, input.range);
   const { reader } = candidates;
   const batches = unpackBatches(input.batches);

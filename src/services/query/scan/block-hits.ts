@@ -8,10 +8,10 @@ import type { EncodedHit, QueryPipeline } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { encodeHit } from '../records/hit.js';
 import { recordParts, type GroupReader, type Run } from '../segment/group-reader.js';
-import type { HitPage } from './hit-page.js';
+import type { TopHits } from './top-hits.js';
 
 /** Rejects the rows that were on earlier pages, and those that come after this one. */
-export function narrowToPage(rows: BlockRows, page: HitPage, { after, direction }: HitsSearch): void {
+export function narrowToPage(rows: BlockRows, page: TopHits, { after, direction }: HitsSearch): void {
   const { bound } = page;
   if ((after === undefined && bound === undefined) || rows.runs.length === 0) return;
   const { group, states } = rows;
@@ -39,7 +39,7 @@ function comparedTo(group: GroupReader, { timeNanos, seq }: HitKey): (row: numbe
 
 export function addHits(
   rows: BlockRows,
-  page: HitPage,
+  page: TopHits,
   { direction, limit, bytesMax }: HitsSearch,
   { pipeline, shard }: { readonly pipeline: QueryPipeline; readonly shard: number },
 ): void {

@@ -1,6 +1,6 @@
 /** The records of a batch that are worth running a pipeline on. */
 import type { Batch, Requirements, SeqRange } from '../common/records.js';
-import { probedRoom } from '../filter/byte-probe.js';
+import { probeBuffer } from '../filter/byte-probe.js';
 import { LiteralFinder } from '../filter/literal-finder.js';
 import { BatchReader } from '../records/batch-reader.js';
 
@@ -30,7 +30,7 @@ export class Candidates {
   #place = 0;
 
   constructor(topic: string, requirements: Requirements, range: SeqRange) {
-    this.reader = new BatchReader(topic, probedRoom);
+    this.reader = new BatchReader(topic, probeBuffer);
     this.#finders = findersOf(requirements);
     this.#range = range;
   }

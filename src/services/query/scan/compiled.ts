@@ -14,7 +14,7 @@ const cachedMax = 32;
 const caches: Map<string, unknown>[] = [];
 
 /** A compiled query keeps its matchers' caches and the results for its last record, which can be many megabytes. */
-function makeRoom(): void {
+function evictIfHeapIsLow(): void {
   const { used_heap_size: used, heap_size_limit: limit } = getHeapStatistics();
   if (used > limit / 3) for (const cache of caches) cache.clear();
 }
@@ -23,7 +23,7 @@ function cached<Value>(make: (text: string) => Value): (text: string) => Value {
   const values = new Map<string, Value>();
   caches.push(values);
   return (text) => {
-    makeRoom();
+    evictIfHeapIsLow();
     const value = values.get(text) ?? make(text);
     values.delete(text);
     values.set(text, value);

@@ -4,7 +4,7 @@ import type { Labels } from '../common/records.js';
 import { groupRowsMax } from '../segment/directory.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { RowView } from '../segment/row-view.js';
-import { firstCode, unknownCode, type Values } from '../segment/values.js';
+import { firstCode, unknownCode, type ColumnValues } from '../segment/values.js';
 import { beginningOf, endAfter, type Attributes, type WantedColumns } from './row-columns.js';
 
 type Names = WantedColumns['attributeNames'];
@@ -13,7 +13,7 @@ type Names = WantedColumns['attributeNames'];
 const joinedColumnsMax = Math.floor(53 / Math.log2(firstCode + groupRowsMax));
 
 /** @param rows ascending, and all in the runs */
-export function attributesOf(group: GroupReader, runs: readonly Run[], rows: Uint16Array, names: Names): Attributes {
+export function rowAttributesOf(group: GroupReader, runs: readonly Run[], rows: Uint16Array, names: Names): Attributes {
   const texts = new ByteBuffer(1024);
   const bounds = [0];
   const beginnings: number[] = [];
@@ -49,7 +49,7 @@ class RunAttributes {
   readonly #group: GroupReader;
   readonly #view = new RowView();
   readonly #constants = new Map<string, string>();
-  readonly #columns: { readonly name: string; readonly values: Values }[] = [];
+  readonly #columns: { readonly name: string; readonly values: ColumnValues }[] = [];
   readonly #needsShapes: boolean;
 
   constructor(group: GroupReader, { labels }: Run, names: Names) {

@@ -1,10 +1,10 @@
 /** The blocks of an open segment, and which of them a search needs. */
 import type { RangesNeeded } from '../../../lib/base/ports/segment-codec.js';
 import { BlockRows, TextMissing } from '../columns/block-rows.js';
-import type { Period } from '../columns/period.js';
+import type { SegmentPeriod } from '../columns/period.js';
 import type { QueryPipeline, SeqRange } from '../common/records.js';
 import { BlockFilters } from '../segment/block-filters.js';
-import type { Block, Group } from '../segment/directory.js';
+import type { Block, RowGroup } from '../segment/directory.js';
 import { catchMissing, readFailureOf, type ReadFailure } from '../segment/fetched-bytes.js';
 import { GroupReader } from '../segment/group-reader.js';
 import { unreadable } from '../segment/part.js';
@@ -24,8 +24,8 @@ export class SegmentBlocks {
   readonly all: Block[] = [];
   readonly #file: SegmentFile;
   readonly #topic: string;
-  readonly #groups: Group[] = [];
-  readonly #readers = new Map<Group, GroupReader>();
+  readonly #groups: RowGroup[] = [];
+  readonly #readers = new Map<RowGroup, GroupReader>();
   readonly #openGroupsMax: number;
 
   /** @param isInOrder whether blocks are read in ascending order, so that one open group is enough */
@@ -51,7 +51,7 @@ export class SegmentBlocks {
    * Returns the numbers of the blocks that neither bounds nor filters rule out. @throws RangesNeeded, after all blocks
    * were checked
    */
-  select(pipeline: QueryPipeline, range: SeqRange, period: Period): number[] {
+  select(pipeline: QueryPipeline, range: SeqRange, period: SegmentPeriod): number[] {
     const filters = new BlockFilters(this.#file);
     const numbers: number[] = [];
     let needed: RangesNeeded | undefined;
@@ -82,16 +82,16 @@ export class SegmentBlocks {
     for (const group of this.#readers.keys()) this.#close(group);
   }
 
-  #close(group: Group): void {
+  #close(group: RowGroup): void {
     this.#readers.get(group)?.release();
     this.#readers.delete(group);
   }
 
   #readerOf(number: number): GroupReader {
-    const group = this.#groups[number] as Group;
+    const group = this.#groups[number] as RowGroup;
     let reader = this.#readers.get(group);
     if (reader === undefined) {
-      if (this.#readers.size === this.#openGroupsMax) this.#close(this.#readers.keys().next().value as Group);
+      if (this.#readers.size === this.#openGroupsMax) this.#close(this.#readers.keys().next().value as RowGroup);
       this.#readers.set(group, (reader = new GroupReader(this.#file, group, this.#topic)));
     }
     return reader;

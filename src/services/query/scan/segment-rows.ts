@@ -1,7 +1,7 @@
 /** Reads columns of the rows of a segment that may match a log query, within a time slice. */
 import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 import { rejected, TextMissing, type BlockRows } from '../columns/block-rows.js';
-import { Period } from '../columns/period.js';
+import { SegmentPeriod } from '../columns/period.js';
 import type { SeqRange, TimeRange } from '../common/records.js';
 import { recordsIn } from '../common/spans.js';
 import { readTable } from '../segment/batch-table.js';
@@ -10,7 +10,7 @@ import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
 import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { columnQueriesOf, pipelineOf, type ColumnQuery } from './compiled.js';
-import { attributesOf } from './row-attributes.js';
+import { rowAttributesOf } from './row-attributes.js';
 import type { Lines, RowColumns, WantedColumns } from './row-columns.js';
 import { scanFailureOf, SegmentBlocks, type ScanFailure } from './segment-blocks.js';
 import type { SegmentWork } from './segment-search.js';
@@ -43,7 +43,7 @@ export type RowsOutput = (BlocksRead & { readonly rows: readonly RowColumns[] })
 /** From this share of a block's text on, it is cheaper to pass all of it on compressed than to pass on the lines alone. */
 const wholeTextShare = 1 / 4;
 
-const chosenRoom = new Uint16Array(groupRowsMax);
+const chosenBuffer = new Uint16Array(groupRowsMax);
 
 /** Calls `visit` for each block that has rows which may match the query, until `budgetMs` has passed. */
 export function visitBlocks(
@@ -56,7 +56,7 @@ export function visitBlocks(
   const read = (file: SegmentFile): BlocksRead => {
     const untilMs = performance.now() + budgetMs;
     const { columns } = columnQueriesOf(query)[0] as ColumnQuery;
-    const period = new Period(time);
+    const period = new SegmentPeriod(time);
     const blocks = new SegmentBlocks(file, topic);
     const numbers = input.blocks ?? blocks.select(pipelineOf(query), range, period);
     fetched?.leaveIndex();
@@ -79,7 +79,7 @@ export function visitBlocks(
   }
 }
 
-export function readRows(input: RowsInput): RowsOutput {
+export function readSegmentRows(input: RowsInput): RowsOutput {
   const rows: RowColumns[] = [];
   let reader: RowsReader | undefined;
   const output = visitBlocks(input, input.budgetMs, (block, file) =>
@@ -115,7 +115,7 @@ class RowsReader {
       times: wanted.time ? timesOf(rows, chosen) : undefined,
       appendTimes: wanted.appendTime ? this.#appendTimesOf(seqs) : undefined,
       lines: wanted.line ? this.#linesOf(rows, chosen) : undefined,
-      attributes: wanted.attributes ? attributesOf(group, rows.runs, chosen, wanted.attributeNames) : undefined,
+      attributes: wanted.attributes ? rowAttributesOf(group, rows.runs, chosen, wanted.attributeNames) : undefined,
     };
   }
 
@@ -169,8 +169,8 @@ class RowsReader {
 function notRejected({ runs, states }: BlockRows): Uint16Array {
   let count = 0;
   for (const { from, to } of runs)
-    for (let row = from; row < to; row += 1) if (states[row] !== rejected) chosenRoom[count++] = row;
-  return chosenRoom.subarray(0, count);
+    for (let row = from; row < to; row += 1) if (states[row] !== rejected) chosenBuffer[count++] = row;
+  return chosenBuffer.subarray(0, count);
 }
 
 function timesOf({ group }: BlockRows, chosen: Uint16Array): Int32Array {

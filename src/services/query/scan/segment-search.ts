@@ -1,10 +1,10 @@
 /** Searches segments block by block, within a time slice. */
 import { unsure, type BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
-import { Period } from '../columns/period.js';
+import { SegmentPeriod } from '../columns/period.js';
 import type { SeqRange, SourceCount, TimeRange } from '../common/records.js';
-import { usedRangeOf, type Segment, type Span } from '../common/segments.js';
-import { noWork, type HitKey, type HitsSearch, type Work } from '../common/shard-search.js';
+import { usedRangeOf, type SearchSegment, type RecordSpan } from '../common/segments.js';
+import { noSearchStats, type HitKey, type HitsSearch, type SearchStats } from '../common/shard-search.js';
 import { bothSpans, overlap, recordsIn, touches } from '../common/spans.js';
 import { spanOf } from '../segment/directory.js';
 import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
@@ -12,13 +12,13 @@ import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { readSummary } from '../segment/summary.js';
 import { addHits, narrowToPage } from './block-hits.js';
-import { goalOf, type Collector, type Goal, type Subject } from './goal.js';
-import { firstKey, HitPage, isBehind, keyOrder } from './hit-page.js';
+import { compileSearch, type ScanCollector, type CompiledSearch, type SearchTaskInput } from './compiled-search.js';
+import { firstKey, TopHits, isBehind, keyOrder } from './top-hits.js';
 import { packHits, type PackedHits } from './packing.js';
 import { scanFailureOf, SegmentBlocks, type ScanFailure } from './segment-blocks.js';
 
 export interface SegmentWork {
-  readonly segment: Segment;
+  readonly segment: SearchSegment;
   /**
    * The numbers of the blocks that an earlier task has left, in the order to search them in. Undefined means all
    * blocks.
@@ -26,10 +26,10 @@ export interface SegmentWork {
   readonly blocks?: readonly number[] | undefined;
 }
 
-export interface SegmentsInput extends Subject {
+export interface SegmentsInput extends SearchTaskInput {
   readonly works: readonly SegmentWork[];
   readonly range: SeqRange;
-  /** The current `HitPage.bound` of the search. */
+  /** The current `TopHits.bound` of the search. */
   readonly bound?: HitKey | undefined;
   /** After this time, the task stops at the end of the current block. */
   readonly budgetMs: number;
@@ -38,7 +38,7 @@ export interface SegmentsInput extends Subject {
 }
 
 /** The blocks of a segment that remain to be searched. */
-export interface LeftBlocks extends Span {
+export interface LeftBlocks extends RecordSpan {
   readonly blocks: readonly number[];
   readonly rowCount: number;
 }
@@ -53,10 +53,10 @@ export type SegmentsOutput =
       /** The ranges that must be fetched for the remaining blocks. */
       readonly missing: MissingRanges | undefined;
       readonly hits: PackedHits;
-      /** The task's `HitPage.restFromSeq`. */
+      /** The task's `TopHits.restFromSeq`. */
       readonly restFromSeq: number;
       readonly partial: Uint8Array;
-      readonly work: Work;
+      readonly work: SearchStats;
       /** No record outside this time range affects the result. */
       readonly time: TimeRange;
     }
@@ -88,11 +88,11 @@ export function searchSegments(input: SegmentsInput): SegmentsOutput {
 
 class SegmentSearch {
   readonly #input: SegmentsInput;
-  readonly #goal: Goal;
+  readonly #goal: CompiledSearch;
   readonly #columns: ColumnPipeline;
-  readonly #period: Period;
-  readonly #hits: { readonly search: HitsSearch; readonly page: HitPage } | undefined;
-  readonly #work: Record<keyof Work, number> = { ...noWork };
+  readonly #period: SegmentPeriod;
+  readonly #hits: { readonly search: HitsSearch; readonly page: TopHits } | undefined;
+  readonly #work: Record<keyof SearchStats, number> = { ...noSearchStats };
   readonly #untilMs: number;
   /** The seqs to search in the current segment. */
   #range: SeqRange;
@@ -105,10 +105,10 @@ class SegmentSearch {
     this.#input = input;
     this.#fetched = fetched;
     this.#range = input.range;
-    this.#goal = goalOf(input);
+    this.#goal = compileSearch(input);
     this.#columns = this.#goal.columns();
-    this.#period = new Period(this.#goal.time);
-    this.#hits = search.type === 'hits' ? { search, page: new HitPage(search, input.bound) } : undefined;
+    this.#period = new SegmentPeriod(this.#goal.time);
+    this.#hits = search.type === 'hits' ? { search, page: new TopHits(search, input.bound) } : undefined;
     this.#untilMs = performance.now() + input.budgetMs;
   }
 
@@ -201,7 +201,7 @@ class SegmentSearch {
   }
 
   /** A span that comes after the page is recorded as omitted. */
-  #isWanted(span: Span): boolean {
+  #isWanted(span: RecordSpan): boolean {
     if (this.#hits === undefined) return true;
     const { search, page } = this.#hits;
     if (isBehind(span, search)) return false;
@@ -238,7 +238,7 @@ class SegmentSearch {
     work.bytesScanned += rows.block.text.size;
   }
 
-  #collect(rows: BlockRows, collector: Collector): void {
+  #collect(rows: BlockRows, collector: ScanCollector): void {
     const { pipeline } = this.#goal;
     const { states } = rows;
     this.#halfCollected += 1;

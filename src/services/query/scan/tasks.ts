@@ -3,10 +3,10 @@ import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
-import { filterBatches, scanBatches } from './batch-scan.js';
+import { filterBatches, searchBatches } from './batch-scan.js';
 import type { FilterInput, FilterOutput, ScanInput, ScanOutput } from './batch-scan.js';
 import { leafPipelinesOf, pipelineOf, queryOf } from './compiled.js';
-import { readRows, type BlocksInput, type RowsInput, type RowsOutput } from './segment-rows.js';
+import { readSegmentRows, type BlocksInput, type RowsInput, type RowsOutput } from './segment-rows.js';
 import { searchSegments, type SegmentsInput, type SegmentsOutput } from './segment-search.js';
 import { selectSeqs, type SeqsOutput } from './seq-selection.js';
 import { mergeSources } from './source-counts.js';
@@ -45,12 +45,12 @@ export const searchSegmentsTask: Task<SegmentsInput, SegmentsOutput> = {
 
 /** SQL uses the next two tasks. */
 export const selectSeqsTask: Task<BlocksInput, SeqsOutput> = { name: 'select-seqs', run: selectSeqs };
-export const readRowsTask: Task<RowsInput, RowsOutput> = { name: 'read-rows', run: readRows };
+export const readRowsTask: Task<RowsInput, RowsOutput> = { name: 'read-rows', run: readSegmentRows };
 
 export const scanTask: Task<ScanInput, ScanOutput> = {
   name: 'scan-batches',
   run(input) {
-    const output = scanBatches(input);
+    const output = searchBatches(input);
     freeBytes(input.batches.payloads);
     return output;
   },

@@ -7,30 +7,30 @@ import { recordSetOf } from '../../../lib/zstd/sync.js';
 import { unpackStored } from '../segment/batch-facts.js';
 import { buildSealed, damagedBatch } from './build.js';
 
-interface BuildOrder {
+interface BuildRequest {
   readonly id: number;
   readonly layout: SegmentLayout;
   /** The outputs of `packStored`. */
   readonly loads: readonly Uint8Array[];
 }
 
-export const buildSealedTask: Task<BuildOrder, BuiltSegment> = {
+export const buildSealedTask: Task<BuildRequest, BuiltSegment> = {
   name: 'build-sealed',
   run({ id, layout, loads }) {
     const stored = loads.flatMap(unpackStored);
-    const room = new ByteBuffer(
+    const buffer = new ByteBuffer(
       returnedSizeOf(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, fieldHeadBytesMax)),
     );
-    const roomFor = (bytes: number): Buffer => room.bytes.subarray(room.length, (room.length += bytes));
+    const bufferFor = (bytes: number): Buffer => buffer.bytes.subarray(buffer.length, (buffer.length += bytes));
     try {
       const batches = stored.map(({ facts, payload }) => ({
         facts,
         payload,
-        content: recordSetOf(facts, payload, roomFor, (problem) => damagedBatch(facts, problem)),
+        content: recordSetOf(facts, payload, bufferFor, (problem) => damagedBatch(facts, problem)),
       }));
-      return buildSealed(batches, layout, id, room);
+      return buildSealed(batches, layout, id, buffer);
     } finally {
-      for (const bytes of [room.bytes, ...loads]) freeBytes(bytes);
+      for (const bytes of [buffer.bytes, ...loads]) freeBytes(bytes);
     }
   },
   moved: ({ bytes }) => (hasOwnMemory(bytes) ? [bytes.buffer as ArrayBuffer] : []),

@@ -28,20 +28,20 @@ export const damagedBatch = ({ firstSeq }: BatchHeader, problem: string): Logboo
 
 /**
  * @param batches consecutive, one at least
- * @param room may hold their contents. The check overwrites it, because new memory costs more than the decoding does.
+ * @param scratch may hold their contents. The check overwrites it, because new memory costs more than the decoding does.
  * @throws LogboomError DATA_CORRUPT
  */
 export function buildSealed(
   batches: readonly SealedBatch[],
   layout: SegmentLayout,
   id: number,
-  room?: ByteBuffer,
+  scratch?: ByteBuffer,
 ): BuiltSegment {
   for (const { facts, content } of batches)
     if (content.length !== facts.uncompressedBytes || crc32(content) !== facts.contentCrc)
       throw damagedBatch(facts, 'it fails its checksum');
   const name = nameOfSealed(id);
-  const built = withColumns(batches, layout, name, room);
+  const built = withColumns(batches, layout, name, scratch);
   if (built !== undefined) return built;
   const bytes = encodePlain(batches, name);
   try {
@@ -58,15 +58,15 @@ function withColumns(
   batches: readonly SealedBatch[],
   { topic, blockBytes }: SegmentLayout,
   name: string,
-  room: ByteBuffer | undefined,
+  scratch: ByteBuffer | undefined,
 ): BuiltSegment | undefined {
   if (blockBytes === undefined || looksMostlyRandom(batches)) return undefined;
   try {
     const options = { topic, blockBytes, textlessWeightMin: Infinity, nameOf: () => name };
     const { bytes, facts } = encodeSegment(batches, options);
     // The buffer is zeroed, so that old contents cannot pass the check where the decoder writes nothing.
-    room?.written.fill(0);
-    requireBatches(bytes, batches, name, room);
+    scratch?.written.fill(0);
+    requireBatches(bytes, batches, name, scratch);
     const { blockCount, weight, minNanos, maxNanos } = facts;
     return { bytes, search: { version: derivedVersion, blockBytes, blockCount, weight, minNanos, maxNanos } };
   } catch (error) {

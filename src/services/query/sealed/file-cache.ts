@@ -73,14 +73,14 @@ export class FileCache {
     const toSeq = Math.max(seqs.toSeq, kept?.toSeq ?? 0);
     if (entry.texts.delete(block)) this.textBytes -= block.text.size;
     const isUsedUp = fromSeq <= block.fromSeq && toSeq >= block.toSeq;
-    if (isUsedUp || !this.#makeRoom(block.text.size, entry)) return kept?.text ?? readText(file, block);
+    if (isUsedUp || !this.#evictIdle(block.text.size, entry)) return kept?.text ?? readText(file, block);
     const text = kept?.text ?? file.readInto(block.text, (bytes) => Buffer.allocUnsafeSlow(bytes));
     entry.texts.set(block, { text, fromSeq, toSeq });
     this.textBytes += text.length;
     return text;
   }
 
-  #makeRoom(bytes: number, own: Entry): boolean {
+  #evictIdle(bytes: number, own: Entry): boolean {
     const fits = (): boolean => this.textBytes + bytes <= this.#bounds.textBytes;
     for (const entry of this.#entries.values()) {
       if (fits() || entry === own || own.usedMs - entry.usedMs < this.#bounds.idleMs) break;

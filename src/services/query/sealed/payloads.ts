@@ -19,7 +19,7 @@ export interface PackedPayloads {
 }
 
 /** A request for consecutive batches from `first` on, in either direction, with about `bytes` of payloads. */
-export interface Stretch {
+export interface BatchWindow {
   readonly first: number;
   readonly step: 1 | -1;
   readonly bytes: number;
@@ -27,15 +27,15 @@ export interface Stretch {
 }
 
 /** A window is limited, because other reads wait while it is decoded. */
-const stretchContentBytesMax = 8 * 2 ** 20;
+const windowContentBytesMax = 8 * 2 ** 20;
 
 /** Returns the batch indexes in the window's direction, or none if the window begins outside the file. */
-export function indexesOf({ table, decoder }: OpenedFile, { first, step, bytes, isCompact }: Stretch): number[] {
+export function indexesOf({ table, decoder }: OpenedFile, { first, step, bytes, isCompact }: BatchWindow): number[] {
   const isAsSent = isCompact || decoder instanceof PlainDecoder;
   const indexes: number[] = [];
   let [payloadBytes, contentBytes] = [0, 0];
   for (let index = first; index >= 0 && index < table.lsns.length; index += step) {
-    if (payloadBytes >= bytes || contentBytes >= stretchContentBytesMax) break;
+    if (payloadBytes >= bytes || contentBytes >= windowContentBytesMax) break;
     indexes.push(index);
     contentBytes += table.uncompressedBytes[index] as number;
     payloadBytes = isAsSent ? payloadBytes + storedBytesOf(table, index) : contentBytes;
@@ -47,7 +47,7 @@ const storedBytesOf = ({ bytesBefore }: BatchTable, index: number): number =>
   (bytesBefore[index + 1] as number) - (bytesBefore[index] as number);
 
 const out = new ByteBuffer(0);
-const framesRoom = reusedRoom();
+const framesBuffer = reusedRoom();
 
 /** @throws SegmentUnreadable */
 export function payloadsOf(
@@ -61,19 +61,19 @@ export function payloadsOf(
     toSeq: indexes.reduce((seq, index) => Math.max(seq, table.firstSeqs[index + 1] as number), 0),
   });
   const isPlain = decoder instanceof PlainDecoder;
-  const pieces = isPlain
+  const contents = isPlain
     ? decoder.payloads(file, indexes)
     : recordSetsOf(file, { table, decoder }, indexes, { textOf, out });
-  const bytesMax = pieces.reduce((sum, { length }) => sum + zstdBytesMax(length), 0);
+  const bytesMax = contents.reduce((sum, { length }) => sum + zstdBytesMax(length), 0);
   const shrinks = isCompact && !isPlain;
-  const frames = shrinks ? framesRoom(bytesMax) : Buffer.allocUnsafeSlow(bytesMax);
-  const bounds = new Uint32Array(pieces.length + 1);
+  const frames = shrinks ? framesBuffer(bytesMax) : Buffer.allocUnsafeSlow(bytesMax);
+  const bounds = new Uint32Array(contents.length + 1);
   let end = 0;
-  pieces.forEach((piece, at) => {
+  contents.forEach((content, at) => {
     const index = indexes[at] as number;
-    if (isPlain || table.codecs[index] === Codec.none) end += piece.copy(frames, end);
-    else if (isCompact) end = writeCompact(frames, end, piece, storedBytesOf(table, index));
-    else end = writeStoredFrame(frames, end, piece);
+    if (isPlain || table.codecs[index] === Codec.none) end += content.copy(frames, end);
+    else if (isCompact) end = writeCompact(frames, end, content, storedBytesOf(table, index));
+    else end = writeStoredFrame(frames, end, content);
     bounds[at + 1] = end;
   });
   const bytes = shrinks ? new Uint8Array(frames.subarray(0, end)) : frames.subarray(0, end);

@@ -5,7 +5,7 @@ import type { StoredBatch } from '../segment/batch-facts.js';
 import { looksRandom } from '../filter/looks-random.js';
 import { writeHeaders, writeSpans } from '../segment/batch-table.js';
 import type { Contents, Pack } from '../segment/directory.js';
-import { FileWriter } from '../segment/file-writer.js';
+import { SegmentFileWriter } from '../segment/file-writer.js';
 import type { PartFile } from '../segment/part-file.js';
 import { noPart, PartWriter, unreadable } from '../segment/part.js';
 
@@ -14,7 +14,7 @@ const packBytes = 2 ** 18;
 
 /** @param batches consecutive, one at least */
 export function encodePlain(batches: readonly StoredBatch[], name: string): Buffer {
-  const file = new FileWriter();
+  const file = new SegmentFileWriter();
   const pack = new PartWriter(1024);
   const packs: Pack[] = [];
   let batchCount = 0;
@@ -75,10 +75,10 @@ export class PlainDecoder {
 
   /** Whether the file has exactly these payloads. The check holds one pack at a time. */
   hasPayloadsOf(file: PartFile, batches: readonly StoredBatch[]): boolean {
-    const [places, room] = [this.#places, reusedRoom()];
+    const [places, bufferFor] = [this.#places, reusedRoom()];
     let at = 0;
     return this.#packs.every(({ part, batchCount }) => {
-      const bytes = file.readInto(part, room);
+      const bytes = file.readInto(part, bufferFor);
       return batches
         .slice(at, at + batchCount)
         .every(({ payload }) => bytes.subarray(places[3 * at + 1], places[3 * at++ + 2]).equals(payload));

@@ -5,16 +5,16 @@ import { PartFile } from '../segment/part-file.js';
 import { withFileBytes } from '../segment/segment-file.js';
 import { FetchedBytes, readFailureOf, type ReadFailure } from '../segment/fetched-bytes.js';
 import { FileCache } from './file-cache.js';
-import { indexesOf, payloadsOf, type PackedPayloads, type Stretch } from './payloads.js';
-import { spansOf, tableOf } from './sealed-file.js';
+import { indexesOf, payloadsOf, type PackedPayloads, type BatchWindow } from './payloads.js';
+import { spansOf, batchTableOf } from './sealed-file.js';
 
 const mib = 2 ** 20;
 /** A whole segment of usual lines has 4 MiB of columns, and 24 MiB of text. */
 const cache = new FileCache({ columnBytes: 64 * mib, textBytes: 64 * mib, idleMs: 1000, forgetMs: 60_000 });
 
-export type Read<Value> = { readonly value: Value } | ReadFailure;
+export type SealedReadOutput<Value> = { readonly value: Value } | ReadFailure;
 
-function reading<Value>(source: SegmentSource, read: (file: PartFile, path: string) => Value): Read<Value> {
+function reading<Value>(source: SegmentSource, read: (file: PartFile, path: string) => Value): SealedReadOutput<Value> {
   try {
     if (typeof source !== 'string') return { value: read(new PartFile(new FetchedBytes(source)), source.path) };
     return { value: withFileBytes(source, (bytes) => read(new PartFile(bytes), source)) };
@@ -23,19 +23,19 @@ function reading<Value>(source: SegmentSource, read: (file: PartFile, path: stri
   }
 }
 
-export const tableTask: Task<SegmentSource, Read<BatchTable>> = {
+export const tableTask: Task<SegmentSource, SealedReadOutput<BatchTable>> = {
   name: 'read-table',
-  run: (source) => reading(source, tableOf),
+  run: (source) => reading(source, batchTableOf),
 };
 
-export const spansTask: Task<SegmentSource, Read<Float64Array>> = {
+export const spansTask: Task<SegmentSource, SealedReadOutput<Float64Array>> = {
   name: 'read-spans',
   run: (source) => reading(source, spansOf),
 };
 
 export const payloadsTask: Task<
-  { readonly source: SegmentSource; readonly wanted: PayloadsWanted | Stretch },
-  Read<PackedPayloads>
+  { readonly source: SegmentSource; readonly wanted: PayloadsWanted | BatchWindow },
+  SealedReadOutput<PackedPayloads>
 > = {
   name: 'read-payloads',
   run: ({ source, wanted }) =>

@@ -15,7 +15,7 @@ function contentsOf(file: PartFile, path: string): Contents {
   return contents;
 }
 
-export function tableOf(file: PartFile, path: string): BatchTable {
+export function batchTableOf(file: PartFile, path: string): BatchTable {
   const contents = contentsOf(file, path);
   return readTable(file.read(contents.headers), contents);
 }

@@ -12,7 +12,7 @@ import { freeBytes, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import { packStored } from '../segment/batch-facts.js';
 import type { buildSealedTask } from './build-task.js';
-import { ReadAhead } from './read-ahead.js';
+import { PayloadPrefetcher } from './payload-prefetcher.js';
 import type * as reads from './read-tasks.js';
 
 const buildTask: TaskName<typeof buildSealedTask> = { name: 'build-sealed' };
@@ -28,7 +28,7 @@ interface CodecWorkers {
 }
 
 export function workerSegmentCodec({ builders, readers }: CodecWorkers): SegmentCodec {
-  const ahead = new ReadAhead(
+  const ahead = new PayloadPrefetcher(
     async (source, wanted, signal) => valueOf(await readers.run(payloadsTask, { source, wanted }, [], signal)),
     { bytes: 64 * 2 ** 20, readers: 256, idleMs: 5000, nextFileBytes: 2 ** 20 },
   );
@@ -40,7 +40,7 @@ export function workerSegmentCodec({ builders, readers }: CodecWorkers): Segment
   };
 }
 
-function valueOf<Value>(read: reads.Read<Value>): Value {
+function valueOf<Value>(read: reads.SealedReadOutput<Value>): Value {
   if ('value' in read) return read.value;
   throw read.type === 'missing' ? new RangesNeeded(read.missing) : new SegmentUnreadable(read.problem);
 }

@@ -2,13 +2,13 @@
 import { groupRowsMax } from './directory.js';
 
 /** A buffer holds a number for each row, and one more. */
-const pieceBytes = 8 * (groupRowsMax + 1);
-const sparePiecesMax = 48;
+const bufferBytes = 8 * (groupRowsMax + 1);
+const spareBuffersMax = 48;
 const spare: ArrayBuffer[] = [];
 
 /** The returned arrays are not zeroed. */
 export class ColumnMemory {
-  readonly #pieces: ArrayBuffer[] = [];
+  readonly #buffers: ArrayBuffer[] = [];
 
   numbers(length: number): Float64Array {
     return new Float64Array(this.#take(), 0, length);
@@ -19,17 +19,17 @@ export class ColumnMemory {
   }
 
   bytes(length: number): Buffer {
-    return length > pieceBytes ? Buffer.allocUnsafe(length) : Buffer.from(this.#take(), 0, length);
+    return length > bufferBytes ? Buffer.allocUnsafe(length) : Buffer.from(this.#take(), 0, length);
   }
 
   /** None of the returned arrays may be used afterwards. */
   release(): void {
-    for (const piece of this.#pieces.splice(0)) if (spare.length < sparePiecesMax) spare.push(piece);
+    for (const buffer of this.#buffers.splice(0)) if (spare.length < spareBuffersMax) spare.push(buffer);
   }
 
   #take(): ArrayBuffer {
-    const piece = spare.pop() ?? new ArrayBuffer(pieceBytes);
-    this.#pieces.push(piece);
-    return piece;
+    const buffer = spare.pop() ?? new ArrayBuffer(bufferBytes);
+    this.#buffers.push(buffer);
+    return buffer;
   }
 }

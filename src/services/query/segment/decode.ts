@@ -6,14 +6,14 @@ import { returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import { erasedShape, joinRecordSet, type RecordParts } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
 import { readTable } from './batch-table.js';
-import type { Contents, StoredBlock, StoredGroup } from './directory.js';
-import { findFrames, readFrame } from './frames.js';
+import type { Contents, StoredBlock, StoredRowGroup } from './directory.js';
+import { findFrames, readBatchFrame } from './frames.js';
 import type { PartFile } from './part-file.js';
 import { unreadable, type PartReader } from './part.js';
 import { erasedPlace, GroupRows, readPlaces, rowBits } from './stored-rows.js';
 
 /** Decodes all batches of the file. */
-export function decodeBatches(file: PartFile & { readonly directory: Contents }): WholeBatch[] {
+export function decodeAllBatches(file: PartFile & { readonly directory: Contents }): WholeBatch[] {
   const table = readTable(file.read(file.directory.headers), file.directory);
   const indexes = Array.from(table.lsns, (_, index) => index);
   const contents = new BatchDecoder(file, file.directory, table).decode(file, indexes);
@@ -27,8 +27,8 @@ export function decodeBatches(file: PartFile & { readonly directory: Contents })
 /** Returns the text of a block, which need only be valid until the next call. */
 export type TextSource = (file: PartFile, block: StoredBlock) => Buffer;
 
-const textRoom = reusedRoom();
-export const readText: TextSource = (file, { text }) => file.readInto(text, textRoom);
+const textBuffer = reusedRoom();
+export const readText: TextSource = (file, { text }) => file.readInto(text, textBuffer);
 
 const rowMask = 2 ** rowBits - 1;
 
@@ -83,7 +83,7 @@ export class BatchDecoder {
     }
     const { length } = out;
     rows.touched.forEach((touched, number) => {
-      const group = this.#contents.groups[number] as StoredGroup;
+      const group = this.#contents.groups[number] as StoredRowGroup;
       if (touched) fillValues(out, group, touched, (block) => textOf(file, block));
     });
     let end = 0;
@@ -97,9 +97,9 @@ export class BatchDecoder {
     const { firstSeqs } = this.#table;
     const firstSeq = firstSeqs[index] as number;
     this.#frames.position = this.#frameStarts[index] as number;
-    const frame = readFrame(this.#frames, (firstSeqs[index + 1] as number) - firstSeq);
+    const frame = readBatchFrame(this.#frames, (firstSeqs[index + 1] as number) - firstSeq);
     if ('copy' in frame) {
-      const copy = file.readInto(frame.copy, textRoom);
+      const copy = file.readInto(frame.copy, textBuffer);
       out.reserve(copy.length);
       out.copy(copy, 0, copy.length);
     } else {
@@ -109,7 +109,7 @@ export class BatchDecoder {
   }
 
   #group(file: PartFile, number: number): GroupRows {
-    return (this.#groups[number] ??= new GroupRows(file, this.#contents.groups[number] as StoredGroup));
+    return (this.#groups[number] ??= new GroupRows(file, this.#contents.groups[number] as StoredRowGroup));
   }
 }
 
@@ -179,7 +179,7 @@ class RowsBySeq implements RecordParts {
 
 function fillValues(
   out: ByteBuffer,
-  { blocks }: StoredGroup,
+  { blocks }: StoredRowGroup,
   { rows: { bounds }, targets }: TouchedGroup,
   textOf: (block: StoredBlock) => Buffer,
 ): void {

@@ -1,6 +1,6 @@
 /** The end of a segment file, which says where everything else is. docs/formats/segments.md has the layout. */
 import type { SeqRange } from '../common/records.js';
-import type { Span } from '../common/segments.js';
+import type { RecordSpan } from '../common/segments.js';
 import { stripeCount, type FilterShape } from '../filter/bloom.js';
 import { unreadable, type Part, type PartReader, type PartWriter } from './part.js';
 
@@ -44,7 +44,7 @@ interface BlockFacts extends FilterShape {
 
 export interface Block extends StoredBlock, BlockFacts {}
 
-export const spanOf = (block: Block): Span => ({
+export const spanOf = (block: Block): RecordSpan => ({
   fromSeq: block.fromSeq,
   toSeq: block.toSeq,
   minNanos: nanosOf(block.minMs, block.minNanos),
@@ -56,12 +56,12 @@ type StoredPart = (typeof storedParts)[number];
 export type GroupPart = StoredPart | 'fields';
 
 /** Blocks that share their columns. */
-export interface StoredGroup {
+export interface StoredRowGroup {
   readonly blocks: readonly StoredBlock[];
   readonly parts: Readonly<Record<StoredPart, Part>>;
 }
 
-export interface Group {
+export interface RowGroup {
   readonly blocks: readonly Block[];
   readonly parts: Readonly<Record<GroupPart, Part>>;
 }
@@ -83,13 +83,13 @@ export interface Contents extends SeqRange {
   /** The list of erased records, which is empty if there are none and in a plain file. */
   readonly erased: Part;
   readonly packs: readonly Pack[];
-  readonly groups: readonly StoredGroup[];
+  readonly groups: readonly StoredRowGroup[];
 }
 
 /** The whole directory, including the parts that were derived for searches. */
 export interface Directory extends Contents {
   readonly summary: Part;
-  readonly groups: readonly Group[];
+  readonly groups: readonly RowGroup[];
   readonly stripes: readonly Part[];
 }
 
@@ -153,7 +153,7 @@ export function readContents(input: PartReader): Contents {
   const [headers, spans, frames, erased] = [input.part(), input.part(), input.part(), input.part()];
   const packs = Array.from({ length: input.count() }, () => ({ batchCount: input.number(), part: input.part() }));
   let rows = 0;
-  const groups = Array.from({ length: input.count() }, (): StoredGroup => {
+  const groups = Array.from({ length: input.count() }, (): StoredRowGroup => {
     const parts = {} as Record<StoredPart, Part>;
     for (const part of storedParts) parts[part] = input.part();
     const blocks = Array.from({ length: input.count() }, () => readBlock(input, range));

@@ -1,22 +1,22 @@
 /** Makes a segment file of batches. */
 import { weightOf } from '../../../lib/base/ports/segment-codec.js';
-import type { Segment } from '../common/segments.js';
-import { stripeCount, type Filter } from '../filter/bloom.js';
+import type { SearchSegment } from '../common/segments.js';
+import { stripeCount, type BloomFilter } from '../filter/bloom.js';
 import { looksRandom } from '../filter/looks-random.js';
 import type { WholeBatch } from './batch-facts.js';
 import { writeHeaders, writeSpans } from './batch-table.js';
 import { nanosOf, spanOf } from './directory.js';
 import { writeErased } from './erased-list.js';
 import { otherFields } from './field-list.js';
-import { FileWriter } from './file-writer.js';
-import { writeFrame } from './frames.js';
+import { SegmentFileWriter } from './file-writer.js';
+import { writeBatchFrame } from './frames.js';
 import { writeGroup } from './group-writer.js';
 import { groupRows } from './grouping.js';
 import { noPart, PartWriter, type Part } from './part.js';
-import { Rows } from './rows.js';
+import { SegmentRows } from './rows.js';
 import { writeSummary } from './summary.js';
 
-export type SegmentFacts = Omit<Segment, 'path'>;
+export type SegmentFacts = Omit<SearchSegment, 'path'>;
 
 export interface EncodeOptions {
   readonly topic: string;
@@ -37,11 +37,11 @@ export function encodeSegment(
 ): { readonly facts: SegmentFacts; readonly name: string; readonly bytes: Buffer } {
   const weight = sum(batches, ({ facts }) => weightOf(facts));
   const hasText = weight < textlessWeightMin || !looksMostlyRandom(batches);
-  const file = new FileWriter();
-  const rows = new Rows(sum(batches, ({ facts }) => facts.recordCount));
+  const file = new SegmentFileWriter();
+  const rows = new SegmentRows(sum(batches, ({ facts }) => facts.recordCount));
   const frames = new PartWriter(1024);
   for (const batch of batches)
-    writeFrame(frames, rows.add(batch) ?? { copy: file.storeBytes(hasText ? batch.content : Buffer.alloc(0)) });
+    writeBatchFrame(frames, rows.add(batch) ?? { copy: file.storeBytes(hasText ? batch.content : Buffer.alloc(0)) });
 
   const fromSeq = batches[0]?.facts.firstSeq ?? 0;
   const { order, groups: places } = groupRows(rows, blockBytes);
@@ -93,7 +93,7 @@ const sum = (batches: readonly WholeBatch[], of: (batch: WholeBatch) => number):
   batches.reduce((total, batch) => total + of(batch), 0);
 
 /** One part holds the same stripe of all blocks, so that a look-up reads little for each key. */
-function storeStripes(file: FileWriter, filters: readonly Filter[]): Part[] {
+function storeStripes(file: SegmentFileWriter, filters: readonly BloomFilter[]): Part[] {
   const stripe = new PartWriter(1024);
   return Array.from({ length: stripeCount }, (_, index) => {
     stripe.reset(0);

@@ -1,8 +1,8 @@
 /** The part of a segment file that lists its erased records, which have no rows. */
 import { unreadable, type PartReader, type PartWriter } from './part.js';
-import { erasedSource, type Rows } from './rows.js';
+import { erasedSource, type SegmentRows } from './rows.js';
 
-export function writeErased(out: PartWriter, { count, sources }: Rows): void {
+export function writeErased(out: PartWriter, { count, sources }: SegmentRows): void {
   for (let end = 0, from = sources.indexOf(erasedSource); from >= 0; from = sources.indexOf(erasedSource, end)) {
     out.number(from - end);
     for (end = from; end < count && sources[end] === erasedSource;) end += 1;

@@ -10,7 +10,7 @@ import {
   type FetchedRange,
   type MissingRanges,
 } from '../../../lib/base/ports/segment-codec.js';
-import type { Segment } from '../common/segments.js';
+import type { SearchSegment } from '../common/segments.js';
 import { stripeCount } from '../filter/bloom.js';
 import { groupRowsMax } from './directory.js';
 import type { FileBytes } from './part-file.js';
@@ -52,7 +52,7 @@ export class FetchedBytes implements FileBytes {
   }
 
   /** Requires the trailer and the directory together, so that they take one request. @throws RangesNeeded */
-  requireEnd({ blockCount, fromSeq, toSeq }: Segment): void {
+  requireEnd({ blockCount, fromSeq, toSeq }: SearchSegment): void {
     const { fixed, stripe, group, block } = directoryBytes;
     const groups = Math.ceil(blockCount / groupBlocks + (toSeq - fromSeq) / groupRowsMax);
     const length = Math.min(this.size, fixed + stripeCount * stripe + groups * group + blockCount * block);

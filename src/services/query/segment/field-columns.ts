@@ -168,14 +168,14 @@ class Columns {
   }
 
   #noteCompound(name: string): void {
-    const hasRoom = this.compoundKeys.size < columnsMax && name.length <= nameLengthMax;
-    this.compoundKeys.set(hasRoom ? name : otherFields, undefined);
+    const hasCapacity = this.compoundKeys.size < columnsMax && name.length <= nameLengthMax;
+    this.compoundKeys.set(hasCapacity ? name : otherFields, undefined);
   }
 
   /** Returns undefined for the error labels, because a query never sees a record's own field under those names. */
   #columnOf(name: string): ColumnBuilder | undefined {
     if (isErrorLabel(name)) return undefined;
-    const hasRoom = this.#byName.size < columnsMax && name.length <= nameLengthMax;
-    return this.#byName.get(name) ?? (hasRoom ? this.reserve(name) : this.#others);
+    const hasCapacity = this.#byName.size < columnsMax && name.length <= nameLengthMax;
+    return this.#byName.get(name) ?? (hasCapacity ? this.reserve(name) : this.#others);
   }
 }

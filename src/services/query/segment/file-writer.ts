@@ -4,7 +4,7 @@ import { compressZstd } from '../../../lib/zstd/sync.js';
 import { formatVersion, magic, trailerBytes, writeDirectory, type Contents, type Directory } from './directory.js';
 import { PartWriter, type Part } from './part.js';
 
-export class FileWriter {
+export class SegmentFileWriter {
   readonly #file = new PartWriter(2 ** 16);
   readonly #part = new PartWriter(2 ** 16);
 

@@ -8,7 +8,7 @@ export type StoredFrame = Frame | { readonly copy: Part };
 const one = new PartWriter(256);
 
 /** Writes the frame with a length prefix, so that a reader can skip it. */
-export function writeFrame(out: PartWriter, frame: StoredFrame): void {
+export function writeBatchFrame(out: PartWriter, frame: StoredFrame): void {
   one.reset(0);
   if ('copy' in frame) {
     one.number(0);
@@ -35,7 +35,7 @@ export function findFrames(input: PartReader, count: number): Uint32Array {
 }
 
 /** @throws SegmentUnreadable */
-export function readFrame(input: PartReader, recordCount: number): StoredFrame {
+export function readBatchFrame(input: PartReader, recordCount: number): StoredFrame {
   const pairs = input.count();
   if (pairs === 0) return { copy: input.part() };
   const numbers: number[] = [];

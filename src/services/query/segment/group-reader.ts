@@ -2,7 +2,7 @@
 import type { Labels } from '../common/records.js';
 import { readLabels } from '../records/fields.js';
 import { ColumnMemory } from './column-memory.js';
-import { nanosPerMs, type Block, type Group, type GroupPart } from './directory.js';
+import { nanosPerMs, type Block, type RowGroup, type GroupPart } from './directory.js';
 import { otherFields, readFieldList, type FieldKind, type FieldList } from './field-list.js';
 import { NumberColumn, type BlockDecoder } from './number-column.js';
 import { PartReader, unreadable, type Part } from './part.js';
@@ -30,7 +30,7 @@ export const recordParts = ['shapes', 'seqs', 'times', 'nanos'] as const;
 export class GroupReader {
   readonly rowCount: number;
   readonly #file: SegmentFile;
-  readonly #group: Group;
+  readonly #group: RowGroup;
   readonly #topic: string;
   /** The first row of each block, and the end of the last. */
   readonly #firstRows = [0];
@@ -46,7 +46,7 @@ export class GroupReader {
   readonly #memory = new ColumnMemory();
   readonly #values = new Map<Part, StoredValues>();
 
-  constructor(file: SegmentFile, group: Group, topic: string) {
+  constructor(file: SegmentFile, group: RowGroup, topic: string) {
     let rows = 0;
     for (const { rowCount } of group.blocks) this.#firstRows.push((rows += rowCount));
     this.rowCount = rows;

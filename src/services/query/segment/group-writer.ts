@@ -1,30 +1,30 @@
 /** Writes the blocks and the columns of one group. */
 import type { Labels } from '../common/records.js';
 import { BlockKeys } from '../filter/block-keys.js';
-import type { Filter } from '../filter/bloom.js';
+import type { BloomFilter } from '../filter/bloom.js';
 import { readLabels } from '../records/fields.js';
 import { Dictionary } from './dictionary.js';
-import type { Block, Group } from './directory.js';
+import type { Block, RowGroup } from './directory.js';
 import { FieldColumns } from './field-columns.js';
 import { otherFields, writeFieldList } from './field-list.js';
-import type { FileWriter } from './file-writer.js';
-import type { Places } from './grouping.js';
+import type { SegmentFileWriter } from './file-writer.js';
+import type { RowRange } from './grouping.js';
 import { writeNumberColumn } from './number-column.js';
 import { PartWriter, type Part } from './part.js';
 import { RowView } from './row-view.js';
-import { extremesOf, type Rows } from './rows.js';
+import { extremesOf, type SegmentRows } from './rows.js';
 import { firstCode, writeValues } from './values.js';
 
 /** The state that all groups of a segment share while it is written. */
-export interface SegmentDraft {
-  readonly file: FileWriter;
-  readonly rows: Rows;
+export interface SegmentWriteState {
+  readonly file: SegmentFileWriter;
+  readonly rows: SegmentRows;
   readonly order: Uint32Array;
   readonly topic: string;
   readonly fromSeq: number;
   readonly hasText: boolean;
   /** The filters of the blocks written so far. */
-  readonly filters: Filter[];
+  readonly filters: BloomFilter[];
   /** The attribute names of the groups written so far. The set includes `otherFields` if a group has too many to list. */
   readonly attributeNames: Set<string>;
   /** A block's text is put together here. */
@@ -34,12 +34,12 @@ export interface SegmentDraft {
 /** The compression ratio that is assumed for labels and attributes when sizing a filter. */
 const fieldCompression = 3;
 
-export function writeGroup(draft: SegmentDraft, blocks: readonly Places[]): Group {
+export function writeGroup(draft: SegmentWriteState, blocks: readonly RowRange[]): RowGroup {
   return new GroupWriter(draft, draft.order.subarray(blocks[0]?.from, blocks.at(-1)?.to)).write(blocks);
 }
 
 class GroupWriter {
-  readonly #draft: SegmentDraft;
+  readonly #draft: SegmentWriteState;
   /** The index of each row's record. */
   readonly #records: Uint32Array;
   readonly #runs = new PartWriter(1024);
@@ -47,13 +47,13 @@ class GroupWriter {
   readonly #view = new RowView();
   #lastMinMs = 0;
 
-  constructor(draft: SegmentDraft, records: Uint32Array) {
+  constructor(draft: SegmentWriteState, records: Uint32Array) {
     this.#draft = draft;
     this.#records = records;
     this.#fields = new FieldColumns(records.length);
   }
 
-  write(places: readonly Places[]): Group {
+  write(places: readonly RowRange[]): RowGroup {
     const { file, rows } = this.#draft;
     const records = this.#records;
     const first = places[0]?.from ?? 0;
@@ -189,7 +189,7 @@ function writePlanes(out: PartWriter, records: Uint32Array, values: Uint32Array)
   out.length += 3 * count;
 }
 
-function writeShapes(out: PartWriter, records: Uint32Array, { shapes, shapeList }: Rows): void {
+function writeShapes(out: PartWriter, records: Uint32Array, { shapes, shapeList }: SegmentRows): void {
   const own = new Dictionary();
   const codes = new Uint16Array(records.length);
   for (let row = 0, shape = -1, code = 0; row < records.length; row += 1) {

@@ -2,19 +2,19 @@
 import type { Labels } from '../common/records.js';
 import { readLabels } from '../records/fields.js';
 import { groupRowsMax } from './directory.js';
-import { erasedSource, type Rows } from './rows.js';
+import { erasedSource, type SegmentRows } from './rows.js';
 
 /** A range of positions in the sort order. `to` is exclusive. */
-export interface Places {
+export interface RowRange {
   readonly from: number;
   readonly to: number;
 }
 
-export interface Grouping {
+export interface RowLayout {
   /** The index of the record at each position. Records of one source keep their order, and erased records are omitted. */
   readonly order: Uint32Array;
   /** The blocks of each group. */
-  readonly groups: readonly (readonly Places[])[];
+  readonly groups: readonly (readonly RowRange[])[];
 }
 
 /**
@@ -26,9 +26,9 @@ const sortedMax = { sources: 2 ** 14, labelBytes: 2 ** 22 };
 const endsBetweenSources = 1 / 4;
 const groupBlocksMax = 16;
 
-export function groupRows(rows: Rows, blockBytes: number): Grouping {
+export function groupRows(rows: SegmentRows, blockBytes: number): RowLayout {
   const order = orderOf(rows, rankSources(rows));
-  const groups: Places[][] = [];
+  const groups: RowRange[][] = [];
   for (const block of cutBlocks(rows, order, blockBytes)) {
     const group = groups.at(-1) ?? [];
     const fits = group[0] !== undefined && group.length < groupBlocksMax && block.to - group[0].from <= groupRowsMax;
@@ -39,7 +39,7 @@ export function groupRows(rows: Rows, blockBytes: number): Grouping {
 }
 
 /** Sorts the sources. Labels with few values decide first, so a namespace comes together, and in it an application. */
-function rankSources({ labelSets }: Rows): number[] {
+function rankSources({ labelSets }: SegmentRows): number[] {
   const sources = Array.from({ length: labelSets.size }, (_, source) => source);
   if (sources.length > sortedMax.sources || labelSets.content.length > sortedMax.labelBytes) return sources;
   const { bytes } = labelSets.content;
@@ -64,7 +64,7 @@ function rankNames(all: readonly Labels[]): Map<string, number> {
 
 const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
 
-function orderOf({ count, sources }: Rows, ranked: readonly number[]): Uint32Array {
+function orderOf({ count, sources }: SegmentRows, ranked: readonly number[]): Uint32Array {
   const places = new Uint32Array(ranked.length);
   for (let row = 0; row < count; row += 1)
     if (sources[row] !== erasedSource) (places[sources[row] as number] as number)++;
@@ -80,9 +80,9 @@ function orderOf({ count, sources }: Rows, ranked: readonly number[]): Uint32Arr
   return order;
 }
 
-function cutBlocks(rows: Rows, order: Uint32Array, blockBytes: number): Places[] {
+function cutBlocks(rows: SegmentRows, order: Uint32Array, blockBytes: number): RowRange[] {
   const { sources, shapes, lengths, labelSets, shapeList } = rows;
-  const blocks: Places[] = [];
+  const blocks: RowRange[] = [];
   let [from, bytes, source] = [0, 0, -1];
   for (let place = 0; place < order.length; place += 1) {
     const row = order[place] as number;

@@ -19,7 +19,7 @@ export const bytesInMemory = (bytes: Uint8Array): FileBytes => ({
   read: (target, offset) => asBuffer(bytes).copy(target, 0, offset),
 });
 
-const storedRoom = reusedRoom();
+const storedBuffer = reusedRoom();
 
 export class PartFile {
   readonly directoryPart: Part;
@@ -28,7 +28,7 @@ export class PartFile {
   constructor(bytes: FileBytes) {
     this.#bytes = bytes;
     if (bytes.size < trailerBytes) throw unreadable('it is cut short');
-    const trailer = this.#read(bytes.size - trailerBytes, trailerBytes, storedRoom);
+    const trailer = this.#read(bytes.size - trailerBytes, trailerBytes, storedBuffer);
     const word = (index: number): number => trailer.readUInt32BE(4 * index);
     if (word(3) !== magic) throw unreadable('it is cut short, or its end is damaged');
     if (word(2) !== formatVersion) throw unreadable('it is no segment of this version');
@@ -53,11 +53,11 @@ export class PartFile {
     return new PartReader(this.bytesOf(part));
   }
 
-  /** @param roomFor returns a Buffer of exactly the given size */
-  readInto(part: Part, roomFor: (bytes: number) => Buffer): Buffer {
-    if (part.length === part.size) return this.#stored(part, roomFor);
-    const stored = this.#stored(part, storedRoom);
-    const content = roomFor(part.size);
+  /** @param bufferFor returns a Buffer of exactly the given size */
+  readInto(part: Part, bufferFor: (bytes: number) => Buffer): Buffer {
+    if (part.length === part.size) return this.#stored(part, bufferFor);
+    const stored = this.#stored(part, storedBuffer);
+    const content = bufferFor(part.size);
     try {
       decompressZstdInto(stored, content);
     } catch (error) {
@@ -66,15 +66,15 @@ export class PartFile {
     return content;
   }
 
-  #stored({ offset, length, crc }: Part, roomFor: (bytes: number) => Buffer): Buffer {
-    const bytes = this.#read(offset, length, roomFor);
+  #stored({ offset, length, crc }: Part, bufferFor: (bytes: number) => Buffer): Buffer {
+    const bytes = this.#read(offset, length, bufferFor);
     if (crc32(bytes) !== crc) throw unreadable(`the part at byte ${offset} fails its checksum`);
     return bytes;
   }
 
-  #read(offset: number, length: number, roomFor: (bytes: number) => Buffer): Buffer {
+  #read(offset: number, length: number, bufferFor: (bytes: number) => Buffer): Buffer {
     if (offset < 0 || offset + length > this.#bytes.size) throw unreadable('a part lies outside of the file');
-    const bytes = roomFor(length);
+    const bytes = bufferFor(length);
     if (this.#bytes.read(bytes, offset) < length) throw unreadable('it is cut short');
     return bytes;
   }

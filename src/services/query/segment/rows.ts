@@ -8,10 +8,10 @@ import { RecordSetSplitter, type Frame } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
 import { Dictionary } from './dictionary.js';
 
-/** This value in `Rows.sources` marks an erased record, which gets no row and has no data in the other arrays. */
+/** This value in `SegmentRows.sources` marks an erased record, which gets no row and has no data in the other arrays. */
 export const erasedSource = 2 ** 30 - 1;
 
-export class Rows {
+export class SegmentRows {
   /** Erased records count too. */
   count = 0;
   /** The value of a record is `contents[batch][start, start + length)`. */
@@ -75,7 +75,7 @@ export class Rows {
 /** Returns the records with the first and the last time, and with the lowest and the highest seq. */
 export function extremesOf(
   records: Uint32Array,
-  { times, nanos }: Rows,
+  { times, nanos }: SegmentRows,
 ): Record<'earliest' | 'latest' | 'lowest' | 'highest', number> {
   const isBefore = (a: number, b: number): boolean =>
     times[a] === times[b] ? (nanos[a] as number) < (nanos[b] as number) : (times[a] as number) < (times[b] as number);

@@ -2,7 +2,7 @@
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
-import type { Segment } from '../common/segments.js';
+import type { SearchSegment } from '../common/segments.js';
 import { cachedDirectory } from './directory-cache.js';
 import { readDirectory, requireName, type Directory } from './directory.js';
 import type { FetchedBytes } from './fetched-bytes.js';
@@ -33,7 +33,7 @@ export function withFileBytes<Result>(path: string, use: (bytes: FileBytes) => R
  * @throws as `withFileBytes`; RangesNeeded
  */
 export function withSegmentFile<Result>(
-  segment: Segment,
+  segment: SearchSegment,
   use: (file: SegmentFile) => Result,
   fetched?: FetchedBytes,
 ): Result {
@@ -52,7 +52,7 @@ export class SegmentFile extends PartFile {
   readonly directory: Directory;
 
   /** @throws SegmentUnreadable */
-  constructor(bytes: FileBytes, segment: Segment) {
+  constructor(bytes: FileBytes, segment: SearchSegment) {
     super(bytes);
     const { directoryPart: part } = this;
     this.directory = cachedDirectory(segment.path, part.crc, () => readDirectory(this.read(part)));

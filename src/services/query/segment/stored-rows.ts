@@ -2,7 +2,7 @@
  * Reads the columns from which a segment's records are reconstructed, without using derived parts. All methods throw
  * SegmentUnreadable.
  */
-import type { Contents, StoredGroup } from './directory.js';
+import type { Contents, StoredRowGroup } from './directory.js';
 import { fillErased } from './erased-list.js';
 import type { PartFile } from './part-file.js';
 import { PartReader, unreadable } from './part.js';
@@ -22,7 +22,7 @@ export class GroupRows {
   /** The start and end offset of each run's labels in `runBytes`. */
   readonly labelBounds: number[] = [];
 
-  constructor(file: PartFile, group: StoredGroup) {
+  constructor(file: PartFile, group: StoredRowGroup) {
     const { parts, blocks } = group;
     const rowCount = (this.rowCount = blocks.reduce((sum, block) => sum + block.rowCount, 0));
     this.times = new Float64Array(rowCount);
@@ -71,11 +71,13 @@ export function readPlaces(file: PartFile, { groups, erased, fromSeq, toSeq }: C
     const rowCount = groups.flatMap(({ blocks }) => blocks).reduce((sum, block) => sum + block.rowCount, 0);
     fillErased(file.read(erased), places.length - rowCount, places, erasedPlace);
   }
-  const room = new Float64Array(Math.min(places.length, 2 ** rowBits));
+  const scratch = new Float64Array(Math.min(places.length, 2 ** rowBits));
   groups.forEach((group, number) => {
-    const rowCount = readByBlock(file.read(group.parts.seqs), group, room, (input, seqs) => input.sums(seqs, 0, true));
+    const rowCount = readByBlock(file.read(group.parts.seqs), group, scratch, (input, seqs) =>
+      input.sums(seqs, 0, true),
+    );
     for (let row = 0; row < rowCount; row += 1) {
-      const index = room[row] as number;
+      const index = scratch[row] as number;
       if (places[index] !== -1) throw unreadable('a row is outside of its range, or has the seq of another');
       places[index] = (number << rowBits) | row;
     }
@@ -86,7 +88,7 @@ export function readPlaces(file: PartFile, { groups, erased, fromSeq, toSeq }: C
 /** Reads a column of numbers, and returns how many rows it has. */
 function readByBlock(
   input: PartReader,
-  { blocks }: StoredGroup,
+  { blocks }: StoredRowGroup,
   values: Float64Array,
   read: (input: PartReader, values: Float64Array, block: number) => void,
 ): number {

@@ -3,7 +3,7 @@ import type { SourceCount } from '../common/records.js';
 import { readLabels } from '../records/fields.js';
 import { nanosOf, nanosPerMs } from './directory.js';
 import type { PartReader, PartWriter } from './part.js';
-import { extremesOf, type Rows } from './rows.js';
+import { extremesOf, type SegmentRows } from './rows.js';
 
 export interface Summary {
   readonly mayHaveAttribute: (name: string) => boolean;
@@ -23,7 +23,7 @@ const attributeNamesMax = 1024;
  */
 export function writeSummary(
   out: PartWriter,
-  rows: Rows,
+  rows: SegmentRows,
   order: Uint32Array,
   attributeNames: ReadonlySet<string> | undefined,
 ): void {

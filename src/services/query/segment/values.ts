@@ -9,7 +9,7 @@ export const unknownCode = 1;
 /** The code of the dictionary's first entry. */
 export const firstCode = 2;
 
-export interface Values {
+export interface ColumnValues {
   /** The code of each row of the group. */
   readonly codes: Uint16Array;
   /** All codes are below this number. */
@@ -26,7 +26,7 @@ export interface Values {
  * A field of a group's rows: one text that all rows share, '' if no row has the field, per-row values, or undefined if
  * unknown.
  */
-export type Column = string | Values | undefined;
+export type Column = string | ColumnValues | undefined;
 
 /** In the file, this stands for the next code that no row has had yet, so that a column of distinct values has no large numbers. */
 const nextCode = firstCode;
@@ -51,7 +51,7 @@ export function writeValues(out: PartWriter, dictionary: Dictionary, codes: Uint
 
 const powersOfTen = Array.from({ length: 16 }, (_, power) => Number(`1e${power}`));
 
-export class StoredValues implements Values {
+export class StoredValues implements ColumnValues {
   readonly codes: Uint16Array;
   readonly size: number;
   readonly hasUnknown: boolean;

@@ -4,10 +4,10 @@
  */
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { ShardGap } from '../common/shard-search.js';
-import type { Part } from './parts.js';
+import type { ShardPart } from './parts.js';
 
 interface Failure {
-  readonly part: Part;
+  readonly part: ShardPart;
   readonly error: LogboomError;
 }
 
@@ -16,22 +16,22 @@ export class Failures {
   outage: LogboomError | undefined;
   readonly #gapReasons: readonly string[];
   readonly #all: Failure[] = [];
-  readonly #fatal: Part[] = [];
+  readonly #fatal: ShardPart[] = [];
 
   constructor(gapReasons: readonly string[]) {
     this.#gapReasons = gapReasons;
   }
 
-  get parts(): Part[] {
+  get parts(): ShardPart[] {
     return this.#all.map(({ part }) => part);
   }
 
   /** The failed parts whose errors must not be reported as gaps. */
-  get fatal(): readonly Part[] {
+  get fatal(): readonly ShardPart[] {
     return this.#fatal;
   }
 
-  add(part: Part, error: LogboomError): void {
+  add(part: ShardPart, error: LogboomError): void {
     this.#all.push({ part, error });
     if (!this.#gapReasons.includes(error.reason)) this.#fatal.push(part);
     if (error.reason === 'REPOSITORY_UNAVAILABLE') this.outage ??= error;
@@ -41,7 +41,7 @@ export class Failures {
    * Returns the gaps in seq order, joining adjacent ones. @throws LogboomError of a part that matters and must not be a
    * gap
    */
-  gaps(matters: (part: Part) => boolean): ShardGap[] {
+  gaps(matters: (part: ShardPart) => boolean): ShardGap[] {
     const gaps: ShardGap[] = [];
     const failures = this.#all.filter(({ part }) => matters(part)).sort((a, b) => a.part.fromSeq - b.part.fromSeq);
     for (const { part, error } of failures) {

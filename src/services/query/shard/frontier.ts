@@ -1,14 +1,14 @@
 /** A priority queue of the parts that remain to be searched, with the most promising first. */
-import type { Span } from '../common/segments.js';
+import type { RecordSpan } from '../common/segments.js';
 import type { ShardSearch } from '../common/shard-search.js';
 import { recordsIn } from '../common/spans.js';
-import { firstKey, keyOrder } from '../scan/hit-page.js';
-import type { Part, SegmentPart } from './parts.js';
+import { firstKey, keyOrder } from '../scan/top-hits.js';
+import type { ShardPart, SegmentPart } from './parts.js';
 
 export class Frontier {
   /** The next part is at the end of the array. */
-  #parts: Part[] = [];
-  readonly #order: (a: Span, b: Span) => number;
+  #parts: ShardPart[] = [];
+  readonly #order: (a: RecordSpan, b: RecordSpan) => number;
 
   constructor(search: ShardSearch) {
     if (search.type === 'hits') {
@@ -17,7 +17,7 @@ export class Frontier {
     } else this.#order = (a, b) => b.toSeq - a.toSeq;
   }
 
-  get next(): Part | undefined {
+  get next(): ShardPart | undefined {
     return this.#parts.at(-1);
   }
 
@@ -25,13 +25,13 @@ export class Frontier {
     return this.#parts.length;
   }
 
-  add(added: readonly Part[]): void {
+  add(added: readonly ShardPart[]): void {
     const parts = this.#parts;
     for (const part of added.filter((each) => recordsIn(each) > 0).sort((a, b) => this.#order(b, a))) {
       let low = 0;
       for (let high = parts.length; low < high;) {
         const middle = (low + high) >>> 1;
-        if (this.#order(parts[middle] as Part, part) > 0) low = middle + 1;
+        if (this.#order(parts[middle] as ShardPart, part) > 0) low = middle + 1;
         else high = middle;
       }
       parts.splice(low, 0, part);
@@ -39,13 +39,13 @@ export class Frontier {
   }
 
   /** Returns the removed parts. */
-  remove(isUnwanted: (part: Part) => boolean): Part[] {
+  remove(isUnwanted: (part: ShardPart) => boolean): ShardPart[] {
     const removed = this.#parts.filter(isUnwanted);
     if (removed.length > 0) this.#parts = this.#parts.filter((part) => !isUnwanted(part));
     return removed;
   }
 
-  take(): Part | undefined {
+  take(): ShardPart | undefined {
     return this.#parts.pop();
   }
 

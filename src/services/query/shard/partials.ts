@@ -4,7 +4,7 @@ import { freeBytes, hasOwnMemory } from '../../../lib/platform/free-bytes.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import { withinLimit } from '../common/masked-pages.js';
 import { isJsonPartial } from '../metrics/partial-format.js';
-import type { Subject } from '../scan/goal.js';
+import type { SearchTaskInput } from '../scan/compiled-search.js';
 import { mergeSamplesTask, mergeSourcesTask } from './pool-tasks.js';
 
 const heldMax = 64;
@@ -71,7 +71,7 @@ function joined(partials: readonly Uint8Array[]): Uint8Array {
 /** @param heldBytes the size up to which results are held without a merge */
 export function partialsOf(
   workers: Workers,
-  { search, limits }: Pick<Subject, 'search' | 'limits'>,
+  { search, limits }: Pick<SearchTaskInput, 'search' | 'limits'>,
   signal: AbortSignal,
   heldBytes = heldBytesDefault,
 ): Partials {

@@ -11,19 +11,26 @@ import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { Batch, SeqRange, TimeRange } from '../common/records.js';
-import type { Segment, SegmentIndex } from '../common/segments.js';
-import { isRemoteAt, noWork, remoteWorkOf } from '../common/shard-search.js';
-import type { HitKey, LocalShard, ShardResult, ShardSearch, ShardSearchOptions, Work } from '../common/shard-search.js';
+import type { SearchSegment, SegmentIndex } from '../common/segments.js';
+import { isRemoteAt, noSearchStats, remoteWorkOf } from '../common/shard-search.js';
+import type {
+  HitKey,
+  LocalShard,
+  ShardResult,
+  ShardSearch,
+  ShardSearchOptions,
+  SearchStats,
+} from '../common/shard-search.js';
 import { joinSeqRanges, overlap, overlaps, rangeOfBatches, recordsIn, touches } from '../common/spans.js';
 import type { ScanOutput } from '../scan/batch-scan.js';
-import type { Subject } from '../scan/goal.js';
-import { firstKey, HitPage, isBehind, keyOrder } from '../scan/hit-page.js';
+import type { SearchTaskInput } from '../scan/compiled-search.js';
+import { firstKey, TopHits, isBehind, keyOrder } from '../scan/top-hits.js';
 import { packBatches, unpackHits } from '../scan/packing.js';
 import type { LeftBlocks, SegmentsOutput } from '../scan/segment-search.js';
 import { Failures } from './failures.js';
 import { Frontier } from './frontier.js';
 import { partialsOf, type Partials } from './partials.js';
-import { batchesPart, partsOf, type BatchesPart, type Part, type SegmentPart } from './parts.js';
+import { batchesPart, shardPartsOf, type BatchesPart, type ShardPart, type SegmentPart } from './parts.js';
 import { scanTask, searchSegmentsTask } from './pool-tasks.js';
 import { archivedFileOf, loadFirstBatches, readSegment, type ShardWalk } from './shard-walk.js';
 
@@ -54,33 +61,33 @@ type Searched = SegmentsOutput & { readonly type: 'searched' };
  * instead.
  */
 export class SegmentFailed extends Error {
-  readonly segment: Segment;
+  readonly segment: SearchSegment;
   readonly why: 'unreadable' | 'textless';
 
-  constructor(segment: Segment, why: SegmentFailed['why']) {
+  constructor(segment: SearchSegment, why: SegmentFailed['why']) {
     super(`the segment ${segment.path} is ${why}`);
     this.segment = segment;
     this.why = why;
   }
 }
 
-export class Search {
+export class SearchPass {
   readonly #options: SearcherOptions;
   readonly #shard: LocalShard;
   readonly #walk: ShardWalk;
-  readonly #subject: Subject;
+  readonly #subject: SearchTaskInput;
   /** Aborts with the caller's signal and with the first failure. */
   readonly #stop: AbortController;
   readonly #caller: Pick<ShardSearchOptions, 'onProgress' | 'onRemote'>;
   readonly #frontier: Frontier;
-  readonly #page: HitPage | undefined;
+  readonly #page: TopHits | undefined;
   readonly #partials: Partials;
   readonly #trimmed: SeqRange[] = [];
-  readonly #work: Record<keyof Work, number> = { ...noWork };
+  readonly #work: Record<keyof SearchStats, number> = { ...noSearchStats };
   readonly #usage: ColdUsage = { requests: 0, bytes: 0, cachedBytes: 0 };
   readonly #failures: Failures;
   /** Local files that could not be read, and that the repository has too. */
-  readonly #failedFiles = new Set<Segment>();
+  readonly #failedFiles = new Set<SearchSegment>();
   #range: SeqRange = { fromSeq: 0, toSeq: 0 };
   #jobs = 0;
   #segmentJobs = 0;
@@ -115,7 +122,7 @@ export class Search {
     this.#caller = caller;
     this.#failures = new Failures(caller.gapReasons ?? []);
     this.#frontier = new Frontier(search);
-    this.#page = search.type === 'hits' ? new HitPage(search) : undefined;
+    this.#page = search.type === 'hits' ? new TopHits(search) : undefined;
     this.#partials = partialsOf(options.workers, this.#subject, stop.signal);
     this.#time = search.type === 'samples' ? undefined : search.time;
     this.#effort = search.type === 'hits' ? 0 : Infinity;
@@ -125,12 +132,12 @@ export class Search {
    * @param needsText batches are scanned in place of the segments that have none
    * @throws SegmentFailed, and as `ShardSearcher`
    */
-  async run(range: SeqRange, segments: readonly Segment[], needsText: boolean): Promise<ShardResult> {
+  async run(range: SeqRange, segments: readonly SearchSegment[], needsText: boolean): Promise<ShardResult> {
     const { signal } = this.#stop;
     this.#needsText = needsText;
     this.#work.recordsTotal = Math.max(0, recordsIn(range));
     this.#range = this.#retained(range);
-    this.#addWanted(partsOf(this.#range, segments));
+    this.#addWanted(shardPartsOf(this.#range, segments));
 
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
@@ -155,22 +162,22 @@ export class Search {
     };
   }
 
-  get #workSoFar(): Work {
+  get #workSoFar(): SearchStats {
     return { ...this.#work, ...remoteWorkOf(this.#usage) };
   }
 
-  #isOfTime(part: Part): boolean {
+  #isOfTime(part: ShardPart): boolean {
     return this.#time === undefined || touches(part, this.#time);
   }
 
   /** Parts are filtered before they are sorted, because most of a long history is outside the time range. */
-  #addWanted(parts: Iterable<Part>): void {
+  #addWanted(parts: Iterable<ShardPart>): void {
     const { search } = this.#subject;
-    const wanted: Part[] = [];
+    const wanted: ShardPart[] = [];
     for (const part of parts) {
-      const lacksText = part.type === 'segment' && this.#needsText && !part.segment.hasText;
+      const isTextMissing = part.type === 'segment' && this.#needsText && !part.segment.hasText;
       if (!this.#isOfTime(part) || (search.type === 'hits' && isBehind(part, search))) this.#countSkipped(part);
-      else wanted.push(lacksText ? batchesPart(part, part) : part);
+      else wanted.push(isTextMissing ? batchesPart(part, part) : part);
     }
     this.#frontier.add(wanted);
   }
@@ -194,8 +201,8 @@ export class Search {
       if (next === undefined || !this.#mayImprovePage(next) || this.#comesAfterFailure(next)) break;
       const isRemote = this.#isRemote(next);
       const { outage } = this.#failures;
-      if (isRemote && outage !== undefined) this.#giveUpRemote(this.#frontier.take() as Part, outage);
-      else if (!this.#hasRoom(next, isRemote)) break;
+      if (isRemote && outage !== undefined) this.#giveUpRemote(this.#frontier.take() as ShardPart, outage);
+      else if (!this.#hasCapacity(next, isRemote)) break;
       else if (next.type === 'bundle') {
         this.#frontier.take();
         this.#addWanted(next.open());
@@ -203,7 +210,7 @@ export class Search {
     }
   }
 
-  #hasRoom(part: Part, isRemote: boolean): boolean {
+  #hasCapacity(part: ShardPart, isRemote: boolean): boolean {
     const { running, ended } = this.#remoteJobs;
     // The first remote job waits for the local ones, so a page that local files can fill costs no request.
     if (isRemote && this.#page !== undefined && ended === 0) return this.#jobs + running === 0;
@@ -236,18 +243,18 @@ export class Search {
   }
 
   /** Whether the part begins in the repository. */
-  #isRemote(part: Part): boolean {
+  #isRemote(part: ShardPart): boolean {
     if (part.type !== 'segment') return isRemoteAt(this.#shard, part.fromSeq);
     const file = archivedFileOf(this.#shard, part.segment);
     return file !== undefined && (!file.isLocal || this.#failedFiles.has(part.segment));
   }
 
-  #mayImprovePage(part: Part): boolean {
+  #mayImprovePage(part: ShardPart): boolean {
     return this.#comesBefore(part, this.#page?.bound);
   }
 
   /** Whether the part sorts after a fatally failed part. Its hits then cannot fill the page before the failure matters. */
-  #comesAfterFailure(part: Part): boolean {
+  #comesAfterFailure(part: ShardPart): boolean {
     const { search } = this.#subject;
     return (
       search.type === 'hits' &&
@@ -255,13 +262,13 @@ export class Search {
     );
   }
 
-  #comesBefore(part: Part, key: HitKey | undefined): boolean {
+  #comesBefore(part: ShardPart, key: HitKey | undefined): boolean {
     const { search } = this.#subject;
     return search.type !== 'hits' || key === undefined || keyOrder(search.direction)(firstKey(part, search), key) < 0;
   }
 
   /** A page may turn out not to need the part. @throws the error if it is certain to fail the search */
-  #fail(part: Part, error: LogboomError): void {
+  #fail(part: ShardPart, error: LogboomError): void {
     this.#failures.add(part, error);
     this.#work.recordsDone += part.records;
     if (this.#page === undefined && this.#failures.fatal.length > 0) throw error;
@@ -271,7 +278,7 @@ export class Search {
    * The oldest records leave the disks first, so those of a long part that are in the repository are found by binary
    * search.
    */
-  #giveUpRemote(part: Part, outage: LogboomError): void {
+  #giveUpRemote(part: ShardPart, outage: LogboomError): void {
     const isLocal = (index: number): boolean => !isRemoteAt(this.#shard, part.fromSeq + index);
     const count = part.type === 'segment' ? recordsIn(part) : Math.max(1, firstIndexWhere(recordsIn(part), isLocal));
     const toSeq = part.fromSeq + count;
@@ -280,7 +287,7 @@ export class Search {
     else this.#failWithin(part, { fromSeq: part.fromSeq, toSeq }, outage);
   }
 
-  #failWithin(part: Part, { fromSeq, toSeq }: SeqRange, error: LogboomError): void {
+  #failWithin(part: ShardPart, { fromSeq, toSeq }: SeqRange, error: LogboomError): void {
     const within = (range: SeqRange): BatchesPart => batchesPart(range, { ...part, blockCount: 0 });
     this.#frontier.add([
       within({ fromSeq: part.fromSeq, toSeq: fromSeq }),
@@ -336,7 +343,7 @@ export class Search {
   }
 
   async #take(output: Searched, begun: readonly SegmentPart[], left: readonly SegmentPart[]): Promise<void> {
-    for (const name of Object.keys(noWork) as (keyof Work)[]) this.#work[name] += output.work[name];
+    for (const name of Object.keys(noSearchStats) as (keyof SearchStats)[]) this.#work[name] += output.work[name];
     for (const { records } of begun) this.#work.recordsDone += records;
     for (const { records } of left) this.#work.recordsDone -= records;
     this.#addHits(output);
@@ -375,7 +382,7 @@ export class Search {
       if (isRemote) this.#caller.onRemote?.();
       batches = await loadFirstBatches(this.#walk, part);
     } catch (error) {
-      return this.#goOnWithout(part, error);
+      return this.#skipFailedLoad(part, error);
     }
     this.#work.blocksScanned += part.blockCount;
     const loaded = overlap(part, rangeOfBatches(batches));
@@ -392,7 +399,7 @@ export class Search {
    * Continues without the records that could not be loaded. @throws the load's error, unless it affects only some
    * records
    */
-  #goOnWithout(part: BatchesPart, error: unknown): void {
+  #skipFailedLoad(part: BatchesPart, error: unknown): void {
     if (isUnreadable(error)) {
       const lost = this.#shard.rangeOfSealed(Number(error.facts['segment']));
       if (lost === undefined || !overlaps(lost, part)) throw error;
@@ -439,13 +446,13 @@ export class Search {
   }
 
   /** Returns the skipped parts. */
-  #skip(isUnwanted: (part: Part) => boolean): Part[] {
+  #skip(isUnwanted: (part: ShardPart) => boolean): ShardPart[] {
     const parts = this.#frontier.remove(isUnwanted);
     for (const part of parts) this.#countSkipped(part);
     return parts;
   }
 
-  #countSkipped({ blockCount, records }: Part): void {
+  #countSkipped({ blockCount, records }: ShardPart): void {
     this.#work.blocksSkipped += blockCount;
     this.#work.recordsDone += records;
   }

@@ -9,7 +9,7 @@ import type {
   ShardSearcher,
   ShardSearchOptions,
 } from '../common/shard-search.js';
-import { Search, SegmentFailed, type SearcherOptions } from './search.js';
+import { SearchPass, SegmentFailed, type SearcherOptions } from './search.js';
 
 /** After this many restarts, the search ignores segments and scans all batches. */
 const restartsMax = 3;
@@ -39,7 +39,7 @@ export class Searcher implements ShardSearcher {
       setMaxListeners(0, stop.signal);
       const unlink = linkAbort(stop, signal);
       try {
-        const pass = new Search({ ...this.#options, workers }, shard, search, stop, options);
+        const pass = new SearchPass({ ...this.#options, workers }, shard, search, stop, options);
         return await pass.run(range, segments, needsText);
       } catch (error) {
         if (!(error instanceof SegmentFailed)) throw error;

@@ -7,10 +7,10 @@ import {
   type MissingRanges,
 } from '../../../lib/base/ports/segment-codec.js';
 import type { Batch, SeqRange, TimeRange } from '../common/records.js';
-import type { Segment, SegmentIndex } from '../common/segments.js';
+import type { SearchSegment, SegmentIndex } from '../common/segments.js';
 import type { ArchivedFile, LocalShard } from '../common/shard-search.js';
 import type { ScanFailure } from '../scan/segment-blocks.js';
-import { partsAt, type Part } from './parts.js';
+import { partsAt, type ShardPart } from './parts.js';
 
 export interface ShardWalk {
   readonly shard: LocalShard;
@@ -30,14 +30,14 @@ export const partsInOrder = async (
   { shard, index, signal }: ShardWalk,
   range: SeqRange,
   time: TimeRange,
-): Promise<Iterable<Part>> => partsAt(range, await orAborted(index.segmentsOf(shard.stream()), signal), time);
+): Promise<Iterable<ShardPart>> => partsAt(range, await orAborted(index.segmentsOf(shard.stream()), signal), time);
 
 /** Loads the first batches of a range that is not empty. @throws as `LocalShard.load` */
 export const loadFirstBatches = ({ shard, signal, usage }: ShardWalk, range: SeqRange): Promise<Batch[]> =>
   orAborted(shard.load(range, loadBytes, { signal, usage }), signal);
 
 /** Returns the repository's copy of the segment, or undefined if there is none or an erasure has replaced the file. */
-export function archivedFileOf(shard: LocalShard, segment: Segment): ArchivedFile | undefined {
+export function archivedFileOf(shard: LocalShard, segment: SearchSegment): ArchivedFile | undefined {
   const file = segment.ordinal === undefined ? undefined : shard.archivedAt(segment.toSeq - 1);
   return file?.path === segment.path ? file : undefined;
 }
@@ -54,7 +54,7 @@ export async function* readSegment<
   Result extends { readonly type: 'searched' | 'read'; readonly missing?: MissingRanges | undefined },
 >(
   { shard, index, signal, usage, onRemote }: ShardWalk,
-  segment: Segment,
+  segment: SearchSegment,
   task: (fetched: FetchedFile | undefined) => Promise<Result | ScanFailure>,
   skipsLocal = false,
 ): AsyncGenerator<Result, void, void> {
@@ -82,7 +82,7 @@ export async function* readSegment<
       } else {
         if (isRepaired) return;
         [isRepaired, ranges] = [true, []];
-        await remote.mend(signal);
+        await remote.repair(signal);
       }
     }
   } catch (error) {

@@ -4,28 +4,28 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import type { QueryParts } from '../../query/common/parts.js';
 import type { SeqRange } from '../../query/common/records.js';
-import type { Segment, SegmentIndex } from '../../query/common/segments.js';
+import type { SearchSegment, SegmentIndex } from '../../query/common/segments.js';
 import { isRemoteAt, type LocalShard } from '../../query/common/shard-search.js';
 import { recordsIn, touches } from '../../query/common/spans.js';
 import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
 import type { PinnedShard } from '../../query/fan-out/shards.js';
 import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
-import type { Part } from '../../query/shard/parts.js';
+import type { ShardPart } from '../../query/shard/parts.js';
 import { readRowsTask } from '../../query/shard/pool-tasks.js';
 import { partsInOrder, readSegment, type ShardWalk } from '../../query/shard/shard-walk.js';
 import type { Filter } from '../common/messages.js';
 
-export interface Stretch extends SeqRange {
+export interface FeedChunk extends SeqRange {
   /** All rows that may match the filter, or undefined if batches must be read instead. */
   readonly rows?: readonly RowColumns[] | undefined;
 }
 
 interface Planned extends SeqRange {
-  readonly segment?: Segment | undefined;
+  readonly segment?: SearchSegment | undefined;
   readonly isOfOtherTime?: boolean;
 }
 
-interface Wish {
+interface FeedRequest {
   readonly shard: PinnedShard;
   readonly filter: Filter;
   readonly wanted: WantedColumns;
@@ -36,9 +36,9 @@ const mib = 2 ** 20;
 /** Tasks are short, because other queries wait behind them. */
 const taskMs = 30;
 /** A segment of very short records is read in several chunks. */
-const stretchRecordsMax = 2 ** 18;
+const chunkRecordsMax = 2 ** 18;
 /** The limits on a chunk's size as it is sent, and with its text decompressed. A larger chunk is read from its batches. */
-const stretchBytesMax = { sent: 16 * mib, decoded: 64 * mib };
+const chunkBytesMax = { sent: 16 * mib, decoded: 64 * mib };
 /**
  * A scan keeps a whole chunk, in the node and in the child, and DuckDB does not report when it drops one. Further scans
  * read batches, which keep little.
@@ -71,27 +71,27 @@ export class SegmentFeed {
    * Yields chunks that cover the range in seq order. A chunk is read completely before it is yielded, so batches can
    * still replace it.
    */
-  async *stretches(range: SeqRange, wish: Wish): AsyncGenerator<Stretch, void, void> {
-    const release = holdsShard(this.#parts, wish.shard) ? this.#scans.tryAcquire(1) : undefined;
+  async *chunks(range: SeqRange, request: FeedRequest): AsyncGenerator<FeedChunk, void, void> {
+    const release = holdsShard(this.#parts, request.shard) ? this.#scans.tryAcquire(1) : undefined;
     if (release === undefined) return yield range;
-    const ahead: Promise<Stretch>[] = [];
+    const ahead: Promise<FeedChunk>[] = [];
     try {
-      const local = await openShard(this.#parts, wish.shard, this.#signal);
+      const local = await openShard(this.#parts, request.shard, this.#signal);
       const walk = { shard: local, index: this.#index, signal: this.#signal, usage: this.#usage };
-      const plan = planOf(await partsInOrder(walk, range, wish.filter.time), wish);
+      const plan = planOf(await partsInOrder(walk, range, request.filter.time), request);
       let next = plan.next();
       for (let taken = 0; ahead.length > 0 || next.done !== true; taken += 1) {
         // A LIMIT may need only the first chunks, so the prefetch depth grows with the number consumed.
         for (; next.done !== true && ahead.length <= taken; next = plan.next()) {
           if (ahead.length > 0 && this.#ahead > this.#aheadMaxFor(next.value, local)) break;
-          const early = this.#read(next.value, walk, wish);
+          const early = this.#read(next.value, walk, request);
           // A failed prefetch matters only if its chunk is requested.
           early.catch(() => {});
           ahead.push(early);
           this.#ahead += 1;
         }
         this.#ahead -= 1;
-        yield await (ahead.shift() as Promise<Stretch>);
+        yield await (ahead.shift() as Promise<FeedChunk>);
       }
     } finally {
       this.#ahead -= ahead.length;
@@ -106,8 +106,8 @@ export class SegmentFeed {
   async #read(
     { segment, isOfOtherTime, ...range }: Planned,
     walk: ShardWalk,
-    { shard, filter, wanted }: Wish,
-  ): Promise<Stretch> {
+    { shard, filter, wanted }: FeedRequest,
+  ): Promise<FeedChunk> {
     if (isOfOtherTime === true) return { ...range, rows: [] };
     if (segment === undefined) return range;
     // Only reading batches reports the records that retention has deleted.
@@ -121,8 +121,8 @@ export class SegmentFeed {
     );
     for await (const output of outputs) {
       rows = rows.concat(output.rows);
-      const { sent, decoded } = bytesOf(rows);
-      if (sent > stretchBytesMax.sent || decoded > stretchBytesMax.decoded) break;
+      const { sent, decoded } = rowBytesOf(rows);
+      if (sent > chunkBytesMax.sent || decoded > chunkBytesMax.decoded) break;
       blocks = output.left;
       if (blocks.length === 0) return { ...range, rows };
     }
@@ -135,7 +135,10 @@ export class SegmentFeed {
   }
 }
 
-function* planOf(parts: Iterable<Part>, { filter, wanted, mayEndEarly }: Wish): Generator<Planned, void, void> {
+function* planOf(
+  parts: Iterable<ShardPart>,
+  { filter, wanted, mayEndEarly }: FeedRequest,
+): Generator<Planned, void, void> {
   // The first lines of a segment are spread over all of its blocks, but they are in few batches.
   let needsFirstLines = mayEndEarly && wanted.line && filter.query === '{}';
   for (const part of parts) {
@@ -144,7 +147,7 @@ function* planOf(parts: Iterable<Part>, { filter, wanted, mayEndEarly }: Wish): 
     if (!isOfTime) yield { fromSeq, toSeq, isOfOtherTime: true };
     else if (part.type !== 'segment' || needsFirstLines) yield { fromSeq, toSeq };
     else {
-      const length = Math.ceil(recordsIn(part) / stretchRecordsMax);
+      const length = Math.ceil(recordsIn(part) / chunkRecordsMax);
       const seqAt = (index: number): number => fromSeq + Math.floor((index * recordsIn(part)) / length);
       for (let at = 0; at < length; at += 1) yield { segment: part.segment, fromSeq: seqAt(at), toSeq: seqAt(at + 1) };
     }
@@ -154,7 +157,7 @@ function* planOf(parts: Iterable<Part>, { filter, wanted, mayEndEarly }: Wish): 
 
 export const countOf = (rows: readonly RowColumns[]): number => rows.reduce((sum, { seqs }) => sum + seqs.length, 0);
 
-export function bytesOf(rows: readonly RowColumns[]): typeof stretchBytesMax {
+export function rowBytesOf(rows: readonly RowColumns[]): typeof chunkBytesMax {
   const bytes = { sent: 0, decoded: 0 };
   for (const { seqs, times, appendTimes, lines, attributes } of rows) {
     const { texts, bounds, ends, beginnings } = attributes ?? {};

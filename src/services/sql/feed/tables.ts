@@ -9,7 +9,7 @@ import type { LoadShardRangeResponse } from '../../../lib/proto/generated/logboo
 import type { QueryParts } from '../../query/common/parts.js';
 import { allTime, type SeqRange } from '../../query/common/records.js';
 import { holdsShard } from '../../query/fan-out/open-shard.js';
-import { listShards, readRight } from '../../query/fan-out/shard-listing.js';
+import { listShards, readPermission } from '../../query/fan-out/shard-listing.js';
 import { boundsOf, streamFieldsOf } from '../../query/fan-out/shard-messages.js';
 import { gapOf, isUnreachable, shardOf, type PinnedShard, type ShardName } from '../../query/fan-out/shards.js';
 import { overlap, rangeOfBatches, recordsIn } from '../../query/common/spans.js';
@@ -17,7 +17,7 @@ import { encodeBatches } from '../common/batches.js';
 import type { Filter, Page, ScanRequest } from '../common/messages.js';
 import type { TableName } from '../common/sql.js';
 import type { LocalShards } from './local-shards.js';
-import { bytesOf, countOf, type SegmentFeed, type Stretch } from './segment-feed.js';
+import { rowBytesOf, countOf, type SegmentFeed, type FeedChunk } from './segment-feed.js';
 
 export interface TableParts extends QueryParts {
   readonly archives: () => Archives;
@@ -85,7 +85,7 @@ export class Tables {
       'archive' in table ? this.#archivePages(table.archive, request.filter) : this.#topicPages(table.shards, request);
     for await (const page of pages) {
       this.work.recordsScanned += 'rows' in page ? countOf(page.rows) : recordsIn(page);
-      this.work.bytesScanned += 'rows' in page ? bytesOf(page.rows).decoded : page.uncompressedBytes;
+      this.work.bytesScanned += 'rows' in page ? rowBytesOf(page.rows).decoded : page.uncompressedBytes;
       yield page;
     }
   }
@@ -164,14 +164,14 @@ export class Tables {
     { filter, wanted, mayEndEarly }: ScanRequest,
   ): AsyncGenerator<Page, void, void> {
     if (recordsIn(whole) === 0) return;
-    const stretches: Iterable<Stretch> | AsyncIterable<Stretch> =
-      wanted === undefined ? [whole] : this.#segments.stretches(whole, { shard, filter, wanted, mayEndEarly });
-    for await (const { rows, ...range } of stretches) {
+    const chunks: Iterable<FeedChunk> | AsyncIterable<FeedChunk> =
+      wanted === undefined ? [whole] : this.#segments.chunks(whole, { shard, filter, wanted, mayEndEarly });
+    for await (const { rows, ...range } of chunks) {
       if (rows === undefined) {
         yield* this.#batchPages(shard, range, filter);
         continue;
       }
-      this.#context.caller.require(readRight, shard.topic);
+      this.#context.caller.require(readPermission, shard.topic);
       this.work.recordsSkipped += recordsIn(range) - countOf(rows);
       if (rows.length > 0) yield { ...range, shard: shard.index, rows };
     }
@@ -219,7 +219,7 @@ export class Tables {
     here: () => Promise<Result>,
     atLeader: () => Promise<Result>,
   ): Promise<Result> {
-    this.#context.caller.require(readRight, shard.topic);
+    this.#context.caller.require(readPermission, shard.topic);
     try {
       if (holdsShard(this.#parts, shard)) return await here();
     } catch (error) {
@@ -290,7 +290,7 @@ function unreadable({ topic, shard, reason, message }: Gap): LogboomError {
 
 /** Lists the tables that the caller may read. */
 export async function listTables({ api }: Pick<QueryParts, 'api'>, context: CallContext): Promise<TableName[]> {
-  const mayRead = (topic: string): boolean => context.caller.mayOn(topic, readRight.anyOf);
+  const mayRead = (topic: string): boolean => context.caller.mayOn(topic, readPermission.anyOf);
   const tables: TableName[] = [];
   let pageToken = '';
   do {

@@ -205,12 +205,12 @@ test('a piece that a purge drops just before its write gets no file', async () =
   expect(opened).toEqual([]);
 });
 
-test.each([0, 2 ** 20])('after a mend the bytes are sound, with a cache of %i bytes', async (cacheBytes) => {
+test.each([0, 2 ** 20])('after a repair the bytes are sound, with a cache of %i bytes', async (cacheBytes) => {
   const bench = await ColdBench.open({ cacheBytes });
   const segment = bench.put(1, 4 * block);
   bench.garble = (bytes) => bytes.fill(0);
   await expect(bench.read(segment, 10, 100)).rejects.toThrow('wrong');
-  await bench.cold.mend(segment, signal);
+  await bench.cold.repair(segment, signal);
   expect(await bench.read(segment, 10, 100)).toBe(0);
   bench.cache.dropWhere(() => true);
   expect(await bench.read(segment, 10, 100)).toBe(1);

@@ -5,15 +5,15 @@ import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { storedNames } from '../../../../src/services/query/columns/names.js';
 import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
 import { allTime, type Batch } from '../../../../src/services/query/common/records.js';
-import type { Segment } from '../../../../src/services/query/common/segments.js';
-import type { ShardSearch, Work } from '../../../../src/services/query/common/shard-search.js';
+import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
+import type { ShardSearch, SearchStats } from '../../../../src/services/query/common/shard-search.js';
 import { impliedNamesOf } from '../../../../src/services/query/pipeline/implied.js';
-import { scanBatches } from '../../../../src/services/query/scan/batch-scan.js';
+import { searchBatches } from '../../../../src/services/query/scan/batch-scan.js';
 import { packBatches, type PackedHits } from '../../../../src/services/query/scan/packing.js';
 import { SegmentBlocks } from '../../../../src/services/query/scan/segment-blocks.js';
 import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
-import type { Values } from '../../../../src/services/query/segment/values.js';
+import type { ColumnValues } from '../../../../src/services/query/segment/values.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
@@ -185,13 +185,13 @@ const samplesOf = (query: string): ShardSearch => ({ type: 'samples', query, lea
 
 /** Answers the work on the segment, unless the query fails on both. */
 async function compare(
-  segment: Segment,
+  segment: SearchSegment,
   batches: readonly Batch[],
   search: ShardSearch,
   fromSeq = 0,
-): Promise<Work | undefined> {
+): Promise<SearchStats | undefined> {
   const input = { search, topic: 'web', shard: 0, limits, range: { fromSeq, toSeq: segment.toSeq } };
-  let work: Work | undefined;
+  let work: SearchStats | undefined;
   const answerOf = async (run: () => { hits: PackedHits; partial: Uint8Array }): Promise<unknown> => {
     try {
       const { hits, partial } = run();
@@ -202,7 +202,7 @@ async function compare(
       return error.reason;
     }
   };
-  const expected = await answerOf(() => scanBatches({ ...input, batches: packBatches(batches) }));
+  const expected = await answerOf(() => searchBatches({ ...input, batches: packBatches(batches) }));
   const actual = await answerOf(() => {
     const output = searchSegments({ ...input, works: [{ segment }], budgetMs: Infinity });
     if (output.type !== 'searched') throw new Error(output.type);
@@ -261,7 +261,7 @@ it('keeps one array of codes for the services that many sources imply', async ()
   withSegmentFile(segment, (file) => {
     const { group, runs } = new SegmentBlocks(file, 'web').rowsOf(0);
     const names = storedNames(impliedNamesOf(query));
-    const arrays = runs.map((run) => (names(group, run, 'service_name') as Values).codes);
+    const arrays = runs.map((run) => (names(group, run, 'service_name') as ColumnValues).codes);
     expect([arrays.length, new Set(arrays).size]).toEqual([100, 1]);
   });
 });

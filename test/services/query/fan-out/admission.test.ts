@@ -11,20 +11,20 @@ function admissionOf(waiting = 100) {
   const state = { running: 0 };
   const admission = new Admission({
     workers: inlineWorkers([make]),
-    turns: 1,
+    permits: 1,
     waiting: { max: waiting, setting: 'query.waiting', what: 'queries' },
     aheadBytes: 4 * mib,
-    onRunning: (turns) => (state.running = turns),
+    onRunning: (permits) => (state.running = permits),
   });
   /** A query that holds so much until it is told to end. */
   const start = (bytes: number, signal = new AbortController().signal) => {
     const attempts: AbortSignal[] = [];
     let end = (): void => {};
     const ended = new Promise<void>((resolve) => (end = resolve));
-    const done = admission.run(signal, (turn) =>
-      turn.attempt(async (attempt) => {
+    const done = admission.run(signal, (permit) =>
+      permit.attempt(async (attempt) => {
         attempts.push(attempt);
-        turn.hold(bytes);
+        permit.hold(bytes);
         await orAborted(ended, attempt);
         return attempts.length;
       }),
@@ -34,7 +34,7 @@ function admissionOf(waiting = 100) {
   return { admission, state, start };
 }
 
-test('those that wait run ahead; the largest makes room, and begins again in its turn', async () => {
+test('those that wait run ahead; the largest makes room, and restarts with a permit', async () => {
   const { state, start } = admissionOf();
   const [first, large, medium, small] = [start(100 * mib), start(3 * mib), start(2 * mib), start(mib)];
   for (const query of [large, small]) query.end();
@@ -46,7 +46,7 @@ test('those that wait run ahead; the largest makes room, and begins again in its
   ]);
   first.end();
   expect(await large.done).toBe(2);
-  // It has the turn now, so what it holds takes nothing from others.
+  // It has the permit now, so what it holds takes nothing from others.
   await setImmediate();
   const next = start(4 * mib);
   for (const query of [next, medium]) query.end();
@@ -89,15 +89,15 @@ test('few run ahead, fewer than may wait, and those who leave give their place b
   expect(state.running).toBe(0);
 });
 
-test('queries that wait for the repository leave their turns to others, and take turns among themselves', async () => {
+test('queries that wait for the repository leave their permits to others, and queue among themselves', async () => {
   const { admission, state, start } = admissionOf();
   const ends: (() => void)[] = [];
   const remote = (): Promise<number> => {
     let attempts = 0;
-    return admission.run(new AbortController().signal, (turn) =>
-      turn.attempt(async (signal) => {
+    return admission.run(new AbortController().signal, (permit) =>
+      permit.attempt(async (signal) => {
         attempts += 1;
-        turn.onRemote();
+        permit.onRemote();
         signal.throwIfAborted();
         await new Promise<void>((resolve) => ends.push(resolve));
         return attempts;

@@ -187,7 +187,7 @@ test('retention makes a gap only of records that a later page could have had', a
   expect(await backward(9)).toMatchObject({ hits: seqsFrom(4, firstSeq), gaps: gapFrom(0), nextPageToken: '' });
 });
 
-test('rights and turns', async () => {
+test('rights and permits', async () => {
   const node = await startSecuredNode(
     {
       owner: { token: 'owner', grants: [{ streams: '*', rights: ['append', 'read', 'admin'] }] },
@@ -231,7 +231,7 @@ test('rights and turns', async () => {
     });
   }
 
-  // A caller that has not read to the end has the only turn; one waits, and the next is refused.
+  // A caller that has not read to the end has the only permit; one waits, and the next is refused.
   const holder = api.stream('Query', { query: '{}' }, reader);
   await holder.next();
   const waiting = ask(api, { query: '{}' }, 'reader');

@@ -86,7 +86,7 @@ test('small queries are answered before the panels of a dashboard that came firs
   });
   await expect.poll(async () => new MetricsPage(await node.metrics()).sum('logboom_query_running')).toBe(8);
   expect(await small()).toMatchObject([[{ values: [1] }], { hits: [{ seq: 0 }] }, { labelNames: ['topic'] }]);
-  // In the order of arrival, 23 would have had to end for the first small query to get a turn.
+  // In the order of arrival, 23 would have had to end for the first small query to get a permit.
   expect(done).toBeLessThan(15);
   expect(await Promise.all(panels)).toEqual(Array(30).fill([12_000]));
 });

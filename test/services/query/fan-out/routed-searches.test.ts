@@ -4,7 +4,7 @@ import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { nodeClock } from '../../../../src/lib/platform/node-clock.js';
 import { methods } from '../../../../src/lib/proto/methods.js';
 import { allTime } from '../../../../src/services/query/common/records.js';
-import { noWork } from '../../../../src/services/query/common/shard-search.js';
+import { noSearchStats } from '../../../../src/services/query/common/shard-search.js';
 import { RoutedSearches } from '../../../../src/services/query/fan-out/routed-searches.js';
 
 it.each([
@@ -31,7 +31,7 @@ it.each([
     holds: () => false,
     search() {
       asked.push('here');
-      return Promise.resolve({ work: noWork });
+      return Promise.resolve({ work: noSearchStats });
     },
   };
   await new RoutedSearches(parts as never, local as never).search({
@@ -40,7 +40,7 @@ it.each([
     signal: new AbortController().signal,
     authorization: undefined,
     onProgress() {},
-    turn: { hold() {} } as never,
+    permit: { hold() {} } as never,
     failed: new Map(),
   });
   expect(asked).toEqual([searcher]);
@@ -70,7 +70,7 @@ it.each([[[]], [['DATA_CORRUPT']]])(
       signal: new AbortController().signal,
       authorization: undefined,
       onProgress() {},
-      turn: { hold() {}, onRemote: () => (changes += 1) } as never,
+      permit: { hold() {}, onRemote: () => (changes += 1) } as never,
       failed: new Map(),
       gapReasons,
     });

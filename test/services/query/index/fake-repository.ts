@@ -58,7 +58,7 @@ export class FakeRepository implements ColdSegments {
     return this.memory.acquire(bytes, signal);
   }
 
-  async mend(segment: PlacedSegment): Promise<void> {
+  async repair(segment: PlacedSegment): Promise<void> {
     await this.#ask(segment);
     this.spoilt.delete(segment.id);
   }

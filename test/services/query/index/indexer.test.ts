@@ -12,13 +12,13 @@ import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
 import type { StreamsReplica } from '../../../../src/server/cluster/common/partitions.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
 import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
-import { segmentWeightOf, type Segment } from '../../../../src/services/query/common/segments.js';
+import { segmentWeightOf, type SearchSegment } from '../../../../src/services/query/common/segments.js';
 import { localShard } from '../../../../src/services/query/common/local-shard.js';
 import { Indexer } from '../../../../src/services/query/index/indexer.js';
-import type { SegmentOrder } from '../../../../src/services/query/index/segment-order.js';
+import type { SegmentBuildRequest } from '../../../../src/services/query/index/build-messages.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
 import { unpackStored } from '../../../../src/services/query/segment/batch-facts.js';
-import { decodeBatches } from '../../../../src/services/query/segment/decode.js';
+import { decodeAllBatches } from '../../../../src/services/query/segment/decode.js';
 import { SegmentUnreadable } from '../../../../src/lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { deleteStreamCommand, resetTimeCommand, updateStreamCommand } from '../../../../src/core/streams/index.js';
@@ -35,16 +35,16 @@ import { contentOf, randomHex } from '../segment/support.js';
 const hourMs = 3_600_000;
 
 /** Undefined when the file is gone or damaged. */
-function batchesOf(segment: Segment): ReturnType<typeof decodeBatches> | undefined {
+function batchesOf(segment: SearchSegment): ReturnType<typeof decodeAllBatches> | undefined {
   try {
-    return withSegmentFile(segment, decodeBatches);
+    return withSegmentFile(segment, decodeAllBatches);
   } catch (error) {
     if (error instanceof SegmentUnreadable) return undefined;
     throw error;
   }
 }
 
-const batchCounts = (segments: readonly Segment[]): number[] =>
+const batchCounts = (segments: readonly SearchSegment[]): number[] =>
   segments.map(({ fromSeq, toSeq }) => (toSeq - fromSeq) / 2);
 
 /** A node with one replica in memory, and its index in real files. */
@@ -57,7 +57,7 @@ class Bench {
   threads = 1;
   blockBytes = 1024;
   /** Runs while a task is under way. */
-  duringTask: ((order: SegmentOrder) => unknown) | undefined;
+  duringTask: ((order: SegmentBuildRequest) => unknown) | undefined;
   /** How often a stream's folder was listed. */
   listings = 0;
   readonly clock = new ManualClock();
@@ -94,8 +94,8 @@ class Bench {
     const inline = inlineWorkers([writeSegmentTask]);
     const workers: Workers = {
       run: async (task, input, _, signal) => {
-        this.tasks.push((input as SegmentOrder).topic);
-        await orAborted(Promise.resolve(this.duringTask?.(input as SegmentOrder)), signal);
+        this.tasks.push((input as SegmentBuildRequest).topic);
+        await orAborted(Promise.resolve(this.duringTask?.(input as SegmentBuildRequest)), signal);
         return inline.run(task, input);
       },
     };
@@ -161,7 +161,7 @@ class Bench {
     }
   }
 
-  segments(name: string): Promise<readonly Segment[]> {
+  segments(name: string): Promise<readonly SearchSegment[]> {
     return this.indexer.segmentsOf(this.partition.view(name));
   }
 
@@ -294,7 +294,7 @@ describe('the indexer', () => {
     const bench = new Bench(await temporaryDirectory());
     bench.blockBytes = 2048;
     bench.restart();
-    const built = new Set<Segment>();
+    const built = new Set<SearchSegment>();
     for (let batch = 1; batch <= 200; batch += 1) {
       await bench.append('web', 1, 60);
       await bench.indexer.catchUp();

@@ -6,7 +6,7 @@ import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { storedZstdFrame, zstdContentBytes } from '../../../../src/lib/zstd/frame.js';
 import { decompressZstd } from '../../../../src/lib/zstd/sync.js';
 import type { StreamsReplica } from '../../../../src/server/cluster/common/partitions.js';
-import { loadPiece as loadDerived } from '../../../../src/services/query/index/piece.js';
+import { loadIndexInput as loadDerived } from '../../../../src/services/query/index/index-input.js';
 import { TestPartition } from '../../../core/streams/support/partition.js';
 import { textBatch } from '../../../core/streams/support/records.js';
 import { codecOver } from '../sealed/support.js';

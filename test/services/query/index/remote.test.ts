@@ -9,7 +9,7 @@ import type { HitsSearch, ShardResult, ShardSearch } from '../../../../src/servi
 import { combined } from '../../../../src/services/query/index/combined-segments.js';
 import { sealedViewOf } from '../../../../src/services/query/index/sealed-view.js';
 import { derivedVersion } from '../../../../src/services/query/segment/directory.js';
-import { partsOf } from '../../../../src/services/query/shard/parts.js';
+import { shardPartsOf } from '../../../../src/services/query/shard/parts.js';
 import { SealedBench } from './sealed-bench.js';
 
 const nanos = (ms: number): bigint => BigInt(ms) * 1_000_000n;
@@ -171,7 +171,7 @@ it('of 100,000 descriptors, a seal, a retirement and a file that comes late look
   } as unknown as StreamView;
   let view = sealedViewOf(replica, stream);
   const bundleStarts = (): number[] => {
-    const parts = [...partsOf({ fromSeq: sealed[0]!.fromSeq, toSeq: sealed.at(-1)!.toSeq }, combined(view, []))];
+    const parts = [...shardPartsOf({ fromSeq: sealed[0]!.fromSeq, toSeq: sealed.at(-1)!.toSeq }, combined(view, []))];
     expect(parts.length).toBeLessThan(1700);
     return parts.filter(({ type }) => type === 'bundle').map(({ fromSeq }) => fromSeq);
   };

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { allTime } from '../../../../src/services/query/common/records.js';
-import { HitPage } from '../../../../src/services/query/scan/hit-page.js';
+import { TopHits } from '../../../../src/services/query/scan/top-hits.js';
 import { LiteralFinder } from '../../../../src/services/query/filter/literal-finder.js';
 import { packHits, unpackHits } from '../../../../src/services/query/scan/packing.js';
 import { filterTask, planTask } from '../../../../src/services/query/scan/tasks.js';
@@ -67,7 +67,7 @@ test('a plan has the topics that each pipeline can match', async () => {
 
 test('a page does not keep the memory of hits that have left it', () => {
   const search = { type: 'hits', query: '{}', time: allTime, direction: 'forward', limit: 40, bytesMax: 1000 } as const;
-  const page = new HitPage(search);
+  const page = new TopHits(search);
   for (let seq = 0; seq < 40; seq++) {
     const stays = { timeNanos: 0n, seq, bytes: Uint8Array.of(seq) };
     const leaves = { timeNanos: 1n, seq, bytes: new Uint8Array(2 ** 20) };

@@ -8,7 +8,7 @@ import type { Task, Workers } from '../../../../src/lib/platform/worker-pool.js'
 import { buildSealedTask } from '../../../../src/services/query/sealed/build-task.js';
 import { FileCache } from '../../../../src/services/query/sealed/file-cache.js';
 import { indexesOf, payloadsOf } from '../../../../src/services/query/sealed/payloads.js';
-import { ReadAhead, type AheadBounds } from '../../../../src/services/query/sealed/read-ahead.js';
+import { PayloadPrefetcher, type PrefetchLimits } from '../../../../src/services/query/sealed/payload-prefetcher.js';
 import { payloadsTask, spansTask, tableTask } from '../../../../src/services/query/sealed/read-tasks.js';
 import { workerSegmentCodec } from '../../../../src/services/query/sealed/worker-codec.js';
 import { readContents, type StoredBlock } from '../../../../src/services/query/segment/directory.js';
@@ -90,7 +90,7 @@ describe("the node's codec", () => {
 });
 
 /** The fleet's file under any path, through both caches. */
-function cached(bounds: Partial<AheadBounds & ConstructorParameters<typeof FileCache>[0]> = {}) {
+function cached(bounds: Partial<PrefetchLimits & ConstructorParameters<typeof FileCache>[0]> = {}) {
   const sizes = { columnBytes: 2 ** 30, textBytes: 2 ** 30, bytes: 2 ** 30, nextFileBytes: 50_000 };
   const all = { ...sizes, readers: 99, idleMs: 60_000, forgetMs: 60_000, ...bounds };
   const counts = { loads: 0, batches: 0, blocks: 0 };
@@ -102,7 +102,7 @@ function cached(bounds: Partial<AheadBounds & ConstructorParameters<typeof FileC
     },
   });
   const cache = new FileCache(all);
-  const ahead = new ReadAhead(async (path, wanted) => {
+  const ahead = new PayloadPrefetcher(async (path, wanted) => {
     await Promise.resolve();
     return cache.use(file, path, (opened, textsFor) => {
       const indexes = 'indexes' in wanted ? wanted.indexes : indexesOf(opened, wanted);

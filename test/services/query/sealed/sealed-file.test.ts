@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { SegmentUnreadable } from '../../../../src/lib/base/ports/segment-codec.js';
 import { derivedVersion, readContents, readDirectory } from '../../../../src/services/query/segment/directory.js';
-import { FileWriter } from '../../../../src/services/query/segment/file-writer.js';
+import { SegmentFileWriter } from '../../../../src/services/query/segment/file-writer.js';
 import { bytesInMemory, PartFile } from '../../../../src/services/query/segment/part-file.js';
 import type { Part } from '../../../../src/services/query/segment/part.js';
 import { rounds } from '../../../support/rounds.js';
@@ -154,7 +154,7 @@ function withDirectory(
 function rewritten(bytes: Uint8Array, choice: number, change: (bytes: Buffer) => Buffer): Buffer {
   const file = new PartFile(bytesInMemory(bytes));
   const contents = readContents(file.read(file.directoryPart));
-  const out = new FileWriter();
+  const out = new SegmentFileWriter();
   let countdown = choice;
   const copy = (part: Part): Part =>
     out.storeBytes(countdown-- === 0 ? change(file.bytesOf(part)) : file.bytesOf(part));

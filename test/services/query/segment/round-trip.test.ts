@@ -5,9 +5,9 @@ import { beforeEach, expect, it } from 'vitest';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { RecordSetSplitter } from '../../../../src/lib/records/parts.js';
 import type { Batch } from '../../../../src/services/query/common/records.js';
-import type { Segment } from '../../../../src/services/query/common/segments.js';
+import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
-import { decodeBatches } from '../../../../src/services/query/segment/decode.js';
+import { decodeAllBatches } from '../../../../src/services/query/segment/decode.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
@@ -18,8 +18,8 @@ import { batchOf, contentOf, field, storedOf, writeStored } from './support.js';
 let folder = '';
 beforeEach(async () => void (folder = await temporaryDirectory()));
 
-function expectSame(segment: Segment, stored: readonly StoredBatch[]): void {
-  const given = withSegmentFile(segment, decodeBatches);
+function expectSame(segment: SearchSegment, stored: readonly StoredBatch[]): void {
+  const given = withSegmentFile(segment, decodeAllBatches);
   expect(given.map(({ facts }) => facts)).toEqual(stored.map(({ facts }) => facts));
   expect(given.map(({ content }) => content.toString('hex'))).toEqual(
     stored.map(({ facts, payload }) => contentOf({ ...facts, payload }).toString('hex')),

@@ -5,15 +5,15 @@ import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { allTime } from '../../../../src/services/query/common/records.js';
-import type { Segment } from '../../../../src/services/query/common/segments.js';
+import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { ShardSearch } from '../../../../src/services/query/common/shard-search.js';
-import { parseSegmentName } from '../../../../src/services/query/index/segment-name.js';
+import { parseDerivedFileName } from '../../../../src/services/query/index/segment-name.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
 import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
-import { decodeBatches } from '../../../../src/services/query/segment/decode.js';
+import { decodeAllBatches } from '../../../../src/services/query/segment/decode.js';
 import { writeDirectory } from '../../../../src/services/query/segment/directory.js';
 import { fieldKinds, readFieldList, writeFieldList } from '../../../../src/services/query/segment/field-list.js';
-import { FileWriter } from '../../../../src/services/query/segment/file-writer.js';
+import { SegmentFileWriter } from '../../../../src/services/query/segment/file-writer.js';
 import { GroupReader } from '../../../../src/services/query/segment/group-reader.js';
 import { SegmentUnreadable } from '../../../../src/lib/base/ports/segment-codec.js';
 import { PartWriter, type Part } from '../../../../src/services/query/segment/part.js';
@@ -42,7 +42,7 @@ const sample = [
   batchOf(3, [{ value: 'it is 300 \u212a in the warehouse today' }]),
 ];
 const appendNanos = 1_800_000_000_000_000_000n;
-const writeSample = (): Segment => writeBatches(folder, sample, { blockBytes: 256 }).segment;
+const writeSample = (): SearchSegment => writeBatches(folder, sample, { blockBytes: 256 }).segment;
 const many = (count: number, line: (index: number) => Line): Line[] =>
   Array.from({ length: count }, (_, at) => line(at));
 
@@ -59,7 +59,7 @@ const searches: ShardSearch[] = [
 ];
 
 /** What the searches and the decoder make of the file. */
-function answersOf(segment: Segment): unknown[] {
+function answersOf(segment: SearchSegment): unknown[] {
   const input = { topic: 'web', shard: 0, limits, works: [{ segment }], range: segment, budgetMs: Infinity };
   const reads = [
     ...searches.map((search) => () => {
@@ -68,7 +68,7 @@ function answersOf(segment: Segment): unknown[] {
         ? Buffer.concat([output.hits.bytes, output.partial]).toString('hex')
         : output.type;
     }),
-    () => JSON.stringify(withSegmentFile(segment, decodeBatches)),
+    () => JSON.stringify(withSegmentFile(segment, decodeAllBatches)),
   ];
   return reads.map((read) => {
     try {
@@ -85,7 +85,7 @@ describe('a segment file', () => {
   it('has its records by source, and their fields as columns', () => {
     const segment = writeSample();
     expect(segment).toMatchObject({ fromSeq: 0, toSeq: 4, blockCount: 2, minNanos: -10n, maxNanos: appendNanos });
-    expect(parseSegmentName(folder, basename(segment.path))).toEqual(segment);
+    expect(parseDerivedFileName(folder, basename(segment.path))).toEqual(segment);
     withSegmentFile(segment, (file) => {
       const [stored] = file.directory.groups;
       const group = new GroupReader(file, stored!, 'web');
@@ -130,7 +130,7 @@ describe('a segment file', () => {
   it('is not said to be of another version when it is cut', () => {
     const segment = writeSample();
     writeFileSync(segment.path, readFileSync(segment.path).subarray(0, 100));
-    expect(() => withSegmentFile(segment, decodeBatches)).toThrow(/cut short/);
+    expect(() => withSegmentFile(segment, decodeAllBatches)).toThrow(/cut short/);
   });
 
   it('says nothing wrong, wherever it is damaged or cut', () => {
@@ -204,15 +204,15 @@ describe('a segment file', () => {
   it('holds an append time beyond 64 bits of nanoseconds', () => {
     const { segment } = writeBatches(folder, [{ ...batchOf(0, [{ value: 'x' }]), appendTimeMs: 2 ** 50 }]);
     expect(segment.maxNanos).toBe(2n ** 50n * 1_000_000n);
-    expect(withSegmentFile(segment, decodeBatches)[0]?.facts.appendTimeMs).toBe(2 ** 50);
+    expect(withSegmentFile(segment, decodeAllBatches)[0]?.facts.appendTimeMs).toBe(2 ** 50);
   });
 });
 
 /** The file with one of its parts, or its directory, changed before the checksums are made. */
-function rewritten(segment: Segment, choice: number, change: (bytes: Buffer) => Buffer): Buffer {
+function rewritten(segment: SearchSegment, choice: number, change: (bytes: Buffer) => Buffer): Buffer {
   return withSegmentFile(segment, (file) => {
     const { directory } = file;
-    const out = new FileWriter();
+    const out = new SegmentFileWriter();
     // The sample has fewer parts than this apart from its stripes, so the higher numbers stand for the directory.
     let countdown = choice % 24;
     const copy = (bytes: Buffer): Part => out.storeBytes(countdown-- === 0 ? change(bytes) : bytes);

@@ -3,8 +3,8 @@ import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { writeBigVarint, writeVarint } from '../../../../src/lib/base/varint.js';
 import { compressZstd, recordSetOf } from '../../../../src/lib/zstd/sync.js';
 import type { Batch, Requirements } from '../../../../src/services/query/common/records.js';
-import type { Segment } from '../../../../src/services/query/common/segments.js';
-import type { SegmentOrder } from '../../../../src/services/query/index/segment-order.js';
+import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
+import type { SegmentBuildRequest } from '../../../../src/services/query/index/build-messages.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
 import { packStored, type BatchFacts, type StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
 import { BlockFilters } from '../../../../src/services/query/segment/block-filters.js';
@@ -68,19 +68,23 @@ export function storedOf(batch: Batch, given: Partial<BatchFacts> = {}): StoredB
 export const orderOf = (
   folder: string,
   batches: readonly StoredBatch[],
-  rest: Partial<SegmentOrder> = {},
-): SegmentOrder => ({
+  rest: Partial<SegmentBuildRequest> = {},
+): SegmentBuildRequest => ({
   ...{ folder, topic: 'web', origin: 'origin', blockBytes: 2 ** 20, firstSeq: 0, merged: [] },
   loads: [packStored(batches)],
   ...rest,
 });
 
 export interface Written {
-  readonly segment: Segment;
+  readonly segment: SearchSegment;
   readonly fileBytes: number;
 }
 
-export function writeStored(folder: string, batches: readonly StoredBatch[], rest?: Partial<SegmentOrder>): Written {
+export function writeStored(
+  folder: string,
+  batches: readonly StoredBatch[],
+  rest?: Partial<SegmentBuildRequest>,
+): Written {
   const outcome = writeSegmentTask.run(orderOf(folder, batches, rest)) as Awaited<
     ReturnType<typeof writeSegmentTask.run>
   >;
@@ -88,18 +92,18 @@ export function writeStored(folder: string, batches: readonly StoredBatch[], res
   return outcome;
 }
 
-export const writeBatches = (folder: string, batches: readonly Batch[], rest?: Partial<SegmentOrder>): Written =>
+export const writeBatches = (folder: string, batches: readonly Batch[], rest?: Partial<SegmentBuildRequest>): Written =>
   writeStored(
     folder,
     batches.map((batch) => storedOf(batch)),
     rest,
   );
 
-export const writeLines = (folder: string, lines: readonly Line[], rest?: Partial<SegmentOrder>): Written =>
+export const writeLines = (folder: string, lines: readonly Line[], rest?: Partial<SegmentBuildRequest>): Written =>
   writeBatches(folder, [batchOf(0, lines)], rest);
 
 /** Of the requirements, those that some block of the segment may meet. */
-export const mayMeet = (segment: Segment, asked: readonly Requirements[]): Requirements[] =>
+export const mayMeet = (segment: SearchSegment, asked: readonly Requirements[]): Requirements[] =>
   withSegmentFile(segment, (file) => {
     const filters = new BlockFilters(file);
     const blocks = file.directory.groups.flatMap((group) => group.blocks);

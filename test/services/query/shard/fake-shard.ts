@@ -3,7 +3,7 @@ import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
 import type { Batch, SeqRange } from '../../../../src/services/query/common/records.js';
-import type { Segment, SegmentIndex } from '../../../../src/services/query/common/segments.js';
+import type { SearchSegment, SegmentIndex } from '../../../../src/services/query/common/segments.js';
 import type { LocalShard } from '../../../../src/services/query/common/shard-search.js';
 import { mergeSamplesTask } from '../../../../src/services/query/metrics/tasks.js';
 import type { SegmentsInput } from '../../../../src/services/query/scan/segment-search.js';
@@ -43,8 +43,8 @@ export class FakeShard implements LocalShard, SegmentIndex {
   firstSeq = 0;
   loads = 0;
   beforeLoad: () => Promise<void> | void = () => undefined;
-  readonly discarded: Segment[] = [];
-  readonly segments: Segment[] = [];
+  readonly discarded: SearchSegment[] = [];
+  readonly segments: SearchSegment[] = [];
   /** The paths of those that were damaged or deleted. */
   readonly spoilt = new Set<string>();
   readonly workers: Workers = inlineWorkers([
@@ -100,11 +100,11 @@ export class FakeShard implements LocalShard, SegmentIndex {
 
   rangeOfSealed(): undefined {}
 
-  segmentsOf(): Promise<readonly Segment[]> {
+  segmentsOf(): Promise<readonly SearchSegment[]> {
     return Promise.resolve(this.segments);
   }
 
-  discard(segment: Segment): void {
+  discard(segment: SearchSegment): void {
     this.discarded.push(segment);
   }
 
@@ -115,7 +115,7 @@ export class FakeShard implements LocalShard, SegmentIndex {
 
 export const bytesOf = (lines: readonly Line[]): number => Buffer.byteLength(lines.map(({ line }) => line).join(''));
 
-function damageLastBlock(segment: Segment): void {
+function damageLastBlock(segment: SearchSegment): void {
   const { offset } = withSegmentFile(segment, ({ directory }) => directory.groups.at(-1)!.blocks.at(-1)!.text);
   const bytes = readFileSync(segment.path);
   bytes[offset]! ^= 1;

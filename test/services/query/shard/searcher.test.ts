@@ -11,7 +11,7 @@ import type {
   HitsSearch,
   ShardResult,
   ShardSearch,
-  Work,
+  SearchStats,
 } from '../../../../src/services/query/common/shard-search.js';
 import { evaluateTask } from '../../../../src/services/query/metrics/tasks.js';
 import type { ScanInput } from '../../../../src/services/query/scan/batch-scan.js';
@@ -117,7 +117,7 @@ function setUp({ lines: given, isInOrder, layout, cuts, query }: Case, time: Tim
   return { shard, range, matches };
 }
 
-function expectTruthful(work: Work, shard: FakeShard, { fromSeq, toSeq }: SeqRange): void {
+function expectTruthful(work: SearchStats, shard: FakeShard, { fromSeq, toSeq }: SeqRange): void {
   const blocks = shard.segments
     .filter((each) => Math.max(fromSeq, each.fromSeq) < Math.min(toSeq, each.toSeq) && !shard.discarded.includes(each))
     .reduce((sum, { blockCount }) => sum + blockCount, 0);
@@ -362,7 +362,7 @@ describe('a search that is disturbed', () => {
   test('reports progress, and stops on abort while a load hangs', async () => {
     const shard = new FakeShard(folder, linesOf(200), layout);
     const leaving = new AbortController();
-    const progress: Work[] = [];
+    const progress: SearchStats[] = [];
     let fail: (error: Error) => void = () => undefined;
     shard.beforeLoad = () => {
       if (shard.loads < 9) return undefined;

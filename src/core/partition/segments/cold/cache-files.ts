@@ -105,7 +105,7 @@ export class CacheFiles {
    * Returns whether the unwanted files are durably deleted. If one remains while no change is pending, its deletion has
    * failed and is retried.
    */
-  lacks(isUnwanted: (name: string) => boolean): boolean {
+  ensureDeleted(isUnwanted: (name: string) => boolean): boolean {
     const left = [...this.#sizes.keys()].filter(isUnwanted);
     if (this.backlog === 0) {
       if (!this.#isCleared) void this.clear();
@@ -121,7 +121,7 @@ export class CacheFiles {
    * Deletes the unwanted files. Returns the names of the files that were deleted from outside, and the number of bytes
    * by which the free space is below its minimum.
    */
-  async check(isWanted: (name: string) => boolean): Promise<{ gone: string[]; lackingBytes: number }> {
+  async check(isWanted: (name: string) => boolean): Promise<{ gone: string[]; shortfallBytes: number }> {
     const { disk } = this.#environment;
     const { directory } = this.#options;
     const found = await this.#change(async () => {
@@ -129,9 +129,9 @@ export class CacheFiles {
       const gone = [...this.#sizes.keys()].filter((name) => !listed.has(name));
       for (const name of gone) this.#forget(name);
       for (const name of listed) if (!isWanted(name)) this.remove(name);
-      return { gone, lackingBytes: Math.max(0, -(await this.#spareBytes())) };
+      return { gone, shortfallBytes: Math.max(0, -(await this.#spareBytes())) };
     });
-    return found ?? { gone: [], lackingBytes: 0 };
+    return found ?? { gone: [], shortfallBytes: 0 };
   }
 
   async #spareBytes(): Promise<number> {
@@ -189,9 +189,9 @@ export class CacheFiles {
   }
 
   /** Returns undefined after a disk error, because a failing cache only slows reads down. */
-  async #attempt<Result>(turns: Semaphore, work: () => Promise<Result>): Promise<Result | undefined> {
+  async #attempt<Result>(permits: Semaphore, work: () => Promise<Result>): Promise<Result | undefined> {
     try {
-      return await turns.run(work);
+      return await permits.run(work);
     } catch (error) {
       if (!isDiskError(error)) throw error;
       if (!this.#hasWarned) {

@@ -20,7 +20,7 @@ import type { ColdReads } from './cold-reads.js';
 const endBytes = 16 * 2 ** 10;
 /** A file up to this size is fetched whole in one request, because fetching its end and then a part would take two. */
 const smallFileBytes = 64 * 2 ** 10;
-const aheadMax = 16;
+const prefetchMax = 16;
 /** Prefetching starts with this read of a reader's first segment. The context of a record takes three reads, and no more follow. */
 const readsPerPrefetch = 4;
 const readersMax = 1024;
@@ -29,7 +29,7 @@ export class ColdBatches {
   readonly #cold: ColdReads;
   readonly #isRemote: (segment: PlacedSegment) => boolean;
   /** Positions are the seqs of whole segments. A page or a search may span several segments, and return to an earlier one. */
-  readonly #readers = new SequentialReaders(aheadMax);
+  readonly #readers = new SequentialReaders(prefetchMax);
 
   constructor(cold: ColdReads, isRemote: (segment: PlacedSegment) => boolean) {
     this.#cold = cold;
@@ -43,7 +43,7 @@ export class ColdBatches {
   async lookUp<Value>(segment: PlacedSegment, decode: (source: SegmentSource) => Promise<Value>): Promise<Value> {
     const { id, fileBytes: size } = segment;
     const options = { isIndex: true, signal: this.#cold.signal };
-    return this.#mending(segment, options.signal, async () => {
+    return this.#withRepair(segment, options.signal, async () => {
       let ranges: FetchedRange[] = [];
       const length = size <= smallFileBytes ? size : endBytes;
       for (let missing: readonly ByteRange[] = [{ offset: size - length, length }]; ;) {
@@ -64,25 +64,27 @@ export class ColdBatches {
     signal: AbortSignal,
     decode: (source: SegmentSource) => Promise<Uint8Array[]>,
   ): Promise<Uint8Array[]> {
-    const payloads = this.#mending(segment, signal, () => this.#cold.withWhole(segment, signal, decode, wanted.usage));
-    this.#fetchAhead(segment, wanted);
+    const payloads = this.#withRepair(segment, signal, () =>
+      this.#cold.withWhole(segment, signal, decode, wanted.usage),
+    );
+    this.#prefetch(segment, wanted);
     return payloads;
   }
 
   /** The prefetch window doubles with each segment read, so that little is wasted on a reader that stops early. */
-  #fetchAhead(segment: PlacedSegment, { neighbour, usage }: SegmentPayloadsWanted): void {
+  #prefetch(segment: PlacedSegment, { neighbour, usage }: SegmentPayloadsWanted): void {
     if (neighbour === undefined || this.#cold.signal.aborted) return;
     const { reader, visit } = this.#readers.record(segment.streamId, segment.fromSeq, segment.toSeq - 1, {});
     const { all } = this.#readers;
     for (const oldest of all) if (all.size > readersMax) all.delete(oldest);
     // A reader within one segment need not repeat the same prefetch with every page.
     if (visit.reads !== 1 && visit.reads % readsPerPrefetch !== 0) return;
-    const count = visit.ordinal === 0 ? Number(visit.reads > 1) : Math.min(aheadMax, 2 ** visit.ordinal);
+    const count = visit.ordinal === 0 ? Number(visit.reads > 1) : Math.min(prefetchMax, 2 ** visit.ordinal);
     let bytes = 0;
     for (let distance = 1; distance <= count; distance += 1) {
       const ahead = neighbour((reader.step ?? 1) * distance);
-      if (ahead === undefined || (bytes += ahead.fileBytes) > this.#cold.aheadBytes) return;
-      if (this.#isRemote(ahead)) this.#cold.fetchAhead(ahead, usage);
+      if (ahead === undefined || (bytes += ahead.fileBytes) > this.#cold.prefetchBytes) return;
+      if (this.#isRemote(ahead)) this.#cold.prefetch(ahead, usage);
     }
   }
 
@@ -90,14 +92,14 @@ export class ColdBatches {
    * Refetches the segment and retries once if it is unreadable. The damage may be in the cache, the transfer or the
    * object.
    */
-  async #mending<Value>(segment: PlacedSegment, signal: AbortSignal, read: () => Promise<Value>): Promise<Value> {
-    for (let isMended = false; ; isMended = true) {
+  async #withRepair<Value>(segment: PlacedSegment, signal: AbortSignal, read: () => Promise<Value>): Promise<Value> {
+    for (let isRepaired = false; ; isRepaired = true) {
       try {
         return await read();
       } catch (error) {
         if (!(error instanceof SegmentUnreadable)) throw error;
-        if (isMended) throw stillUnreadable(segment, error);
-        await this.#cold.mend(segment, signal);
+        if (isRepaired) throw stillUnreadable(segment, error);
+        await this.#cold.repair(segment, signal);
       }
     }
   }

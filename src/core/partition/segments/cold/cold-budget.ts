@@ -9,7 +9,7 @@ import type { Environment } from '../../../../lib/base/ports/environment.js';
 import type { Counter } from '../../../../lib/base/ports/metrics.js';
 
 /** The object stores retry for minutes, but a reader should learn of the problem before its own deadline. */
-const patienceMs = { ofSilence: 10_000, min: 1000 };
+const waitMs = { ofSilence: 10_000, min: 1000 };
 /**
  * A large download takes several permits, because it holds a connection longer and hashing it takes a thread from the
  * log's writes.
@@ -18,7 +18,7 @@ const weight = { bytes: 2 ** 19, max: 8 };
 
 export class ColdBudget {
   readonly #clock: Clock;
-  readonly #turns: Semaphore;
+  readonly #permits: Semaphore;
   readonly #requests: Counter;
   readonly #failures: Counter;
   readonly #bytes: Counter;
@@ -28,7 +28,7 @@ export class ColdBudget {
 
   constructor({ clock, metrics }: Pick<Environment, 'clock' | 'metrics'>, requestsMax: number) {
     this.#clock = clock;
-    this.#turns = new Semaphore(requestsMax);
+    this.#permits = new Semaphore(requestsMax);
     this.#requests = metrics.counter('logboom_cold_requests_total', 'Requests of readers to the snapshot repository.');
     this.#failures = metrics.counter(
       'logboom_cold_request_failures_total',
@@ -42,12 +42,12 @@ export class ColdBudget {
   }
 
   get isAwaited(): boolean {
-    return this.#turns.isAwaited;
+    return this.#permits.isAwaited;
   }
 
   /** @param signal aborts the wait for a permit, but not the request */
   async request(length: number, signal: AbortSignal, send: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const release = await this.#turns.acquire(Math.min(weight.max, 1 + Math.floor(length / weight.bytes)), signal);
+    const release = await this.#permits.acquire(Math.min(weight.max, 1 + Math.floor(length / weight.bytes)), signal);
     if (this.#inFlight++ === 0) this.#silentSinceMs = this.#clock.monotonicMs();
     this.#requests.add(1);
     try {
@@ -68,21 +68,21 @@ export class ColdBudget {
    * Waits for a download while the repository responds to any request. After a timeout the download continues, for the
    * reader's retry.
    */
-  async patiently<Value>(
+  async awaitDownload<Value>(
     download: Promise<Value>,
     signal: AbortSignal,
     silence: (ms: number) => Error,
   ): Promise<Value> {
-    const givingUp = new AbortController();
+    const timeout = new AbortController();
     let timer: Timer;
-    const look = (): void => {
+    const check = (): void => {
       const silentMs = this.#inFlight === 0 ? 0 : this.#clock.monotonicMs() - this.#silentSinceMs;
-      if (silentMs >= patienceMs.ofSilence) givingUp.abort(silence(silentMs));
-      else timer = this.#clock.setTimer(patienceMs.min, look);
+      if (silentMs >= waitMs.ofSilence) timeout.abort(silence(silentMs));
+      else timer = this.#clock.setTimer(waitMs.min, check);
     };
-    timer = this.#clock.setTimer(patienceMs.min, look);
+    timer = this.#clock.setTimer(waitMs.min, check);
     try {
-      return await withAnySignal([signal, givingUp.signal], (any) => orAborted(download, any));
+      return await withAnySignal([signal, timeout.signal], (any) => orAborted(download, any));
     } finally {
       timer.cancel();
     }

@@ -10,8 +10,8 @@ import type { Counter, Gauge } from '../../../../lib/base/ports/metrics.js';
 import type { ByteRange } from '../../../../lib/base/ports/segment-codec.js';
 import { CacheFiles, diskBytesOf } from './cache-files.js';
 import { ColdBudget } from './cold-budget.js';
-import { Piece, Pieces, type PieceKind } from './pieces.js';
-import { Shelves } from './shelves.js';
+import { ColdEntry, ColdEntries, type ColdEntryKind } from './cold-entries.js';
+import { EvictionLists } from './eviction-lists.js';
 
 export interface ColdOptions {
   readonly cacheBytes: number;
@@ -25,8 +25,8 @@ export interface ColdOptions {
 export const uncachedOptions: ColdOptions = { cacheBytes: 0, memoryBytes: 2 ** 27, requests: 64, freeBytesMin: 0 };
 
 /** A lease protects its entry from eviction. The holder must call `release` exactly once. */
-export interface Lease {
-  readonly piece: Piece;
+export interface ColdLease {
+  readonly entry: ColdEntry;
   /** This is undefined if the entry must be read from its file. */
   readonly bytes: Promise<Uint8Array> | undefined;
   release(): void;
@@ -38,14 +38,14 @@ const idleMsMax = { onDisk: 6 * 3_600_000, inMemory: 30_000 };
 /** An earlier hit does not count as reuse, because one query returns to a footer within moments. */
 const reuseAfterMs = 1000;
 /** This limit bounds the memory of the entries' bookkeeping. */
-const piecesMax = 100_000;
+const entriesMax = 100_000;
 /** With this many writes and deletions pending, new entries are not written to disk. */
 const backlogMax = 2048;
 
 export class ColdCache {
   readonly budget: ColdBudget;
   /** The number of bytes that one reader may prefetch. */
-  readonly aheadBytes: number;
+  readonly prefetchBytes: number;
   /**
    * The memory budget for the ranges that searches hold. Downloads have a separate one, because searches wait for them
    * while holding this.
@@ -55,11 +55,11 @@ export class ColdCache {
   readonly #options: ColdOptions;
   readonly #files: CacheFiles;
   readonly #memory: Semaphore;
-  readonly #pieces = new Pieces();
+  readonly #entries = new ColdEntries();
   /** The entries that use or have reserved disk space. */
-  readonly #shelves = new Shelves<Piece>();
+  readonly #lists = new EvictionLists<ColdEntry>();
   /** The entries that are only in memory, least recently used first, each with the function that releases its memory. */
-  readonly #spare = new Map<Piece, () => void>();
+  readonly #memoryOnly = new Map<ColdEntry, () => void>();
   /** The sizes of files that were dropped but are still leased, by name. These files still count as used space. */
   readonly #lingering = new Map<string, number>();
   readonly #hits: Counter;
@@ -77,7 +77,7 @@ export class ColdCache {
     const { cacheBytes, memoryBytes, freeBytesMin } = options;
     const { metrics } = environment;
     this.budget = new ColdBudget(environment, options.requests);
-    this.aheadBytes = memoryBytes / 4;
+    this.prefetchBytes = memoryBytes / 4;
     this.keptRanges = new Semaphore(memoryBytes);
     this.#clock = environment.clock;
     this.#options = options;
@@ -101,15 +101,15 @@ export class ColdCache {
   }
 
   /** Whether a download of this size would begin at once. */
-  hasRoomFor(length: number): boolean {
+  hasCapacityFor(length: number): boolean {
     let used = this.#memory.used;
-    for (const piece of this.#spare.keys()) used -= piece.length;
+    for (const entry of this.#memoryOnly.keys()) used -= entry.length;
     return !this.budget.isAwaited && !this.#memory.isAwaited && used + length <= this.#options.memoryBytes;
   }
 
   /** Returns an entry that covers the range, which may still be downloading. The lookup does not count as a use. */
-  find(key: string, range: ByteRange): Piece | undefined {
-    return this.#pieces.covering(key, range);
+  find(key: string, range: ByteRange): ColdEntry | undefined {
+    return this.#entries.covering(key, range);
   }
 
   countHit(bytes: number): void {
@@ -122,34 +122,34 @@ export class ColdCache {
    *
    * @param key the segment's `<id>-<hash>-<partition>`, which is the prefix of its file names
    */
-  fetch(key: string, range: ByteRange, kind: PieceKind, send: () => Promise<Uint8Array>): Lease {
+  fetch(key: string, range: ByteRange, kind: ColdEntryKind, send: () => Promise<Uint8Array>): ColdLease {
     const name = `${key}.${(this.#count += 1)}`;
-    const piece = new Piece({ key, name, ...range, diskBytes: diskBytesOf(range.length), kind });
-    piece.usedMs = this.#clock.monotonicMs();
-    this.#pieces.add(piece);
+    const entry = new ColdEntry({ key, name, ...range, diskBytes: diskBytesOf(range.length), kind });
+    entry.usedMs = this.#clock.monotonicMs();
+    this.#entries.add(entry);
     this.#planSweep();
-    piece.bytes = this.#download(piece, send);
-    piece.bytes.catch(() => this.drop(piece));
-    return this.lease(piece);
+    entry.bytes = this.#download(entry, send);
+    entry.bytes.catch(() => this.drop(entry));
+    return this.lease(entry);
   }
 
-  lease(piece: Piece): Lease {
+  lease(entry: ColdEntry): ColdLease {
     const nowMs = this.#clock.monotonicMs();
-    if (nowMs - piece.usedMs >= reuseAfterMs) piece.isReused = true;
-    piece.usedMs = nowMs;
-    if (piece.hasSpace) this.#shelves.put(piece, piece.shelf);
-    const giveBack = this.#spare.get(piece);
-    if (giveBack !== undefined && this.#spare.delete(piece)) this.#spare.set(piece, giveBack);
-    piece.leases += 1;
+    if (nowMs - entry.usedMs >= reuseAfterMs) entry.isReused = true;
+    entry.usedMs = nowMs;
+    if (entry.hasSpace) this.#lists.put(entry, entry.list);
+    const releaseMemory = this.#memoryOnly.get(entry);
+    if (releaseMemory !== undefined && this.#memoryOnly.delete(entry)) this.#memoryOnly.set(entry, releaseMemory);
+    entry.leases += 1;
     const release = (): void => {
-      if ((piece.leases -= 1) > 0) return;
-      if (piece.turn !== undefined) this.drop(piece);
-      if (this.#lingering.delete(piece.name)) this.#freeSpace(piece);
+      if ((entry.leases -= 1) > 0) return;
+      if (entry.queued !== undefined) this.drop(entry);
+      if (this.#lingering.delete(entry.name)) this.#freeSpace(entry);
     };
-    return { piece, bytes: piece.bytes, release };
+    return { entry, bytes: entry.bytes, release };
   }
 
-  pathOf({ name }: Piece): string {
+  pathOf({ name }: ColdEntry): string {
     return this.#files.pathOf(name);
   }
 
@@ -157,26 +157,26 @@ export class ColdCache {
    * Reads from the file of a leased entry. If the file is lost, drops the entry and returns undefined. Offsets are
    * within the segment.
    */
-  async read(piece: Piece, { offset, length }: ByteRange): Promise<Uint8Array | undefined> {
-    const bytes = await this.#files.read(piece.name, { offset: offset - piece.offset, length });
-    if (bytes === undefined) this.drop(piece);
+  async read(entry: ColdEntry, { offset, length }: ByteRange): Promise<Uint8Array | undefined> {
+    const bytes = await this.#files.read(entry.name, { offset: offset - entry.offset, length });
+    if (bytes === undefined) this.drop(entry);
     return bytes;
   }
 
-  drop(piece: Piece): void {
-    if (!this.#pieces.delete(piece)) return;
-    if (piece.leases === 0) piece.turn?.abort();
-    this.#spare.get(piece)?.();
-    this.#spare.delete(piece);
-    if (!piece.hasSpace) return;
-    piece.hasSpace = false;
-    this.#shelves.take(piece);
-    if (piece.leases > 0 && piece.bytes === undefined) this.#lingering.set(piece.name, piece.diskBytes);
-    else this.#freeSpace(piece);
+  drop(entry: ColdEntry): void {
+    if (!this.#entries.delete(entry)) return;
+    if (entry.leases === 0) entry.queued?.abort();
+    this.#memoryOnly.get(entry)?.();
+    this.#memoryOnly.delete(entry);
+    if (!entry.hasSpace) return;
+    entry.hasSpace = false;
+    this.#lists.remove(entry);
+    if (entry.leases > 0 && entry.bytes === undefined) this.#lingering.set(entry.name, entry.diskBytes);
+    else this.#freeSpace(entry);
   }
 
-  dropWhere(isUnwanted: (piece: Piece) => boolean, key?: string): void {
-    for (const piece of this.#pieces.all(key)) if (isUnwanted(piece)) this.drop(piece);
+  dropWhere(isUnwanted: (entry: ColdEntry) => boolean, key?: string): void {
+    for (const entry of this.#entries.all(key)) if (isUnwanted(entry)) this.drop(entry);
   }
 
   /** Drops the entries of the segments that are not kept, and returns whether their files are gone. */
@@ -186,7 +186,7 @@ export class ColdCache {
       return !isKept(Number.parseInt(partitionId, 10), Number(segmentId));
     };
     this.dropWhere(({ name }) => isUnwanted(name));
-    return ![...this.#lingering.keys()].some(isUnwanted) && this.#files.lacks(isUnwanted);
+    return ![...this.#lingering.keys()].some(isUnwanted) && this.#files.ensureDeleted(isUnwanted);
   }
 
   /** Leaves nothing on the disk. */
@@ -197,62 +197,62 @@ export class ColdCache {
     await this.#files.clear();
   }
 
-  async #download(piece: Piece, send: () => Promise<Uint8Array>): Promise<Uint8Array> {
-    const { signal } = (piece.turn = new AbortController());
-    for (const spare of this.#spare.keys()) {
-      if (this.#memory.used + piece.length <= this.#options.memoryBytes) break;
+  async #download(entry: ColdEntry, send: () => Promise<Uint8Array>): Promise<Uint8Array> {
+    const { signal } = (entry.queued = new AbortController());
+    for (const spare of this.#memoryOnly.keys()) {
+      if (this.#memory.used + entry.length <= this.#options.memoryBytes) break;
       this.drop(spare);
     }
-    const giveBack = this.#memory.tryAcquire(piece.length) ?? (await this.#memory.acquire(piece.length, signal));
+    const releaseMemory = this.#memory.tryAcquire(entry.length) ?? (await this.#memory.acquire(entry.length, signal));
     try {
-      const bytes = await this.budget.request(piece.length, signal, () => {
-        piece.turn = undefined;
-        this.#reserve(piece);
+      const bytes = await this.budget.request(entry.length, signal, () => {
+        entry.queued = undefined;
+        this.#reserve(entry);
         return send();
       });
-      void this.#keep(piece, bytes, giveBack);
+      void this.#keep(entry, bytes, releaseMemory);
       return bytes;
     } catch (error) {
-      giveBack();
+      releaseMemory();
       throw error;
     }
   }
 
-  async #keep(piece: Piece, bytes: Uint8Array, giveBack: () => void): Promise<void> {
-    const isWritten = piece.hasSpace && (await this.#files.write(piece.name, bytes, () => piece.hasSpace));
+  async #keep(entry: ColdEntry, bytes: Uint8Array, releaseMemory: () => void): Promise<void> {
+    const isWritten = entry.hasSpace && (await this.#files.write(entry.name, bytes, () => entry.hasSpace));
     if (isWritten) {
-      piece.bytes = undefined;
-      return giveBack();
+      entry.bytes = undefined;
+      return releaseMemory();
     }
-    piece.hasSpace = false;
-    this.#shelves.take(piece);
+    entry.hasSpace = false;
+    this.#lists.remove(entry);
     this.#report();
-    if (!this.#pieces.has(piece)) return giveBack();
-    this.#spare.set(piece, giveBack);
-    if (this.#memory.isAwaited || this.#pieces.size > piecesMax) this.drop(piece);
+    if (!this.#entries.has(entry)) return releaseMemory();
+    this.#memoryOnly.set(entry, releaseMemory);
+    if (this.#memory.isAwaited || this.#entries.size > entriesMax) this.drop(entry);
   }
 
-  #reserve(piece: Piece): void {
+  #reserve(entry: ColdEntry): void {
     const { cacheBytes } = this.#options;
-    const isKept = !this.#isStopped && this.#pieces.has(piece) && this.#files.backlog < backlogMax;
-    if (!isKept || piece.diskBytes > cacheBytes) return;
-    while (this.#takenBytes + piece.diskBytes > cacheBytes || this.#pieces.size > piecesMax) {
-      const victim = this.#shelves.victim(piece);
+    const isKept = !this.#isStopped && this.#entries.has(entry) && this.#files.backlog < backlogMax;
+    if (!isKept || entry.diskBytes > cacheBytes) return;
+    while (this.#takenBytes + entry.diskBytes > cacheBytes || this.#entries.size > entriesMax) {
+      const victim = this.#lists.victim(entry);
       if (victim === undefined) return;
       this.drop(victim);
     }
-    piece.hasSpace = true;
-    this.#shelves.put(piece, piece.shelf);
+    entry.hasSpace = true;
+    this.#lists.put(entry, entry.list);
     this.#report();
   }
 
-  #freeSpace({ name }: Piece): void {
+  #freeSpace({ name }: ColdEntry): void {
     if (!this.#isStopped) this.#files.remove(name);
     this.#report();
   }
 
   get #takenBytes(): number {
-    let bytes = this.#shelves.bytes;
+    let bytes = this.#lists.bytes;
     for (const lingering of this.#lingering.values()) bytes += lingering;
     return bytes;
   }
@@ -273,17 +273,17 @@ export class ColdCache {
       ({ leases, usedMs, hasSpace }) =>
         leases === 0 && nowMs - usedMs >= (hasSpace ? idleMsMax.onDisk : idleMsMax.inMemory),
     );
-    const { gone, lackingBytes } = await this.#files.check(
-      (name) => this.#pieces.named(name)?.hasSpace === true || this.#lingering.has(name),
+    const { gone, shortfallBytes } = await this.#files.check(
+      (name) => this.#entries.named(name)?.hasSpace === true || this.#lingering.has(name),
     );
-    for (const piece of gone.flatMap((name) => this.#pieces.named(name) ?? [])) this.drop(piece);
-    for (let left = lackingBytes; left > 0;) {
-      const victim = this.#shelves.victim();
+    for (const entry of gone.flatMap((name) => this.#entries.named(name) ?? [])) this.drop(entry);
+    for (let left = shortfallBytes; left > 0;) {
+      const victim = this.#lists.victim();
       if (victim === undefined) break;
       left -= victim.diskBytes;
       this.drop(victim);
     }
     this.#sweep = undefined;
-    if (this.#pieces.size > 0 || this.#files.bytes > 0) this.#planSweep();
+    if (this.#entries.size > 0 || this.#files.bytes > 0) this.#planSweep();
   }
 }

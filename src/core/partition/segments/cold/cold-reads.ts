@@ -11,14 +11,14 @@ import type {
   SegmentSource,
 } from '../../../../lib/base/ports/segment-codec.js';
 import type { RemoteSegments } from '../remote-segments.js';
-import type { ColdCache, Lease } from './cold-cache.js';
+import type { ColdCache, ColdLease } from './cold-cache.js';
 import { joinRanges } from './joined-ranges.js';
-import type { Piece, PieceKind } from './pieces.js';
+import type { ColdEntry, ColdEntryKind } from './cold-entries.js';
 
 const joinLimits = { gapBytes: 16 * 2 ** 10, requestBytes: 4 * 2 ** 20 };
 /** One call has at most this many concurrent requests, so that permits remain for other calls. */
 const width = 16;
-const mendedMax = 256;
+const repairedMax = 256;
 
 const wholeOf = ({ fileBytes }: PlacedSegment): ByteRange => ({ offset: 0, length: fileBytes });
 
@@ -31,7 +31,7 @@ export class ColdReads implements ColdSegments {
    * The ids of recently repaired segments. These are fetched whole, because only a whole file is checked against its
    * hash.
    */
-  readonly #mended = new Set<number>();
+  readonly #repaired = new Set<number>();
   /** The ids of the whole files that each usage has counted, so that a file that is read many times counts once. */
   readonly #counted = new WeakMap<ColdUsage, Set<number>>();
 
@@ -47,8 +47,8 @@ export class ColdReads implements ColdSegments {
     return this.#stopping.signal;
   }
 
-  get aheadBytes(): number {
-    return this.#cache.aheadBytes;
+  get prefetchBytes(): number {
+    return this.#cache.prefetchBytes;
   }
 
   holds(segment: PlacedSegment): boolean {
@@ -57,33 +57,33 @@ export class ColdReads implements ColdSegments {
 
   async ranges(segment: PlacedSegment, ranges: readonly ByteRange[], options: ColdReadOptions): Promise<Uint8Array[]> {
     const key = this.#keyOf(segment);
-    const answers: Uint8Array[] = ranges.map(() => new Uint8Array(0));
-    const bySource = new Map<Piece | undefined, (ByteRange & { readonly place: number })[]>();
+    const results: Uint8Array[] = ranges.map(() => new Uint8Array(0));
+    const bySource = new Map<ColdEntry | undefined, (ByteRange & { readonly place: number })[]>();
     ranges.forEach(({ offset, length }, place) => {
       if (length === 0) return;
-      const piece = this.#cache.find(key, { offset, length });
-      if (!bySource.has(piece)) bySource.set(piece, []);
-      bySource.get(piece)?.push({ offset, length, place });
+      const entry = this.#cache.find(key, { offset, length });
+      if (!bySource.has(entry)) bySource.set(entry, []);
+      bySource.get(entry)?.push({ offset, length, place });
     });
     const reads = [...bySource.values()].flatMap((members) => joinRanges(members, joinLimits));
     await inParallel(reads, { width, signal: options.signal }, async ({ members, ...range }, signal) => {
       const bytes = await this.#range(segment, range, { ...options, signal });
       for (const { offset, length, place } of members)
-        answers[place] = bytes.subarray(offset - range.offset, offset - range.offset + length);
+        results[place] = bytes.subarray(offset - range.offset, offset - range.offset + length);
     });
-    return answers;
+    return results;
   }
 
   reserve(bytes: number, signal: AbortSignal): Promise<() => void> {
     return this.#cache.keptRanges.acquire(bytes, signal);
   }
 
-  async mend(segment: PlacedSegment, signal: AbortSignal): Promise<void> {
+  async repair(segment: PlacedSegment, signal: AbortSignal): Promise<void> {
     // A whole file that is still in memory was checked against its hash.
-    const isSound = ({ length, bytes }: Piece): boolean => length === segment.fileBytes && bytes !== undefined;
-    this.#cache.dropWhere((piece) => !isSound(piece), this.#keyOf(segment));
-    this.#mended.add(segment.id);
-    for (const id of this.#mended) if (this.#mended.size > mendedMax) this.#mended.delete(id);
+    const isVerified = ({ length, bytes }: ColdEntry): boolean => length === segment.fileBytes && bytes !== undefined;
+    this.#cache.dropWhere((entry) => !isVerified(entry), this.#keyOf(segment));
+    this.#repaired.add(segment.id);
+    for (const id of this.#repaired) if (this.#repaired.size > repairedMax) this.#repaired.delete(id);
     await this.withWhole(segment, signal, async () => {});
   }
 
@@ -102,7 +102,7 @@ export class ColdReads implements ColdSegments {
     }
     const lease = known === undefined ? this.#fetchWhole(segment, usage) : this.#cache.lease(known);
     try {
-      const path = this.#cache.pathOf(lease.piece);
+      const path = this.#cache.pathOf(lease.entry);
       if (lease.bytes === undefined) return await use(path);
       const bytes = await this.#await(segment, lease.bytes, signal);
       return await use({ path, size: segment.fileBytes, ranges: [{ offset: 0, bytes }] });
@@ -113,17 +113,17 @@ export class ColdReads implements ColdSegments {
 
   /** Returns the path of the cached file, if the whole segment is cached on disk. */
   pathOf(segment: PlacedSegment): string | undefined {
-    const piece = this.#cache.find(this.#keyOf(segment), wholeOf(segment));
-    return piece !== undefined && piece.bytes === undefined ? this.#cache.pathOf(piece) : undefined;
+    const entry = this.#cache.find(this.#keyOf(segment), wholeOf(segment));
+    return entry !== undefined && entry.bytes === undefined ? this.#cache.pathOf(entry) : undefined;
   }
 
   /**
    * Starts fetching the whole file, unless that would delay a reader. Errors are ignored: a reader that needs the file
    * fetches it again.
    */
-  fetchAhead(segment: PlacedSegment, usage?: ColdUsage): void {
+  prefetch(segment: PlacedSegment, usage?: ColdUsage): void {
     const cache = this.#cache;
-    if (cache.find(this.#keyOf(segment), wholeOf(segment)) !== undefined || !cache.hasRoomFor(segment.fileBytes))
+    if (cache.find(this.#keyOf(segment), wholeOf(segment)) !== undefined || !cache.hasCapacityFor(segment.fileBytes))
       return;
     const lease = this.#fetchWhole(segment, usage);
     const release = (): void => lease.release();
@@ -140,13 +140,13 @@ export class ColdReads implements ColdSegments {
     const { isIndex, signal, usage = { requests: 0, bytes: 0, cachedBytes: 0 } } = options;
     for (;;) {
       const known = this.#cache.find(this.#keyOf(segment), range);
-      const wanted = this.#mended.has(segment.id) ? wholeOf(segment) : range;
+      const wanted = this.#repaired.has(segment.id) ? wholeOf(segment) : range;
       const lease = known ? this.#cache.lease(known) : this.#fetch(segment, wanted, isIndex ? 'index' : 'data');
-      const start = range.offset - lease.piece.offset;
+      const start = range.offset - lease.entry.offset;
       try {
         const bytes =
           lease.bytes === undefined
-            ? await this.#cache.read(lease.piece, range)
+            ? await this.#cache.read(lease.entry, range)
             : (await this.#await(segment, lease.bytes, signal)).subarray(start, start + range.length);
         if (bytes === undefined) continue;
         if (known === undefined) {
@@ -163,7 +163,7 @@ export class ColdReads implements ColdSegments {
     }
   }
 
-  #fetchWhole(segment: PlacedSegment, usage: ColdUsage | undefined): Lease {
+  #fetchWhole(segment: PlacedSegment, usage: ColdUsage | undefined): ColdLease {
     if (usage !== undefined) {
       usage.requests += 1;
       usage.bytes += segment.fileBytes;
@@ -178,7 +178,7 @@ export class ColdReads implements ColdSegments {
     return ids;
   }
 
-  #fetch(segment: PlacedSegment, range: ByteRange, kind: PieceKind): Lease {
+  #fetch(segment: PlacedSegment, range: ByteRange, kind: ColdEntryKind): ColdLease {
     const { signal } = this;
     signal.throwIfAborted();
     return this.#cache.fetch(this.#keyOf(segment), range, kind, () =>
@@ -189,7 +189,7 @@ export class ColdReads implements ColdSegments {
   }
 
   #await(segment: PlacedSegment, bytes: Promise<Uint8Array>, signal: AbortSignal): Promise<Uint8Array> {
-    return this.#cache.budget.patiently(bytes, signal, (ms) =>
+    return this.#cache.budget.awaitDownload(bytes, signal, (ms) =>
       this.#remote().unavailable(segment, `it has not answered for ${Math.round(ms / 1000)} s`),
     );
   }

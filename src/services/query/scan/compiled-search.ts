@@ -12,14 +12,14 @@ import { ShapeCollector } from './shape-collector.js';
 import { SourceCollector } from './source-counts.js';
 
 /** The input that all tasks of a search share. */
-export interface Subject {
+export interface SearchTaskInput {
   readonly search: ShardSearch;
   readonly topic: string;
   readonly shard: number;
   readonly limits: SampleLimits;
 }
 
-export interface Collector {
+export interface ScanCollector {
   add(entry: Entry): void;
   /** Adds the rows that have passed, or makes them unsure. */
   addRun(rows: BlockRows, run: Run): void;
@@ -28,16 +28,16 @@ export interface Collector {
   finish(): Uint8Array;
 }
 
-export interface Goal {
+export interface CompiledSearch {
   readonly pipeline: QueryPipeline;
   /** The same query for the columns of segments. */
   readonly columns: () => ColumnPipeline;
   readonly time: TimeRange;
   /** A search for hits has no collector. */
-  readonly collector?: Collector;
+  readonly collector?: ScanCollector;
 }
 
-export function goalOf({ search, limits, shard }: Subject): Goal {
+export function compileSearch({ search, limits, shard }: SearchTaskInput): CompiledSearch {
   if (search.type !== 'samples') {
     const text = search.type !== 'sources' ? search.query : search.selector.trim() === '' ? '{}' : search.selector;
     const columns = (): ColumnPipeline => (columnQueriesOf(text)[0] as ColumnQuery).columns;
@@ -50,7 +50,7 @@ export function goalOf({ search, limits, shard }: Subject): Goal {
   const columnQuery = (): ColumnQuery => columnQueriesOf(query)[leaf] as ColumnQuery;
   const columns = (): ColumnPipeline => columnQuery().columns;
   let ofColumns: ColumnSamples | undefined;
-  const collector: Collector = {
+  const collector: ScanCollector = {
     add: (entry) => samples.add(entry),
     addRun: (rows, run) =>
       (ofColumns ??= new ColumnSamples(samples, columns(), columnQuery().unwrap)).addRun(rows, run),

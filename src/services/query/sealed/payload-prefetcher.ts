@@ -11,15 +11,15 @@ import {
   type SegmentSource,
 } from '../../../lib/base/ports/segment-codec.js';
 import { SequentialReaders, type SequentialReader, type Visit } from '../../../lib/base/sequential-readers.js';
-import type { PackedPayloads, Stretch } from './payloads.js';
+import type { PackedPayloads, BatchWindow } from './payloads.js';
 
 export type LoadPayloads = (
   source: SegmentSource,
-  wanted: PayloadsWanted | Stretch,
+  wanted: PayloadsWanted | BatchWindow,
   signal?: AbortSignal,
 ) => Promise<PackedPayloads>;
 
-export interface AheadBounds {
+export interface PrefetchLimits {
   /** The maximum size of all prefetched payloads. */
   readonly bytes: number;
   readonly readers: number;
@@ -58,18 +58,18 @@ type Reader = SequentialReader & Prefetch;
 const callsMin = 3;
 /** A window is at most this multiple of the bytes read so far, so that little is wasted on a reader that stops. */
 const growth = 4;
-const stretchBytesMax = 4 * 2 ** 20;
+const windowBytesMax = 4 * 2 ** 20;
 /** A reader holds the current window, the next one, and the rest of the previous one. */
-const stretchesPerReader = 3;
+const windowsPerReader = 3;
 
-export class ReadAhead {
+export class PayloadPrefetcher {
   bytes = 0;
   readonly #load: LoadPayloads;
-  readonly #bounds: AheadBounds;
+  readonly #bounds: PrefetchLimits;
   readonly #readers = new SequentialReaders<Prefetch>(1);
   #sweep: NodeJS.Timeout | undefined;
 
-  constructor(load: LoadPayloads, bounds: AheadBounds) {
+  constructor(load: LoadPayloads, bounds: PrefetchLimits) {
     this.#load = load;
     this.#bounds = bounds;
   }
@@ -94,7 +94,7 @@ export class ReadAhead {
     const payloads = found as Buffer[];
     if (reader !== undefined) {
       for (const { length } of payloads) reader.readBytes += length;
-      this.#goAhead(reader, source, wanted.next);
+      this.#prefetch(reader, source, wanted.next);
     }
     return payloads;
   }
@@ -111,7 +111,7 @@ export class ReadAhead {
     return reader;
   }
 
-  #goAhead(reader: Reader, source: SegmentSource, next?: string): void {
+  #prefetch(reader: Reader, source: SegmentSource, next?: string): void {
     const { isCompact, step, ready } = reader;
     if (step === undefined || reader.calls < callsMin || !this.#readers.all.has(reader)) return;
     const { low, high } = reader.visits[0] as Visit;
@@ -120,8 +120,8 @@ export class ReadAhead {
     if (reader.loading !== undefined || reader.isExhausted || (ready.at(-1)?.from ?? -Infinity) > to) return;
     const first = Math.max(to, ready.at(-1)?.to ?? to);
     const sharing = [...this.#readers.all].filter((each) => each.calls >= callsMin && !each.isExhausted).length;
-    const share = this.#bounds.bytes / stretchesPerReader / sharing;
-    const stretch = { first: step * first, step, bytes: Math.min(stretchBytesMax, share, growth * reader.readBytes) };
+    const share = this.#bounds.bytes / windowsPerReader / sharing;
+    const window = { first: step * first, step, bytes: Math.min(windowBytesMax, share, growth * reader.readBytes) };
     const keep = ({ bytes, bounds, endsFile }: PackedPayloads): void => {
       reader.isExhausted = bounds.length === 1;
       if (reader.isExhausted || !this.#readers.all.has(reader)) return;
@@ -129,20 +129,20 @@ export class ReadAhead {
       this.bytes += bytes.length;
       this.#evict();
       const goesFar = reader.readBytes + bytes.length >= this.#bounds.nextFileBytes;
-      if (endsFile && goesFar && step === 1 && next !== undefined) this.#goOnIn(next, reader);
+      if (endsFile && goesFar && step === 1 && next !== undefined) this.#prefetchNextFile(next, reader);
     };
-    reader.loading = this.#load(source, { ...stretch, isCompact })
+    reader.loading = this.#load(source, { ...window, isCompact })
       .then(keep, () => void (reader.isExhausted = true))
       .finally(() => (reader.loading = undefined));
   }
 
   /** Opening a file and decompressing its blocks takes as long as several pages do, and the reader would wait for all of that. */
-  #goOnIn(path: string, { isCompact, step, calls, readBytes }: Reader): void {
+  #prefetchNextFile(path: string, { isCompact, step, calls, readBytes }: Reader): void {
     const visits = [{ low: 0, high: -1, ordinal: 0, reads: 0 }];
     const reader = { ...newPrefetch(isCompact), key: keyOf(path, isCompact), step, visits, calls, readBytes };
     this.#readers.all.add(reader);
     this.#evict();
-    this.#goAhead(reader, path);
+    this.#prefetch(reader, path);
   }
 
   #evict(): void {
@@ -151,7 +151,7 @@ export class ReadAhead {
     for (const reader of this.#readers.all) {
       if (this.bytes <= bytes && this.#readers.all.size <= readers && nowMs - reader.usedMs < idleMs) break;
       this.#readers.all.delete(reader);
-      for (const stretch of reader.ready.splice(0)) this.bytes -= stretch.bytes.length;
+      for (const window of reader.ready.splice(0)) this.bytes -= window.bytes.length;
     }
     if (this.#readers.all.size === 0 || this.#sweep !== undefined) return;
     this.#sweep = setTimeout(() => {

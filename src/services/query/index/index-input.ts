@@ -12,9 +12,9 @@ import {
 import type { SeqRange } from '../common/records.js';
 import { loadWeightOf } from '../../../lib/base/ports/segment-codec.js';
 import { packStored, storedBatchOf, type StoredBatch } from '../segment/batch-facts.js';
-import type { DamagedBatches } from './segment-order.js';
+import type { DamagedBatches } from './build-messages.js';
 
-export interface Piece extends SeqRange {
+export interface IndexInput extends SeqRange {
   readonly weight: number;
   /** The outputs of `packStored`, in seq order. */
   readonly loads: readonly Uint8Array[];
@@ -27,13 +27,13 @@ const loadBytes = 2 ** 19;
  * Loads the newest batches of the gap: all of them, or one of the equal parts into which the gap is estimated to split.
  * Loading stops above a damaged batch.
  */
-export async function loadPiece(
+export async function loadIndexInput(
   replica: StreamsReplica,
   stream: StreamView,
   gap: SeqRange,
   weightMax: number,
   signal: AbortSignal,
-): Promise<Piece | DamagedBatches> {
+): Promise<IndexInput | DamagedBatches> {
   const loads: Uint8Array[] = [];
   let [fromSeq, weight] = [gap.toSeq, 0];
   /** Retention may raise this bound between two loads. */

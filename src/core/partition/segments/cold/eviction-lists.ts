@@ -5,34 +5,34 @@
  */
 const shares = { data: 2, reusedData: 2, index: 3, reusedIndex: 3 } as const;
 
-export type Shelf = keyof typeof shares;
+export type EvictionList = keyof typeof shares;
 
-export interface Shelved {
+export interface Evictable {
   readonly diskBytes: number;
   readonly leases: number;
 }
 
-export class Shelves<Item extends Shelved> {
+export class EvictionLists<Item extends Evictable> {
   bytes = 0;
   /** Each list is ordered from least to most recently used. */
-  readonly #shelves = new Map(
+  readonly #lists = new Map(
     Object.entries(shares).map(([name, share]) => [name, { share, bytes: 0, items: new Set<Item>() }]),
   );
 
   /** Appends the item to a list, removing it from any list that already has it. */
-  put(item: Item, name: Shelf): void {
-    this.take(item);
-    const shelf = this.#shelves.get(name);
-    if (shelf === undefined) return;
-    shelf.items.add(item);
-    shelf.bytes += item.diskBytes;
+  put(item: Item, name: EvictionList): void {
+    this.remove(item);
+    const list = this.#lists.get(name);
+    if (list === undefined) return;
+    list.items.add(item);
+    list.bytes += item.diskBytes;
     this.bytes += item.diskBytes;
   }
 
-  take(item: Item): void {
-    for (const shelf of this.#shelves.values()) {
-      if (!shelf.items.delete(item)) continue;
-      shelf.bytes -= item.diskBytes;
+  remove(item: Item): void {
+    for (const list of this.#lists.values()) {
+      if (!list.items.delete(item)) continue;
+      list.bytes -= item.diskBytes;
       this.bytes -= item.diskBytes;
     }
   }
@@ -43,10 +43,10 @@ export class Shelves<Item extends Shelved> {
    * @param coming the item that needs the space; it counts toward its list, so that a large one cannot take the other
    *   lists' shares
    */
-  victim(coming?: { readonly shelf: Shelf; readonly diskBytes: number }): Item | undefined {
+  victim(coming?: { readonly list: EvictionList; readonly diskBytes: number }): Item | undefined {
     let fullest: { readonly load: number; readonly items: Set<Item> } | undefined;
-    for (const [name, { share, bytes, items }] of this.#shelves) {
-      const load = (bytes + (name === coming?.shelf ? coming.diskBytes : 0)) / share;
+    for (const [name, { share, bytes, items }] of this.#lists) {
+      const load = (bytes + (name === coming?.list ? coming.diskBytes : 0)) / share;
       if (load > (fullest?.load ?? 0)) fullest = { load, items };
     }
     for (const item of fullest?.items ?? []) if (item.leases === 0) return item;

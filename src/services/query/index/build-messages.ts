@@ -1,6 +1,6 @@
 /** The messages between the main thread and a worker that writes a derived segment. */
 import type { SeqRange } from '../common/records.js';
-import type { Segment } from '../common/segments.js';
+import type { SearchSegment } from '../common/segments.js';
 
 export const writeSegmentName = 'write-segment';
 
@@ -8,15 +8,15 @@ export const writeSegmentName = 'write-segment';
  * The batches are those of `merged` and then those of `loads`. The batches are consecutive, and at least one ends above
  * `firstSeq`.
  */
-export interface SegmentOrder {
+export interface SegmentBuildRequest {
   readonly folder: string;
   readonly topic: string;
-  /** The fingerprint that `segmentName` takes. */
+  /** The fingerprint that `derivedFileName` takes. */
   readonly origin: string;
   readonly blockBytes: number;
   /** Batches that end at or below this seq are left out. */
   readonly firstSeq: number;
-  readonly merged: readonly Segment[];
+  readonly merged: readonly SearchSegment[];
   /** The outputs of `packStored`. */
   readonly loads: readonly Uint8Array[];
 }
@@ -26,8 +26,8 @@ export interface DamagedBatches extends SeqRange {
 }
 
 export type SegmentOutcome =
-  | { readonly type: 'written'; readonly segment: Segment; readonly fileBytes: number }
+  | { readonly type: 'written'; readonly segment: SearchSegment; readonly fileBytes: number }
   /** A segment of `merged` could not be read. */
-  | { readonly type: 'unreadable'; readonly segment: Segment }
+  | { readonly type: 'unreadable'; readonly segment: SearchSegment }
   | { readonly type: 'damaged'; readonly batches: readonly DamagedBatches[] }
   | { readonly type: 'unwritable'; readonly problem: string };

@@ -18,9 +18,10 @@ const fewStreams = 32;
  * block. A small file costs twice as much for each byte, and is built again when it is merged. For many streams that
  * would cost more than their appends.
  */
-export const endPatience = (streams: number): number => Math.min(1 / endShareMin, Math.max(1, streams / fewStreams));
+export const endWeightFactor = (streams: number): number =>
+  Math.min(1 / endShareMin, Math.max(1, streams / fewStreams));
 
-export class EndPace {
+export class TailThrottle {
   readonly #finalWeight: number;
   readonly #intervalMs: number;
   #builtAtMs = -Infinity;

@@ -9,16 +9,16 @@ import type { Semaphore } from '../../../lib/async/semaphore.js';
 /** Runs `work`, and runs it again if admission control aborted it. `work` must send nothing that cannot be sent twice. */
 export type Attempt = <Result>(work: (signal: AbortSignal) => Promise<Result>) => Promise<Result>;
 
-export class RemoteTurn {
-  readonly #turns: Semaphore;
+export class RemotePermit {
+  readonly #permits: Semaphore;
   readonly #signal: AbortSignal;
   readonly #onChange: () => void;
   #isRemote = false;
   #release: (() => void) | undefined;
   #stop: AbortController | undefined;
 
-  constructor(turns: Semaphore, signal: AbortSignal, onChange: () => void) {
-    this.#turns = turns;
+  constructor(permits: Semaphore, signal: AbortSignal, onChange: () => void) {
+    this.#permits = permits;
     this.#signal = signal;
     this.#onChange = onChange;
   }
@@ -27,7 +27,7 @@ export class RemoteTurn {
   change(leave: () => void): void {
     if (this.#isRemote || this.#stop?.signal.aborted !== false) return;
     this.#isRemote = true;
-    this.#release = this.#turns.tryAcquire(1);
+    this.#release = this.#permits.tryAcquire(1);
     leave();
     if (this.#release === undefined) this.#stop.abort();
   }
@@ -39,7 +39,7 @@ export class RemoteTurn {
     } catch (error) {
       if (!this.#isRemote || this.#release !== undefined) throw error;
     }
-    this.#release = await this.#turns.acquire(1, this.#signal);
+    this.#release = await this.#permits.acquire(1, this.#signal);
     this.#onChange();
     return work(this.#signal);
   }

@@ -1,7 +1,7 @@
 /** The best hits of a search so far. A worker keeps one page per task, and the main thread one per search. */
 import type { Direction } from '../../../core/streams/index.js';
 import type { EncodedHit } from '../common/records.js';
-import type { Span } from '../common/segments.js';
+import type { RecordSpan } from '../common/segments.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { packHits, unpackHits } from './packing.js';
 
@@ -17,7 +17,7 @@ export const keyOrder = (direction: Direction): KeyOrder => (direction === 'forw
 const unsortedShare = 1 / 8;
 const droppedBytesMin = 8 * 2 ** 20;
 
-export class HitPage {
+export class TopHits {
   /** No hit after this key is needed. The key is the last hit of a full page, and until then the search's `untilNanos`. */
   bound: HitKey | undefined;
   isFull = false;
@@ -74,14 +74,14 @@ export class HitPage {
   }
 }
 
-const lowest = (span: Span): HitKey => ({ timeNanos: span.minNanos, seq: span.fromSeq });
-const highest = (span: Span): HitKey => ({ timeNanos: span.maxNanos, seq: span.toSeq - 1 });
+const lowest = (span: RecordSpan): HitKey => ({ timeNanos: span.minNanos, seq: span.fromSeq });
+const highest = (span: RecordSpan): HitKey => ({ timeNanos: span.maxNanos, seq: span.toSeq - 1 });
 
 /** Returns a key that no record of the span comes before. */
-export const firstKey = (span: Span, { direction }: HitsSearch): HitKey =>
+export const firstKey = (span: RecordSpan, { direction }: HitsSearch): HitKey =>
   direction === 'forward' ? lowest(span) : highest(span);
 
 /** Whether earlier pages have covered the whole span. */
-export function isBehind(span: Span, { direction, after }: HitsSearch): boolean {
+export function isBehind(span: RecordSpan, { direction, after }: HitsSearch): boolean {
   return after !== undefined && keyOrder(direction)(direction === 'forward' ? highest(span) : lowest(span), after) <= 0;
 }
