@@ -9,7 +9,7 @@ import { fileURLToPath } from 'node:url';
 import { asLsn, asNodeId, asPartitionId, asReplicaId, asTerm } from '../src/lib/base/ids.js';
 import { noLogger } from '../src/lib/base/ports/logger.js';
 import { noMetrics } from '../src/lib/base/ports/metrics.js';
-import type { Message } from '../src/core/raft/index.js';
+import type { RaftMessage } from '../src/core/raft/index.js';
 import { nodeEnvironmentParts } from '../src/lib/platform/node-environment.js';
 import { Links, type LinkHost, type NodeAddress } from '../src/core/transport/index.js';
 
@@ -91,14 +91,14 @@ async function round(child: ChildProcess, send: () => Promise<Omit<Report, 'cpuM
   };
 }
 
-function appendOf(entryBytes: number): Message {
+function appendOf(entryBytes: number): RaftMessage {
   const data = new Uint8Array(entryBytes).map((_, index) => index * 31);
   const [from, to, term] = [asReplicaId(1), asReplicaId(2), asTerm(1)];
   const before = { previousLsn: asLsn(0), previousTerm: asTerm(0), commit: asLsn(0) };
   return { type: 'append', from, to, term, ...before, entries: [{ term, lsn: asLsn(1), kind: 0, data }] };
 }
 
-const heartbeat: Message = {
+const heartbeat: RaftMessage = {
   type: 'heartbeat',
   from: asReplicaId(1),
   to: asReplicaId(2),
@@ -108,7 +108,7 @@ const heartbeat: Message = {
 };
 
 /** Sends a number of messages, to partitions in turn, as soon as the queue is short enough. */
-function linkSender(links: Links, message: Message, count: number): () => Promise<Omit<Report, 'cpuMs'>> {
+function linkSender(links: Links, message: RaftMessage, count: number): () => Promise<Omit<Report, 'cpuMs'>> {
   const to = asNodeId(2);
   const bytesEach = message.type === 'append' ? message.entries.reduce((sum, { data }) => sum + data.length, 0) : 0;
   return async () => {

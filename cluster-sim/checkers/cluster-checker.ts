@@ -5,7 +5,7 @@ import type { ArchiveState, ReplicaObserver, ReplicaStart } from '../../src/core
 import {
   EntryKind,
   type ConfState,
-  type Entry,
+  type RaftEntry,
   type LogReader,
   type LogStart,
   type RaftOutput,
@@ -483,9 +483,9 @@ class Observation implements ReplicaObserver {
     );
   }
 
-  #checkEntry(entry: Entry, entries: readonly Entry[]): void {
+  #checkEntry(entry: RaftEntry, entries: readonly RaftEntry[]): void {
     const record = this.#record;
-    const first = entries[0] as Entry;
+    const first = entries[0] as RaftEntry;
     const previousTerm = entry === first ? record.terms[entry.lsn - 1] : entries[entry.lsn - first.lsn - 1]?.term;
     this.#verdict.require(
       entry.lsn > record.commit,
@@ -497,7 +497,7 @@ class Observation implements ReplicaObserver {
   }
 
   /** A leader proposes one configuration change at a time (dissertation 4.1): what it inherited counts. */
-  #checkConfigurationEntries(entries: readonly Entry[]): void {
+  #checkConfigurationEntries(entries: readonly RaftEntry[]): void {
     const record = this.#record;
     let pendingLsn = record.pendingConfigurationLsn;
     for (const { lsn, kind, term } of entries) {

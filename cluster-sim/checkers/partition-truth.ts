@@ -1,5 +1,5 @@
 /** What is true of one partition as a whole, put together from what its replicas said. */
-import type { ConfState, Entry } from '../../src/core/raft/types.js';
+import type { ConfState, RaftEntry } from '../../src/core/raft/types.js';
 import type { StateHash } from '../../src/core/state-store/common/types.js';
 
 interface KnownEntry {
@@ -52,7 +52,7 @@ export class PartitionTruth {
    */
   committedThatIsLost(
     { terms, term }: { readonly terms: readonly number[]; readonly term: number },
-    entries: readonly Pick<Entry, 'lsn' | 'term'>[],
+    entries: readonly Pick<RaftEntry, 'lsn' | 'term'>[],
   ): number | undefined {
     const firstLsn = entries[0]?.lsn ?? terms.length;
     const end = Math.min(terms.length, this.committedTerms.length);

@@ -25,7 +25,7 @@ import {
 import { defaultLinkOptions as options } from '../../src/core/transport/common/options.js';
 import type {
   CallMethod,
-  CallOptions,
+  PeerCallOptions,
   LinkHost,
   NodeAddress,
   NodeLinks,
@@ -171,7 +171,7 @@ export class SimulatedLinks implements NodeLinks {
     nodeId: NodeId,
     method: string,
     request: Uint8Array,
-    { timeoutMs = options.callDeadlineMs }: CallOptions = {},
+    { timeoutMs = options.callDeadlineMs }: PeerCallOptions = {},
   ): Promise<Uint8Array> {
     const peer = this.#peers.get(nodeId);
     if (peer === undefined) throw nodeUnreachable(`node ${nodeId} is not a peer of this node`, 'not-sent');
@@ -183,7 +183,7 @@ export class SimulatedLinks implements NodeLinks {
     address: NodeAddress,
     method: string,
     request: Uint8Array,
-    { timeoutMs = options.callDeadlineMs }: CallOptions = {},
+    { timeoutMs = options.callDeadlineMs }: PeerCallOptions = {},
   ): Promise<Uint8Array> {
     return this.#callOn(machineAt(address), undefined, { method, request, timeoutMs });
   }

@@ -1,7 +1,7 @@
 /** Around the checkers' observer, when a time line is made: what a replica does, in words, as it does it. */
 import type { ReplicaObserver, ReplicaStart } from '../../src/core/partition/index.js';
 import { decodePartitionCommand, isPartitionCommand } from '../../src/core/partition/common/partition-command.js';
-import { EntryKind, type Entry, type RaftOutput } from '../../src/core/raft/types.js';
+import { EntryKind, type RaftEntry, type RaftOutput } from '../../src/core/raft/types.js';
 import { describeConfiguration } from '../checkers/quorums.js';
 import type { ClusterChecker } from '../checkers/cluster-checker.js';
 import type { ReplicaRecord } from '../checkers/replica-record.js';
@@ -119,7 +119,7 @@ export function describeOutput(
   return texts;
 }
 
-function describeEntry({ kind, data }: Pick<Entry, 'kind' | 'data'>): string {
+function describeEntry({ kind, data }: Pick<RaftEntry, 'kind' | 'data'>): string {
   if (kind !== EntryKind.normal) return 'a configuration';
   if (data.length === 0) return 'an empty entry';
   if (!isPartitionCommand(data)) return 'a command';

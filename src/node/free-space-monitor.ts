@@ -1,6 +1,6 @@
 /** Watches the free space of the data directory: below the low-water mark appends are refused, until there is space. */
 import type { Environment } from '../lib/base/ports/environment.js';
-import { Rounds } from '../lib/async/rounds.js';
+import { PeriodicTask } from '../lib/async/periodic-task.js';
 import type { DiskForecast } from '../server/api/admin/cluster-service.js';
 import type { AppendAdmission } from '../server/api/common/admission.js';
 import { resumeMarkBytes } from '../server/cluster/common/partition-options.js';
@@ -18,7 +18,7 @@ export class FreeSpaceMonitor {
   readonly #environment: Environment;
   readonly #options: FreeSpaceMonitorOptions;
   readonly #admission: Pick<AppendAdmission, 'setDiskFull'>;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #trend = new DiskTrend();
   #forecast: DiskForecast | undefined;
   #freeBytes = 0;
@@ -32,7 +32,7 @@ export class FreeSpaceMonitor {
     this.#environment = environment;
     this.#admission = admission;
     this.#options = options;
-    this.#rounds = new Rounds(environment.clock, options.checkIntervalMs, () => this.check());
+    this.#rounds = new PeriodicTask(environment.clock, options.checkIntervalMs, () => this.check());
   }
 
   get freeBytes(): number {

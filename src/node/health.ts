@@ -1,7 +1,7 @@
 /** Tracks the node's liveness and readiness, with the reasons for a failure of either. */
 import type { Lsn, NodeId, PartitionId } from '../lib/base/ids.js';
 import type { Clock } from '../lib/base/ports/clock.js';
-import { Rounds } from '../lib/async/rounds.js';
+import { PeriodicTask } from '../lib/async/periodic-task.js';
 
 export interface HealthReport {
   readonly healthy: boolean;
@@ -77,14 +77,14 @@ export type NodePhase = 'starting' | 'serving' | 'draining';
 export class Health {
   readonly #parts: HealthParts;
   readonly #progress = new ApplyProgress();
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   #phase: NodePhase = 'starting';
   #stalled: readonly string[] = [];
   #ready = false;
 
   constructor(parts: HealthParts) {
     this.#parts = parts;
-    this.#rounds = new Rounds(parts.clock, checkIntervalMs, () => this.check());
+    this.#rounds = new PeriodicTask(parts.clock, checkIntervalMs, () => this.check());
   }
 
   run(): void {

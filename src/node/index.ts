@@ -16,5 +16,5 @@ export { removeDamaged, verifyArchive } from '../core/snapshot/index.js';
 export type { ArchiveVerification, SnapshotProgress, SnapshotRepository } from '../core/snapshot/index.js';
 export { FormationOperator } from '../server/cluster/formation/formation-operator.js';
 export { choiceProblem, misnumberedNodes } from '../server/cluster/formation/formation-verdict.js';
-export type { FormationAnswer } from '../server/cluster/formation/formation-verdict.js';
+export type { FormationResponse } from '../server/cluster/formation/formation-verdict.js';
 export type { FormationRecord } from '../server/cluster/common/formation-record.js';

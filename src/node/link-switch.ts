@@ -6,7 +6,7 @@ import type { NodeId, PartitionId } from '../lib/base/ids.js';
 import type { WireMessage } from '../core/raft/types.js';
 import type {
   CallMethod,
-  CallOptions,
+  PeerCallOptions,
   LinkEnvironment,
   LinksConfiguration,
   NodeAddress,
@@ -92,11 +92,16 @@ export class SwitchedLinks implements NodeLinks {
     this.#links?.sendNodeHeartbeat(epoch);
   }
 
-  async call(nodeId: NodeId, method: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
+  async call(nodeId: NodeId, method: string, request: Uint8Array, options?: PeerCallOptions): Promise<Uint8Array> {
     return this.#open.call(nodeId, method, request, options);
   }
 
-  async callAt(address: NodeAddress, method: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array> {
+  async callAt(
+    address: NodeAddress,
+    method: string,
+    request: Uint8Array,
+    options?: PeerCallOptions,
+  ): Promise<Uint8Array> {
     return this.#open.callAt(address, method, request, options);
   }
 

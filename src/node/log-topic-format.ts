@@ -1,4 +1,4 @@
-import { recordOf } from '../lib/own-logs/log-topic.js';
+import { levelAndTimeOf } from '../lib/own-logs/log-topic.js';
 import type { Format } from '../services/ingest/format.js';
 
 /** The lines of the node's own log. The option is the node's name. */
@@ -7,7 +7,7 @@ export const ownLogFormat: Format<string> = {
   decode(body, out, node) {
     const labels = out.labels([['node', node]]);
     for (const line of body.toString().split('\n').slice(0, -1)) {
-      const { level, timeNanos } = recordOf(line);
+      const { level, timeNanos } = levelAndTimeOf(line);
       out.begin();
       out.text(line);
       out.timestamp(timeNanos);

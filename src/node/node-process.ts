@@ -36,7 +36,7 @@ import { StopSequence } from './stop-sequence.js';
 import type { GrpcHandler } from '../services/protocols/grpc/handlers.js';
 import type { OwnLog } from '../lib/own-logs/own-log.js';
 import type { Sink } from '../services/ingest/sink.js';
-import type { Sql } from '../services/sql/common/sql.js';
+import type { SqlEngine } from '../services/sql/common/sql.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import type { MakeLinks } from '../core/transport/index.js';
 import type { Logger } from '../lib/base/ports/logger.js';
@@ -61,7 +61,7 @@ export interface RunningNode {
   /** The API for callers in this process. */
   readonly api: Api;
   readonly sink: Sink;
-  readonly sql: Sql;
+  readonly sql: SqlEngine;
   readonly addresses: Partial<Record<ListenerName, string>> & {
     /** The `HOST:PORT` of the gRPC listener. */
     readonly grpc: string;
@@ -192,7 +192,7 @@ class NodeProcess implements RunningNode {
     return this.#started.api;
   }
 
-  get sql(): Sql {
+  get sql(): SqlEngine {
     return this.#started.sql;
   }
 

@@ -2,7 +2,7 @@
  * Adds the data directory, the partitions, the snapshot repository, retention and sealing to a `ClusterMember`, and
  * starts and stops them in order. It uses ports only.
  */
-import { Rounds } from '../lib/async/rounds.js';
+import { PeriodicTask } from '../lib/async/periodic-task.js';
 import { InvariantViolation } from '../lib/base/assert.js';
 import { LogboomError } from '../lib/base/errors.js';
 import { firstFeatureLevel } from '../lib/base/feature-level.js';
@@ -11,7 +11,7 @@ import { isDiskError } from '../lib/base/ports/disk.js';
 import { PartitionManager } from '../core/partition/index.js';
 import { NodePurge, type PurgedPart, type PurgeLsns } from '../core/retention/node-purge.js';
 import { RetentionSchedule } from '../core/retention/retention-schedule.js';
-import { RetentionTask, type RetentionOptions } from '../core/retention/retention-task.js';
+import { RetentionTask, type RetentionTaskOptions } from '../core/retention/retention-task.js';
 import { Sealing } from '../core/sealing/sealing.js';
 import { ClusterMember } from '../server/cluster/cluster-member.js';
 import { openDataDirectory } from '../server/cluster/common/data-directory.js';
@@ -61,7 +61,7 @@ export interface NodeStorageParts {
   readonly onFatal: (error: Error, what: string) => void;
   /** Lets the simulator override sizes and attach its observers to replicas. */
   readonly adjust?: (options: ManagerOptions) => ManagerOptions;
-  readonly holdsOf?: RetentionOptions['holdsOf'];
+  readonly holdsOf?: RetentionTaskOptions['holdsOf'];
 }
 
 const reclaimEveryMs = 2000;
@@ -216,7 +216,7 @@ export class NodeStorage {
     this.#stops.push(() => this.#retention.stop());
     this.sealing.run();
     this.#stops.push(() => this.sealing.stop());
-    const reclaiming = new Rounds(environment.clock, reclaimEveryMs, () => {
+    const reclaiming = new PeriodicTask(environment.clock, reclaimEveryMs, () => {
       if (this.#manager?.walHealth.isOutOfSpace === true) for (const release of this.#releases) release();
     });
     reclaiming.run('later');

@@ -4,7 +4,7 @@
  */
 import type { ObjectStore } from '../core/object-store/index.js';
 import { repositoryProblemOf } from '../core/partition/index.js';
-import { Rounds } from '../lib/async/rounds.js';
+import { PeriodicTask } from '../lib/async/periodic-task.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import { nextIdentity } from '../lib/base/ports/random.js';
 
@@ -15,7 +15,7 @@ type CheckEnvironment = Pick<Environment, 'clock' | 'random' | 'logger'>;
 
 export class WriteCheck {
   readonly #environment: CheckEnvironment;
-  #rounds: Rounds | undefined;
+  #rounds: PeriodicTask | undefined;
   #problem = '';
 
   constructor(environment: CheckEnvironment) {
@@ -31,7 +31,7 @@ export class WriteCheck {
   watch(store: ObjectStore): void {
     if (this.#rounds !== undefined) return;
     const pause = (): number => (this.#problem === '' ? pauseMs.well : pauseMs.failing);
-    this.#rounds = new Rounds(this.#environment.clock, pause, (signal) => this.#check(store, signal));
+    this.#rounds = new PeriodicTask(this.#environment.clock, pause, (signal) => this.#check(store, signal));
     this.#rounds.run();
   }
 

@@ -24,8 +24,8 @@ test.each(commandModules)('the module listed for %j adds just those commands', a
 
 test.each([
   ['--version', 'src/cli/program.ts', /\/src\/cli\/commands\/|@grpc/],
-  ['--help', 'src/cli/commands/topic.ts', /\/src\/node\/|@grpc|\/zod\//],
-  ['search --help', 'src/cli/commands/search.ts', /\/src\/(node|core)\/|commands\/topic\.ts|@grpc|\/(zod|yaml)\//],
+  ['--help', 'src/cli/commands/topics/topic.ts', /\/src\/node\/|@grpc|\/zod\//],
+  ['search --help', 'src/cli/commands/search.ts', /\/src\/(node|core)\/|\/topic\.ts|@grpc|\/(zod|yaml)\//],
 ])('logboom %s loads only what it needs', async (line, needed, unneeded) => {
   const { env, loaded } = await recordLoadedSources();
   await promisify(execFile)(process.execPath, [launcher, ...line.split(' ')], { env });

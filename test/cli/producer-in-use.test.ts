@@ -1,7 +1,7 @@
 /** What a run finds out about its producer before it appends. */
 import { expect, test } from 'vitest';
 import { appendLines } from '../../src/cli/input/append-lines.js';
-import { AppendTotals } from '../../src/cli/input/totals.js';
+import { AppendCommandTotals } from '../../src/cli/input/totals.js';
 import type { LogboomClient } from '../../src/client/index.js';
 
 test('a producer that is appending in another process is refused, not taken for other input', async () => {
@@ -24,7 +24,7 @@ test('a producer that is appending in another process is refused, not taken for 
     onInterruption: () => {},
     onResumption: () => {},
   };
-  await expect(appendLines(client, 'web', [], options, new AppendTotals())).rejects.toMatchObject({
+  await expect(appendLines(client, 'web', [], options, new AppendCommandTotals())).rejects.toMatchObject({
     reason: 'PRODUCER_BUSY',
   });
 });

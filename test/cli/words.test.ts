@@ -13,7 +13,7 @@ import {
   formatTime,
 } from '../../src/cli/common/format.js';
 import { progressLine } from '../../src/cli/output/progress.js';
-import { parseTime } from '../../src/cli/common/time.js';
+import { parseLocalTime } from '../../src/cli/common/time.js';
 
 const nowMs = Date.UTC(2026, 0, 31, 12, 0, 0);
 
@@ -33,7 +33,7 @@ describe('times', () => {
     ['7d', nowMs - 604_800_000],
     ['1769860800000', 1_769_860_800_000],
     ['now', nowMs],
-  ])('%s', (text, expected) => expect(parseTime(text, nowMs)).toBe(expected));
+  ])('%s', (text, expected) => expect(parseLocalTime(text, nowMs)).toBe(expected));
 
   test.each([
     ['', '10m'],
@@ -45,7 +45,7 @@ describe('times', () => {
     ['10m 2026', '10m'],
     ['-5m', '10m'],
   ])('%j is refused, with the cause or an example of what is taken', (text, words) => {
-    expect(parseTime(text, nowMs)).toEqual({ problem: expect.stringContaining(words) as unknown });
+    expect(parseLocalTime(text, nowMs)).toEqual({ problem: expect.stringContaining(words) as unknown });
   });
 
   test('durations and sizes', () => {

@@ -9,7 +9,7 @@ import { parseTokensFile } from '../../src/server/auth/tokens-file.js';
 import { loadConfiguration } from '../../src/server/config/index.js';
 import type { Configuration } from '../../src/server/config/index.js';
 import { trimModeOf } from '../../src/server/config/validation.js';
-import { Field } from '../../src/server/pipelines/field.js';
+import { ConfigField } from '../../src/server/pipelines/field.js';
 import { shouldRunWith } from './support/programs.js';
 import { objectOf, renderChart } from './support/rendered-chart.js';
 import type { Manifest } from './support/rendered-chart.js';
@@ -65,7 +65,7 @@ function configurationOf(chart: Chart, id: number): Configuration {
 
 function agentSettingsOf(chart: Chart): GivenSettings {
   const file: unknown = parse(dataOf(chart, 'ConfigMap', 'logboom-agent', 'agent.yaml'));
-  return readSettings(new Field(file), { directory: '/etc/logboom/config', home: '/root' });
+  return readSettings(new ConfigField(file), { directory: '/etc/logboom/config', home: '/root' });
 }
 
 describe.runIf(shouldRunWith('helm'))('the chart', () => {

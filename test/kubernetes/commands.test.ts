@@ -3,7 +3,7 @@ import { existsSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { describe, expect, test } from 'vitest';
 import { parse } from 'yaml';
-import { nextStep } from '../../src/cli/commands/kubernetes/scale-down.js';
+import { nextScaleDownStep } from '../../src/cli/commands/kubernetes/scale-down.js';
 import type { Membership } from '../../src/client/index.js';
 import { runHere } from '../cli/command-runner.js';
 import type { CommandResult } from '../cli/command-runner.js';
@@ -77,6 +77,6 @@ describe('scale-down', () => {
     ['done', [['removed', 0], ['removed', 0]], [], { type: 'done', removed: [4, 5] }],
     ['a pod that never joined keeps its claim', [], [], { type: 'done', removed: [] }],
   ] as const)('%s', (_, others, inMetadata, step) => {
-    expect(nextStep(membershipWith(others, inMetadata), 3)).toMatchObject(step);
+    expect(nextScaleDownStep(membershipWith(others, inMetadata), 3)).toMatchObject(step);
   });
 });

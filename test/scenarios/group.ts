@@ -6,7 +6,7 @@ import {
   type ConfChange,
   type ConfChangeStep,
   type LogStart,
-  type Message,
+  type RaftMessage,
   type ProposeResult,
   type StorageFault,
 } from '../../src/core/raft/index.js';
@@ -170,7 +170,7 @@ export class Group {
   #sendSnapshot(args: readonly Argument[]): void {
     const [from, to] = numbersOf(args);
     const node = this.#node(from!);
-    const message: Message = {
+    const message: RaftMessage = {
       type: 'snapshot',
       from: node.id,
       to: asReplicaId(to!),
@@ -330,7 +330,7 @@ function caught(action: () => void): string | undefined {
   }
 }
 
-function networkEnvelope(message: Message): Envelope {
+function networkEnvelope(message: RaftMessage): Envelope {
   return {
     to: message.to,
     type: messageNames[message.type],

@@ -1,10 +1,10 @@
 import { asLsn, asTerm, type Lsn, type Term } from '../../src/lib/base/ids.js';
-import { emptyConfState, type Entry, type LogReader, type LogStart } from '../../src/core/raft/index.js';
+import { emptyConfState, type RaftEntry, type LogReader, type LogStart } from '../../src/core/raft/index.js';
 
 /** A log in memory. A node keeps two: what was handed over, and what is "on disk". */
 export class ScenarioLog implements LogReader {
   #start: LogStart;
-  #entries: Entry[] = [];
+  #entries: RaftEntry[] = [];
 
   constructor(start: LogStart = { lsn: asLsn(0), term: asTerm(0), confState: emptyConfState }) {
     this.#start = start;
@@ -22,7 +22,7 @@ export class ScenarioLog implements LogReader {
     return this.#start;
   }
 
-  get entries(): readonly Entry[] {
+  get entries(): readonly RaftEntry[] {
     return this.#entries;
   }
 
@@ -30,9 +30,9 @@ export class ScenarioLog implements LogReader {
     return lsn === this.#start.lsn ? this.#start.term : this.#entries[lsn - this.firstLsn]?.term;
   }
 
-  entriesInMemory(from: Lsn, to: Lsn, maxBytes: number): readonly Entry[] | undefined {
+  entriesInMemory(from: Lsn, to: Lsn, maxBytes: number): readonly RaftEntry[] | undefined {
     if (from < this.firstLsn || from > this.lastLsn) return undefined;
-    const taken: Entry[] = [];
+    const taken: RaftEntry[] = [];
     let bytes = 0;
     for (const entry of this.#entries.slice(from - this.firstLsn, to - this.firstLsn)) {
       bytes += entry.data.length;
@@ -43,7 +43,7 @@ export class ScenarioLog implements LogReader {
   }
 
   /** Replaces what is stored from the first entry on. Entries at or below the start are skipped. */
-  append(entries: readonly Entry[]): void {
+  append(entries: readonly RaftEntry[]): void {
     for (const entry of entries) {
       if (entry.lsn < this.firstLsn) continue;
       if (entry.lsn > this.lastLsn + 1) throw new Error(`hole in log: ${entry.lsn} after ${this.lastLsn}`);

@@ -5,10 +5,10 @@ import {
   emptyConfState,
   EntryKind,
   RaftCore,
-  type Entry,
+  type RaftEntry,
   type HardState,
   type LogStart,
-  type Message,
+  type RaftMessage,
   type Persist,
   type RaftOptions,
   type RaftOutput,
@@ -30,7 +30,7 @@ interface AppendWork {
   readonly persist: Persist | undefined;
   readonly snapshot: LogStart | undefined;
   /** Messages that may leave when this is done. */
-  readonly messages: readonly Message[];
+  readonly messages: readonly RaftMessage[];
   /** Answers of the node to itself, as transcripts write them. */
   readonly ownAnswers: readonly { type: string; text: string }[];
   /** Transcripts tell the node that its log is stored only when it waits for that. */
@@ -43,7 +43,7 @@ export interface Envelope {
   readonly type: string;
   readonly text: string;
   readonly local: boolean;
-  readonly message: Message | undefined;
+  readonly message: RaftMessage | undefined;
   readonly effect: (() => void) | undefined;
 }
 
@@ -63,7 +63,7 @@ export class ScenarioNode {
   /** The newest is what other nodes bootstrap from. */
   readonly snapshots: LogStart[];
   readonly appendWork: AppendWork[] = [];
-  readonly applyWork: Entry[][] = [];
+  readonly applyWork: RaftEntry[][] = [];
   readonly #random: Random;
 
   #shownRole = 'follower';
@@ -158,7 +158,7 @@ export class ScenarioNode {
   #readySync(
     output: RaftOutput | undefined,
     snapshot: LogStart | undefined,
-    committed: Entry[],
+    committed: RaftEntry[],
   ): { text: string; sent: Envelope[] } {
     const messages = [...(output?.messages ?? []), ...(output?.messagesAfterDurable ?? [])];
     const text = this.#readyText(output, snapshot, committed, messages.map(messageText));
@@ -173,7 +173,7 @@ export class ScenarioNode {
   #readyAsync(
     output: RaftOutput | undefined,
     snapshot: LogStart | undefined,
-    committed: Entry[],
+    committed: RaftEntry[],
   ): { text: string; sent: Envelope[] } {
     const lines = (output?.messages ?? []).map(messageText);
     const work = this.#appendWorkOf(output, snapshot);
@@ -192,7 +192,7 @@ export class ScenarioNode {
   #readyText(
     output: RaftOutput | undefined,
     snapshot: LogStart | undefined,
-    committed: readonly Entry[],
+    committed: readonly RaftEntry[],
     messages: readonly string[],
   ): string {
     const body: string[] = [];
@@ -338,9 +338,9 @@ export class ScenarioNode {
     return this.config.asyncStorage && durableLsn < commit ? durableLsn : commit;
   }
 
-  #takeCommitted(limit: Lsn): Entry[] {
+  #takeCommitted(limit: Lsn): RaftEntry[] {
     if (limit <= this.#applying) return [];
-    const taken: Entry[] = [];
+    const taken: RaftEntry[] = [];
     let bytes = 0;
     for (const entry of this.#view.entries.slice(
       this.#applying + 1 - this.#view.firstLsn,
@@ -357,11 +357,11 @@ export class ScenarioNode {
     return taken;
   }
 
-  #applyWorkText(entries: readonly Entry[]): string {
+  #applyWorkText(entries: readonly RaftEntry[]): string {
     return `${this.id}->ApplyThread MsgStorageApply Term:0 Log:0/0${entriesText(entries)}`;
   }
 
-  #applyAnswerText(entries: readonly Entry[]): string {
+  #applyAnswerText(entries: readonly RaftEntry[]): string {
     return `ApplyThread->${this.id} MsgStorageApplyResp Term:0 Log:0/0${entriesText(entries)}`;
   }
 
@@ -377,7 +377,7 @@ export class ScenarioNode {
     };
   }
 
-  #apply(entries: readonly Entry[]): void {
+  #apply(entries: readonly RaftEntry[]): void {
     for (const entry of entries) {
       let { confState } = this.snapshots.at(-1)!;
       if (entry.kind !== EntryKind.normal) confState = this.core.applyConfChange(decodeConfChange(entry.data));
@@ -385,7 +385,7 @@ export class ScenarioNode {
     }
   }
 
-  #applied(entries: readonly Entry[]): void {
+  #applied(entries: readonly RaftEntry[]): void {
     this.#applyingBytes = Math.max(
       0,
       this.#applyingBytes - entries.reduce((sum, entry) => sum + encodedBytes(entry), 0),
@@ -401,7 +401,7 @@ export class ScenarioNode {
   }
 }
 
-function envelopeOf(message: Message): Envelope {
+function envelopeOf(message: RaftMessage): Envelope {
   return {
     to: message.to,
     type: messageText(message).split(' ')[1]!,
@@ -421,7 +421,7 @@ function varintSize(value: number): number {
 }
 
 /** Size of the entry in the encoding that the limits of transcripts are about. */
-function encodedBytes(entry: Entry): number {
+function encodedBytes(entry: RaftEntry): number {
   const data = entry.data.length === 0 ? 0 : 1 + varintSize(entry.data.length) + entry.data.length;
   return 2 + 1 + varintSize(entry.term) + 1 + varintSize(entry.lsn) + data;
 }

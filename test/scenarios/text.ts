@@ -5,10 +5,10 @@ import {
   EntryKind,
   type ConfChangeStep,
   type ConfState,
-  type Entry,
+  type RaftEntry,
   type HardState,
   type LogStart,
-  type Message,
+  type RaftMessage,
   type ProgressStatus,
   type Role,
 } from '../../src/core/raft/index.js';
@@ -22,7 +22,7 @@ export const roleNames: Record<Role, string> = {
   leader: 'StateLeader',
 };
 
-export const messageNames: Record<Message['type'], string> = {
+export const messageNames: Record<RaftMessage['type'], string> = {
   append: 'MsgApp',
   'append-response': 'MsgAppResp',
   heartbeat: 'MsgHeartbeat',
@@ -58,7 +58,7 @@ export function stepsText(steps: readonly ConfChangeStep[]): string {
   return steps.map((step) => `${stepLetters[step.type]}${step.replica}`).join(' ');
 }
 
-export function entryText(entry: Entry): string {
+export function entryText(entry: RaftEntry): string {
   const content =
     entry.kind === EntryKind.normal
       ? JSON.stringify(decoder.decode(entry.data))
@@ -66,7 +66,7 @@ export function entryText(entry: Entry): string {
   return `${entry.term}/${entry.lsn} ${kindNames[entry.kind]} ${content}`.trimEnd();
 }
 
-export function entriesText(entries: readonly Entry[]): string {
+export function entriesText(entries: readonly RaftEntry[]): string {
   if (entries.length === 0) return '';
   if (entries.length === 1) return ` Entries:[${entryText(entries[0]!)}]`;
   return ` Entries:[\n${entries.map((entry) => `    ${entryText(entry)}`).join('\n')}\n  ]`;
@@ -117,7 +117,7 @@ interface Details {
   readonly tail?: string;
 }
 
-export function messageText(message: Message): string {
+export function messageText(message: RaftMessage): string {
   const { logTerm = 0, lsn = 0, tail = '' } = detailsOf(message);
   return `${message.from}->${message.to} ${messageNames[message.type]} Term:${message.term} Log:${logTerm}/${lsn}${tail}`;
 }
@@ -126,7 +126,7 @@ function commitText(commit: number): string {
   return commit === 0 ? '' : ` Commit:${commit}`;
 }
 
-function detailsOf(message: Message): Details {
+function detailsOf(message: RaftMessage): Details {
   switch (message.type) {
     case 'append':
       return {
@@ -152,7 +152,7 @@ function detailsOf(message: Message): Details {
       return { tail: `\n    Snapshot: ${snapshotText(message.start)}` };
     case 'propose':
       return {
-        tail: entriesText(message.proposals.map(({ kind, data }) => ({ kind, data, term: 0, lsn: 0 }) as Entry)),
+        tail: entriesText(message.proposals.map(({ kind, data }) => ({ kind, data, term: 0, lsn: 0 }) as RaftEntry)),
       };
     case 'read-index-response':
       return { lsn: message.lsn };

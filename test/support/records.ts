@@ -5,7 +5,7 @@ import { decompressZstd } from '../../src/lib/zstd/sync.js';
 import { asBuffer } from '../../src/lib/base/byte-buffer.js';
 import { RecordSet } from '../../src/lib/proto/generated/logboom/v1/streams.js';
 import type { BatchSliceMessage } from '../../src/lib/proto/hot-messages.js';
-import type { Batch } from '../../src/services/query/common/records.js';
+import type { QueryBatch } from '../../src/services/query/common/records.js';
 import { batchOfBytes } from '../services/query/records/batches.js';
 
 type Pairs = readonly { readonly key: string; readonly value: string }[];
@@ -34,7 +34,7 @@ export function storedBatch(
   appendTimeMs: number,
   records: readonly ModelRecord[],
   codec: Codec = Codec.zstd,
-): Batch {
+): QueryBatch {
   const sets = ['[]'];
   const parts = records.flatMap(({ latin1, nanos, labels, attributes }) => {
     const key = JSON.stringify(labels);
@@ -85,12 +85,12 @@ export function messageOfBatch({
   recordCount,
   uncompressedBytes,
   payload,
-}: Batch): NonNullable<BatchSliceMessage['batch']> {
+}: QueryBatch): NonNullable<BatchSliceMessage['batch']> {
   const [records, compressed] = codec === Codec.none ? [asBuffer(payload), undefined] : [undefined, asBuffer(payload)];
   return { codec, recordCount, uncompressedBytes, records, compressed };
 }
 
-export function recordsOfBatches(batches: readonly Batch[], shard = 0): PlacedRecord[] {
+export function recordsOfBatches(batches: readonly QueryBatch[], shard = 0): PlacedRecord[] {
   return recordsOfPage({
     batches: batches.map((batch) => ({
       firstSeq: batch.firstSeq,

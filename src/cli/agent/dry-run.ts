@@ -18,7 +18,7 @@ import { CommandError, UsageError } from '../common/failure.js';
 import { escapeControls, escapeQuotedControls, formatBytes, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { fieldText } from '../output/record-output.js';
-import { configurationOf, kindOf, withAgentHint } from './flags.js';
+import { configurationOf, pathKindOf, withAgentHint } from './flags.js';
 import type { AgentFlags } from './flags.js';
 
 const hintedRecordsMax = 1000;
@@ -30,7 +30,7 @@ export async function printDryRun(io: CommandIo, names: readonly string[], comma
   const pipes = new PipeCopies(io);
   try {
     const files: string[] = [];
-    for (const name of names) files.push(name === '-' || kindOf(name) === 'other' ? await pipes.copy(name) : name);
+    for (const name of names) files.push(name === '-' || pathKindOf(name) === 'other' ? await pipes.copy(name) : name);
     await withAgentHint(async () => {
       const settings = await configurationOf(io, command, areSamples ? [] : files, 'dry-run').load({ isDryRun: true });
       const pipelines = choose(settings.pipelines, flags.pipeline, areSamples ? files : []);
@@ -51,7 +51,7 @@ function choose(all: readonly PipelineSpec[], name: string | undefined, samples:
   if (chosen.length === 0) throw new UsageError(`--pipeline: there is no pipeline ${name}; there are: ${known}`);
   if (samples.length === 0) return chosen;
   if (chosen.length > 1) throw new UsageError(`a sample needs --pipeline NAME, one of: ${known}`);
-  const missing = samples.find((sample) => kindOf(sample) !== 'file');
+  const missing = samples.find((sample) => pathKindOf(sample) !== 'file');
   if (missing !== undefined) throw new UsageError(`the sample ${missing} is not a file`);
   return chosen.map((pipeline) =>
     overSamples(

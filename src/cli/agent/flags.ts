@@ -3,13 +3,13 @@ import { statSync } from 'node:fs';
 import { homedir } from 'node:os';
 import path from 'node:path';
 import type { Command } from 'commander';
-import { Configuration } from '../../collect/agent/config/configuration.js';
+import { AgentConfiguration } from '../../collect/agent/config/configuration.js';
 import { readSettings } from '../../collect/agent/config/settings.js';
 import type { AgentSettings } from '../../collect/agent/config/settings.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { nearestName } from '../../lib/base/suggest.js';
 import { timeChoices, timeModes } from '../../lib/parsers/event-time/finder.js';
-import { Field, FieldError } from '../../server/pipelines/field.js';
+import { ConfigField, FieldError } from '../../server/pipelines/field.js';
 import { escapeGlob } from '../../server/pipelines/values.js';
 import type { CommonOptions } from '../common/context.js';
 import { setHint, UsageError } from '../common/failure.js';
@@ -65,7 +65,7 @@ export function configurationOf(
   command: Command,
   globs: readonly string[],
   topic?: string,
-): Configuration {
+): AgentConfiguration {
   const { env } = io;
   const flags = command.opts<AgentFlags>();
   const { tlsCa: caFile, tlsCert: certFile, tlsKey: keyFile, tlsServerName: serverName } = flags;
@@ -90,7 +90,10 @@ export function configurationOf(
   const stateHome = env['XDG_STATE_HOME'] || path.join(place.home, '.local', 'state');
   const defaults = { stateDir: path.resolve(stateHome, 'logboom-agent'), nodeName: env['NODE_NAME'] || undefined };
   try {
-    return new Configuration(flags.config, readSettings(new Field(data), place), { ...defaults, home: place.home });
+    return new AgentConfiguration(flags.config, readSettings(new ConfigField(data), place), {
+      ...defaults,
+      home: place.home,
+    });
   } catch (error) {
     if (!(error instanceof FieldError)) throw error;
     throw new UsageError(`${flagOf(error)}: ${error.problem}`);
@@ -185,13 +188,13 @@ function multilineOf(given: string | undefined): string | object | undefined {
 /** A file that exists is meant literally, also if its name has brackets. */
 function globOf(argument: string): string {
   if (argument === '-') throw new UsageError('the agent reads files; for standard input use `logboom append TOPIC -`');
-  const kind = kindOf(argument);
+  const kind = pathKindOf(argument);
   if (kind === 'directory')
     throw new UsageError(`${argument} is a directory; name its files, as in '${path.join(argument, '*.log')}'`);
   return kind === 'file' ? escapeGlob(argument) : argument;
 }
 
-export function kindOf(name: string): 'file' | 'directory' | 'other' | undefined {
+export function pathKindOf(name: string): 'file' | 'directory' | 'other' | undefined {
   try {
     const stats = statSync(name);
     return stats.isFile() ? 'file' : stats.isDirectory() ? 'directory' : 'other';

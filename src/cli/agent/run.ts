@@ -11,10 +11,10 @@ import { withClient } from '../common/context.js';
 import { UsageError } from '../common/failure.js';
 import { escapeQuotedControls } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { configurationOf, connectionOf, kindOf, withAgentHint } from './flags.js';
+import { configurationOf, connectionOf, pathKindOf, withAgentHint } from './flags.js';
 import type { AgentFlags } from './flags.js';
 
-export async function run(io: CommandIo, globs: readonly string[], command: Command): Promise<void> {
+export async function runAgentCommand(io: CommandIo, globs: readonly string[], command: Command): Promise<void> {
   const flags = command.opts<AgentFlags>();
   if (flags.pipeline !== undefined) throw new UsageError('--pipeline is for --dry-run');
   const configuration = configurationOf(io, command, globs);
@@ -82,7 +82,7 @@ export async function run(io: CommandIo, globs: readonly string[], command: Comm
 /** Returns the glob that a shell probably expanded into these names, if any. */
 function expandedGlob(names: readonly string[]): string | undefined {
   const globs = names
-    .filter((name) => kindOf(name) === 'file')
+    .filter((name) => pathKindOf(name) === 'file')
     .map((name) => path.join(path.dirname(name), `*${path.extname(name)}`));
   const repeated = globs.find((glob, index) => globs.indexOf(glob) < index);
   return repeated === undefined ? undefined : `'${repeated}'`;

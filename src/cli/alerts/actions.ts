@@ -6,7 +6,7 @@ import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { escapeControls, plural } from '../common/format.js';
 import { readRuleFiles } from './files.js';
-import { print, ruleLines, ruleTable, testLines, type RuleView } from './views.js';
+import { printEscaped, ruleLines, ruleTable, testLines, type RuleView } from './views.js';
 
 export interface AlertOptions extends CommonOptions {
   readonly namespace?: string;
@@ -59,7 +59,7 @@ export const remove: Action = async ({ alerts }, context, [namespace = '', group
 export const list: Action = async ({ alerts }, context, _, { namespace, group, firing }) => {
   const found = await alerts.rules({ namespace, group, signal: context.signal });
   const rules = viewsOf(found).filter(({ state }) => !firing || state === 'firing');
-  if (context.format === 'json') for (const rule of rules) await print(context, rule, []);
+  if (context.format === 'json') for (const rule of rules) await printEscaped(context, rule, []);
   else if (rules.length > 0) await context.output.write(ruleTable(rules, context.columns));
   else context.note(found.groups.length > 0 && firing ? 'no rule fires' : 'no rules; see `logboom alert apply --help`');
   for (const { name, lastError } of rules) if (lastError !== '') context.note(escapeControls(`${name}: ${lastError}`));
@@ -75,7 +75,7 @@ export const show: Action = async ({ alerts }, context, [rule], { namespace, gro
   const listed = (await alerts.list({ ...filter, withLines: true, signal })).alerts;
   const rules = viewsOf(found).filter(({ name }) => rule === undefined || name === rule);
   for (const [index, view] of withLines(rules, listed).entries())
-    await print(context, view, [...(index === 0 ? [] : ['']), ...ruleLines(view)]);
+    await printEscaped(context, view, [...(index === 0 ? [] : ['']), ...ruleLines(view)]);
   noteReceivers(context, found);
 };
 
@@ -95,7 +95,7 @@ export const test: Action = async ({ alerts }, context, files, options) => {
       { namespace: group.namespace, startUnixMs, endUnixMs: until, deadlineMs, signal: context.signal },
     );
     const names = { namespace: group.namespace, group: group.name, name: rule.alert };
-    await print(context, { ...names, ...result }, testLines(rule.alert, result));
+    await printEscaped(context, { ...names, ...result }, testLines(rule.alert, result));
   }
 };
 
@@ -104,7 +104,7 @@ function printChange(
   told: { namespace: string; group: string; change: string; dryRun: boolean },
 ): Promise<void> {
   const { namespace, group, change, dryRun } = told;
-  return print(context, told, [
+  return printEscaped(context, told, [
     `${namespace} ${group}: ${dryRun && change !== 'unchanged' ? 'would be ' : ''}${change}`,
   ]);
 }

@@ -25,7 +25,11 @@ export interface RuleView extends RuleStatus {
 /** A rule test returns sample lines for this many firings. */
 const firingsShown = 20;
 
-export function print({ format, output }: CommandContext, value: object, lines: readonly string[]): Promise<void> {
+export function printEscaped(
+  { format, output }: CommandContext,
+  value: object,
+  lines: readonly string[],
+): Promise<void> {
   if (format !== 'json') return output.write(lines.map((line) => `${escapeControls(line)}\n`).join(''));
   markLabels(value);
   return output.write(`${escapeQuotedControls(toJsonLine(value).trimEnd())}\n`);

@@ -81,7 +81,7 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
     // The agent's code is loaded late: other commands do not need it.
     .action(async (globs: string[], flags: AgentFlags, command: Command) => {
       if (flags.dryRun) await (await import('../agent/dry-run.js')).printDryRun(io, globs, command);
-      else await (await import('../agent/run.js')).run(io, globs, command);
+      else await (await import('../agent/run.js')).runAgentCommand(io, globs, command);
     });
   withCommonOptions(agent, io, ['text', 'json']);
 

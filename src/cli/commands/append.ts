@@ -17,12 +17,12 @@ import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { formatBytes, formatCount, formatDuration, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { NameArgument } from '../common/name-arguments.js';
-import { Progress } from '../output/progress.js';
+import { ProgressBar } from '../output/progress.js';
 import { fileSource, streamSource } from '../input/sources.js';
 import type { InputSource } from '../input/sources.js';
 import { lineTimesOf, parseTimeZone, timeCounter, timeHinter } from '../input/times.js';
 import type { LineObserver, TimeOptions } from '../input/times.js';
-import { AppendTotals } from '../input/totals.js';
+import { AppendCommandTotals } from '../input/totals.js';
 
 interface AppendCommandOptions extends CommonOptions, TimeOptions {
   readonly follow?: boolean;
@@ -123,8 +123,8 @@ function addLabel(text: string, labels: Labels | undefined): Labels {
 
 async function append(io: CommandIo, stream: string, files: string[], options: AppendCommandOptions): Promise<void> {
   const context = makeContext(io, options.output);
-  const totals = new AppendTotals();
-  const progress = new Progress(io.stderr, () => ({
+  const totals = new AppendCommandTotals();
+  const progress = new ProgressBar(io.stderr, () => ({
     records: totals.stored.appendedRecords,
     bytes: totals.readBytes,
     totalBytes,
@@ -285,7 +285,7 @@ function sumOf(sources: readonly InputSource[]): number | undefined {
 async function report(
   context: CommandContext,
   stream: string,
-  totals: AppendTotals,
+  totals: AppendCommandTotals,
   elapsedMs: number,
   options: AppendCommandOptions,
 ): Promise<void> {

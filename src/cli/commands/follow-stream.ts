@@ -19,7 +19,7 @@ export interface FollowOptions extends CommonOptions, PrintOptions, ShardOptions
  * Returns the flag that resumes after a page whose last `unprinted` records were not printed. A page token can resume
  * only after a whole page.
  */
-function flagBehind({ batches, shardCount, nextPageToken }: TailPage, unprinted: number): string | undefined {
+function resumeFlag({ batches, shardCount, nextPageToken }: TailPage, unprinted: number): string | undefined {
   if (shardCount > 1)
     return unprinted === 0
       ? `--page-token ${nextPageToken}`
@@ -62,7 +62,7 @@ export async function followStream(
       });
       for await (const page of pages) {
         await printer.print(page.recordCount > left ? [...page].slice(0, left) : page, page);
-        goOn = flagBehind(page, Math.max(0, page.recordCount - left));
+        goOn = resumeFlag(page, Math.max(0, page.recordCount - left));
         left -= page.recordCount;
         if (left <= 0) break;
       }

@@ -20,7 +20,7 @@ import { formatBytes, formatCount, formatTime, plural } from '../common/format.j
 import type { CommandIo } from '../common/io.js';
 import { withMetadata } from '../common/metadata-client.js';
 import { partitionTable } from '../output/partition-view.js';
-import { Progress } from '../output/progress.js';
+import { ProgressBar } from '../output/progress.js';
 
 export function addPartitionCommands(program: Command, io: CommandIo): void {
   const partition = program
@@ -225,7 +225,7 @@ const nameOf = ({ partition, node }: VerifiedReplica): string =>
 async function verifyOne(context: CommandContext, client: LogboomClient, replica: VerifiedReplica): Promise<number> {
   const { partition, node } = replica;
   let state = { records: 0, bytes: 0, totalBytes: undefined as number | undefined };
-  const progress = new Progress(context.io.stderr, () => state);
+  const progress = new ProgressBar(context.io.stderr, () => state);
   if (context.format === 'text') progress.start();
   let result: Verification;
   try {

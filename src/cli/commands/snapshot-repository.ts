@@ -8,8 +8,8 @@ import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { escapeControls, formatBytes, formatCount, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { Progress } from '../output/progress.js';
-import type { ProgressState } from '../output/progress.js';
+import { ProgressBar } from '../output/progress.js';
+import type { ProgressBarState } from '../output/progress.js';
 import { readServerConfiguration } from '../common/server-configuration.js';
 import type {
   ArchiveVerification,
@@ -51,10 +51,10 @@ const configPathOf = (io: CommandIo, { config }: RepositoryOptions): string | un
 /** Runs `work`, and shows a progress line on a terminal. */
 async function withProgress<Result>(
   { io, format }: CommandContext,
-  work: (report: (progress: SnapshotProgress) => void, line: Progress) => Promise<Result>,
+  work: (report: (progress: SnapshotProgress) => void, line: ProgressBar) => Promise<Result>,
 ): Promise<Result> {
-  let state: ProgressState = { bytes: 0, totalBytes: undefined };
-  const line = new Progress(io.stderr, () => state);
+  let state: ProgressBarState = { bytes: 0, totalBytes: undefined };
+  const line = new ProgressBar(io.stderr, () => state);
   if (format === 'text') line.start();
   try {
     return await work(({ bytesDone, bytesTotal }) => {

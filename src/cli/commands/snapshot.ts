@@ -7,9 +7,9 @@ import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, describeFailure, failureJson, UsageError } from '../common/failure.js';
 import { formatCount, formatDuration, formatTable, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { Progress } from '../output/progress.js';
+import { ProgressBar } from '../output/progress.js';
 import { addRestoreCommand, addVerifyCommand } from './snapshot-repository.js';
-import type { ProgressState } from '../output/progress.js';
+import type { ProgressBarState } from '../output/progress.js';
 
 /** The interval at which a snapshot's progress is polled. */
 const pollMs = 500;
@@ -75,7 +75,7 @@ async function create(io: CommandIo, id: number | undefined, options: SelectOpti
       try {
         await createOne(context, client, partition);
       } catch (error) {
-        if (isOfAll(error, !ids.includes(metadata))) throw error;
+        if (affectsAllPartitions(error, !ids.includes(metadata))) throw error;
         const { reason, message } = describeFailure(error);
         failed.push({ partition, reason });
         if (context.format === 'json') io.stderr.write(failureJson(error));
@@ -93,7 +93,7 @@ async function create(io: CommandIo, id: number | undefined, options: SelectOpti
 const metadata = 0;
 
 /** These errors concern the caller's token, so every partition would return them. */
-const ofTheCaller: ReadonlySet<string> = new Set([
+const authReasons: ReadonlySet<string> = new Set([
   'TOKEN_MISSING',
   'TOKEN_INVALID',
   'TOKEN_EXPIRED',
@@ -101,8 +101,8 @@ const ofTheCaller: ReadonlySet<string> = new Set([
 ]);
 
 /** Returns whether all other partitions would fail in the same way, as with an unreachable server or an interrupt. */
-function isOfAll(error: unknown, isAlone: boolean): boolean {
-  if (!isLogboomError(error) || ofTheCaller.has(error.reason)) return true;
+function affectsAllPartitions(error: unknown, isAlone: boolean): boolean {
+  if (!isLogboomError(error) || authReasons.has(error.reason)) return true;
   // In a cluster, only this partition's leader is known to lack a repository.
   return isAlone && error.reason === 'REPOSITORY_NOT_CONFIGURED';
 }
@@ -121,7 +121,7 @@ async function createOne(context: CommandContext, client: LogboomClient, partiti
   const startedMs = performance.now();
   const ended = new AbortController();
   const watch = new SnapshotWatch(client, partition);
-  const progress = new Progress(context.io.stderr, () => watch.state);
+  const progress = new ProgressBar(context.io.stderr, () => watch.state);
   const isWatched = context.format === 'text' && context.io.stderr.isTTY === true;
   const polling = isWatched ? watch.run(AbortSignal.any([ended.signal, context.signal])) : undefined;
   if (isWatched) progress.start();
@@ -145,7 +145,7 @@ async function createOne(context: CommandContext, client: LogboomClient, partiti
 
 /** Polls the progress that the replica reports while it takes a snapshot. */
 class SnapshotWatch {
-  state: ProgressState = { bytes: 0, totalBytes: undefined };
+  state: ProgressBarState = { bytes: 0, totalBytes: undefined };
   readonly #client: LogboomClient;
   readonly #partition: number;
   #bytesBefore: number | undefined;
@@ -158,12 +158,12 @@ class SnapshotWatch {
   /** Polls until `signal` aborts, and ignores failed polls. */
   async run(signal: AbortSignal): Promise<void> {
     while (!signal.aborted) {
-      await this.#look(signal).catch(() => {});
+      await this.#poll(signal).catch(() => {});
       await sleep(pollMs, undefined, { signal }).catch(() => {});
     }
   }
 
-  async #look(signal: AbortSignal): Promise<void> {
+  async #poll(signal: AbortSignal): Promise<void> {
     const partitions = await this.#client.cluster.partitions({ signal, withMetadata: true });
     const replicas = partitions.find(({ id }) => id === this.#partition)?.replicas ?? [];
     const snapshot = replicas.find((replica) => replica.snapshot !== undefined)?.snapshot;

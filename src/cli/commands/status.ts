@@ -9,7 +9,7 @@ import type { CommandIo } from '../common/io.js';
 import { growthOf, growthSections } from '../output/growth-view.js';
 import { partitionTable } from '../output/partition-view.js';
 import { unarchivedAgeOf } from '../../server/api/diagnosis/reports.js';
-import { streamTable } from './stream.js';
+import { streamTable } from './topics/stream.js';
 
 const examples = `
 Shows the nodes, the LSNs of their partitions (trim point <= persisted <=
@@ -38,17 +38,17 @@ async function status(io: CommandIo, options: CommonOptions): Promise<void> {
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
     const { signal } = context;
-    const [look, streams, growth] = await Promise.all([
+    const [diagnosis, streams, growth] = await Promise.all([
       diagnoseCluster(client, signal),
       streamsOf(client, signal),
       growthOf(client, signal),
     ]);
     if (options.output === 'json') {
-      const { cluster, partitions, findings } = look;
+      const { cluster, partitions, findings } = diagnosis;
       const ofStreams = typeof streams === 'string' ? { streamsProblem: streams } : { streams };
       await context.output.write(toJsonLine({ ...cluster, partitions, findings, ...ofStreams, growth }));
-    } else await context.output.write(statusText(context, look, streams, growth));
-    requireNoLoss(look.findings);
+    } else await context.output.write(statusText(context, diagnosis, streams, growth));
+    requireNoLoss(diagnosis.findings);
   });
 }
 

@@ -1,5 +1,5 @@
 import type { Command } from 'commander';
-import { isSilent, leaderOf, nameOf } from '../../server/api/diagnosis/reports.js';
+import { isSilent, leaderOf, nodeNameOf } from '../../server/api/diagnosis/reports.js';
 import { withoutRepository, type HeldReason } from '../../server/api/diagnosis/trim-advice.js';
 import { cannotFollow, explainTrim, heldInGroup } from '../../server/api/diagnosis/trim-explanation.js';
 import type { ReplicaBehind, TrimExplanation } from '../../server/api/diagnosis/trim-explanation.js';
@@ -63,7 +63,7 @@ async function runTrim(
     const outcome = await client.cluster.trim(partition, { dryRun, signal: context.signal });
     const { trimPoint, archivedLsn, mode, heldBecause } = outcome;
     const held = heldInGroup(outcome.holds, heldBecause);
-    const [{ nodes }, partitions] = await lookAt(client, context.signal);
+    const [{ nodes }, partitions] = await fetchCluster(client, context.signal);
     const info = partitions.find(({ id }) => id === partition);
     const behind = info === undefined ? [] : cannotFollow(info, trimPoint);
     if (context.format === 'json') {
@@ -77,13 +77,16 @@ async function runTrim(
   });
 }
 
-const lookAt = ({ cluster }: LogboomClient, signal: AbortSignal): Promise<[ClusterInfo, readonly PartitionInfo[]]> =>
+const fetchCluster = (
+  { cluster }: LogboomClient,
+  signal: AbortSignal,
+): Promise<[ClusterInfo, readonly PartitionInfo[]]> =>
   Promise.all([cluster.describe({ signal }), cluster.partitions({ signal, withMetadata: true })]);
 
 async function runExplain(io: CommandIo, only: number | undefined, options: CommonOptions): Promise<void> {
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
-    const [cluster, partitions] = await lookAt(client, context.signal);
+    const [cluster, partitions] = await fetchCluster(client, context.signal);
     const chosen = partitions.filter(({ id }) => only === undefined || id === only);
     if (chosen.length === 0) throw new CommandError('PARTITION_NOT_FOUND', `there is no partition ${only}`);
     const lacking = withoutRepository(cluster.nodes, partitions.map(leaderOf));
@@ -120,7 +123,7 @@ function behindText(
   const silent = new Set(partition?.replicas.filter(isSilent).map(({ nodeId }) => nodeId));
   const lines = behind.map(
     ({ node, trimPoint: own, why }) =>
-      `  the log on ${nameOf(nodes, node)} ${silent.has(node) ? 'is not known' : `begins at LSN ${formatCount(own + 1)}`}: ${why}\n`,
+      `  the log on ${nodeNameOf(nodes, node)} ${silent.has(node) ? 'is not known' : `begins at LSN ${formatCount(own + 1)}`}: ${why}\n`,
   );
   return lines.join('');
 }

@@ -11,7 +11,7 @@ import { hasOwnHint, setHint, UsageError } from './failure.js';
 import { Output } from './io.js';
 import type { CommandIo } from './io.js';
 import { suggestName } from './stream-names.js';
-import { parseTime } from './time.js';
+import { parseLocalTime } from './time.js';
 
 export type OutputFormat = 'text' | 'json' | 'raw' | 'csv';
 
@@ -214,12 +214,12 @@ export function durationArgument(text: string): number {
 
 /** Returns Unix milliseconds. A duration means that long ago. */
 export function timeArgument(text: string): number {
-  return accepted(parseTime(text, Date.now()));
+  return accepted(parseLocalTime(text, Date.now()));
 }
 
 /** Returns Unix milliseconds. A duration means that long from now. */
 export function futureTimeArgument(text: string): number {
-  return accepted(parseTime(text, Date.now(), 'future'));
+  return accepted(parseLocalTime(text, Date.now(), 'future'));
 }
 
 export function rateArgument(text: string): number {

@@ -39,7 +39,7 @@ export function formatTable(
 }
 
 /** Chinese, Japanese, Korean and emoji take two cells of a terminal, and accents none. */
-export function cellsOf(text: string): number {
+export function displayWidthOf(text: string): number {
   if (/^[ -~]*$/.test(text)) return text.length;
   const wide =
     /[\p{sc=Han}\p{sc=Hiragana}\p{sc=Katakana}\p{sc=Hangul}\p{Emoji_Presentation}\u3000-\u303f\uff01-\uff60]/gu;

@@ -6,7 +6,7 @@ import type { CommonOptions } from './context.js';
 import { CommandError } from './failure.js';
 
 /** The errors that a call may get while the metadata group has no leader. */
-const inVain: ReadonlySet<string> = new Set(['NOT_LEADER', 'LEADERSHIP_LOST', 'DEADLINE_EXCEEDED']);
+const leaderlessReasons: ReadonlySet<string> = new Set(['NOT_LEADER', 'LEADERSHIP_LOST', 'DEADLINE_EXCEEDED']);
 
 /** Works like `withClient`. If the metadata cannot change, the error says why, and which nodes to start. */
 export function withMetadata<Result>(
@@ -17,7 +17,7 @@ export function withMetadata<Result>(
     try {
       return await action(client);
     } catch (error) {
-      if (!isLogboomError(error) || !inVain.has(error.reason)) throw error;
+      if (!isLogboomError(error) || !leaderlessReasons.has(error.reason)) throw error;
       const block = await blockOf(client).catch(() => undefined);
       if (block === undefined) throw error;
       throw new CommandError('NOT_LEADER', block.what, `${block.action} Then run this again.`);

@@ -9,7 +9,7 @@ export interface ShardOptions {
   readonly shard?: number;
 }
 
-export interface ReadSource {
+export interface TopicOrShard {
   /** The name of the topic, or of the shard's stream. */
   readonly name: string;
   readonly isTopic: boolean;
@@ -18,7 +18,7 @@ export interface ReadSource {
 export const shardOption = (): Option =>
   new Option('--shard <n>', 'only this shard of the topic; same as the name TOPIC#N').argParser(countArgument);
 
-export function readSourceOf(name: string, { shard }: ShardOptions): ReadSource {
+export function readSourceOf(name: string, { shard }: ShardOptions): TopicOrShard {
   const isShard = name.endsWith('#0') || shardIndexOf(name) > 0;
   if (shard === undefined) return { name: isShard ? name.replace(/#0$/, '') : name, isTopic: !isShard };
   if (isShard)

@@ -8,7 +8,7 @@ import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { plural } from '../common/format.js';
 import { isGlob, topicNames } from '../search/logql.js';
 import { expandGlobs } from '../search/run-search.js';
-import { exportsText, listText, previewJson, previewText } from './views.js';
+import { exportsText, erasureListText, previewJson, previewText } from './views.js';
 
 export interface EraseFlags extends CommonOptions {
   readonly topic?: string;
@@ -81,7 +81,7 @@ export const list: Action = async (client, context) => {
   const erasures = await client.erasures.list({ signal: context.signal });
   if (context.format === 'json') return context.output.write(erasures.map(toJsonLine).join(''));
   if (erasures.length === 0) return context.note('there are no erasures');
-  return context.output.write(listText(erasures, context.columns));
+  return context.output.write(erasureListText(erasures, context.columns));
 };
 
 async function topicsOf(client: LogboomClient, context: CommandContext, given: string): Promise<string[]> {

@@ -32,7 +32,7 @@ export function previewJson({ records, topics, samples }: ErasurePreview): strin
   return toJsonLine({ records, topics, samples: shown });
 }
 
-export function listText(erasures: readonly Erasure[], columns: number | undefined): string {
+export function erasureListText(erasures: readonly Erasure[], columns: number | undefined): string {
   const rows = erasures.map(({ id, state, askedUnixMs, token, records, topics }) => [
     ...[id, state, formatTime(askedUnixMs), token || '-', records ?? '-'],
     escapeControls(topics.map(({ topic }) => topic).join(',')) || '-',

@@ -16,7 +16,7 @@ import { admitLine, contentFailure } from './content.js';
 import { openCheckpoints } from './state-directory.js';
 import type { StateOptions } from './state-directory.js';
 import { listedMax } from './totals.js';
-import type { AppendTotals } from './totals.js';
+import type { AppendCommandTotals } from './totals.js';
 
 export interface AppendFilesOptions extends AppendLinesOptions, StateOptions {
   readonly follow: boolean;
@@ -29,7 +29,7 @@ export async function appendFiles(
   topic: string,
   paths: readonly string[],
   options: AppendFilesOptions,
-  totals: AppendTotals,
+  totals: AppendCommandTotals,
 ): Promise<void> {
   const { producerId = `auto-${randomUUID()}`, follow, signal, times, onLine, onNotice } = options;
   const giveUpAfterMs = follow ? Infinity : 60_000;

@@ -21,7 +21,7 @@ import { EventReader } from './event-reader.js';
 import type { InputSource } from './sources.js';
 import type { LineObserver } from './times.js';
 import { storedBy, usedShards } from './totals.js';
-import type { AppendTotals } from './totals.js';
+import type { AppendCommandTotals } from './totals.js';
 
 export interface AppendLinesOptions {
   readonly producerId: string | undefined;
@@ -58,14 +58,14 @@ export async function appendLines(
   topic: string,
   sources: readonly InputSource[],
   options: AppendLinesOptions,
-  totals: AppendTotals,
+  totals: AppendCommandTotals,
 ): Promise<void> {
   const { producerId, key, labels, fencingToken, codec, signal, onInterruption, onResumption } = options;
   // A new epoch fences what an earlier run, killed a moment ago, may still have in flight.
   const producer: AppenderOptions['producer'] =
     producerId === undefined ? undefined : { id: producerId, takeOver: true };
-  const roomBytes = options.times || options.events ? markReserveBytes : 0;
-  const lineBytesMax = Math.max(1, lineBytesMaxOf(await client.cluster.limits(), labels) - roomBytes);
+  const reservedBytes = options.times || options.events ? markReserveBytes : 0;
+  const lineBytesMax = Math.max(1, lineBytesMaxOf(await client.cluster.limits(), labels) - reservedBytes);
   const appender = await client.topicAppender(topic, {
     producer,
     key,
@@ -108,7 +108,7 @@ interface Run {
   readonly stored: StoredLines;
   readonly lineBytesMax: number;
   readonly options: AppendLinesOptions;
-  readonly totals: AppendTotals;
+  readonly totals: AppendCommandTotals;
 }
 
 /** @param toEnd whether an incomplete last line is a record once the source ends */

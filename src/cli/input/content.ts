@@ -6,7 +6,7 @@ import type { LineBytes } from '../../collect/tailer/line-times.js';
 import { CommandError, UsageError } from '../common/failure.js';
 import { encodingNamed } from '../../lib/content/encoding.js';
 import { listedMax } from './totals.js';
-import type { AppendTotals } from './totals.js';
+import type { AppendCommandTotals } from './totals.js';
 
 export const longLinePolicies = ['fail', 'skip', 'cut'] as const;
 export type LongLinePolicy = (typeof longLinePolicies)[number];
@@ -30,7 +30,7 @@ export function admitLine(
   { file, line }: { file: string; line: number },
   lineBytesMax: number,
   { longLines, onNotice }: { longLines: LongLinePolicy; onNotice: (message: string) => void },
-  totals: AppendTotals,
+  totals: AppendCommandTotals,
 ): boolean {
   if (warning === 'invalid-encoding') totals.unconvertedLines += 1;
   if (warning !== undefined && (warning !== 'invalid-encoding' || totals.unconvertedLines === 1))
@@ -57,8 +57,8 @@ export function admitLine(
 
 /** Only the first mark is reported at once; the summary counts them all. */
 export function countMark(
-  mark: AppendTotals['marks'][number],
-  totals: AppendTotals,
+  mark: AppendCommandTotals['marks'][number],
+  totals: AppendCommandTotals,
   onNotice: (message: string) => void,
 ): void {
   totals.markedLines += 1;

@@ -7,7 +7,7 @@ import { LineTimes } from '../../collect/tailer/line-times.js';
 import type { LineBytes } from '../../collect/tailer/line-times.js';
 import { UsageError } from '../common/failure.js';
 import { countMark } from './content.js';
-import type { AppendTotals } from './totals.js';
+import type { AppendCommandTotals } from './totals.js';
 
 export interface TimeOptions {
   readonly time?: string;
@@ -37,7 +37,11 @@ export function lineTimesOf({ time, timeZone }: TimeOptions, topic: StreamInfo):
   return new LineTimes({ mode, zone: timeZone ?? parseTimeZone(topic.timeZone ?? 'local') });
 }
 
-export function timeCounter(times: LineTimes, totals: AppendTotals, onNotice: (message: string) => void): LineObserver {
+export function timeCounter(
+  times: LineTimes,
+  totals: AppendCommandTotals,
+  onNotice: (message: string) => void,
+): LineObserver {
   return (_, file, line, hasTime) => {
     if (hasTime) return;
     const { problem } = times;

@@ -35,7 +35,7 @@ export const usedShards = ({ shards }: TopicAppender): number[] =>
   [...shards].flatMap(([shard, { appendedRecords }]) => (appendedRecords > 0 ? [shard] : []));
 
 /** The running totals of `append`. */
-export class AppendTotals implements TailerTotals {
+export class AppendCommandTotals implements TailerTotals {
   stored: Appended = { appendedRecords: 0, appendedBytes: 0, firstSeq: undefined, lastSeq: undefined };
   /** The shards that got records, once the run has ended; undefined for a topic of one shard. */
   shards: readonly number[] | undefined;

@@ -13,7 +13,7 @@ import { CommandError } from '../common/failure.js';
  * - `killed`: the node was killed by `cluster local kill`
  * - `exited`: the node exited unexpectedly, and its log says why
  */
-export type NodeState = 'starting' | 'running' | 'paused' | 'cut' | 'stopped' | 'killed' | 'exited';
+export type LocalNodeState = 'starting' | 'running' | 'paused' | 'cut' | 'stopped' | 'killed' | 'exited';
 
 /** Identifies a process. The start time is needed because pids are reused. */
 export interface ProcessEntry {
@@ -25,7 +25,7 @@ export interface ProcessEntry {
 export interface NodeEntry {
   readonly name: string;
   readonly node_id: number;
-  readonly state: NodeState;
+  readonly state: LocalNodeState;
   readonly pid: number | null;
   /** When the process began, in the system's own units. */
   readonly process_start: string | null;

@@ -5,7 +5,7 @@ import type { SwitchedLinks } from '../../node/index.js';
 import type { CommandIo } from '../common/io.js';
 import { readServerConfiguration } from '../common/server-configuration.js';
 
-const lookMs = 200;
+const pollMs = 200;
 
 /** The marker file is next to the data directory, so that it stays out of the node's data. */
 export const cutFileOf = (dataDirectory: string): string => path.join(path.dirname(dataDirectory), 'cut');
@@ -16,12 +16,12 @@ export async function runLocalNode(io: CommandIo, flags: readonly string[]): Pro
   const file = cutFileOf(configuration.dataDir);
   let links: SwitchedLinks | undefined;
   let isCut = false;
-  const look = setInterval(() => {
+  const poll = setInterval(() => {
     if (existsSync(file) === isCut) return;
     isCut = !isCut;
     // If another process has taken the port, the next poll tries again.
     links?.setCut(isCut).catch(() => (isCut = !isCut));
-  }, lookMs);
+  }, pollMs);
   try {
     const code = await runNode(configuration, {
       makeLinks: (environment, linksConfiguration) => (links = new Switched(environment, linksConfiguration)),
@@ -29,6 +29,6 @@ export async function runLocalNode(io: CommandIo, flags: readonly string[]): Pro
     if (code !== 0)
       throw Object.assign(new Error('the node did not stop cleanly; its log says why'), { code: 'STOP_FAILED' });
   } finally {
-    clearInterval(look);
+    clearInterval(poll);
   }
 }

@@ -64,7 +64,7 @@ export class LocalCluster {
     while (!signal.aborted) {
       await sleep(watchMs, undefined, { signal }).catch(() => {});
       const before = new Map(this.#latest.map((entry) => [entry.name, entry]));
-      for (const entry of (await this.#file.read())?.nodes ?? []) await this.#look(entry);
+      for (const entry of (await this.#file.read())?.nodes ?? []) await this.#refresh(entry);
       for (const entry of this.#latest) {
         const { state, pid } = before.get(entry.name) as NodeEntry;
         const hasChanged = entry.state !== state || (entry.pid !== null && entry.pid !== pid);
@@ -124,7 +124,7 @@ export class LocalCluster {
   }
 
   /** Refreshes an entry. A process that is gone without a recorded stop or kill has exited unexpectedly. */
-  async #look(entry: NodeEntry): Promise<void> {
+  async #refresh(entry: NodeEntry): Promise<void> {
     const isLost = entry.pid !== null && !processOf(entry);
     if (!isLost) return this.#remember(await this.#servesByNow(entry));
     const ended = { pid: null, process_start: null };

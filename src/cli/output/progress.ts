@@ -1,7 +1,7 @@
 import { formatBytes, formatCount, formatDuration } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 
-export interface ProgressState {
+export interface ProgressBarState {
   /** The number of records, or undefined if they are not counted. */
   readonly records?: number;
   readonly bytes: number;
@@ -18,13 +18,13 @@ const barCellsMin = 5;
 const barCellsMax = 24;
 
 /** Redraws one progress line on standard error, if that is a terminal. */
-export class Progress {
+export class ProgressBar {
   readonly #stream: CommandIo['stderr'];
-  readonly #read: () => ProgressState;
+  readonly #read: () => ProgressBarState;
   readonly #startedMs = performance.now();
   #timer: NodeJS.Timeout | undefined;
 
-  constructor(stream: CommandIo['stderr'], read: () => ProgressState) {
+  constructor(stream: CommandIo['stderr'], read: () => ProgressBarState) {
     this.#stream = stream;
     this.#read = read;
   }
@@ -59,7 +59,7 @@ export class Progress {
  * Returns a line such as `[#####-----]  42 %  1,234 records  12.3 MiB  4.5 MiB/s  12 s left`, with a shorter bar where
  * it would not fit.
  */
-export function progressLine(state: ProgressState, elapsedMs: number, columns: number): string {
+export function progressLine(state: ProgressBarState, elapsedMs: number, columns: number): string {
   const { records, bytes, bytesBefore = 0, totalBytes } = state;
   const bytesPerSecond = elapsedMs > 0 ? ((bytes - bytesBefore) / elapsedMs) * 1000 : 0;
   const parts: string[] = [];

@@ -10,7 +10,7 @@ import {
 } from '../common/format.js';
 import { barsOf } from '../search/histogram.js';
 import { jsonLine } from '../search/hit-output.js';
-import type { QueryRun } from '../search/query-run.js';
+import type { QueryCommandRun } from '../search/query-run.js';
 
 interface Asked {
   readonly query: string;
@@ -20,7 +20,11 @@ interface Asked {
 const barsMax = 20;
 const levelWidth = 'critical'.length;
 
-export async function printPatterns(run: QueryRun, { patterns, summary }: PatternList, asked: Asked): Promise<void> {
+export async function printPatterns(
+  run: QueryCommandRun,
+  { patterns, summary }: PatternList,
+  asked: Asked,
+): Promise<void> {
   const { context, options } = run;
   const shown = patterns.slice(0, options.limit);
   if (context.format === 'json') {

@@ -11,7 +11,7 @@ import { jsonLine } from '../search/hit-output.js';
 import { isGlob, labelChoices, logQueryOf, topicNames } from '../search/logql.js';
 import { widestScopeOf } from '../search/patterns.js';
 import { withQueryRun } from '../search/query-run.js';
-import type { QueryRun } from '../search/query-run.js';
+import type { QueryCommandRun } from '../search/query-run.js';
 import { expandGlobs, patternsOf } from '../search/run-search.js';
 import type { SearchOptions } from '../search/run-search.js';
 import { printPatterns } from './pattern-output.js';
@@ -51,7 +51,7 @@ export async function runPatterns(
   });
 }
 
-async function printEach(run: QueryRun, query: string, topics: readonly string[] | undefined): Promise<void> {
+async function printEach(run: QueryCommandRun, query: string, topics: readonly string[] | undefined): Promise<void> {
   const answer = await run.awaited(
     run.client.search.patterns(query, { ...run.request, topics, each: true }).catch((error: unknown) => {
       if (isLogboomError(error, 'QUERY_LIMIT_EXCEEDED') && sampleLimits.includes(String(error.facts['limit'])))
@@ -68,7 +68,7 @@ async function printEach(run: QueryRun, query: string, topics: readonly string[]
  * Mines patterns in this process when the lines exceed the node's limits, which is several times slower. Nothing is
  * printed until the last line, because only then are the patterns known.
  */
-async function mineEach(run: QueryRun, query: string, topics: readonly string[] | undefined): Promise<void> {
+async function mineEach(run: QueryCommandRun, query: string, topics: readonly string[] | undefined): Promise<void> {
   const miner = new OrderedMiner();
   const pages: { topics: string[]; shards: Uint16Array; seqs: Float64Array; shapes: Uint32Array }[] = [];
   const names = new Map<string, string>();

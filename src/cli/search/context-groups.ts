@@ -1,7 +1,7 @@
 /** Implements `-A`, `-B` and `-C`: fetches the lines of the same source around each hit, and groups them as grep does. */
 import { shardName } from '../../lib/base/shards.js';
 import type { Hit, Search } from '../../client/index.js';
-import type { Line } from './hit-output.js';
+import type { OutputLine } from './hit-output.js';
 
 export interface ContextSetup {
   readonly search: Pick<Search, 'context'>;
@@ -64,7 +64,7 @@ export class ContextGroups {
    *
    * @param areLast no hit comes after these
    */
-  async *linesOf(hits: readonly Hit[], areLast: boolean): AsyncGenerator<Line[]> {
+  async *linesOf(hits: readonly Hit[], areLast: boolean): AsyncGenerator<OutputLine[]> {
     const { before, after } = this.#setup;
     const known = new Set(hits.map(keyOf));
     const isHit = (hit: Hit): boolean => known.has(keyOf(hit)) || (!areLast && this.#setup.isHit(hit));
@@ -127,9 +127,9 @@ export class ContextGroups {
     this.#waiting = new Map(waiting.filter(([, sinceMs]) => nowMs - sinceMs < waitingMsMax).slice(-waitingMax));
   }
 
-  #show({ lines }: Group, isHit: (line: Hit) => boolean): Line[] {
+  #show({ lines }: Group, isHit: (line: Hit) => boolean): OutputLine[] {
     const { reverse } = this.#setup;
-    const shown: Line[] = [];
+    const shown: OutputLine[] = [];
     for (const line of reverse ? lines.toReversed() : lines) {
       if (!this.#remember(keyOf(line.hit))) continue;
       const last = this.#last;

@@ -40,7 +40,7 @@ export function barsOf(counts: readonly number[]): string {
 }
 
 /** A histogram's memory does not grow with the number of matches. */
-export class Histogram {
+export class MatchHistogram {
   readonly #barsMax: number;
   /** The count of each bar, keyed by its start time divided by the width. */
   #counts = new Map<number, number>();

@@ -4,7 +4,7 @@ import { asData, toJsonLine } from '../common/context.js';
 import type { CommandContext } from '../common/context.js';
 import { escapeControls, escapeQuotedControls, formatTime } from '../common/format.js';
 import { fieldText } from '../output/record-output.js';
-import type { Matcher } from './matcher.js';
+import type { PatternMatcher } from './matcher.js';
 
 export interface HitStyle {
   /** Whether to show the topic, shard and seq of each hit. */
@@ -13,12 +13,12 @@ export interface HitStyle {
   readonly attributes?: boolean | undefined;
   /** Several topics are searched, so each line names its own. */
   readonly withTopic?: boolean | undefined;
-  readonly highlight?: Matcher | undefined;
+  readonly highlight?: PatternMatcher | undefined;
   /** A line that has no match itself is shown with the labels and attributes that have one. */
-  readonly matchedFields?: Matcher | undefined;
+  readonly matchedFields?: PatternMatcher | undefined;
 }
 
-export interface Line {
+export interface OutputLine {
   readonly hit: Hit;
   /** Whether the line is shown only as the context of a match. */
   readonly isContext?: boolean;
@@ -51,7 +51,7 @@ export class HitPrinter {
   }
 
   /** Writes in chunks of about the size of a pipe's buffer. */
-  async print(lines: Iterable<Line>): Promise<void> {
+  async print(lines: Iterable<OutputLine>): Promise<void> {
     const { output } = this.#context;
     let parts: Uint8Array[] = [];
     let bytes = 0;
@@ -69,7 +69,7 @@ export class HitPrinter {
     await output.write(Buffer.concat(parts, bytes));
   }
 
-  #parts(line: Line): Uint8Array[] {
+  #parts(line: OutputLine): Uint8Array[] {
     const { format } = this.#context;
     if (format === 'json') return [Buffer.from(jsonLine(this.#context, hitJson(line)))];
     const head = format === 'raw' ? '' : this.#head(line);
@@ -77,7 +77,7 @@ export class HitPrinter {
   }
 
   /** As in grep, `:` follows the position of a match, and `-` that of a context line. */
-  #head({ hit, isContext, beginsGroup }: Line): string {
+  #head({ hit, isContext, beginsGroup }: OutputLine): string {
     const { lineNumber, withTopic, timestamps, attributes, matchedFields } = this.#style;
     const { palette } = this.#context;
     const mark = isContext ? '-' : ':';
@@ -92,7 +92,7 @@ export class HitPrinter {
     return (beginsGroup ? `${palette.dim('--')}\n` : '') + (head === '' ? '' : palette.dim(head));
   }
 
-  #value({ hit, isContext }: Line): Uint8Array {
+  #value({ hit, isContext }: OutputLine): Uint8Array {
     const highlight = isContext ? undefined : this.#style.highlight;
     // Decoding would change invalid UTF-8, which a pipe must get unchanged.
     if (!this.#forTerminal && !(highlight && isUtf8(hit.line))) return hit.line;
@@ -116,7 +116,7 @@ function fieldsText(fields: readonly (readonly [key: string, value: string])[]):
   return `{${fields.map(([key, value]) => fieldText(key, value)).join(' ')}} `;
 }
 
-function hitJson({ hit, isContext }: Line): object {
+function hitJson({ hit, isContext }: OutputLine): object {
   const { topic, shard, seq, line } = hit;
   const unlessEmpty = (fields: object): object | undefined =>
     Object.keys(fields).length === 0 ? undefined : asData(fields);

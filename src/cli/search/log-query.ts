@@ -3,12 +3,12 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import type { Hit, QueryTailPage } from '../../client/index.js';
 import { formatCount } from '../common/format.js';
 import type { ContextGroups } from './context-groups.js';
-import { Histogram } from './histogram.js';
+import { MatchHistogram } from './histogram.js';
 import { HitPrinter, jsonLine, timeMsOf } from './hit-output.js';
 import type { HitStyle } from './hit-output.js';
-import type { QueryRun } from './query-run.js';
+import type { QueryCommandRun } from './query-run.js';
 
-export interface LogQuery {
+export interface PrintedLogQuery {
   readonly query: string;
   readonly topics?: readonly string[] | undefined;
   readonly style: HitStyle;
@@ -21,7 +21,7 @@ export interface LogQuery {
 const contextPollMs = 1000;
 
 /** @returns the number of hits */
-export async function printLogQuery(run: QueryRun, query: LogQuery): Promise<number> {
+export async function printLogQuery(run: QueryCommandRun, query: PrintedLogQuery): Promise<number> {
   const printing = new Printing(run, query);
   const { follow, tailToken } = run.options;
   run.begin(query.query);
@@ -33,7 +33,7 @@ export async function printLogQuery(run: QueryRun, query: LogQuery): Promise<num
     // An interrupt is the ordinary end of following.
     if (!follow || !run.context.signal.aborted) {
       const isTokenRefused = isLogboomError(error) && error.reason === 'PAGE_TOKEN_INVALID';
-      if (follow && !isTokenRefused) printing.tellHowToGoOn();
+      if (follow && !isTokenRefused) printing.printResumeHint();
       throw error;
     }
   }
@@ -43,22 +43,22 @@ export async function printLogQuery(run: QueryRun, query: LogQuery): Promise<num
 
 class Printing {
   count = 0;
-  readonly #run: QueryRun;
-  readonly #query: LogQuery;
+  readonly #run: QueryCommandRun;
+  readonly #query: PrintedLogQuery;
   readonly #printer: HitPrinter;
-  readonly #histogram: Histogram | undefined;
+  readonly #histogram: MatchHistogram | undefined;
   /** The position after the printed hits. It is a page token while history remains, and then a tail token. */
   #pageToken: string | undefined;
   #tailToken: string | undefined;
 
-  constructor(run: QueryRun, query: LogQuery) {
+  constructor(run: QueryCommandRun, query: PrintedLogQuery) {
     const { context, options } = run;
     const { stdout, stderr } = context.io;
     this.#run = run;
     this.#query = query;
     this.#printer = new HitPrinter(context, query.style);
     const isWatched = stdout.isTTY === true && stderr.isTTY === true && !options.follow;
-    this.#histogram = isWatched ? new Histogram(stderr.columns || 80) : undefined;
+    this.#histogram = isWatched ? new MatchHistogram(stderr.columns || 80) : undefined;
     this.#pageToken = options.pageToken;
     this.#tailToken = options.tailToken;
   }
@@ -132,10 +132,10 @@ class Printing {
       const nothing = ': the query selects no readable topic that has records; see `logboom topic list`';
       run.remark(`no matches${run.searchedNothing ? nothing : run.timeFlags && ` with${run.timeFlags}`}`);
     }
-    this.tellHowToGoOn();
+    this.printResumeHint();
   }
 
-  tellHowToGoOn(): void {
+  printResumeHint(): void {
     const run = this.#run;
     const { reverse, follow } = run.options;
     const { format, messagePalette } = run.context;

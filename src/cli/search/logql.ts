@@ -2,7 +2,7 @@
 import { labelName } from '../../services/query/common/records.js';
 import { UsageError } from '../common/failure.js';
 import { escapeControls, escapeQuotedControls } from '../common/format.js';
-import { areSubstrings, quoteRegexp, regexpOf } from './patterns.js';
+import { areSubstrings, quoteRegexp, regexpOfPatterns } from './patterns.js';
 import type { Patterns } from './patterns.js';
 
 /**
@@ -56,7 +56,7 @@ function lineFilter(patterns: Patterns): string {
     return isInverted
       ? texts.map((text) => ` != ${scope}${quote(text)}`).join('')
       : ` |= ${scope}${texts.map(quote).join(' or ')}`;
-  const regexp = regexpOf(patterns);
+  const regexp = regexpOfPatterns(patterns);
   if (texts.includes('') && !isInverted && !patterns.isWholeWord && !patterns.isWholeLine) return '';
   return ` ${isInverted ? '!~' : '|~'} ${scope}${quote(regexp)}`;
 }

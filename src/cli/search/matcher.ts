@@ -9,20 +9,20 @@ import {
   someDecoded,
   textOfField,
 } from '../../services/query/common/searched-text.js';
-import type { FieldKind } from '../../services/query/common/searched-text.js';
-import { regexpOf } from './patterns.js';
+import type { SearchedFieldKind } from '../../services/query/common/searched-text.js';
+import { regexpOfPatterns } from './patterns.js';
 import type { Patterns } from './patterns.js';
 
 /** A range of UTF-16 code units that excludes `end`. */
-export type Span = readonly [start: number, end: number];
+export type MatchSpan = readonly [start: number, end: number];
 
-export interface Matcher {
+export interface PatternMatcher {
   /** Whether the search selects this line. */
-  selects(text: string, fields?: Pick<Hit, FieldKind>): boolean;
+  selects(text: string, fields?: Pick<Hit, SearchedFieldKind>): boolean;
   /** The labels and attributes that have a match, if the line has none. */
-  decidingFields(text: string, fields: Pick<Hit, FieldKind>): [name: string, value: string][];
+  decidingFields(text: string, fields: Pick<Hit, SearchedFieldKind>): [name: string, value: string][];
   /** Returns the non-empty matches in ascending order. */
-  spans(text: string): Span[];
+  spans(text: string): MatchSpan[];
 }
 
 /** Each search for the next match may read the rest of the line. */
@@ -31,10 +31,10 @@ const spansMax = 200;
 const tracedLengthMax = 256 * 1024;
 
 /** Returns undefined for an invalid pattern, which the server will report. */
-export async function loadMatcher(patterns: Patterns): Promise<Matcher | undefined> {
+export async function loadMatcher(patterns: Patterns): Promise<PatternMatcher | undefined> {
   const { RE2JS, RE2JSException } = await import('re2js');
   const edges: { readonly name: string; readonly isStart: boolean }[] = [];
-  const source = regexpOf(patterns, (alternatives) => {
+  const source = regexpOfPatterns(patterns, (alternatives) => {
     const name = `logboom_edge_${edges.length}`;
     edges.push({ name, isStart: alternatives.startsWith('^') });
     return `(?P<${name}>${alternatives})`;
@@ -47,8 +47,8 @@ export async function loadMatcher(patterns: Patterns): Promise<Matcher | undefin
     if (error instanceof RE2JSException) return undefined;
     throw error;
   }
-  const spansOf = (text: string): Span[] => {
-    const spans: Span[] = [];
+  const spansOf = (text: string): MatchSpan[] => {
+    const spans: MatchSpan[] = [];
     const matcher = regexp.matcher(text);
     for (let from = 0; from <= text.length && spans.length < spansMax && matcher.find(from);) {
       let [start, end] = [matcher.start(), matcher.end()];
@@ -69,8 +69,8 @@ export async function loadMatcher(patterns: Patterns): Promise<Matcher | undefin
     (scope !== undefined &&
       someDecoded(textOfField(text), ({ bytes, start, end }) => regexp.test(bytes.toString('utf8', start, end))));
   const hasNames = texts.some(namesField);
-  const kinds: FieldKind[] = scope === 'anywhere' ? ['labels', 'attributes'] : [];
-  const matching = (fields?: Pick<Hit, FieldKind>): [string, string][] =>
+  const kinds: SearchedFieldKind[] = scope === 'anywhere' ? ['labels', 'attributes'] : [];
+  const matching = (fields?: Pick<Hit, SearchedFieldKind>): [string, string][] =>
     kinds.flatMap((kind) =>
       Object.entries(fields?.[kind] ?? {}).filter(
         ([name, value]) => isSearched(kind, name) && isIn(hasNames ? `${name}=${value}` : value),
@@ -84,7 +84,7 @@ export async function loadMatcher(patterns: Patterns): Promise<Matcher | undefin
 }
 
 /** Returns the spans of the text, and the parts of it that the spans of its decoded forms come from. */
-function spansThroughEscapes(text: string, spansOf: (text: string) => Span[], decodings: number): Span[] {
+function spansThroughEscapes(text: string, spansOf: (text: string) => MatchSpan[], decodings: number): MatchSpan[] {
   const own = spansOf(text);
   if (decodings === 0) return own;
   const bytes = Buffer.from(text);
@@ -94,11 +94,11 @@ function spansThroughEscapes(text: string, spansOf: (text: string) => Span[], de
   const decoded = form.bytes.toString('utf8', 0, form.end);
   const bytesBefore = (unit: number): number => Buffer.byteLength(decoded.slice(0, unit));
   const unitsBefore = (byte = 0): number => bytes.toString('utf8', 0, byte).length;
-  const traced = spansThroughEscapes(decoded, spansOf, decodings - 1).map(([start, end]): Span => [
+  const traced = spansThroughEscapes(decoded, spansOf, decodings - 1).map(([start, end]): MatchSpan => [
     unitsBefore(origins[bytesBefore(start)]?.[0]),
     unitsBefore(origins[bytesBefore(end) - 1]?.[1]),
   ]);
-  const spans: Span[] = [];
+  const spans: MatchSpan[] = [];
   for (const span of [...own, ...traced].sort((a, b) => a[0] - b[0]))
     if (span[0] >= (spans.at(-1)?.[1] ?? 0)) spans.push(span);
   return spans;

@@ -33,7 +33,10 @@ export function areSubstrings({ texts, isRegexp, ignoresCase, isWholeWord, isWho
 }
 
 /** Returns the expression that a line must match. `isInverted` is left to the caller. @throws UsageError */
-export function regexpOf(patterns: Patterns, edge: EdgeGroup = (alternatives) => `(?:${alternatives})`): string {
+export function regexpOfPatterns(
+  patterns: Patterns,
+  edge: EdgeGroup = (alternatives) => `(?:${alternatives})`,
+): string {
   const { texts, isRegexp, ignoresCase, isWholeWord, isWholeLine } = patterns;
   // -w and -x have the edges already, and the character beside a word can be consumed only once.
   const ownEdge = isWholeWord || isWholeLine ? (): string => '' : edge;

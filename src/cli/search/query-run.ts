@@ -7,7 +7,7 @@ import { makeContext, withClient } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
 import { CommandError, hasOwnHint, setHint, UsageError } from '../common/failure.js';
 import {
-  cellsOf,
+  displayWidthOf,
   escapeControls,
   formatBytes,
   formatCount,
@@ -17,7 +17,7 @@ import {
 } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { suggestName } from '../common/stream-names.js';
-import { Progress } from '../output/progress.js';
+import { ProgressBar } from '../output/progress.js';
 import type { HitStyle } from './hit-output.js';
 
 export interface QueryCommandOptions extends CommonOptions, HitStyle {
@@ -35,7 +35,7 @@ export interface QueryCommandOptions extends CommonOptions, HitStyle {
   readonly color?: 'auto' | 'always' | 'never';
 }
 
-export const nanosOf = (timeMs: number | undefined): bigint | undefined =>
+export const msToNanos = (timeMs: number | undefined): bigint | undefined =>
   timeMs === undefined ? undefined : BigInt(Math.floor(timeMs)) * 1_000_000n;
 
 const summed = [
@@ -52,7 +52,7 @@ const summed = [
 
 const progressDelayMs = 100;
 
-export class QueryRun {
+export class QueryCommandRun {
   readonly context: CommandContext;
   readonly client: LogboomClient;
   readonly options: QueryCommandOptions;
@@ -72,10 +72,10 @@ export class QueryRun {
   get request(): QueryOptions {
     const { since, until, partial, pageDeadlineMs } = this.options;
     return {
-      startNanos: nanosOf(since),
-      endNanos: nanosOf(until),
+      startNanos: msToNanos(since),
+      endNanos: msToNanos(until),
       allowPartial: partial,
-      onGap: partial ? (gap) => this.#tellGap(gap) : undefined,
+      onGap: partial ? (gap) => this.#reportGap(gap) : undefined,
       onProgress: (stats) => (this.#progress = stats),
       deadlineMs: pageDeadlineMs,
       signal: this.context.signal,
@@ -113,7 +113,7 @@ export class QueryRun {
 
   /** Shows progress on a terminal while the response is awaited. */
   async awaited<Answer>(answer: Promise<Answer>): Promise<Answer> {
-    const progress = new Progress(this.context.io.stderr, () => {
+    const progress = new ProgressBar(this.context.io.stderr, () => {
       const { recordsDone = 0, recordsTotal = 0, bytesScanned = 0 } = this.#progress ?? {};
       const share = recordsTotal > 0 ? recordsDone / recordsTotal : undefined;
       return { records: recordsDone, bytes: bytesScanned, totalBytes: undefined, share };
@@ -176,7 +176,7 @@ export class QueryRun {
   }
 
   /** Reports each gap once, although every page repeats that of an unavailable shard. */
-  #tellGap(gap: Gap): void {
+  #reportGap(gap: Gap): void {
     const { topic, shard, reason, fromSeq, toSeq } = gap;
     const key = [topic, shard, reason, fromSeq, toSeq].join(' ');
     if (this.#gaps.has(key)) return;
@@ -202,7 +202,7 @@ const timeText = (timeMs: number): string => (timeMs < 1000 ? `${timeMs} ms` : f
 export async function withQueryRun(
   io: CommandIo,
   options: QueryCommandOptions,
-  action: (run: QueryRun) => Promise<void>,
+  action: (run: QueryCommandRun) => Promise<void>,
 ): Promise<void> {
   const { since, until, color = 'auto' } = options;
   if (since !== undefined && until !== undefined && since >= until)
@@ -211,7 +211,7 @@ export async function withQueryRun(
   const palette = color === 'auto' ? usual.palette : makePalette(color === 'always');
   const context = { ...usual, palette, messagePalette: color === 'never' ? palette : usual.messagePalette };
   await withClient(options, async (client) => {
-    const run = new QueryRun(context, client, options);
+    const run = new QueryCommandRun(context, client, options);
     try {
       await action(run);
     } catch (error) {
@@ -227,7 +227,10 @@ export async function withQueryRun(
   });
 }
 
-async function hintOf(error: LogboomError, { client, lastQuery, options }: QueryRun): Promise<string | undefined> {
+async function hintOf(
+  error: LogboomError,
+  { client, lastQuery, options }: QueryCommandRun,
+): Promise<string | undefined> {
   const { reason, facts } = error;
   if ('line' in facts && 'column' in facts) return pointAt(lastQuery, Number(facts['line']), Number(facts['column']));
   if ('shard' in facts && !options.partial)
@@ -251,5 +254,5 @@ export function pointAt(query: string, line: number, column: number): string {
   const [start, end] = [Math.max(0, column - 1 - excerptCharacters), column - 1 + excerptCharacters];
   const before = (start > 0 ? '...' : '') + harmless(characters.slice(start, column - 1).join(''));
   const rest = harmless(characters.slice(column - 1, end).join('')) + (end < characters.length ? '...' : '');
-  return `  ${before}${rest}\n  ${' '.repeat(cellsOf(before))}^`;
+  return `  ${before}${rest}\n  ${' '.repeat(displayWidthOf(before))}^`;
 }

@@ -8,7 +8,7 @@ import { roundStepMs, stepText } from './histogram.js';
 import { jsonLine } from './hit-output.js';
 import { printLogQuery } from './log-query.js';
 import { withQueryRun } from './query-run.js';
-import type { QueryCommandOptions, QueryRun } from './query-run.js';
+import type { QueryCommandOptions, QueryCommandRun } from './query-run.js';
 
 export interface LogqlOptions extends QueryCommandOptions {
   readonly step?: number;
@@ -37,7 +37,7 @@ export async function runQuery(io: CommandIo, query: string, options: LogqlOptio
   return withQueryRun(io, options, (run) => printMetrics(run, query, step));
 }
 
-async function printMetrics(run: QueryRun, query: string, givenStepMs: number | undefined): Promise<void> {
+async function printMetrics(run: QueryCommandRun, query: string, givenStepMs: number | undefined): Promise<void> {
   const { context, options } = run;
   const { since, until = Date.now() } = options;
   const stepMs = since === undefined ? undefined : (givenStepMs ?? roundStepMs(until - since, defaultStepsMax));

@@ -9,11 +9,11 @@ import { printLogQuery } from './log-query.js';
 import { countQueryOf, isGlob, labelChoices, logQueryOf, regexpOfGlob, topicNames } from './logql.js';
 import type { LabelChoices } from './logql.js';
 import { loadMatcher } from './matcher.js';
-import type { Matcher } from './matcher.js';
+import type { PatternMatcher } from './matcher.js';
 import { widestScopeOf } from './patterns.js';
 import type { Patterns } from './patterns.js';
 import { withQueryRun } from './query-run.js';
-import type { QueryCommandOptions, QueryRun } from './query-run.js';
+import type { QueryCommandOptions, QueryCommandRun } from './query-run.js';
 
 export interface SearchOptions extends QueryCommandOptions {
   readonly regexp?: readonly string[];
@@ -135,7 +135,7 @@ export async function expandGlobs(
     client,
     context,
     options,
-  }: Pick<QueryRun, 'client' | 'context'> & { readonly options: Pick<QueryRun['options'], 'follow'> },
+  }: Pick<QueryCommandRun, 'client' | 'context'> & { readonly options: Pick<QueryCommandRun['options'], 'follow'> },
   names: readonly string[],
 ): Promise<string[]> {
   const { signal } = context;
@@ -168,7 +168,7 @@ function globTest(glob: string): RegExp {
   }
 }
 
-async function findFirst(run: QueryRun, { query, topics }: Search): Promise<number> {
+async function findFirst(run: QueryCommandRun, { query, topics }: Search): Promise<number> {
   run.begin(query);
   const { hits, stats } = await run.client.search.page(query, { ...run.request, topics, limit: 1 });
   run.count(stats);
@@ -179,7 +179,7 @@ async function findFirst(run: QueryRun, { query, topics }: Search): Promise<numb
 const namesSeveral = (names: readonly string[]): boolean => names.length > 1 || names.some(isGlob);
 
 /** Prints a number as grep does, or with several topics `topic:number` for each. */
-async function printCounts(run: QueryRun, search: Search, searched: readonly string[]): Promise<number> {
+async function printCounts(run: QueryCommandRun, search: Search, searched: readonly string[]): Promise<number> {
   const { context, options } = run;
   const counts = new Map(searched.map((topic) => [topic, 0]));
   const counting = countQueryOf(search.query, options.since, options.until);
@@ -205,7 +205,7 @@ async function printCounts(run: QueryRun, search: Search, searched: readonly str
   return total;
 }
 
-async function printMatches(run: QueryRun, search: Search, options: SearchOptions): Promise<number> {
+async function printMatches(run: QueryCommandRun, search: Search, options: SearchOptions): Promise<number> {
   const { query, topics, names, patterns } = search;
   const { context } = run;
   const { before, after } = contextLines(options);
@@ -236,7 +236,11 @@ async function printMatches(run: QueryRun, search: Search, options: SearchOption
   return printLogQuery(run, { query, topics, style, groups: before + after > 0 ? groups : undefined, isTerse: true });
 }
 
-function hitTest(run: QueryRun, labels: LabelChoices, matcher: Matcher | undefined): (line: Hit) => boolean {
+function hitTest(
+  run: QueryCommandRun,
+  labels: LabelChoices,
+  matcher: PatternMatcher | undefined,
+): (line: Hit) => boolean {
   const { startNanos, endNanos } = run.request;
   return (line) =>
     line.timeNanos >= (startNanos ?? line.timeNanos) &&

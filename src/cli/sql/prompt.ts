@@ -4,7 +4,7 @@ import { failureText, UsageError } from '../common/failure.js';
 import { escapeControls, formatFields } from '../common/format.js';
 import { someExportNames } from '../common/stream-names.js';
 import { runStatement, type SqlRun } from './run-statement.js';
-import { splitStatements } from './statements.js';
+import { splitScript } from './statements.js';
 
 const help = `End a statement with ; and cancel it with Ctrl-C.
   \\d        list the tables
@@ -56,7 +56,7 @@ export async function runPrompt(run: SqlRun): Promise<void> {
       if (/^(\\|help$)/i.test(command)) {
         await attempt((own) => runCommand(own, command));
       } else {
-        const { statements, rest } = splitStatements(`${typed}${line}\n`);
+        const { statements, rest } = splitScript(`${typed}${line}\n`);
         typed = rest;
         await attempt(async (own) => {
           for (const statement of statements) await runStatement(own, statement);

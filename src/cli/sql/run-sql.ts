@@ -8,7 +8,7 @@ import { CommandError, UsageError } from '../common/failure.js';
 import type { CommandIo } from '../common/io.js';
 import { runPrompt } from './prompt.js';
 import { runStatement, type SqlCommandOptions, type SqlRun } from './run-statement.js';
-import { splitStatements } from './statements.js';
+import { splitScript } from './statements.js';
 
 export async function runSql(io: CommandIo, statement: string | undefined, options: SqlCommandOptions): Promise<void> {
   if (options.rawCsv && options.output !== 'csv') throw new UsageError('--raw-csv needs --output csv');
@@ -39,7 +39,7 @@ async function readScript({ interrupted, stdin }: CommandIo): Promise<string> {
 }
 
 async function runScript(run: SqlRun, script: string): Promise<void> {
-  const { statements, rest } = splitStatements(script);
+  const { statements, rest } = splitScript(script);
   if (rest !== '') statements.push(rest);
   if (statements.length === 0) throw new UsageError('there is no statement');
   for (const [index, statement] of statements.entries()) {

@@ -14,7 +14,7 @@ export interface Split {
   readonly rest: string;
 }
 
-export function splitStatements(text: string): Split {
+export function splitScript(text: string): Split {
   const statements: string[] = [];
   let start: number | undefined;
   token.lastIndex = 0;

@@ -1,7 +1,7 @@
 /** Prints a result as a table while it arrives. */
 import type { SqlColumn, SqlPage, SqlValue } from '../../client/index.js';
 import type { CommandContext } from '../common/context.js';
-import { cellsOf, escapeControls } from '../common/format.js';
+import { displayWidthOf, escapeControls } from '../common/format.js';
 
 /** The first rows, up to either limit, decide how wide the columns are. */
 const sampleRows = 1000;
@@ -59,7 +59,7 @@ function layoutOf(
     isNumeric: numericType.test(type),
     width: Math.min(
       widthMax,
-      sample.reduce((width, cells) => Math.max(width, cellsOf(cells[index] ?? '')), 0),
+      sample.reduce((width, cells) => Math.max(width, displayWidthOf(cells[index] ?? '')), 0),
     ),
   }));
   return (cells) =>
@@ -67,7 +67,7 @@ function layoutOf(
       .map(({ isNumeric, width }, index) => {
         const cell = cells[index] ?? '';
         if (!isNumeric && index === layout.length - 1) return cell;
-        const padding = ' '.repeat(Math.max(0, width - cellsOf(cell)));
+        const padding = ' '.repeat(Math.max(0, width - displayWidthOf(cell)));
         return isNumeric ? padding + cell : cell + padding;
       })
       .join('  ');

@@ -10,7 +10,7 @@ import { CentralPipelines } from './central/central-pipelines.js';
 import { Collectors } from './collectors.js';
 import { needingRestart } from './config/settings.js';
 import type { AgentSettings } from './config/settings.js';
-import type { Configuration } from './config/configuration.js';
+import type { AgentConfiguration } from './config/configuration.js';
 import { AgentDelivery } from './delivery/delivery.js';
 import { serverOf } from './delivery/server.js';
 import type { DeliveryStatus } from './delivery/status.js';
@@ -23,7 +23,7 @@ import { progressOf } from './status/status.js';
 import type { AgentStatus, StatusReport } from './status/status.js';
 
 export interface AgentOptions {
-  readonly configuration: Configuration;
+  readonly configuration: AgentConfiguration;
   /** The settings that `configuration` loaded at startup. */
   readonly settings: AgentSettings;
   readonly client: LogboomClient;

@@ -1,6 +1,6 @@
 import { agentLogTopic } from '../../lib/base/shards.js';
 import type { LogboomClient } from '../../client/client.js';
-import { recordOf } from '../../lib/own-logs/log-topic.js';
+import { levelAndTimeOf } from '../../lib/own-logs/log-topic.js';
 import type { TopicStore } from '../../lib/own-logs/log-topic.js';
 
 /** Writes the agent's own log to its topic. The client has no logger, and this bypasses delivery, so it causes no lines. */
@@ -8,7 +8,7 @@ export function agentLogStore(client: LogboomClient, host: string): TopicStore {
   return {
     async store(lines, signal) {
       const records = lines.map((line) => {
-        const { level, timeNanos } = recordOf(line);
+        const { level, timeNanos } = levelAndTimeOf(line);
         return { value: line.slice(0, -1), timestampNanos: timeNanos, attributes: { level } };
       });
       await client.topics.ensure(agentLogTopic, { signal });

@@ -7,7 +7,7 @@ import { createHash } from 'node:crypto';
 import { mapSettings, topicSettingNames, topicSettings } from '../../lib/base/topic-settings.js';
 import type { TopicSettings, TopicSettingsWith } from '../../lib/base/topic-settings.js';
 import type { PipelineDefinition, PipelineInfo } from '../../client/index.js';
-import { Field } from '../../server/pipelines/field.js';
+import { ConfigField } from '../../server/pipelines/field.js';
 import { resourceKeyOf, specBytesMax } from './resources.js';
 import type { Resource } from './resources.js';
 
@@ -24,8 +24,8 @@ export interface TopicSpec extends TopicSettings<SpecSettingName> {
 }
 
 const readerOfKind = {
-  duration: (field: Field): number => field.durationMs(0, Number.MAX_SAFE_INTEGER),
-  size: (field: Field): number => field.bytes(0, Number.MAX_SAFE_INTEGER),
+  duration: (field: ConfigField): number => field.durationMs(0, Number.MAX_SAFE_INTEGER),
+  size: (field: ConfigField): number => field.bytes(0, Number.MAX_SAFE_INTEGER),
 };
 
 export interface DesiredState {
@@ -84,7 +84,7 @@ export function isOperatorPipeline(group: string, { name, definition }: Pipeline
 /** The server checks selectors, paths and parsing, when the pipeline is applied. @throws FieldError */
 export function desiredStateOf(resource: Resource, group: string): DesiredState {
   const { namespace, name } = resource.metadata;
-  const root = new Field(resource.spec, ['spec']);
+  const root = new ConfigField(resource.spec, ['spec']);
   if (resource.spec === null) root.refuse(`has more than ${specBytesMax} bytes as JSON; split it`);
   const spec = root.fields(specKeys, {
     files: onlyContainers,
@@ -92,16 +92,16 @@ export function desiredStateOf(resource: Resource, group: string): DesiredState 
     syslog: onlyContainers,
     lumberjack: onlyContainers,
   });
-  const inNamespace = (field: Field): string => {
+  const inNamespace = (field: ConfigField): string => {
     if (!/^[a-z0-9][a-z0-9._-]{0,149}$/.test(field.text()))
       field.refuseValue('is not a name: use up to 150 of a-z, 0-9 and . _ -, with a letter or digit first');
     return `${topicPrefix}${namespace}.${field.text()}`;
   };
-  const topic = inNamespace(spec.topic ?? new Field(name, ['metadata', 'name']));
+  const topic = inNamespace(spec.topic ?? new ConfigField(name, ['metadata', 'name']));
   const retention = spec.retention?.fields(specSettingNames.map((setting) => topicSettings[setting].operatorKey));
   const { include, exclude, ...files } =
     spec.containers?.fields(['include', 'exclude', 'paths', 'excludePaths', 'encoding']) ?? {};
-  const selector = (field: Field | undefined): object =>
+  const selector = (field: ConfigField | undefined): object =>
     valuesOf(field?.fields(['labels', 'names', 'env'], ownNamespace) ?? {});
   const labels = Object.fromEntries(spec.labels?.entries() ?? []);
   for (const key of reservedLabels) labels[key]?.refuse('is set for you; choose another name');
@@ -137,6 +137,6 @@ export function desiredStateOf(resource: Resource, group: string): DesiredState 
   };
 }
 
-function valuesOf(fields: Readonly<Record<string, Field | undefined>>): object {
+function valuesOf(fields: Readonly<Record<string, ConfigField | undefined>>): object {
   return Object.fromEntries(Object.entries(fields).flatMap(([key, field]) => (field ? [[key, field.value]] : [])));
 }

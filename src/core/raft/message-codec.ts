@@ -26,7 +26,7 @@
 import { assert, unreachable } from '../../lib/base/assert.js';
 import { asLsn, asReplicaId, asTerm, type Lsn, type ReplicaId } from '../../lib/base/ids.js';
 import { varintBytes } from '../../lib/base/varint.js';
-import { EntryKind, type ConfState, type Entry, type LogStart, type WireMessage, type Proposal } from './types.js';
+import { EntryKind, type ConfState, type RaftEntry, type LogStart, type WireMessage, type Proposal } from './types.js';
 import { ByteReader, ByteWriter, RaftDecodeError, type ByteSink } from './wire.js';
 
 const formatVersion = 1;
@@ -255,7 +255,7 @@ function varintsSize(...values: readonly number[]): number {
   return bytes;
 }
 
-function entriesSize(entries: readonly Entry[]): number {
+function entriesSize(entries: readonly RaftEntry[]): number {
   let bytes = varintBytes(entries.length);
   for (const { term, data } of entries) bytes += 1 + varintBytes(term) + blobSize(data);
   return bytes;
@@ -280,7 +280,7 @@ function readKind(reader: ByteReader): EntryKind {
   return kind;
 }
 
-function writeEntries(sink: ByteSink, entries: readonly Entry[]): void {
+function writeEntries(sink: ByteSink, entries: readonly RaftEntry[]): void {
   sink.varint(entries.length);
   for (const entry of entries) {
     sink.byte(entry.kind);
@@ -289,10 +289,10 @@ function writeEntries(sink: ByteSink, entries: readonly Entry[]): void {
   }
 }
 
-function readEntries(reader: ByteReader, previousLsn: Lsn): Entry[] {
+function readEntries(reader: ByteReader, previousLsn: Lsn): RaftEntry[] {
   const count = reader.count(3);
   if (previousLsn + count > Number.MAX_SAFE_INTEGER) throw new RaftDecodeError(`${count} entries after ${previousLsn}`);
-  const entries: Entry[] = [];
+  const entries: RaftEntry[] = [];
   for (let i = 1; i <= count; i += 1) {
     const kind = readKind(reader);
     const term = asTerm(reader.varint());

@@ -1,12 +1,12 @@
 import { asTerm, type Lsn, type ReplicaId, type Term } from '../../lib/base/ids.js';
-import type { Entry, LogStart, Message, Proposal } from './types.js';
+import type { RaftEntry, LogStart, RaftMessage, Proposal } from './types.js';
 
 /** Forwarded requests carry no term: the leader treats them as local requests. */
 const noTerm = asTerm(0);
-const nothing: Message[] = [];
+const nothing: RaftMessage[] = [];
 
 /** Whether the message responds to a request of the receiver. A response from an unknown replica is dropped. */
-export function isResponse(message: Message): boolean {
+export function isResponse(message: RaftMessage): boolean {
   switch (message.type) {
     case 'append-response':
     case 'heartbeat-response':
@@ -21,7 +21,7 @@ export function isResponse(message: Message): boolean {
 }
 
 /** Whether the message is of a type that only the leader of its term sends. */
-export function isFromLeader(message: Message): boolean {
+export function isFromLeader(message: RaftMessage): boolean {
   switch (message.type) {
     case 'append':
     case 'heartbeat':
@@ -39,8 +39,8 @@ export function isFromLeader(message: Message): boolean {
  */
 export class RaftOutbox {
   readonly #from: ReplicaId;
-  #messages: Message[] = nothing;
-  #afterDurable: Message[] = nothing;
+  #messages: RaftMessage[] = nothing;
+  #afterDurable: RaftMessage[] = nothing;
 
   constructor(from: ReplicaId) {
     this.#from = from;
@@ -50,24 +50,24 @@ export class RaftOutbox {
     return this.#messages.length === 0 && this.#afterDurable.length === 0;
   }
 
-  takeMessages(): Message[] {
+  takeMessages(): RaftMessage[] {
     const taken = this.#messages;
     this.#messages = nothing;
     return taken;
   }
 
-  takeAfterDurable(): Message[] {
+  takeAfterDurable(): RaftMessage[] {
     const taken = this.#afterDurable;
     this.#afterDurable = nothing;
     return taken;
   }
 
-  #send(message: Message): void {
+  #send(message: RaftMessage): void {
     if (this.#messages === nothing) this.#messages = [message];
     else this.#messages.push(message);
   }
 
-  #sendAfterDurable(message: Message): void {
+  #sendAfterDurable(message: RaftMessage): void {
     if (this.#afterDurable === nothing) this.#afterDurable = [message];
     else this.#afterDurable.push(message);
   }
@@ -78,7 +78,7 @@ export class RaftOutbox {
     previousLsn: Lsn,
     previousTerm: Term,
     commit: Lsn,
-    entries: readonly Entry[],
+    entries: readonly RaftEntry[],
   ): void {
     this.#send({ type: 'append', from: this.#from, to, term, previousLsn, previousTerm, commit, entries });
   }

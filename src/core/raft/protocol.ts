@@ -9,13 +9,13 @@ import type {
   EntryKind,
   HeartbeatRequest,
   LogStart,
-  Message,
+  RaftMessage,
   Proposal,
   ProposeRequest,
   ProposeResult,
   QuietRequest,
   ReadIndexResponse,
-  Refusal,
+  RaftRefusal,
   SnapshotRequest,
   VoteRequest,
   VoteResponse,
@@ -172,7 +172,7 @@ export class RaftProtocol {
   // ---- Messages ----------------------------------------------------------------------------------------------------
 
   /** Returns a refusal if the message was a forwarded proposal that was rejected. */
-  step(message: Message): Refusal | undefined {
+  step(message: RaftMessage): RaftRefusal | undefined {
     const { id, tracker } = this.#state;
     if (message.to !== id) return undefined;
     if (isResponse(message) && tracker.get(message.from) === undefined) return undefined;
@@ -190,13 +190,13 @@ export class RaftProtocol {
    * Whether the message leaves a quiesced replica asleep. For a repeated `quiet`, `#onQuiet` decides whether to wake. A
    * late `quiet-response` tells the leader nothing new.
    */
-  #leavesQuiet({ type, term }: Message): boolean {
+  #leavesQuiet({ type, term }: RaftMessage): boolean {
     const { role, term: own } = this.#state;
     return type === 'quiet' || (type === 'quiet-response' && role === 'leader' && term === own);
   }
 
   /** Dissertation 3.3: a higher term is adopted, a lower one is answered or ignored. */
-  #passesTermCheck(message: Message): boolean {
+  #passesTermCheck(message: RaftMessage): boolean {
     const { term } = this.#state;
     if (this.#isHeldOff(message)) return false;
     if (message.term < term) {
@@ -212,7 +212,7 @@ export class RaftProtocol {
   }
 
   /** While a leader is alive, vote requests are ignored, except in a leadership transfer (dissertation 4.2.3, 6.2). */
-  #isHeldOff(message: Message): boolean {
+  #isHeldOff(message: RaftMessage): boolean {
     if (message.type !== 'vote' && message.type !== 'pre-vote') return false;
     const { checkQuorum, leader, electionElapsed, options, term } = this.#state;
     if (message.leadershipTransfer) return false;
@@ -224,7 +224,7 @@ export class RaftProtocol {
     return this.#state.leases && this.#state.ticks < this.#leaseBoundUntilTick;
   }
 
-  #respondToLowerTerm(message: Message): void {
+  #respondToLowerTerm(message: RaftMessage): void {
     const { checkQuorum, preVote, outbox, term } = this.#state;
     if ((checkQuorum || preVote) && isFromLeader(message) && message.type !== 'snapshot') {
       // A replica whose term is above its leader's cannot rejoin through an election, because its vote requests are
@@ -236,7 +236,7 @@ export class RaftProtocol {
     }
   }
 
-  #dispatch(message: Message): void {
+  #dispatch(message: RaftMessage): void {
     switch (message.type) {
       case 'vote':
       case 'pre-vote':
@@ -266,7 +266,7 @@ export class RaftProtocol {
     }
   }
 
-  #dispatchToLeader(message: Message): void {
+  #dispatchToLeader(message: RaftMessage): void {
     if (message.type === 'append-response') this.leader.onAppendResponse(message);
     else if (message.type === 'heartbeat-response') this.leader.onHeartbeatResponse(message);
     else if (message.type === 'quiet-response') this.leader.onQuietResponse(message);
@@ -412,7 +412,7 @@ export class RaftProtocol {
     if (state.installFrom !== noReplica) state.outbox.appendAccepted(state.installFrom, state.term, start.lsn);
   }
 
-  #onForwardedProposal(message: ProposeRequest): Refusal | undefined {
+  #onForwardedProposal(message: ProposeRequest): RaftRefusal | undefined {
     if (this.#state.role !== 'leader') return this.proposeElsewhere(message.from, message.proposals);
     for (const { kind, data } of message.proposals) {
       const result = this.leader.propose([data], kind);
@@ -422,7 +422,7 @@ export class RaftProtocol {
   }
 
   /** Forwards proposals to the leader, if forwarding is enabled and the leader is known. */
-  proposeElsewhere(origin: ReplicaId, proposals: readonly Proposal[]): Refusal {
+  proposeElsewhere(origin: ReplicaId, proposals: readonly Proposal[]): RaftRefusal {
     const state = this.#state;
     if (state.leader === noReplica || state.role !== 'follower') return state.refuse('no-leader');
     if (state.options.disableProposalForwarding ?? true) return state.refuse('not-leader');

@@ -1,10 +1,10 @@
 import { at } from './at.js';
 import { assert } from '../../lib/base/assert.js';
 import { asLsn, asTerm, type Lsn, type Term } from '../../lib/base/ids.js';
-import { EntryKind, type Entry, type LogReader, type LogStart } from './types.js';
+import { EntryKind, type RaftEntry, type LogReader, type LogStart } from './types.js';
 import { Unstable } from './unstable.js';
 
-const noEntries: readonly Entry[] = [];
+const noEntries: readonly RaftEntry[] = [];
 
 /**
  * The Raft log: the entries that the host stores, synced or not, followed by those not yet passed to the host.
@@ -129,7 +129,7 @@ export class RaftLog {
    * Follower side of AppendEntries (dissertation 3.5): when the log holds (previousLsn, previousTerm), stores the
    * missing entries and returns the last LSN that is now known to match; otherwise undefined.
    */
-  tryAppend(previousLsn: Lsn, previousTerm: Term, entries: readonly Entry[], leaderCommit: Lsn): Lsn | undefined {
+  tryAppend(previousLsn: Lsn, previousTerm: Term, entries: readonly RaftEntry[], leaderCommit: Lsn): Lsn | undefined {
     if (!this.matches(previousLsn, previousTerm)) return undefined;
     const lastNew = asLsn(previousLsn + entries.length);
     for (let i = 0; i < entries.length; i += 1) {
@@ -188,7 +188,7 @@ export class RaftLog {
    * Returns the entries from `from` on, up to `bytesMax` of data but at least one if any exists. Returns undefined if
    * the host must load them first.
    */
-  entriesFrom(from: Lsn, bytesMax: number): readonly Entry[] | undefined {
+  entriesFrom(from: Lsn, bytesMax: number): readonly RaftEntry[] | undefined {
     if (from > this.#lastLsn) return noEntries;
     const stored = this.#unstable.empty ? asLsn(this.#lastLsn + 1) : this.#unstable.firstLsn;
     if (from >= stored) return limitBytes(this.#unstable.slice(from, asLsn(this.#lastLsn + 1)), bytesMax);
@@ -207,7 +207,7 @@ export class RaftLog {
   }
 
   /** Passes the unstable entries to the host. From now on the reader must show them. */
-  takeUnstable(): readonly Entry[] {
+  takeUnstable(): readonly RaftEntry[] {
     return this.#unstable.take();
   }
 
@@ -229,7 +229,7 @@ export class RaftLog {
     this.#unscannedUpTo = start.lsn;
   }
 
-  #put(entry: Entry): void {
+  #put(entry: RaftEntry): void {
     if (entry.lsn <= this.#lastLsn) this.#truncateFrom(entry.lsn);
     assert(
       entry.lsn === this.#lastLsn + 1 && entry.term >= this.#lastTerm,
@@ -274,7 +274,7 @@ export class RaftLog {
  * Returns the longest prefix within `bytesMax` of data, but at least one entry. The first `known` entries total
  * `bytes`, and are always kept.
  */
-function limitBytes(entries: readonly Entry[], bytesMax: number, bytes = 0, known = 0): readonly Entry[] {
+function limitBytes(entries: readonly RaftEntry[], bytesMax: number, bytes = 0, known = 0): readonly RaftEntry[] {
   let total = bytes;
   for (let i = known; i < entries.length; i += 1) {
     total += at(entries, i).data.length;

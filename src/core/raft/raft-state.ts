@@ -12,7 +12,7 @@ import {
   type LogStart,
   type RaftLimits,
   type RaftOptions,
-  type Refusal,
+  type RaftRefusal,
   type RefusalReason,
   type Role,
   type StorageFault,
@@ -169,7 +169,7 @@ export class RaftState {
     }
   }
 
-  refuse(reason: RefusalReason, leader: ReplicaId = this.#leader): Refusal {
+  refuse(reason: RefusalReason, leader: ReplicaId = this.#leader): RaftRefusal {
     return { ok: false, reason, leader };
   }
 

@@ -12,14 +12,14 @@ import {
   type HardState,
   type Leadership,
   type LogStart,
-  type Message,
+  type RaftMessage,
   type Persist,
   type ProgressStatus,
   type ProposeResult,
   type RaftOptions,
   type RaftOutput,
   type RaftStatus,
-  type Refusal,
+  type RaftRefusal,
   type RequestResult,
   type Role,
   type StorageFault,
@@ -310,7 +310,7 @@ export class RaftCore {
   }
 
   /** Handles a received message. Returns a refusal if it was a forwarded proposal that was rejected. */
-  step(message: Message): Refusal | undefined {
+  step(message: RaftMessage): RaftRefusal | undefined {
     return this.#protocol.step(message);
   }
 

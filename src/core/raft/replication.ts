@@ -3,9 +3,9 @@ import type { RaftOutbox } from './messages.js';
 import type { ReplicaProgress } from './progress.js';
 import type { RaftLog } from './raft-log.js';
 import type { ProgressTracker } from './tracker.js';
-import type { Entry, LogStart, RaftLimits } from './types.js';
+import type { RaftEntry, LogStart, RaftLimits } from './types.js';
 
-const noEntries: readonly Entry[] = [];
+const noEntries: readonly RaftEntry[] = [];
 
 /** A leader's sending side: decides which entries each follower gets, within the limits of flow control. */
 export class Replication {
@@ -58,7 +58,7 @@ export class Replication {
     if (previousTerm === undefined) return this.#sendSnapshot(to, progress);
     // With a full window, an empty append is still sent after each heartbeat response. If all messages in flight were
     // lost, the follower rejects that append, which resets the window.
-    let entries: readonly Entry[] | undefined = noEntries;
+    let entries: readonly RaftEntry[] | undefined = noEntries;
     if (progress.state !== 'replicate' || !progress.inflights.full) {
       entries = this.#log.entriesFrom(progress.next, this.#limits.messageBytesMax);
     }

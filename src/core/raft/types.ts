@@ -9,7 +9,7 @@ import type { Random } from '../../lib/base/ports/random.js';
 export const EntryKind = { normal: 0, confChange: 1, confChangeV2: 2 } as const;
 export type EntryKind = (typeof EntryKind)[keyof typeof EntryKind];
 
-export interface Entry {
+export interface RaftEntry {
   readonly term: Term;
   readonly lsn: Lsn;
   readonly kind: EntryKind;
@@ -63,7 +63,7 @@ export interface LogReader {
    * Returns the entries of [from, to) that are in memory, up to `maxBytes` of data but at least one. Returns undefined
    * if `from` is not in memory; the host then loads it and calls `onLogLoaded`.
    */
-  entriesInMemory(from: Lsn, to: Lsn, maxBytes: number): readonly Entry[] | undefined;
+  entriesInMemory(from: Lsn, to: Lsn, maxBytes: number): readonly RaftEntry[] | undefined;
 }
 
 /** A read that is confirmed: it may be served once `lsn` is applied. */
@@ -83,7 +83,7 @@ export interface Persist {
    * The entries are contiguous. `entries[0].lsn` may be at or below the last stored LSN: the stored entries from that
    * LSN on are then replaced.
    */
-  readonly entries: readonly Entry[];
+  readonly entries: readonly RaftEntry[];
   /**
    * This is false when only `hardState.commit` changed. The write may then wait for the next sync, and the core does
    * not wait for its token. If the host reports the token anyway, the report still means that all lower tokens are
@@ -122,7 +122,7 @@ export interface AppendEntriesRequest extends MessageBase {
   readonly previousLsn: Lsn;
   readonly previousTerm: Term;
   readonly commit: Lsn;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly RaftEntry[];
 }
 
 export interface AppendEntriesResponse extends MessageBase {
@@ -222,7 +222,7 @@ export interface HostMessage extends MessageBase {
   readonly payload: Uint8Array;
 }
 
-export type Message =
+export type RaftMessage =
   | AppendEntriesRequest
   | AppendEntriesResponse
   | HeartbeatRequest
@@ -239,7 +239,7 @@ export type Message =
   | ReadIndexResponse;
 
 /** Any message between two replicas. */
-export type WireMessage = Message | HostMessage;
+export type WireMessage = RaftMessage | HostMessage;
 
 export interface Proposal {
   readonly kind: EntryKind;
@@ -271,7 +271,7 @@ export type RefusalReason =
   /** The target of a leadership transfer is not a voter. */
   | 'not-a-voter';
 
-export interface Refusal {
+export interface RaftRefusal {
   readonly ok: false;
   readonly reason: RefusalReason;
   /** The leader's id, or 0 if no leader is known. */
@@ -289,8 +289,8 @@ export interface Appended {
   readonly lastLsn: Lsn;
 }
 
-export type ProposeResult = Appended | Refusal;
-export type RequestResult = { readonly ok: true } | Refusal;
+export type ProposeResult = Appended | RaftRefusal;
+export type RequestResult = { readonly ok: true } | RaftRefusal;
 
 export interface Leadership {
   readonly role: Role;
@@ -346,7 +346,7 @@ export interface RaftOutput {
    * These messages may be sent immediately, in order, even before `persist` is durable: a leader's appends go out in
    * parallel with its own WAL write (dissertation 10.2.1). None of them promises anything that is not durable yet.
    */
-  readonly messages: readonly Message[];
+  readonly messages: readonly RaftMessage[];
   /**
    * Append this to the WAL, in token order, before anything else of this output is done. When it is synced, call
    * `onWalDurable(token)`; a report covers all lower tokens. The field is undefined when there is nothing to write.
@@ -356,7 +356,7 @@ export interface RaftOutput {
    * Messages that promise durability (votes, accepted appends). Send them in order, and only after the token
    * `durableAfter` has been reported durable, which may already be the case.
    */
-  readonly messagesAfterDurable: readonly Message[];
+  readonly messagesAfterDurable: readonly RaftMessage[];
   /** The token that `messagesAfterDurable` wait for; 0 when they wait for nothing. */
   readonly durableAfter: DurabilityToken;
   /**

@@ -1,16 +1,16 @@
 import { at } from './at.js';
 import { assert } from '../../lib/base/assert.js';
 import { asLsn, type Lsn, type Term } from '../../lib/base/ids.js';
-import type { Entry } from './types.js';
+import type { RaftEntry } from './types.js';
 
-const none: Entry[] = [];
+const none: RaftEntry[] = [];
 
 /**
  * The tail of the log that has not been passed to the host yet. If it starts at or below the last stored LSN, it hides
  * the stored entries from that LSN on. This is how a conflicting suffix is replaced.
  */
 export class Unstable {
-  #entries: Entry[] = none;
+  #entries: RaftEntry[] = none;
 
   get empty(): boolean {
     return this.#entries.length === 0;
@@ -31,7 +31,7 @@ export class Unstable {
   }
 
   /** Adds at `entry.lsn`, dropping the entries at or above that LSN. */
-  put(entry: Entry): void {
+  put(entry: RaftEntry): void {
     if (this.#entries.length === 0) {
       this.#entries = [entry];
       return;
@@ -50,13 +50,13 @@ export class Unstable {
   }
 
   /** Returns the unstable entries in [from, to). */
-  slice(from: Lsn, to: Lsn): readonly Entry[] {
+  slice(from: Lsn, to: Lsn): readonly RaftEntry[] {
     const first = this.firstLsn;
     return this.#entries.slice(Math.max(0, from - first), Math.max(0, to - first));
   }
 
   /** Removes and returns all entries. The host owns them from now on. */
-  take(): readonly Entry[] {
+  take(): readonly RaftEntry[] {
     const taken = this.#entries;
     this.#entries = none;
     return taken;

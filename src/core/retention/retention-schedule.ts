@@ -2,19 +2,19 @@
  * Starts the retention rounds of all replicas of a node from one timer, and yields to the event loop after every few
  * hundred streams.
  */
-import { Rounds } from '../../lib/async/rounds.js';
+import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
 import { streamsPerSlice, type RetentionTask } from './retention-task.js';
 
 export class RetentionSchedule {
   readonly #clock: Clock;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #tasks = new Set<RetentionTask>();
 
   constructor(clock: Clock, checkIntervalMs: number) {
     this.#clock = clock;
-    this.#rounds = new Rounds(clock, checkIntervalMs, (signal) => this.#beginAll(signal));
+    this.#rounds = new PeriodicTask(clock, checkIntervalMs, (signal) => this.#beginAll(signal));
   }
 
   /** Call before adding tasks, so that their first round comes after one interval. */

@@ -37,7 +37,7 @@ import type {
 } from '../streams/index.js';
 import type { Applied, ProposalOptions, ReadableSegments } from '../partition/common/types.js';
 
-export interface RetentionOptions {
+export interface RetentionTaskOptions {
   readonly limits: Pick<StreamsLimits, 'producerIdleMs'>;
   /** Returns the cluster's feature level, which decides the commands that may be written to the log. */
   readonly featureLevel?: () => number;
@@ -93,7 +93,7 @@ export interface RetainedReplica {
 export class RetentionTask {
   readonly #environment: Environment;
   readonly #replica: RetainedReplica;
-  readonly #options: RetentionOptions;
+  readonly #options: RetentionTaskOptions;
   readonly #stopping = new AbortController();
   readonly #trimmedRecords: Counter;
   readonly #droppedProducers: Counter;
@@ -114,7 +114,7 @@ export class RetentionTask {
   #gate: RemoteGate | undefined;
   #inProgress: Promise<void> | undefined;
 
-  constructor(environment: Environment, replica: RetainedReplica, options: RetentionOptions) {
+  constructor(environment: Environment, replica: RetainedReplica, options: RetentionTaskOptions) {
     this.#environment = environment;
     this.#replica = replica;
     this.#options = options;

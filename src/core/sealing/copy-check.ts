@@ -1,7 +1,7 @@
 /** Compares the batches that a segment file lists with this replica's own, before the file may replace them. */
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { headerAt, type BatchHeader, type BatchTable } from '../../lib/base/ports/segment-codec.js';
-import { batchCountOf, isMarked, type SealedSegment } from '../streams/index.js';
+import { batchCountOf, isMarkedForErasure, type SealedSegment } from '../streams/index.js';
 import { storedBatches } from './segment-loader.js';
 import type { ReplicaSealingParts } from './types.js';
 
@@ -22,7 +22,7 @@ export async function requireOwnBatches(
   const { machine, reader } = replica;
   const stream = machine.streamById(streamId);
   const isErased = ({ firstSeq, recordCount }: BatchHeader): boolean =>
-    stream !== undefined && isMarked(stream, firstSeq, firstSeq + recordCount);
+    stream !== undefined && isMarkedForErasure(stream, firstSeq, firstSeq + recordCount);
   const ownSeq = Math.max(fromSeq, stream?.firstSeq ?? toSeq, machine.clearing.storedFrom(streamId));
   let index = table.firstSeqs.indexOf(ownSeq);
   let otherSeq = index < 0 && ownSeq < toSeq ? ownSeq : undefined;

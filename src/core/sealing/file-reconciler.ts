@@ -119,14 +119,14 @@ export class FileReconciler {
   #applyChanges(): void {
     const { machine, segments } = this.#parts.replica;
     const { files } = segments;
-    const { isReloaded, sealed, retired } = machine.segments.takeNews();
+    const { isReloaded, sealed, retired } = machine.segments.takeChanges();
     if (isReloaded) {
-      files.doubtAll();
+      files.markAllForSweep();
       this.#tiers.forget();
       this.downloads.clear();
     }
     for (const segment of retired) {
-      files.doubt(segment);
+      files.markForSweep(segment);
       this.downloads.delete(segment);
     }
     // A rewritten segment lies among older ones, which eviction may have passed already.

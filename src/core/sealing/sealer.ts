@@ -8,7 +8,7 @@ import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
-import { isMarked, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
+import { isMarkedForErasure, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
 import { Backlog } from './backlog.js';
 import { loadSegmentRange, type LoadedRange, type RangeDescriptor } from './segment-loader.js';
 import { Rewriter } from './rewriter.js';
@@ -169,7 +169,7 @@ export class Sealer {
     const [marked, others] = [new Set<UnsealedTail>(), [] as UnsealedTail[]];
     for (const stream of machine.streams()) {
       const tail = this.#tailOf(stream);
-      if (tail !== undefined && isMarked(stream, tail.fromSeq, stream.nextSeq)) marked.add(tail);
+      if (tail !== undefined && isMarkedForErasure(stream, tail.fromSeq, stream.nextSeq)) marked.add(tail);
       else if (tail !== undefined && options.isEnabled) others.push(tail);
     }
     const sized: SizedTail[] = [];

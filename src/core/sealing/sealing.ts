@@ -14,7 +14,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { orAborted } from '../../lib/async/abort.js';
-import { Rounds } from '../../lib/async/rounds.js';
+import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
@@ -71,7 +71,7 @@ const logEveryMs = 60_000;
 
 export class Sealing {
   readonly #parts: SealingParts;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   /** The key is the partition id. */
   readonly #replicas = new Map<number, ReplicaSealing>();
 
@@ -85,7 +85,7 @@ export class Sealing {
       space: new SealingSpace(environment.disk, parts.dataDirectory, options),
       throttle: new SealingThrottle(environment.clock),
     };
-    this.#rounds = new Rounds(environment.clock, options.intervalMs, () => {
+    this.#rounds = new PeriodicTask(environment.clock, options.intervalMs, () => {
       for (const replica of this.#replicas.values()) replica.beginRounds();
     });
   }

@@ -45,7 +45,7 @@ export type { AppendConditions, CreateStreamRequest } from './admission.js';
 export { beingDeleted, requireEpoch, requireStream, requireStreamById } from './state/stream-table.js';
 export { forkSeqOf, restoreSalt, restoreTimeMs } from './common/fork.js';
 export type { StreamFork } from './common/fork.js';
-export { erasureLimits, isMarked } from './common/erasures.js';
+export { erasureLimits, isMarkedForErasure } from './common/erasures.js';
 export type { ErasureMark } from './common/erasures.js';
 export { isRewritten, markedSegment } from './state/marked-bytes.js';
 export { erasedContent, type BatchTools } from './read/erased-batches.js';

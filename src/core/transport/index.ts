@@ -8,7 +8,7 @@ export type { PartitionMessage } from './common/frame.js';
 export type { LinkIdentity, MemberHello } from './common/identity.js';
 export type { LinkOptions } from './common/options.js';
 export type {
-  CallOptions,
+  PeerCallOptions,
   LinkEnvironment,
   PeerCallContext,
   CallMethod,

@@ -1,14 +1,14 @@
 /** Entries in memory: the newest of every partition, and older ones loaded on demand. */
 import { asLsn, type Lsn } from '../../lib/base/ids.js';
-import type { Entry } from '../raft/types.js';
+import type { RaftEntry } from '../raft/types.js';
 
 /** The memory overhead per entry, besides its data. */
 const entryOverheadBytes = 96;
-const costOf = (entry: Entry): number => entry.data.length + entryOverheadBytes;
+const costOf = (entry: RaftEntry): number => entry.data.length + entryOverheadBytes;
 
 /** The newest entries of one partition: contiguous, ending at its last LSN. Those not yet durable are always here. */
 export class EntryWindow {
-  private entries: Entry[] = [];
+  private entries: RaftEntry[] = [];
   /** The number of evicted slots at the front of `entries`. */
   private head = 0;
 
@@ -25,11 +25,11 @@ export class EntryWindow {
     return this.length > 0 && lsn >= this.first && lsn < this.first + this.length;
   }
 
-  slice(from: Lsn, to: Lsn, maxBytes: number): Entry[] {
+  slice(from: Lsn, to: Lsn, maxBytes: number): RaftEntry[] {
     return sliceEntries(this.entries, this.head + from - this.first, to - from, maxBytes);
   }
 
-  push(entry: Entry): void {
+  push(entry: RaftEntry): void {
     this.entries.push(entry);
   }
 
@@ -46,8 +46,8 @@ export class EntryWindow {
   dropThrough(lsn: Lsn): number {
     let cost = 0;
     while (this.length > 0 && this.first <= lsn) {
-      cost += costOf(this.entries[this.head] as Entry);
-      (this.entries as (Entry | undefined)[])[this.head] = undefined;
+      cost += costOf(this.entries[this.head] as RaftEntry);
+      (this.entries as (RaftEntry | undefined)[])[this.head] = undefined;
       this.head++;
     }
     if (this.head > 64 && this.head > this.entries.length / 2) {
@@ -59,11 +59,11 @@ export class EntryWindow {
 }
 
 /** Returns at most `count` entries from `start`, cut so that their data stays under `maxBytes`, but at least one. */
-function sliceEntries(entries: readonly Entry[], start: number, count: number, maxBytes: number): Entry[] {
-  const result: Entry[] = [];
+function sliceEntries(entries: readonly RaftEntry[], start: number, count: number, maxBytes: number): RaftEntry[] {
+  const result: RaftEntry[] = [];
   let bytes = 0;
   for (let slot = start; slot < start + count && slot < entries.length; slot++) {
-    const entry = entries[slot] as Entry;
+    const entry = entries[slot] as RaftEntry;
     bytes += entry.data.length;
     if (result.length > 0 && bytes > maxBytes) break;
     result.push(entry);
@@ -87,7 +87,7 @@ interface RecentChunk {
 interface LoadedRange {
   readonly log: CachedLog;
   readonly first: Lsn;
-  readonly entries: readonly Entry[];
+  readonly entries: readonly RaftEntry[];
   readonly bytes: number;
 }
 
@@ -117,7 +117,7 @@ export class EntryCache {
     return this.recentBytes + this.loadedBytes;
   }
 
-  append(log: CachedLog, entries: readonly Entry[]): void {
+  append(log: CachedLog, entries: readonly RaftEntry[]): void {
     const [first] = entries;
     if (first === undefined) return;
     this.cut(log, first.lsn);
@@ -171,7 +171,7 @@ export class EntryCache {
   }
 
   /** Returns the cached entries of [from, to), or undefined if `from` is not cached. */
-  get(log: CachedLog, from: Lsn, to: Lsn, maxBytes: number): Entry[] | undefined {
+  get(log: CachedLog, from: Lsn, to: Lsn, maxBytes: number): RaftEntry[] | undefined {
     if (log.window.has(from)) return log.window.slice(from, to, maxBytes);
     for (const range of this.loaded) {
       const start = from - range.first;
@@ -183,7 +183,7 @@ export class EntryCache {
     return undefined;
   }
 
-  addLoaded(log: CachedLog, entries: readonly Entry[]): void {
+  addLoaded(log: CachedLog, entries: readonly RaftEntry[]): void {
     const [first] = entries;
     if (first === undefined) return;
     let bytes = 0;

@@ -5,7 +5,7 @@ import { asLsn, type Lsn, type PartitionId } from '../../lib/base/ids.js';
 import { sleep, type Clock } from '../../lib/base/ports/clock.js';
 import { isDiskError } from '../../lib/base/ports/disk.js';
 import type { Crc32, Environment } from '../../lib/base/ports/environment.js';
-import type { Entry } from '../raft/types.js';
+import type { RaftEntry } from '../raft/types.js';
 import type { EntryIndex, EntryPosition } from './entry-index.js';
 import { decodeEntryHead, entryFrameBytes, FrameType, readWalFrame } from './frame.js';
 import type { WalMetrics } from './metrics.js';
@@ -84,13 +84,13 @@ export class EntryReader {
     partition: PartitionId,
     index: EntryIndex,
     range: { readonly from: Lsn; readonly to: Lsn; readonly maxBytes: number },
-  ): Promise<Entry[]> {
+  ): Promise<RaftEntry[]> {
     const spans = planSpans(index, range);
     this.positions.touch(index.sectionOf(range.from).section);
     // No segment may be recycled until all is read, whatever happens to the index meanwhile.
     for (const { segment } of spans) segment.users++;
     try {
-      const entries: Entry[] = [];
+      const entries: RaftEntry[] = [];
       for (const span of spans) entries.push(...(await this.readSpan(partition, span)));
       return entries;
     } finally {
@@ -98,7 +98,7 @@ export class EntryReader {
     }
   }
 
-  private async readSpan(partition: PartitionId, span: Span): Promise<Entry[]> {
+  private async readSpan(partition: PartitionId, span: Span): Promise<RaftEntry[]> {
     const { segment } = span;
     const bytes = Buffer.allocUnsafeSlow(span.endOffset - span.offset);
     await this.readBytes(segment, bytes, span.offset, { partition, lsn: span.entries[0]?.lsn ?? asLsn(0) });

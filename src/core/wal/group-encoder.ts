@@ -2,7 +2,7 @@
 import { assert } from '../../lib/base/assert.js';
 import type { Lsn, PartitionId, ReplicaId } from '../../lib/base/ids.js';
 import type { Crc32 } from '../../lib/base/ports/environment.js';
-import type { Entry, HardState, LogStart } from '../raft/types.js';
+import type { RaftEntry, HardState, LogStart } from '../raft/types.js';
 import {
   bodyBytes,
   entryBodyBytes,
@@ -51,7 +51,7 @@ export class GroupEncoder {
   }
 
   /** Returns the frame's offset from the start of the group. */
-  entry(partition: PartitionId, entry: Entry, commit: Lsn): number {
+  entry(partition: PartitionId, entry: RaftEntry, commit: Lsn): number {
     const { data } = entry;
     const offset = this.bytes;
     const length = entryBodyBytes + data.length;

@@ -2,7 +2,7 @@
 import { assert } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { asLsn, type Lsn, type PartitionId, type Term } from '../../lib/base/ids.js';
-import type { ConfState, Entry, HardState, Persist } from '../raft/types.js';
+import type { ConfState, RaftEntry, HardState, Persist } from '../raft/types.js';
 import { EntryWindow, type CachedLog, type EntryCache } from './entry-cache.js';
 import { TermRuns, type EntryIndex } from './entry-index.js';
 import type { EntryReader } from './entry-reader.js';
@@ -92,7 +92,7 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
     return lsn > trimPoint && lsn <= lastLsn ? this.terms.at(lsn) : undefined;
   }
 
-  entriesInMemory(from: Lsn, to: Lsn, maxBytes: number): readonly Entry[] | undefined {
+  entriesInMemory(from: Lsn, to: Lsn, maxBytes: number): readonly RaftEntry[] | undefined {
     if (from >= to || from > this.lastLsn) return [];
     return this.host.cache.get(this, from, to, maxBytes);
   }
@@ -116,7 +116,7 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
     this.pendingPersists.push(operation);
   }
 
-  async read(from: Lsn, to: Lsn, maxBytes: number): Promise<readonly Entry[]> {
+  async read(from: Lsn, to: Lsn, maxBytes: number): Promise<readonly RaftEntry[]> {
     for (;;) {
       this.checkPresent();
       const end = asLsn(Math.min(to, this.lastLsn + 1));
@@ -247,7 +247,7 @@ export class WalPartition implements PartitionLog, PartitionTarget, CachedLog {
     );
   }
 
-  private checkEntries(entries: readonly Entry[]): void {
+  private checkEntries(entries: readonly RaftEntry[]): void {
     const [first] = entries;
     if (first === undefined) return;
     const { trimPoint, lastLsn, hardState } = this.handed;

@@ -1,7 +1,7 @@
 /** Queued WAL writes: operations on partitions, and the chunks into which commit groups split them. */
 import { assert } from '../../lib/base/assert.js';
 import { asLsn, type Lsn, type PartitionId } from '../../lib/base/ids.js';
-import type { ConfState, Entry, HardState, LogStart } from '../raft/types.js';
+import type { ConfState, RaftEntry, HardState, LogStart } from '../raft/types.js';
 import { arenaBytesOfEntry, type GroupEncoder } from './group-encoder.js';
 import { bodyBytes, entryFrameBytes, frameBytes } from './frame.js';
 import type { EntryIndex } from './entry-index.js';
@@ -74,14 +74,14 @@ export class PersistOperation implements Operation {
   /** Entries above this LSN were replaced by a later operation before they became durable. */
   validThrough: Lsn;
   private readonly hardState: HardState | undefined;
-  private readonly entries: readonly Entry[];
+  private readonly entries: readonly RaftEntry[];
   private hardStateTaken = false;
   private taken = 0;
 
   constructor(
     partition: PartitionTarget,
     hardState: HardState | undefined,
-    entries: readonly Entry[],
+    entries: readonly RaftEntry[],
     options: { readonly urgent: boolean; readonly onDurable: () => void },
   ) {
     this.partition = partition;
@@ -104,7 +104,7 @@ export class PersistOperation implements Operation {
     const from = this.taken;
     let to = from;
     for (; to < this.entries.length; to++) {
-      const entry = this.entries[to] as Entry;
+      const entry = this.entries[to] as RaftEntry;
       const newTerm = to === from || this.entries[to - 1]?.term !== entry.term;
       const frame = entryFrameBytes(entry.data.length);
       const grown = requiredBytes + frame + entryPositionBytes + (newTerm ? termRunBytes : 0);
@@ -129,13 +129,13 @@ class PersistChunk implements OperationChunk {
   readonly arenaBytes: number;
   readonly last: boolean;
   private readonly hardState: HardState | undefined;
-  private readonly entryList: readonly Entry[];
+  private readonly entryList: readonly RaftEntry[];
   private readonly offsets: number[] = [];
 
   constructor(
     operation: PersistOperation,
     hardState: HardState | undefined,
-    entries: readonly Entry[],
+    entries: readonly RaftEntry[],
     cost: ChunkCost & { readonly last: boolean },
   ) {
     this.operation = operation;

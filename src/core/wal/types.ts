@@ -1,6 +1,6 @@
 /** The write-ahead log of a node, shared by its partitions, as the layers above see it. */
 import type { Lsn, PartitionId, ReplicaId, Term } from '../../lib/base/ids.js';
-import type { ConfState, Entry, HardState, LogReader, Persist } from '../raft/types.js';
+import type { ConfState, RaftEntry, HardState, LogReader, Persist } from '../raft/types.js';
 
 /** One partition's log within the node's WAL. A write is readable immediately, and durable once it is reported. */
 export interface PartitionLog extends LogReader {
@@ -34,7 +34,7 @@ export interface PartitionLog extends LogReader {
    *
    * @throws LogboomError DATA_CORRUPT naming file and offset; RECORD_TRIMMED below `oldestLsn`
    */
-  read(from: Lsn, to: Lsn, maxBytes: number): Promise<readonly Entry[]>;
+  read(from: Lsn, to: Lsn, maxBytes: number): Promise<readonly RaftEntry[]>;
   /** Loads entries into a bounded cache, where `entriesInMemory` finds them. */
   load(from: Lsn, to: Lsn, maxBytes: number): Promise<void>;
   /**
@@ -97,7 +97,7 @@ export interface WriteAheadLog {
    */
   readonly space: 'ok' | 'low';
   /** The bytes that can still be written: the rest of the last segment while `space` is low, and otherwise Infinity. */
-  readonly roomBytes: number;
+  readonly writableBytes: number;
   readonly segmentBytes: number;
   /** Deletes the segment files that are kept for reuse, in the background. */
   deleteSpares(): void;

@@ -206,7 +206,7 @@ export class Wal implements WriteAheadLog {
     return this.supply.space;
   }
 
-  get roomBytes(): number {
+  get writableBytes(): number {
     const { freeBytes, pendingBytes } = this.groupCommit;
     return this.space === 'low' ? freeBytes - pendingBytes : Number.POSITIVE_INFINITY;
   }

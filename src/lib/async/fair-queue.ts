@@ -10,7 +10,7 @@ const overtakingMs = 50;
 let arrivals = 0;
 
 /** Accounts for the service time of one job, such as a query, across all queues. */
-export class Share {
+export class FairShare {
   readonly arrival = ++arrivals;
   servedMs = 0;
   running = 0;
@@ -22,16 +22,16 @@ export class Share {
 export type Release = (costMs: number) => void;
 
 interface Waiter {
-  readonly share: Share;
+  readonly share: FairShare;
   readonly grant: (release: Release) => void;
 }
 
 /** A lower rank goes first. Running tasks are charged in advance, so that a new share does not take every permit. */
-function rankOf({ servedMs, running, allowanceMs }: Share): number {
+function rankOf({ servedMs, running, allowanceMs }: FairShare): number {
   return servedMs > allowanceMs ? Infinity : servedMs + running * taskMs;
 }
 
-function goesBefore(a: Share, b: Share): boolean {
+function goesBefore(a: FairShare, b: FairShare): boolean {
   const [rank, other] = [rankOf(a), rankOf(b)];
   // Among light shares the newest goes first. Otherwise it would wait for the first task of every job in an earlier
   // burst.
@@ -46,7 +46,7 @@ function goesBefore(a: Share, b: Share): boolean {
  */
 export class FairQueue {
   /** The waiters of each share, in arrival order. No set is empty. */
-  readonly #lanes = new Map<Share | undefined, Set<Waiter>>();
+  readonly #lanes = new Map<FairShare | undefined, Set<Waiter>>();
   #free: number;
   /** The service that others received while the oldest share waited, minus the service that it received in return. */
   #owedMs = 0;
@@ -60,12 +60,12 @@ export class FairQueue {
   }
 
   /** Returns undefined if `acquire` would wait. */
-  tryAcquire(share = new Share()): Release | undefined {
+  tryAcquire(share = new FairShare()): Release | undefined {
     return this.#free > 0 ? this.#take(share, 0) : undefined;
   }
 
   /** @throws the signal's reason when it aborts first */
-  acquire(share: Share | undefined, signal?: AbortSignal): Promise<Release> {
+  acquire(share: FairShare | undefined, signal?: AbortSignal): Promise<Release> {
     if (signal?.aborted) return Promise.reject(signal.reason as Error);
     const release = this.tryAcquire(share);
     if (release !== undefined) return Promise.resolve(release);
@@ -81,7 +81,7 @@ export class FairQueue {
         reject(signal?.reason as Error);
       };
       const waiter: Waiter = {
-        share: share ?? Object.assign(new Share(), { servedMs: lightMs }),
+        share: share ?? Object.assign(new FairShare(), { servedMs: lightMs }),
         grant(granted) {
           leave();
           resolve(granted);
@@ -93,7 +93,7 @@ export class FairQueue {
   }
 
   /** @param owes 1 if this permit overtakes the oldest share, -1 if it repays that share */
-  #take(share: Share, owes: number): Release {
+  #take(share: FairShare, owes: number): Release {
     this.#free -= 1;
     share.running += 1;
     return (costMs) => {

@@ -13,7 +13,7 @@ export function atOnce<Result>(steps: Steps<Result>): Result {
   }
 }
 
-export async function inTurns<Result>(clock: Clock, steps: Steps<Result>): Promise<Result> {
+export async function inSlices<Result>(clock: Clock, steps: Steps<Result>): Promise<Result> {
   for (;;) {
     const step = steps.next();
     if (step.done === true) return step.value;

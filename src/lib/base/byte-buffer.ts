@@ -146,7 +146,7 @@ export class ByteBuffer {
  * Returns an allocator whose buffers have exactly the requested size and share memory, so each overwrites the previous
  * one.
  */
-export function reusedRoom(): (bytes: number) => Buffer {
+export function scratchAllocator(): (bytes: number) => Buffer {
   let scratch = Buffer.alloc(0);
   return (bytes) => {
     if (scratch.length < bytes) scratch = Buffer.allocUnsafeSlow(Math.ceil(1.25 * bytes));

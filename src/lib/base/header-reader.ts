@@ -10,7 +10,7 @@ export type HeaderField = number | string | boolean | null | Uint8Array | readon
  * @param codec msgpackr, which base/ may not import
  * @throws InvariantViolation
  */
-export function readHeader(codec: { unpack(bytes: Uint8Array): unknown }, bytes: Uint8Array): HeaderReader {
+export function readCommandHeader(codec: { unpack(bytes: Uint8Array): unknown }, bytes: Uint8Array): HeaderReader {
   let header: unknown;
   try {
     header = codec.unpack(bytes);

@@ -105,7 +105,7 @@ export function parseBoolean(text: string | number | boolean): boolean | undefin
 }
 
 /** Returns the shortest exact form, such as `64MiB` or `1000B`. */
-export function formatBytes(bytes: number): string {
+export function formatExactBytes(bytes: number): string {
   for (const unit of ['TiB', 'GiB', 'MiB', 'KiB']) {
     const size = byteUnits.get(unit.toLowerCase()) ?? 1;
     if (bytes >= size && bytes % size === 0) return `${bytes / size}${unit}`;
@@ -119,7 +119,7 @@ export function formatRate(bytesPerSecond: number): string {
     const amount = bytesPerSecond / (byteUnits.get(unit.toLowerCase()) ?? 1);
     return amount > 0 && Number.isInteger(amount) ? `${amount}${unit}` : [];
   });
-  return `${[formatBytes(bytesPerSecond), ...decimal].sort((one, other) => one.length - other.length)[0]}/s`;
+  return `${[formatExactBytes(bytesPerSecond), ...decimal].sort((one, other) => one.length - other.length)[0]}/s`;
 }
 
 /** Returns the shortest exact form, such as `10s` or `1500ms`. */

@@ -32,7 +32,7 @@ export function mayBecomeMark(head: Buffer): boolean {
  *
  * @throws ContentError FORMAT_UNSUPPORTED
  */
-export function encodingOf(head: Buffer, declared = 'utf-8'): { name: string; markBytes: number } {
+export function textEncodingOf(head: Buffer, declared = 'utf-8'): { name: string; markBytes: number } {
   const found = markOf(head);
   if (!found) return { name: declared, markBytes: 0 };
   const [name, mark] = found;

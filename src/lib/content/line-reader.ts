@@ -1,4 +1,4 @@
-import { encodingOf, LineDecoder, lineFeedOf, mayBecomeMark } from './encoding.js';
+import { textEncodingOf, LineDecoder, lineFeedOf, mayBecomeMark } from './encoding.js';
 import { lineEndsAt, type LineEnds } from './line-ends.js';
 import { LineSplitter } from './line-splitter.js';
 
@@ -146,7 +146,7 @@ export class LineReader {
 
   #open(head: Buffer, start?: LineReaderStart): { splitter: LineSplitter; markBytes: number } {
     const { lineBytesMax, encoding, binary, skipsHoles, fragmentBytes, lineEnds } = this.#options;
-    const { name, markBytes } = binary ? { name: 'utf-8', markBytes: 0 } : encodingOf(head, encoding);
+    const { name, markBytes } = binary ? { name: 'utf-8', markBytes: 0 } : textEncodingOf(head, encoding);
     if (name !== 'utf-8') this.#decoder = new LineDecoder(name);
     const encodedBytesMax = lineBytesMax * (this.#decoder ? encodedBytesPerByte : 1);
     // A fragment has whole code units. It must fit the limit even at twice this size and with each byte expanding to

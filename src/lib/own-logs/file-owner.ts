@@ -1,7 +1,7 @@
 /** Decides which file a node or agent writes, so that none touches another's on a shared volume. */
 import { appendFile, mkdir, readFile, stat } from 'node:fs/promises';
 import path from 'node:path';
-import type { LogFileOptions } from './writer-protocol.js';
+import type { OwnLogFileOptions } from './writer-protocol.js';
 
 export interface OwnFile {
   readonly file: string;
@@ -13,7 +13,7 @@ export interface OwnFile {
  * A path without `{name}` belongs to the first node or agent that used it. The others put their names before its
  * extension.
  */
-export async function findOwnFile(options: LogFileOptions): Promise<OwnFile> {
+export async function findOwnFile(options: OwnLogFileOptions): Promise<OwnFile> {
   const name = encodeURIComponent(options.name);
   const file = options.file.replaceAll('{name}', name);
   const { dir, base, name: stem, ext } = path.parse(file);

@@ -1,7 +1,7 @@
 /** Queues log lines for a destination. A full queue drops new lines, so that logging never blocks. */
 import { queueBytesMax } from './limits.js';
 
-export interface Gap {
+export interface DroppedLines {
   readonly lines: number;
   /** Times of the first and the last line that was dropped. */
   readonly from: string;
@@ -11,7 +11,7 @@ export interface Gap {
 export interface DropListener {
   onDrop(isFirst: boolean): void;
   /** Reports that the queue accepts lines again. The next line takes the position of the gap. */
-  onGap(gap: Gap): void;
+  onGap(gap: DroppedLines): void;
 }
 
 export class LineQueue {

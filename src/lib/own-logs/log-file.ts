@@ -13,7 +13,7 @@ import type { ChildProcess } from 'node:child_process';
 import type { Socket } from 'node:net';
 import type { Logger } from '../base/ports/logger.js';
 import type { LineQueue } from './line-queue.js';
-import type { LogFileOptions, WriterAnswer } from './writer-protocol.js';
+import type { OwnLogFileOptions, WriterResponse } from './writer-protocol.js';
 
 const writerModule = fileURLToPath(programFile('log-writer'));
 const restartLimits = { minMs: 1000, maxMs: 60_000 };
@@ -33,8 +33,8 @@ interface Writer {
   unparsed: string;
 }
 
-export class LogFile {
-  readonly #options: LogFileOptions;
+export class OwnLogFile {
+  readonly #options: OwnLogFileOptions;
   readonly #queue: LineQueue;
   readonly #logger: Logger;
   readonly #reportFd = arrangeFatalReport();
@@ -44,7 +44,7 @@ export class LogFile {
   #isFailing = false;
   #isClosed = false;
 
-  constructor(options: LogFileOptions, queue: LineQueue, logger: Logger) {
+  constructor(options: OwnLogFileOptions, queue: LineQueue, logger: Logger) {
     this.#options = options;
     this.#queue = queue;
     this.#logger = logger;
@@ -126,11 +126,11 @@ export class LogFile {
   #onAnswers(writer: Writer, text: string): void {
     const lines = (writer.unparsed + text).split('\n');
     writer.unparsed = lines.pop() ?? '';
-    for (const line of lines) this.#onAnswer(writer, JSON.parse(line) as WriterAnswer);
+    for (const line of lines) this.#onAnswer(writer, JSON.parse(line) as WriterResponse);
     this.#send();
   }
 
-  #onAnswer(writer: Writer, answer: WriterAnswer): void {
+  #onAnswer(writer: Writer, answer: WriterResponse): void {
     const { file } = this.#options;
     switch (answer.type) {
       case 'written':

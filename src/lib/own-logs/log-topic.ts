@@ -87,7 +87,7 @@ async function pause(delayMs: number, signal: AbortSignal): Promise<void> {
 }
 
 /** Extracts the level and the time for the line's record. */
-export function recordOf(line: string): { readonly level: string; readonly timeNanos: bigint } {
+export function levelAndTimeOf(line: string): { readonly level: string; readonly timeNanos: bigint } {
   const [, level = '', time = ''] = /^\{"level":"(\w+)","time":"([^"]+)"/.exec(line) ?? [];
   return { level, timeNanos: BigInt(Date.parse(time) || Date.now()) * 1_000_000n };
 }

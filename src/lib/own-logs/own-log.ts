@@ -3,7 +3,7 @@ import path from 'node:path';
 import { makeLogger } from '../platform/pino-logger.js';
 import { lineBytesMax, logFileLimits } from './limits.js';
 import { LineQueue } from './line-queue.js';
-import { LogFile } from './log-file.js';
+import { OwnLogFile } from './log-file.js';
 import { LogTopic } from './log-topic.js';
 import type { Logger } from '../base/ports/logger.js';
 import type { LoggerOptions } from '../platform/pino-logger.js';
@@ -26,7 +26,7 @@ export class OwnLog {
   /** The number of lines dropped so far, for each configured destination. */
   readonly dropped = new Map<Destination, number>();
   onDrop: (destination: Destination) => void = () => {};
-  readonly #file: LogFile | undefined;
+  readonly #file: OwnLogFile | undefined;
   readonly #fileOnly: Logger;
   readonly #notices: Logger;
 
@@ -54,7 +54,7 @@ export class OwnLog {
       fileAgeMs: settings.fileAgeMs ?? logFileLimits.fileAgeMs.default,
       totalBytes: settings.totalBytes ?? logFileLimits.totalBytes.default,
     };
-    this.#file = new LogFile(options, this.#queue('file'), this.#notices);
+    this.#file = new OwnLogFile(options, this.#queue('file'), this.#notices);
     this.#file.start();
     process.on('uncaughtExceptionMonitor', this.#onUncaught).on('exit', this.#onExit);
   }

@@ -5,10 +5,10 @@ import { createStream } from 'rotating-file-stream';
 import { lineBytesMax, rotationInterval } from './limits.js';
 import { deleteOldest, fileMode, rotatedName, tidyRotated } from './rotated-files.js';
 import type { RotatingFileStream } from 'rotating-file-stream';
-import type { LogFileOptions } from './writer-protocol.js';
+import type { OwnLogFileOptions } from './writer-protocol.js';
 
 export class RotatingFile {
-  readonly #options: LogFileOptions;
+  readonly #options: OwnLogFileOptions;
   readonly #onRotated: () => void;
   #stream: RotatingFileStream | undefined;
   #rotations = 0;
@@ -16,7 +16,7 @@ export class RotatingFile {
   #isTidy = false;
 
   /** @param onRotated notifies the caller that `tidy` is due */
-  constructor(options: LogFileOptions, onRotated: () => void) {
+  constructor(options: OwnLogFileOptions, onRotated: () => void) {
     this.#options = options;
     this.#onRotated = onRotated;
   }

@@ -3,7 +3,7 @@
  * in JSON, and the lines on standard input.
  */
 
-export interface LogFileOptions {
+export interface OwnLogFileOptions {
   /** An absolute path, which may contain `{name}`. */
   readonly file: string;
   /** The name of the node or agent. */
@@ -14,7 +14,7 @@ export interface LogFileOptions {
 }
 
 /** Each response is one line of JSON on the writer's descriptor `answerFd`. */
-export type WriterAnswer =
+export type WriterResponse =
   | { readonly type: 'written'; readonly lines: number }
   | { readonly type: 'failing'; readonly cause: string }
   | { readonly type: 'taken'; readonly owner: string; readonly file: string };

@@ -10,13 +10,13 @@ import { findOwnFile } from './file-owner.js';
 import { lineBytesMax } from './limits.js';
 import { RotatingFile } from './rotating-file.js';
 import { answerFd, errorLine, farewell, reportFd } from './writer-protocol.js';
-import type { LogFileOptions, WriterAnswer } from './writer-protocol.js';
+import type { OwnLogFileOptions, WriterResponse } from './writer-protocol.js';
 
 const retryMs = 500;
 /** How long the lines of a parent that has ended wait for the volume. */
 const orphanMs = 60_000;
 
-const options = JSON.parse(process.argv[2] ?? '') as LogFileOptions;
+const options = JSON.parse(process.argv[2] ?? '') as OwnLogFileOptions;
 const hasReport = process.argv[3] === 'report' && fstatSync(reportFd).isFile();
 const answers = new Socket({ fd: answerFd, readable: false }).on('error', () => {});
 const lines: string[] = [];
@@ -25,7 +25,7 @@ let isEndExplained = false;
 let hasEnded = false;
 let wake = (): void => {};
 
-function answer(message: WriterAnswer): void {
+function answer(message: WriterResponse): void {
   if (answers.writable) answers.write(`${JSON.stringify(message)}\n`);
 }
 

@@ -23,7 +23,7 @@ const textsPerSlowMs = 50;
 export type MatchSpan = readonly [start: number, end: number];
 
 /** `.` also matches a line feed, so that `(?<message>.*)` takes the rest of a record of several lines. */
-export class Pattern {
+export class UserRegexp {
   /** The numbers of the named groups, from the left. */
   readonly groups: ReadonlyMap<string, number>;
   readonly #source: string;
@@ -130,7 +130,7 @@ function nativeOf(source: string): RegExp | null {
 }
 
 /** Returns a parser whose fields are the named groups of the first match. */
-export function patternFields(pattern: Pattern): FieldParser {
+export function patternFields(pattern: UserRegexp): FieldParser {
   const groups = [...pattern.groups].map(([name, number]) => ({ key: fieldKey(name), number }));
   return (bytes, start, end, fields) => {
     const text = bytes.toString('utf8', start, end);

@@ -6,9 +6,9 @@ import type { Environment } from '../base/ports/environment.js';
 type Parts = Pick<Environment, 'disk' | 'crc32'>;
 
 /** The fields of the file, without `crc32`. */
-export type SealedFields = Readonly<Record<string, unknown>>;
+export type ChecksummedFields = Readonly<Record<string, unknown>>;
 
-export interface SealedFormat {
+export interface ChecksummedFormat {
   /** The newest format version that this build reads. */
   readonly versionMax: number;
   /** The advice in the error for a damaged file. */
@@ -23,8 +23,8 @@ export interface SealedFormat {
 export async function readChecksummedJson(
   { disk, crc32 }: Parts,
   file: string,
-  { versionMax, advice }: SealedFormat,
-): Promise<SealedFields | undefined> {
+  { versionMax, advice }: ChecksummedFormat,
+): Promise<ChecksummedFields | undefined> {
   const content = await readJsonFile(disk, file, () => damaged(file, 'it is not a JSON object', advice));
   if (content === undefined) return undefined;
   const { crc32: stored, ...fields } = content;
@@ -43,7 +43,11 @@ export async function readChecksummedJson(
 }
 
 /** Replaces the whole file, and resolves when it is durable. */
-export async function writeChecksummedJson({ disk, crc32 }: Parts, file: string, fields: SealedFields): Promise<void> {
+export async function writeChecksummedJson(
+  { disk, crc32 }: Parts,
+  file: string,
+  fields: ChecksummedFields,
+): Promise<void> {
   await writeJsonFile(disk, file, { ...fields, crc32: checksum(crc32, fields) });
 }
 
@@ -52,7 +56,7 @@ export function damaged(file: string, problem: string, advice: string): LogboomE
 }
 
 /** The checksum covers the compact JSON of the fields in alphabetical order, so that formatting by hand does no harm. */
-function checksum(crc32: Parts['crc32'], fields: SealedFields): string {
+function checksum(crc32: Parts['crc32'], fields: ChecksummedFields): string {
   const sorted = Object.keys(fields).toSorted();
   const text = JSON.stringify(sorted.map((name) => [name, fields[name]]));
   return crc32(new TextEncoder().encode(text)).toString(16).padStart(8, '0');

@@ -94,7 +94,7 @@ export class MessageReader {
   }
 
   /** The buffer for the next read. Reading into it saves `add` from copying a large array. */
-  get room(): Uint8Array {
+  get readBuffer(): Uint8Array {
     return this.#rest.length >= largeBytes ? this.#rest : this.#scratch;
   }
 

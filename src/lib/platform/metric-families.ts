@@ -61,7 +61,7 @@ export class MetricFamily<Series extends MetricSeries> {
   /** Returns the series with these labels, or undefined when there are too many. */
   of(labels: MetricLabels = noLabels): Series | undefined {
     const known = this.#knownLabels.indexOf(labels);
-    return known >= 0 ? this.#knownSeries[known] : this.#look(labels);
+    return known >= 0 ? this.#knownSeries[known] : this.#findOrAdd(labels);
   }
 
   /** Drops the series that have these labels, among others. */
@@ -79,7 +79,7 @@ export class MetricFamily<Series extends MetricSeries> {
     return [...this.#series.values()].flatMap(({ labels, series }) => series.lines(this.name, labels));
   }
 
-  #look(labels: MetricLabels): Series | undefined {
+  #findOrAdd(labels: MetricLabels): Series | undefined {
     const names = Object.keys(labels).sort();
     let key = '';
     for (const name of names) key += `${name}=${labels[name]}\n`;

@@ -58,7 +58,7 @@ export function openUncached(descriptor: number): Promise<number | undefined> {
  * @throws NodeJS.ErrnoException
  */
 export async function writeBlocks(descriptor: number, bytes: readonly Uint8Array[], position: number): Promise<number> {
-  const source = new PieceCursor(bytes);
+  const source = new BufferCursor(bytes);
   const staging = stagingsInUse < stagingsMax ? (freeStagings.pop() ?? makeStaging()) : undefined;
   if (staging === undefined) return 0;
   stagingsInUse += 1;
@@ -91,7 +91,7 @@ function writeOnce(descriptor: number, staging: Buffer, length: number, position
 }
 
 /** Reads several buffers in sequence. */
-class PieceCursor {
+class BufferCursor {
   readonly #pieces: readonly Uint8Array[];
   #piece = 0;
   #at = 0;

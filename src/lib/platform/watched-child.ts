@@ -21,7 +21,7 @@ export interface WatchdogData extends WatchOptions {
   readonly isIdle: Int32Array;
 }
 
-export interface Watch {
+export interface ProcessWatch {
   readonly isWatched: Promise<unknown>;
   readonly setIdle: (isIdle: boolean) => void;
 }
@@ -39,7 +39,7 @@ function closeInheritedFiles(): void {
 }
 
 /** The child must call this before it opens any file. */
-export function watchThisProcess(options: WatchOptions): Watch {
+export function watchThisProcess(options: WatchOptions): ProcessWatch {
   closeInheritedFiles();
   // A terminal sends these to the node's whole process group. The node decides when its children end.
   for (const signal of ['SIGINT', 'SIGHUP']) process.on(signal, () => {});

@@ -150,7 +150,7 @@ export function connectToPool(onMessage: (message: unknown) => void): PoolPort {
     onMessage(message);
   });
   const onread: OnReadOpts = {
-    buffer: () => reader.room,
+    buffer: () => reader.readBuffer,
     callback(length, bytes) {
       reader.add(bytes, length);
       return true;

@@ -3,7 +3,7 @@ import { orAborted } from '../async/abort.js';
 import { LogboomError } from '../base/errors.js';
 import type { ErrorFacts, Reason } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
-import { FairQueue, type Share } from '../async/fair-queue.js';
+import { FairQueue, type FairShare } from '../async/fair-queue.js';
 import { connectToPool, startProcess, startThread, type Ending, type Host } from './worker-hosts.js';
 
 /** Work for a worker. Input and output are copied, so they are plain data; a Buffer arrives as a Uint8Array. */
@@ -32,7 +32,7 @@ export interface Workers {
     input: Input,
     moved?: ArrayBuffer[],
     signal?: AbortSignal,
-    share?: Share,
+    share?: FairShare,
   ): Promise<Output>;
 }
 
@@ -119,14 +119,14 @@ export class WorkerPool implements Workers {
   readonly #workers = new Set<PoolWorker>();
   /** The most recently used worker is taken first: its code is optimized, and the others can end. */
   readonly #idle: PoolWorker[] = [];
-  readonly #turns: FairQueue;
+  readonly #queue: FairQueue;
   /** The moving average of recent task durations. */
   #usualMs = 0;
   #isStopped = false;
 
   constructor(options: WorkerPoolOptions) {
     this.#options = options;
-    this.#turns = new FairQueue(options.threads);
+    this.#queue = new FairQueue(options.threads);
   }
 
   async run<Input, Output>(
@@ -134,10 +134,10 @@ export class WorkerPool implements Workers {
     input: Input,
     moved: ArrayBuffer[] = [],
     signal?: AbortSignal,
-    share?: Share,
+    share?: FairShare,
   ): Promise<Output> {
     signal?.throwIfAborted();
-    const release = this.#turns.tryAcquire(share) ?? (await this.#turns.acquire(share, signal));
+    const release = this.#queue.tryAcquire(share) ?? (await this.#queue.acquire(share, signal));
     const startMs = performance.now();
     const running = this.#runNow({ name, input }, moved, signal);
     const end = (cpuMs = Infinity): void => {
@@ -148,7 +148,7 @@ export class WorkerPool implements Workers {
       // The successor of a short task gets a moment to join the queue, or each step of a small query would wait for a
       // long task.
       const graceMs = Math.min(graceMsMax, this.#usualMs / 10);
-      if (share === undefined || !this.#turns.isAwaited) release(costMs);
+      if (share === undefined || !this.#queue.isAwaited) release(costMs);
       else if (graceMs >= 1 && tookMs < this.#usualMs / 2) setTimeout(release, graceMs, costMs);
       else setImmediate(release, costMs);
     };

@@ -20,7 +20,7 @@ const bytesPerUnusedSet = 64;
 const unusedSetsFree = 4;
 
 /** The parts of a RecordSet that surround its records. */
-export interface Frame {
+export interface RecordSetFrame {
   readonly labelSets: readonly FramedLabelSet[];
   /** Pairs of a label set's number, and how many records in a row have it. */
   readonly numbers: readonly number[];
@@ -77,7 +77,7 @@ export class RecordSetSplitter {
    * Must be called after the last record. Returns undefined if the parts would not reproduce the bytes (padded varints,
    * or fields between records), or if there are too many unused label sets.
    */
-  frame(): Frame | undefined {
+  frame(): RecordSetFrame | undefined {
     if (!this.#isExact) return undefined;
     const { reader } = this;
     const isUsed = new Array<boolean>(this.#recordsBefore.length + 1).fill(false);
@@ -202,7 +202,7 @@ export interface RecordParts {
  */
 export function joinRecordSet(
   out: ByteBuffer,
-  { labelSets, numbers }: Frame,
+  { labelSets, numbers }: RecordSetFrame,
   parts: RecordParts,
   errorOf: ErrorOf,
 ): void {

@@ -17,7 +17,7 @@ import { CompressionError } from '../base/ports/compressor.js';
 /** The fastest of the normal levels. Log text shrinks about as well as with the others. */
 export const level = 1;
 
-export type Build = 'napi' | 'wasm';
+export type ZstdBuild = 'napi' | 'wasm';
 export type Native = typeof _NapiBindings;
 export type NativeStream = InstanceType<Native['Compressor' | 'Decompressor']>;
 export type Wasm = Pick<typeof wasmExports, 'compress' | 'decompress'> & {
@@ -34,7 +34,7 @@ export async function loadWasm(): Promise<Wasm> {
 }
 
 /** An expression that loads a build in a worker made from text, which has no location to resolve the package from. */
-export function loaderSource(build: Build): string {
+export function loaderSource(build: ZstdBuild): string {
   const url = pathToFileURL(createRequire(import.meta.url).resolve(`@cloudpss/zstd/${build}`));
   return `import(${JSON.stringify(url)}).then((zstd) => zstd._NapiBindings ?? zstd)`;
 }

@@ -60,12 +60,12 @@ export class ServerZstd implements Compressor {
     const result =
       contentBytes <= inlineDecompressBytesMax
         ? checked(() => native.decompress(asBuffer(bytes), contentBytes + 1))
-        : await this.#inTurn(bytes);
+        : await this.#decompressInThread(bytes);
     requireContentBytes(result.length, contentBytes);
     return result;
   }
 
-  async #inTurn(bytes: Uint8Array): Promise<Uint8Array> {
+  async #decompressInThread(bytes: Uint8Array): Promise<Uint8Array> {
     const release = this.#decompressing.tryAcquire(1) ?? (await this.#decompressing.acquire(1));
     try {
       return await this.#threads.run('decompress', bytes);

@@ -71,7 +71,7 @@ export function decompressZstdInto(bytes: Uint8Array, content: Uint8Array): void
  *
  * @param roomFor gives a Buffer of exactly so many bytes to decompress into
  */
-export function recordSetOf(
+export function decompressRecordSet(
   { codec, uncompressedBytes }: { readonly codec: number; readonly uncompressedBytes: number },
   payload: Uint8Array,
   roomFor: (bytes: number) => Buffer,

@@ -5,7 +5,7 @@
 import { Worker } from 'node:worker_threads';
 import { CompressionError } from '../base/ports/compressor.js';
 import { level, loaderSource } from './bindings.js';
-import type { Build } from './bindings.js';
+import type { ZstdBuild } from './bindings.js';
 import { gateSource, ThreadGate } from './thread-gate.js';
 
 /** The operations of each build that are safe in a thread. */
@@ -15,7 +15,7 @@ interface Operations {
 }
 
 /** Every result has an ArrayBuffer of its own, never Node's pool, so it can be transferred. */
-const workerSource = (build: Build): string => `
+const workerSource = (build: ZstdBuild): string => `
 const { parentPort } = require('node:worker_threads');
 ${gateSource}
 if (enter()) ${loaderSource(build)}.finally(leave).then((zstd) => {
@@ -59,7 +59,7 @@ interface Thread {
 }
 
 /** Threads start when they are needed, and keep the process alive only while they have jobs. */
-export class ZstdThreads<Of extends Build> {
+export class ZstdThreads<Of extends ZstdBuild> {
   /** Whether a thread has ever loaded the package. */
   hasLoaded = false;
   readonly #build: Of;

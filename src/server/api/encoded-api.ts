@@ -6,8 +6,8 @@ import type { Caller } from '../auth/authenticator.js';
 import type { Requirement } from '../auth/permissions.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { allMethods, type Method, type MethodName } from '../../lib/proto/methods.js';
-import type { IncomingCall } from './common/calls.js';
-import type { MessageSink, MessageWriter } from './common/context.js';
+import type { AdapterCall } from './common/calls.js';
+import type { MessageSink, ResponseWriter } from './common/context.js';
 import type { NodeServiceName } from './common/service-methods.js';
 import { methodTable, type SessionRow, type StreamRow, type UnaryRow } from './method-table.js';
 import type { Services } from './services.js';
@@ -43,7 +43,7 @@ export class EncodedApi {
     return this.#services.requestBytesMax;
   }
 
-  unary(method: Method, bytes: Buffer, call: IncomingCall): Promise<Buffer> {
+  unary(method: Method, bytes: Buffer, call: AdapterCall): Promise<Buffer> {
     const services = this.#services;
     const { requires, route, handle } = rows.get(method.name) as UnaryRow<unknown, unknown>;
     return services.calls.run(method.name, call, (context) => {
@@ -53,7 +53,7 @@ export class EncodedApi {
     });
   }
 
-  serverStream(method: Method, bytes: Buffer, writer: MessageWriter, call: IncomingCall): Promise<void> {
+  serverStream(method: Method, bytes: Buffer, writer: ResponseWriter, call: AdapterCall): Promise<void> {
     const services = this.#services;
     const { requires, handle } = rows.get(method.name) as StreamRow<unknown, unknown>;
     return services.calls.run(method.name, call, (context) => {
@@ -63,7 +63,7 @@ export class EncodedApi {
   }
 
   /** The implementation checks the permissions on streams, message by message. */
-  session(method: Method, channel: SessionChannel, call: IncomingCall): Promise<void> {
+  session(method: Method, channel: SessionChannel, call: AdapterCall): Promise<void> {
     const services = this.#services;
     const { requires, handle } = rows.get(method.name) as SessionRow;
     return services.calls.run(method.name, call, (context) => {
@@ -95,7 +95,7 @@ const encoded = (method: Method, message: unknown): Buffer =>
   Buffer.isBuffer(message) ? message : encodeColdResponse(method, message as never);
 
 /** At most one message of a call is in memory here: a write resolves when the caller has taken it. */
-function sinkOf(method: Method, writer: MessageWriter, signal: AbortSignal): MessageSink<unknown> {
+function sinkOf(method: Method, writer: ResponseWriter, signal: AbortSignal): MessageSink<unknown> {
   return {
     write: (message) =>
       new Promise((resolve, reject) => {

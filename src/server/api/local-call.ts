@@ -3,7 +3,7 @@ import { LogboomError } from '../../lib/base/errors.js';
 import type { Clock, Timer } from '../../lib/base/ports/clock.js';
 import { ProtobufError } from '../../lib/base/protobuf.js';
 import type { MessageCodec } from '../../lib/proto/codec.js';
-import { callerGaveUp, deadlinePassed, type IncomingCall } from './common/calls.js';
+import { callerGaveUp, deadlinePassed, type AdapterCall } from './common/calls.js';
 import type { RequestContext } from './api.js';
 
 /**
@@ -13,7 +13,7 @@ import type { RequestContext } from './api.js';
 const deadlineMsMax = 365 * 86_400_000;
 
 /** A call from inside the node. It ends with its context, or by `end`. */
-export class LocalCall implements IncomingCall {
+export class LocalCall implements AdapterCall {
   readonly authorization: string | undefined;
   readonly isForwarded = false;
   readonly isLocal = true;

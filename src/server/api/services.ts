@@ -9,7 +9,7 @@ import { streamsLimitsOf } from '../cluster/common/partition-options.js';
 import type { Partitions, StreamsReplica } from '../cluster/common/partitions.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
 import type { Leaders } from '../cluster/leadership/leaders.js';
-import type { Membership } from '../cluster/membership/membership.js';
+import type { MembershipAdmin } from '../cluster/membership/membership.js';
 import type { PeerCalls } from '../cluster/peers/cluster-links.js';
 import type { Configuration } from '../config/index.js';
 import type { ClusterNodes } from './admin/cluster-nodes.js';
@@ -33,7 +33,7 @@ import { Forwarding } from './forwarding/forwarding.js';
 import type { RemoteCalls } from './forwarding/remote-calls.js';
 import { allStreams, type ListStreams } from './streams/all-streams.js';
 import { runAppendSession, type RunSession } from './streams/append-session.js';
-import { Appender, LocalAppends } from './streams/appends.js';
+import { AppendHandler, LocalAppends } from './streams/appends.js';
 import { authorizedAppends } from './streams/authorized-appends.js';
 import { RateLimits } from './streams/rate-limits.js';
 import { ReadBounds } from './streams/read-bounds.js';
@@ -44,7 +44,7 @@ import { Tails } from './streams/tails.js';
 import { streamCalls } from './topic-reads/stream-calls.js';
 import { TopicReads } from './topic-reads/topic-reads.js';
 import { Audit } from './topics/audit.js';
-import { LocalLimits } from './topics/local-limits.js';
+import { LocalLimitPolicy } from './topics/local-limits.js';
 import { NewTopics } from './topics/new-topics.js';
 import { OwnTopics } from './topics/own-topics.js';
 import { ReleasedLeader } from './topics/released-leader.js';
@@ -79,7 +79,7 @@ export interface ClusterAccess {
   readonly leaders: Leaders;
   readonly remote: RemoteCalls;
   readonly nodes: ClusterNodes;
-  readonly membership: Membership;
+  readonly membership: MembershipAdmin;
   readonly peers: PeerCalls;
   readonly featureLevel: () => number;
   /** The feature level that a node's build supports, as it last reported. */
@@ -109,7 +109,7 @@ interface StreamServices {
   readonly featureLevel: () => number;
   readonly streams: StreamMethods;
   readonly listStreams: ListStreams;
-  readonly appender: Appender;
+  readonly appender: AppendHandler;
   readonly runSession: RunSession;
   readonly reads: Reads;
   readonly tails: Tails;
@@ -120,7 +120,7 @@ interface TopicServices {
   readonly topicCatalog: TopicCatalog;
   readonly topicChanges: TopicChanges;
   readonly newTopics: NewTopics;
-  readonly localLimits: LocalLimits;
+  readonly localLimits: LocalLimitPolicy;
   readonly shards: ShardSync;
   readonly releasedLeader: ReleasedLeader;
   readonly ownTopics: OwnTopics;
@@ -209,7 +209,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
   const streams = new StreamMethods({ ...writing, sealing, streamsMax: limits.streams, bounds, confirm });
   // The largest request of a listener must pass whole, even if the rate limit has gone into debt meanwhile.
   const rateLimits = new RateLimits(environment, 2 * configuration.ingest.bodyBytes);
-  const appender = new Appender({
+  const appender = new AppendHandler({
     ...writing,
     sealing,
     rateLimits,
@@ -253,7 +253,7 @@ function topicServices(parts: ServicesParts, shared: SharedServices, local: Stre
   const { clock, crc32 } = parts.environment;
   const shards = new ShardSync(streams, forwarding, parts.environment.logger);
   const catalog = new TopicCatalog({ streams, listStreams, forwarding, crc32 });
-  const localLimits = new LocalLimits(parts.configuration, local.featureLevel);
+  const localLimits = new LocalLimitPolicy(parts.configuration, local.featureLevel);
   const changes = new TopicChanges({ streams, shards, catalog, forwarding, localLimits });
   const own = { ...parts.cluster, ...shared, ...shared.tableParts };
   const ownTopics = new OwnTopics(own);

@@ -3,7 +3,7 @@ import type { SecureContextOptions, TlsOptions } from 'node:tls';
 import { credentials, ServerCredentials } from '@grpc/grpc-js';
 import type { ChannelCredentials } from '@grpc/grpc-js';
 import { LogboomError } from '../../lib/base/errors.js';
-import { Rounds } from '../../lib/async/rounds.js';
+import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { isCertifiedFor } from '../../core/transport/index.js';
 import {
   expiryOf,
@@ -67,7 +67,7 @@ class ReplaceableCredentials extends ServerCredentials {
 export class NodeSecurity {
   readonly #environment: SecurityEnvironment;
   readonly #configuration: Configuration;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #expiry: Gauge;
   readonly #reloads: (() => Promise<void>)[] = [];
   readonly #onLinkRenewal: (() => void)[] = [];
@@ -80,7 +80,7 @@ export class NodeSecurity {
   private constructor(environment: SecurityEnvironment, configuration: Configuration) {
     this.#environment = environment;
     this.#configuration = configuration;
-    this.#rounds = new Rounds(environment.clock, checkEveryMs, () => this.#check());
+    this.#rounds = new PeriodicTask(environment.clock, checkEveryMs, () => this.#check());
     this.followNodes([]);
     this.#expiry = environment.metrics.gauge(
       'logboom_security_certificate_expiry_timestamp_seconds',

@@ -35,7 +35,7 @@ import type { FormationRecord } from './common/formation-record.js';
 import type { MemberOptions } from './common/partition-options.js';
 import type { Partitions } from './common/partitions.js';
 import type { NodeManager, NodeReplica, OwnStreamsReplica } from './common/replicas.js';
-import type { Membership } from './membership/membership.js';
+import type { MembershipAdmin } from './membership/membership.js';
 import type { RegistrationParts } from './membership/registration.js';
 import type { LinkSecurity, PeerCalls } from './peers/cluster-links.js';
 
@@ -173,7 +173,7 @@ export class ClusterMember {
   }
 
   /** The admin API's access to the membership. It works on the metadata leader only. */
-  get membership(): Membership {
+  get membership(): MembershipAdmin {
     return {
       state: () => {
         const state = this.view.leaderState;

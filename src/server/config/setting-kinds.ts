@@ -1,6 +1,6 @@
 /** The definition of a setting, and a constructor for each kind of value. */
 import { z } from 'zod';
-import { formatBytes, formatDurationMs, parseBoolean, parseBytes, parseDurationMs } from '../../lib/base/units.js';
+import { formatExactBytes, formatDurationMs, parseBoolean, parseBytes, parseDurationMs } from '../../lib/base/units.js';
 import type { Quantity } from '../../lib/base/units.js';
 
 export interface Setting<Value> {
@@ -103,10 +103,10 @@ export function optionalInteger(
 
 export function bytes(options: Common<number> & { min: number; max: number; multipleOf?: number }): Setting<number> {
   const { multipleOf = 1 } = options;
-  const setting = quantity('size', parseBytes, formatBytes, options);
+  const setting = quantity('size', parseBytes, formatExactBytes, options);
   if (multipleOf === 1) return setting;
   const schema = setting.schema.refine((value) => value % multipleOf === 0, {
-    error: `is not a multiple of ${formatBytes(multipleOf)}`,
+    error: `is not a multiple of ${formatExactBytes(multipleOf)}`,
   });
   return { ...setting, schema };
 }
@@ -114,7 +114,7 @@ export function bytes(options: Common<number> & { min: number; max: number; mult
 export function optionalBytes(
   options: Common<number | undefined> & { min: number; max: number; defaultText: string },
 ): Setting<number | undefined> {
-  const schema = numeric(parseBytes, options.min, options.max, formatBytes);
+  const schema = numeric(parseBytes, options.min, options.max, formatExactBytes);
   return make<number | undefined>('size', schema, options, options.defaultText);
 }
 

@@ -1,7 +1,7 @@
 /** Finds settings that are valid individually, but contradict each other. */
 import path from 'node:path';
 import { formatAddress, isEverywhere, isLoopback, withoutBrackets } from '../../lib/base/address.js';
-import { formatBytes } from '../../lib/base/units.js';
+import { formatExactBytes } from '../../lib/base/units.js';
 import { localLimitNames } from '../../lib/base/topic-settings.js';
 import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { filesInTotalMin } from '../../lib/own-logs/limits.js';
@@ -81,8 +81,8 @@ export function findViolations(configuration: Configuration): Violation[] {
     const [largerKey, largerOf] = larger;
     const [least, given] = [smallerOf(configuration) + slackBytes, largerOf(configuration)];
     if (least <= given / share) continue;
-    const format = largerKey.endsWith('Bytes') ? formatBytes : String;
-    const slack = slackBytes === 0 ? '' : ` plus ${formatBytes(slackBytes)} of overhead`;
+    const format = largerKey.endsWith('Bytes') ? formatExactBytes : String;
+    const slack = slackBytes === 0 ? '' : ` plus ${formatExactBytes(slackBytes)} of overhead`;
     found.push({
       keys: [smallerKey, largerKey],
       message: `${largerKey} (${format(given)}) is too small for ${smallerKey} (${format(smallerOf(configuration))})${slack}: ${because}`,
@@ -182,8 +182,8 @@ function sealingViolations({ sealing: { backlogGrowthBytes, segmentBytes } }: Co
     {
       keys: ['sealing.backlogGrowthBytes', 'sealing.segmentBytes'],
       message:
-        `sealing.backlogGrowthBytes (${formatBytes(backlogGrowthBytes)}) is less than twice sealing.segmentBytes ` +
-        `(${formatBytes(segmentBytes)}): appends would wait although sealing keeps up. 0 turns the bound off`,
+        `sealing.backlogGrowthBytes (${formatExactBytes(backlogGrowthBytes)}) is less than twice sealing.segmentBytes ` +
+        `(${formatExactBytes(segmentBytes)}): appends would wait although sealing keeps up. 0 turns the bound off`,
     },
   ];
 }
@@ -195,8 +195,8 @@ function diskViolations({ disk, stateStore }: Configuration): Violation[] {
     {
       keys: ['disk.lowWaterMarkBytes', 'stateStore.dirtyBudgetBytes'],
       message:
-        `disk.lowWaterMarkBytes (${formatBytes(disk.lowWaterMarkBytes)}) is smaller than stateStore.dirtyBudgetBytes ` +
-        `(${formatBytes(least)}): a full disk must leave room to flush everything. 0 turns the mark off`,
+        `disk.lowWaterMarkBytes (${formatExactBytes(disk.lowWaterMarkBytes)}) is smaller than stateStore.dirtyBudgetBytes ` +
+        `(${formatExactBytes(least)}): a full disk must leave room to flush everything. 0 turns the mark off`,
     },
   ];
 }

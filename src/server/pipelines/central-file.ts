@@ -1,6 +1,6 @@
 /** Parses the file that `logboom pipeline apply` takes. */
 import { readGroups } from './central.js';
-import { Field } from './field.js';
+import { ConfigField } from './field.js';
 import { readPipelines } from './schema.js';
 import { readYaml } from './yaml-file.js';
 
@@ -13,7 +13,7 @@ import { readYaml } from './yaml-file.js';
  * @throws LogboomError CONFIGURATION_INVALID, which names the line
  */
 export function parseCentralFile(file: string, bytes: Uint8Array, groups?: readonly string[]): object[] {
-  const given = groups && readGroups(new Field(groups, ['--group']));
+  const given = groups && readGroups(new ConfigField(groups, ['--group']));
   return readYaml(file, bytes, (root) => {
     const isWrapped = root.isMap && Object.hasOwn(root.value as object, 'pipelines');
     const list = isWrapped ? root.fields(['pipelines']).pipelines : root;
@@ -25,7 +25,7 @@ export function parseCentralFile(file: string, bytes: Uint8Array, groups?: reado
       const definition = Object.fromEntries(Object.entries(others).map(([key, { value }]) => [key, value]));
       return { item, named, definition };
     });
-    readPipelines(split.map(({ item, definition }) => new Field(definition, item.path)));
+    readPipelines(split.map(({ item, definition }) => new ConfigField(definition, item.path)));
     return split.map(({ item, named, definition }) => ({
       ...definition,
       groups:

@@ -1,5 +1,5 @@
 /** Validates central pipelines when they are applied. */
-import { Field } from './field.js';
+import { ConfigField } from './field.js';
 import { readPipelines } from './schema.js';
 import { readName } from './values.js';
 
@@ -16,7 +16,7 @@ export interface CheckedPipeline extends NewPipeline {
 const groupsMax = 32;
 
 /** Returns the groups sorted and without duplicates. */
-export function readGroups(field: Field): string[] {
+export function readGroups(field: ConfigField): string[] {
   const groups = [...new Set(field.items().map(readName))].toSorted();
   if (groups.length < 1 || groups.length > groupsMax) field.refuse(`a pipeline has 1 to ${groupsMax} groups`);
   return groups;
@@ -31,14 +31,14 @@ export function checkPipelines(given: readonly NewPipeline[]): CheckedPipeline[]
   const fields = given.map(({ definition }, index) => {
     const path = ['pipelines', index];
     try {
-      return new Field(JSON.parse(definition), path);
+      return new ConfigField(JSON.parse(definition), path);
     } catch {
-      return new Field(definition, path).refuseValue('is not JSON');
+      return new ConfigField(definition, path).refuseValue('is not JSON');
     }
   });
   return readPipelines(fields).map(({ name }, index) => ({
     name,
     definition: JSON.stringify(fields[index]?.value),
-    groups: readGroups(new Field(given[index]?.groups, ['pipelines', index, 'groups'])),
+    groups: readGroups(new ConfigField(given[index]?.groups, ['pipelines', index, 'groups'])),
   }));
 }

@@ -9,7 +9,7 @@ import type { FieldParser } from '../../lib/parsers/common/fields.js';
 import { jsonFields } from '../../lib/parsers/json-fields.js';
 import { logfmtFields } from '../../lib/parsers/common/logfmt.js';
 import { readNginxFormat } from '../../lib/parsers/nginx-format.js';
-import { Pattern, patternFields } from '../../lib/parsers/pattern.js';
+import { UserRegexp, patternFields } from '../../lib/parsers/pattern.js';
 import { syslogFields } from '../../lib/parsers/syslog/fields.js';
 import { timeReader } from '../../lib/parsers/time/time-layout.js';
 import type { TimeReader } from '../../lib/parsers/time/time-layout.js';
@@ -24,8 +24,8 @@ import type { EventTime, MultilineSpec, ParserSpec, PipelineSpec } from './pipel
 export type Parsing = Pick<PipelineSpec, 'multiline' | 'parser' | 'time' | 'drop' | 'mask'>;
 
 export interface CompiledRedaction {
-  readonly drop: readonly Pattern[];
-  readonly mask: readonly { readonly pattern: Pattern; readonly replacement: string }[];
+  readonly drop: readonly UserRegexp[];
+  readonly mask: readonly { readonly pattern: UserRegexp; readonly replacement: string }[];
 }
 
 export interface CompiledTime {
@@ -64,12 +64,12 @@ export function compileRedaction({ drop = [], mask = [] }: Parsing): CompiledRed
   if (drop.length + mask.length === 0) return undefined;
   return {
     drop: drop.map((source, index) => at(['drop', index], () => dropPattern(source))),
-    mask: mask.map((rule, index) => ({ ...rule, pattern: at(['mask', index], () => new Pattern(rule.pattern)) })),
+    mask: mask.map((rule, index) => ({ ...rule, pattern: at(['mask', index], () => new UserRegexp(rule.pattern)) })),
   };
 }
 
-function dropPattern(source: string): Pattern {
-  const pattern = new Pattern(source);
+function dropPattern(source: string): UserRegexp {
+  const pattern = new UserRegexp(source);
   // `DEBUG|` and `x*` match an empty part of every line.
   if (['', 'a 1', '?'].every((line) => pattern.exec(line)?.[0] === ''))
     throw new FormatError('the regular expression matches every line; look for a stray | or *');
@@ -103,7 +103,7 @@ export function compileParsing({ multiline, parser, time }: Parsing): CompiledPa
 
 function compileRule({ preset, start }: MultilineSpec): LineRule {
   if (preset !== undefined) return traceRules[preset];
-  const pattern = at(['multiline', 'start'], () => new Pattern(start ?? ''));
+  const pattern = at(['multiline', 'start'], () => new UserRegexp(start ?? ''));
   return (_phase, bytes, from, to) => (pattern.test(bytes.toString('utf8', from, to)) ? begins : continues);
 }
 
@@ -119,7 +119,7 @@ function compileParser(parser: ParserSpec, zone: string | undefined): CompiledPa
       checkCsv(parser);
       return { names: parser.columns };
     case 'regex': {
-      const pattern = new Pattern(parser.pattern);
+      const pattern = new UserRegexp(parser.pattern);
       if (pattern.groups.size === 0)
         throw new FormatError('the regular expression has no named group; write (?<name>...) around each field');
       return { parser: patternFields(pattern), names: [...pattern.groups.keys()] };

@@ -3,7 +3,7 @@
  * sources do.
  */
 import { LogboomError } from '../../lib/base/errors.js';
-import { formatBytes, formatDurationMs, parseBoolean, parseBytes, parseDurationMs } from '../../lib/base/units.js';
+import { formatExactBytes, formatDurationMs, parseBoolean, parseBytes, parseDurationMs } from '../../lib/base/units.js';
 import type { Quantity } from '../../lib/base/units.js';
 import { nearestName } from '../../lib/base/suggest.js';
 
@@ -31,7 +31,7 @@ const textLengthMax = 8192;
 const itemsMax = 1000;
 
 /** A configuration value and its path. The methods throw `FieldError` if the value is invalid. */
-export class Field {
+export class ConfigField {
   readonly value: unknown;
   readonly path: FieldPath;
 
@@ -45,8 +45,8 @@ export class Field {
   }
 
   /** Returns a field with another value at the same path. */
-  with(value: unknown): Field {
-    return new Field(value, this.path);
+  with(value: unknown): ConfigField {
+    return new ConfigField(value, this.path);
   }
 
   refuse(problem: string): never {
@@ -62,11 +62,11 @@ export class Field {
   }
 
   /** Reads a map with arbitrary keys. */
-  entries(): [string, Field][] {
+  entries(): [string, ConfigField][] {
     if (!this.isMap) this.refuseValue('is not a map: write "key: value", with a space after the colon');
     const entries = Object.entries(this.value as object).filter(([, value]) => value !== undefined);
     if (entries.length > itemsMax) this.refuse(`has more than ${itemsMax} keys`);
-    return entries.map(([key, value]) => [key, new Field(value, [...this.path, key])]);
+    return entries.map(([key, value]) => [key, new ConfigField(value, [...this.path, key])]);
   }
 
   /**
@@ -77,21 +77,21 @@ export class Field {
   fields<const Key extends string>(
     known: readonly Key[],
     hints: Readonly<Record<string, string>> = {},
-  ): Partial<Record<Key, Field>> {
+  ): Partial<Record<Key, ConfigField>> {
     const entries = this.entries();
     for (const [key, field] of entries) {
       if ((known as readonly string[]).includes(key)) continue;
       if (Object.hasOwn(hints, key)) field.refuse(`is unknown here; ${hints[key]}`);
       field.refuse(`is unknown; ${choices(key, known)}`);
     }
-    return Object.fromEntries(entries) as Partial<Record<Key, Field>>;
+    return Object.fromEntries(entries) as Partial<Record<Key, ConfigField>>;
   }
 
   /** A single value stands for a list of one. */
-  items(): Field[] {
+  items(): ConfigField[] {
     if (!Array.isArray(this.value)) return [this];
     if (this.value.length > itemsMax) this.refuse(`has more than ${itemsMax} items`);
-    return this.value.map((item, index) => new Field(item, [...this.path, index]));
+    return this.value.map((item, index) => new ConfigField(item, [...this.path, index]));
   }
 
   text({ mayBeEmpty = false, lengthMax = textLengthMax } = {}): string {
@@ -129,7 +129,7 @@ export class Field {
   }
 
   bytes(min: number, max: number): number {
-    return this.#within(parseBytes(this.text()), min, max, formatBytes);
+    return this.#within(parseBytes(this.text()), min, max, formatExactBytes);
   }
 
   durationMs(min: number, max: number): number {

@@ -1,10 +1,10 @@
 /** Parses the written form of pipelines (docs/send/agent.md) from plain data to `PipelineSpec`. */
 import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import { checkParsing } from './check-parsing.js';
-import { Field, FieldError } from './field.js';
+import { ConfigField, FieldError } from './field.js';
 import type { EventTime, Mask, MultilineSpec, ParserSpec, PipelineSpec } from './pipeline.js';
 import { readContainersSource, readFilesSource, readJournaldSource, readListenerSource } from './sources.js';
-import { readLabels, readName, readPath, readTopic } from './values.js';
+import { readConfiguredLabels, readName, readPath, readTopic } from './values.js';
 import type { LocalPlace } from './values.js';
 
 const sourceKeys = ['files', 'containers', 'syslog', 'lumberjack', 'journald'] as const;
@@ -28,11 +28,11 @@ const pipelineHints = {
  * @throws LogboomError CONFIGURATION_INVALID, whose message begins with the field
  */
 export function parsePipeline(value: unknown, place?: LocalPlace): PipelineSpec {
-  return readPipeline(new Field(value), place);
+  return readPipeline(new ConfigField(value), place);
 }
 
 /** Reads pipelines that will run together, and rejects duplicate names and listen addresses. */
-export function readPipelines(fields: readonly Field[], place?: LocalPlace): PipelineSpec[] {
+export function readPipelines(fields: readonly ConfigField[], place?: LocalPlace): PipelineSpec[] {
   const pipelines: PipelineSpec[] = [];
   for (const field of fields) {
     const pipeline = readPipeline(field, place);
@@ -48,7 +48,7 @@ export function readPipelines(fields: readonly Field[], place?: LocalPlace): Pip
   return pipelines;
 }
 
-function readPipeline(field: Field, place: LocalPlace | undefined): PipelineSpec {
+function readPipeline(field: ConfigField, place: LocalPlace | undefined): PipelineSpec {
   const fields = field.fields(pipelineKeys, pipelineHints);
   const { name, topic, labels, multiline, parser, time, drop, mask } = fields;
   const [type, second] = sourceKeys.filter((key) => fields[key] !== undefined);
@@ -58,7 +58,7 @@ function readPipeline(field: Field, place: LocalPlace | undefined): PipelineSpec
   const pipeline: PipelineSpec = {
     name: readName(name ?? field.refuse('a pipeline needs a "name"')),
     topic: readTopic(topic ?? field.refuse('a pipeline needs a "topic"')),
-    labels: readLabels(labels),
+    labels: readConfiguredLabels(labels),
     source:
       type === 'files'
         ? readFilesSource(source, place)
@@ -96,14 +96,14 @@ function readPipeline(field: Field, place: LocalPlace | undefined): PipelineSpec
 
 const rulesMax = 100;
 
-function rulesOf(field: Field): Field[] {
+function rulesOf(field: ConfigField): ConfigField[] {
   const rules = field.items();
   if (rules.length < 1 || rules.length > rulesMax) field.refuse(`needs 1 to ${rulesMax} patterns`);
   return rules;
 }
 
 /** YAML reads 0123 as 123, and `|` leaves a line break at the end. A pattern that differs by that would silently let secrets pass. */
-function readPattern(field: Field): string {
+function readPattern(field: ConfigField): string {
   const pattern = field.text();
   if (typeof field.value !== 'string') field.refuseValue("is not text; put the pattern in 'single quotes'");
   if (/\p{Cc}/u.test(pattern))
@@ -112,7 +112,7 @@ function readPattern(field: Field): string {
 }
 
 /** Accepts a pattern, or `{pattern, with}`. */
-function readMask(field: Field): Mask {
+function readMask(field: ConfigField): Mask {
   const hints = { regex: 'did you mean pattern?', replace: 'did you mean with?', replacement: 'did you mean with?' };
   const given = field.isMap ? field.fields(['pattern', 'with'], hints) : { pattern: field };
   return {
@@ -124,7 +124,7 @@ function readMask(field: Field): Mask {
 const presets = ['java', 'python', 'go'] as const;
 const multilineTimeoutMs = 1000;
 
-function readMultiline(field: Field): MultilineSpec {
+function readMultiline(field: ConfigField): MultilineSpec {
   if (!field.isMap) {
     if (/\W/.test(field.text())) field.refuseValue("is not a preset; write a pattern as {start: '...'}");
     return { preset: field.word(presets), timeoutMs: multilineTimeoutMs };
@@ -140,7 +140,7 @@ function readMultiline(field: Field): MultilineSpec {
 const parserTypes = ['json', 'logfmt', 'csv', 'regex', 'nginx', 'apache', 'syslog', 'module'] as const;
 
 /** Accepts a parser's name, such as `json`, or a map with its options, such as `{nginx: FORMAT}`. */
-function readParser(field: Field, place: LocalPlace | undefined): ParserSpec {
+function readParser(field: ConfigField, place: LocalPlace | undefined): ParserSpec {
   const hint = 'write "parser: json", or "parser: {regex: PATTERN}"';
   const given = field.isMap ? field.fields(parserTypes, { type: hint }) : undefined;
   const [type, second] = given ? parserTypes.filter((key) => given[key]) : [field.word(parserTypes)];
@@ -178,7 +178,7 @@ function readParser(field: Field, place: LocalPlace | undefined): ParserSpec {
 }
 
 /** Accepts `auto`, the name of a field, or `{mode, field, layout, zone}`. */
-function readTime(time: Field): EventTime {
+function readTime(time: ConfigField): EventTime {
   const hints = { format: 'did you mean layout?', timezone: 'did you mean zone?' };
   const isMode = timeChoices.some((word) => word === time.value);
   const { mode, field, layout, zone } = time.isMap

@@ -1,11 +1,11 @@
 /** Parses the written form of a pipeline's source. */
 import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
-import type { Field } from './field.js';
+import type { ConfigField } from './field.js';
 import type { ContainerSelector, ContainersSource, FilesSource, JournaldSource, ListenerSource } from './pipeline.js';
 import { byKey, readEncoding, readExclusion, readGlob, readListenAddress, readPath } from './values.js';
 import type { LocalPlace } from './values.js';
 
-export function readFilesSource(field: Field, place: LocalPlace | undefined): FilesSource {
+export function readFilesSource(field: ConfigField, place: LocalPlace | undefined): FilesSource {
   const { paths, exclude, encoding, start } = field.isMap
     ? field.fields(['paths', 'exclude', 'encoding', 'start'], { include: 'the globs to read are "paths"' })
     : { paths: field };
@@ -22,7 +22,7 @@ export function readFilesSource(field: Field, place: LocalPlace | undefined): Fi
 
 const selectorKeys = ['env', 'labels', 'namespaces', 'names'] as const;
 
-export function readContainersSource(field: Field): ContainersSource {
+export function readContainersSource(field: ConfigField): ContainersSource {
   const hints = Object.fromEntries(selectorKeys.map((key) => [key, 'put it under "include" or "exclude"']));
   if (!field.isMap && field.value !== 'all')
     field.refuse('write "all", or choose containers with "include" and "exclude"');
@@ -44,16 +44,16 @@ export function readContainersSource(field: Field): ContainersSource {
   return source;
 }
 
-function readSelector(field: Field | undefined): ContainerSelector {
+function readSelector(field: ConfigField | undefined): ContainerSelector {
   const { env, labels, namespaces, names } = field?.fields(selectorKeys) ?? {};
-  const patternsByKey = (map: Field): Record<string, string> =>
+  const patternsByKey = (map: ConfigField): Record<string, string> =>
     Object.fromEntries(
       map
         .entries()
         .sort(byKey)
         .map(([key, value]) => [key, value.line({ mayBeEmpty: true })]),
     );
-  const patterns = (list: Field): string[] => someItems(list).map((item) => item.line());
+  const patterns = (list: ConfigField): string[] => someItems(list).map((item) => item.line());
   return {
     ...(env && { env: patternsByKey(env) }),
     ...(labels && { labels: patternsByKey(labels) }),
@@ -66,7 +66,7 @@ const priorities = ['emerg', 'alert', 'crit', 'err', 'warning', 'notice', 'info'
 const prioritySynonyms = { emergency: 'emerg', critical: 'crit', error: 'err', warn: 'warning' } as const;
 const unitSuffix = /\.(service|socket|target|device|mount|automount|swap|timer|path|slice|scope)$/;
 
-export function readJournaldSource(field: Field, place: LocalPlace | undefined): JournaldSource {
+export function readJournaldSource(field: ConfigField, place: LocalPlace | undefined): JournaldSource {
   if (!field.isMap && field.value !== 'all')
     field.refuse('write "all", or a map with any of "directory", "units", "priority" and "matches"');
   const { directory, units, priority, matches, start } = field.isMap
@@ -85,25 +85,25 @@ export function readJournaldSource(field: Field, place: LocalPlace | undefined):
   };
 }
 
-function someItems(list: Field): Field[] {
+function someItems(list: ConfigField): ConfigField[] {
   return list.items().length > 0 ? list.items() : list.refuse('is empty; leave it out');
 }
 
 /** As for systemctl, `nginx` means `nginx.service`. */
-function readUnit(field: Field): string {
+function readUnit(field: ConfigField): string {
   const unit = field.line();
   if (!/^[\w:.@\\*-]+$/.test(unit))
     field.refuseValue('is not one unit, such as nginx.service or docker-*; write several as a list');
   return unit.includes('*') || unitSuffix.test(unit) ? unit : `${unit}.service`;
 }
 
-function readPriority(field: Field): number {
+function readPriority(field: ConfigField): number {
   return /^\d+$/.test(field.text()) ? field.count(0, 7) : priorities.indexOf(field.word(priorities, prioritySynonyms));
 }
 
 /** Accepts a list of `FIELD=value`, as journalctl takes them, or a map. */
-function readMatches(field: Field): Record<string, string[]> {
-  const split = (item: Field): [string, Field] => {
+function readMatches(field: ConfigField): Record<string, string[]> {
+  const split = (item: ConfigField): [string, ConfigField] => {
     const [, name, value] = /^([^=]+)=(.*)$/.exec(item.line()) ?? [];
     return [name ?? item.refuseValue('is not FIELD=value, such as _TRANSPORT=kernel'), item.with(value)];
   };
@@ -116,7 +116,7 @@ function readMatches(field: Field): Record<string, string[]> {
   return Object.fromEntries(Object.entries(matches).sort(byKey));
 }
 
-export function readListenerSource(type: ListenerSource['type'], field: Field): ListenerSource {
+export function readListenerSource(type: ListenerSource['type'], field: ConfigField): ListenerSource {
   const { listen, tls, udp, timeZone } = field.isMap
     ? field.fields(['listen', 'tls', 'udp', 'timeZone'])
     : { listen: field };

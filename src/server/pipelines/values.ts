@@ -3,7 +3,7 @@ import path from 'node:path';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { validateStreamName } from '../../lib/base/stream-name.js';
 import { encodingNamed } from '../../lib/content/encoding.js';
-import type { Field } from './field.js';
+import type { ConfigField } from './field.js';
 
 /** The location of an agent's own configuration. A central pipeline has none. */
 export interface LocalPlace {
@@ -13,13 +13,13 @@ export interface LocalPlace {
 }
 
 /** Reads the name of a pipeline, a group or an agent. */
-export function readName(field: Field): string {
+export function readName(field: ConfigField): string {
   const name = field.text();
   if (/^[\p{L}\p{Nd}][\p{L}\p{M}\p{Nd}._-]{0,99}$/u.test(name)) return name;
   return field.refuseValue('is not a name: use up to 100 letters, digits and . _ -, with a letter or digit first');
 }
 
-export function readTopic(field: Field): string {
+export function readTopic(field: ConfigField): string {
   const topic = field.text();
   try {
     validateStreamName(topic);
@@ -35,7 +35,7 @@ const sourceLabels = ['file', 'container', 'container_id', 'stream'];
 const labelsMax = 64;
 const labelBytesMax = 8192;
 
-export function readLabels(field: Field | undefined): Record<string, string> {
+export function readConfiguredLabels(field: ConfigField | undefined): Record<string, string> {
   if (field === undefined || field.value === null) return {};
   const labels = field.entries().map(([key, value]) => {
     if (!/^[^\p{Cc}\s=]+$/u.test(key)) value.refuse('is not the name of a label: it has no spaces and no =');
@@ -48,7 +48,7 @@ export function readLabels(field: Field | undefined): Record<string, string> {
 }
 
 /** Other agents expand `${NAME}`. Taken literally it would label records wrongly, or match no file. */
-function withoutVariables(field: Field): string {
+function withoutVariables(field: ConfigField): string {
   const text = field.line();
   if (!/\$\{[A-Za-z_][^{},]*\}/.test(text)) return text;
   return field.refuseValue('has a variable, and those are not expanded; write its value');
@@ -58,7 +58,7 @@ export function byKey([left]: readonly [string, unknown], [right]: readonly [str
   return left < right ? -1 : 1;
 }
 
-export function readEncoding(field: Field): string {
+export function readEncoding(field: ConfigField): string {
   return (
     encodingNamed(field.text().trim()) ??
     field.refuseValue('is not a known encoding, such as utf-8, utf-16le, gbk, shift_jis or latin1')
@@ -66,18 +66,18 @@ export function readEncoding(field: Field): string {
 }
 
 /** Returns an absolute path. */
-export function readPath(field: Field, place: LocalPlace | undefined): string {
+export function readPath(field: ConfigField, place: LocalPlace | undefined): string {
   return resolve(field, place, (directory) => directory);
 }
 
 /** Returns an absolute glob. */
-export function readGlob(field: Field, place: LocalPlace | undefined): string {
+export function readGlob(field: ConfigField, place: LocalPlace | undefined): string {
   if (field.line().endsWith('/')) field.refuseValue(`is a directory; name its files, as in ${field.line()}*.log`);
   return resolve(field, place, escapeGlob);
 }
 
 /** A glob without a slash matches a file name in any directory. */
-export function readExclusion(field: Field, place: LocalPlace | undefined): string {
+export function readExclusion(field: ConfigField, place: LocalPlace | undefined): string {
   const glob = withoutVariables(field);
   if (!glob.includes('/')) return `/**/${glob}`;
   const whole = glob.endsWith('/') ? `${glob}**` : glob;
@@ -90,7 +90,7 @@ export function escapeGlob(literal: string): string {
 }
 
 function resolve(
-  field: Field,
+  field: ConfigField,
   place: LocalPlace | undefined,
   escape: (directory: string) => string,
   written = withoutVariables(field),
@@ -103,7 +103,7 @@ function resolve(
 }
 
 /** Returns `HOST:PORT`. The host defaults to 127.0.0.1. */
-export function readListenAddress(field: Field): string {
+export function readListenAddress(field: ConfigField): string {
   const [, host = '127.0.0.1', port] = /^(?:([\w.-]+|\[[\da-f:.]+\]):)?(\d{1,5})$/i.exec(field.text().trim()) ?? [];
   if (port === undefined || Number(port) > 65_535) field.refuseValue('is not HOST:PORT, such as 127.0.0.1:5514');
   return `${host}:${Number(port)}`;

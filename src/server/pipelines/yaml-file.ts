@@ -3,11 +3,11 @@ import { isMap, isScalar, isSeq, LineCounter, parseAllDocuments, visit } from 'y
 import type { Document, YAMLError } from 'yaml';
 import { LogboomError } from '../../lib/base/errors.js';
 import { decodeTextFile } from '../../lib/base/text-file.js';
-import { Field, FieldError } from './field.js';
+import { ConfigField, FieldError } from './field.js';
 import type { FieldPath } from './field.js';
 
 /** Reads a file of pipelines. @throws LogboomError CONFIGURATION_INVALID, also for a `FieldError` of `read` */
-export function readYaml<Result>(file: string, bytes: Uint8Array, read: (root: Field) => Result): Result {
+export function readYaml<Result>(file: string, bytes: Uint8Array, read: (root: ConfigField) => Result): Result {
   const { documents, at } = parse(file, bytes, 'pipeline');
   const second = documents.slice(1).find(hasContent);
   if (second) throw at(second.range[0], 'a second document begins here; make one list of all pipelines');
@@ -24,7 +24,7 @@ export function readYamlDocuments<Result>(
   file: string,
   bytes: Uint8Array,
   item: string,
-  read: (root: Field) => Result,
+  read: (root: ConfigField) => Result,
 ): Result[] {
   const { documents, at } = parse(file, bytes, item);
   return documents.filter(hasContent).map((document) => readDocument(file, document, at, read));
@@ -56,7 +56,7 @@ function readDocument<Result>(
   file: string,
   document: Document.Parsed | undefined,
   at: ErrorAt,
-  read: (root: Field) => Result,
+  read: (root: ConfigField) => Result,
 ): Result {
   let value: unknown = null;
   if (document) {
@@ -76,7 +76,7 @@ function readDocument<Result>(
     }
   }
   try {
-    return read(new Field(value));
+    return read(new ConfigField(value));
   } catch (cause) {
     throw cause instanceof FieldError ? at(offsetOf(document, cause.path), cause.message) : cause;
   }

@@ -1,6 +1,6 @@
 /** Assembles alerting on one node, and evaluates the rules while that node leads `@alerts`. See docs/decisions/0047-alerts.md. */
 import { orAborted } from '../../lib/async/abort.js';
-import { Rounds } from '../../lib/async/rounds.js';
+import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import { shuttingDown } from '../../server/api/common/admission.js';
@@ -50,7 +50,7 @@ export class AlertService implements NodeService<'AlertService'> {
   readonly #parts: AlertServiceParts;
   readonly #table: SystemTable<AlertTableValue, AlertEntries>;
   readonly #engine: EngineParts;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #stopping = new AbortController();
   readonly #term: LeaderTerm<AlertEngine>;
   #evaluating: Promise<void> | undefined;
@@ -71,7 +71,7 @@ export class AlertService implements NodeService<'AlertService'> {
       record: (changes, signal) => appendChanges(services.ownTopics, changes, signal),
     };
     this.methods = this.#methods();
-    this.#rounds = new Rounds(environment.clock, roundMs, () => this.#round());
+    this.#rounds = new PeriodicTask(environment.clock, roundMs, () => this.#round());
     this.#term = new LeaderTerm(systemStreams.alerts, parts, {
       begin: () => new AlertEngine(this.#engine),
       onEnded: () => (this.#evaluating = undefined),

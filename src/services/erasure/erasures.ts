@@ -1,6 +1,6 @@
 /** Assembles erasure on one node, and coordinates it while that node leads `@erasures`. See docs/operate/erasure.md. */
 import { orAborted } from '../../lib/async/abort.js';
-import { Rounds } from '../../lib/async/rounds.js';
+import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { requireFeatureLevel, thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import { plural } from '../../lib/base/format.js';
 import type { Gauge } from '../../lib/base/ports/metrics.js';
@@ -31,7 +31,7 @@ export class ErasureService implements NodeService<'ErasureService'> {
   readonly methods: ServiceMethods<'ErasureService'>;
   readonly findings: FetchFindings;
   readonly #parts: ErasureServiceParts & ErasureCoordinatorParts;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #open: Gauge;
   readonly #oldestSeconds: Gauge;
   readonly #term: LeaderTerm<ErasureCoordinator>;
@@ -71,7 +71,7 @@ export class ErasureService implements NodeService<'ErasureService'> {
       'logboom_erasure_oldest_open_seconds',
       'Age of the oldest erasure whose bytes are not removed yet, on the same node.',
     );
-    this.#rounds = new Rounds(clock, roundMs, (signal) => this.#round(signal));
+    this.#rounds = new PeriodicTask(clock, roundMs, (signal) => this.#round(signal));
     this.findings = serveLeaderFindings(parts, {
       stream: systemStreams.erasures,
       name: 'erasure-findings',

@@ -5,7 +5,7 @@ import { shuttingDown } from '../../server/api/common/admission.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { orAborted } from '../../lib/async/abort.js';
 import { secondFeatureLevel } from '../../lib/base/feature-level.js';
-import { Rounds } from '../../lib/async/rounds.js';
+import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import { serveLeaderCall, type LeaderCall } from '../../server/api/common/leader-call.js';
 import {
@@ -40,7 +40,7 @@ export class ExportService implements NodeService<'ExportService'> {
   readonly #stopping = new AbortController();
   readonly #stores: ExportStores;
   readonly #exporter: Exporter;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
 
   constructor(given: ExportServiceParts) {
     const parts = { ...given, ...given.cluster, router: given.services.router };
@@ -74,7 +74,7 @@ export class ExportService implements NodeService<'ExportService'> {
     this.#exporter = exporter;
     this.methods = new ExportMethods({ ...shared, clock, creation: new Creation(shared) });
     this.catalog = new Catalog(shared);
-    this.#rounds = new Rounds(clock, roundMs, () => driver.round());
+    this.#rounds = new PeriodicTask(clock, roundMs, () => driver.round());
     this.findings = serveLeaderFindings(parts, {
       stream: systemStreams.groups,
       name: 'export-findings',

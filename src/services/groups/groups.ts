@@ -8,7 +8,7 @@ import { SystemTable } from '../../server/api/streams/system-table.js';
 import { orAborted } from '../../lib/async/abort.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import type { PartitionId } from '../../lib/base/ids.js';
-import { Rounds } from '../../lib/async/rounds.js';
+import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import { requireOnTopics, requireToRead } from './access.js';
 import { ConsumerMethods } from './consumer-methods.js';
@@ -42,7 +42,7 @@ export class GroupService implements NodeService<'GroupService'> {
   readonly #parts: NodeServiceParts;
   readonly #stopping = new AbortController();
   readonly #coordination: Coordination;
-  readonly #rounds: readonly Rounds[];
+  readonly #rounds: readonly PeriodicTask[];
 
   constructor(parts: NodeServiceParts) {
     this.#parts = parts;
@@ -89,13 +89,13 @@ export class GroupService implements NodeService<'GroupService'> {
     await Promise.all(this.#rounds.map((rounds) => rounds.stop()));
   }
 
-  #every(pauseMs: number, work: () => Promise<unknown>): Rounds {
+  #every(pauseMs: number, work: () => Promise<unknown>): PeriodicTask {
     const { clock, logger } = this.#parts.environment;
     const onFailure = (error: unknown): void => {
       if (!isLogboomError(error) || !error.retryable) logger.warn('consumer group maintenance failed', { error });
     };
     // A node that stops does not wait for other nodes' responses.
-    return new Rounds(clock, pauseMs, () => orAborted(work(), this.#stopping.signal).then(() => {}, onFailure));
+    return new PeriodicTask(clock, pauseMs, () => orAborted(work(), this.#stopping.signal).then(() => {}, onFailure));
   }
 
   #externalGroups(

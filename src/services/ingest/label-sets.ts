@@ -5,7 +5,7 @@ import { writeLabels } from '../../lib/records/writer.js';
 
 export type LabelPair = readonly [key: string, value: string];
 
-export interface LabelSet {
+export interface EncodedLabelSet {
   /** The labels, encoded as the fields of a LabelSet message. A record's attributes have the same encoding. */
   readonly encoded: Uint8Array;
   readonly count: number;
@@ -21,7 +21,7 @@ const cachedBytesMax = 4 * 2 ** 20;
 
 export class LabelSets {
   readonly #shardCount: number;
-  readonly #byEncoding = new Map<string, LabelSet>();
+  readonly #byEncoding = new Map<string, EncodedLabelSet>();
   readonly #scratch = new ByteBuffer(1024);
   #cachedBytes = 0;
 
@@ -29,7 +29,7 @@ export class LabelSets {
     this.#shardCount = shardCount;
   }
 
-  of(pairs: Iterable<LabelPair>): LabelSet {
+  of(pairs: Iterable<LabelPair>): EncodedLabelSet {
     const list = [...pairs];
     const scratch = this.#scratch;
     scratch.length = 0;

@@ -21,7 +21,7 @@ import { batchBytesOf, ShardBatches } from './shard-batches.js';
 import type { Reason } from '../../lib/base/errors.js';
 import type { IngestLimits } from './limits.js';
 import type { BatchMaker } from './batch-maker.js';
-import type { LabelPair, LabelSet, LabelSets } from './label-sets.js';
+import type { LabelPair, EncodedLabelSet, LabelSets } from './label-sets.js';
 
 export interface Routing {
   readonly shardCount: number;
@@ -106,7 +106,7 @@ export class RecordWriter {
   /** The open record has a time, or its time was looked for. */
   #isTimeSettled = false;
   #mark: { readonly kind: MarkKind; readonly cause: string; readonly isWritten?: boolean } | undefined;
-  #lastSource: LabelSet | undefined;
+  #lastSource: EncodedLabelSet | undefined;
   #accepted = 0;
   #unread = 0;
   #seen = 0;
@@ -133,7 +133,7 @@ export class RecordWriter {
    *
    * @throws LogboomError REQUEST_TOO_LARGE
    */
-  labels(pairs: Iterable<LabelPair>): LabelSet {
+  labels(pairs: Iterable<LabelPair>): EncodedLabelSet {
     const labels = this.#labelSets.of(pairs);
     this.#count(labels.encoded.length);
     return labels;
@@ -202,7 +202,7 @@ export class RecordWriter {
    * for a record that has no time yet. A line continues only the record before it, and only if both have the same source.
    */
   findTime(
-    source: LabelSet | undefined,
+    source: EncodedLabelSet | undefined,
     bytes: Buffer = this.#fields.bytes,
     start: number = this.#valueStart,
     end: number = this.#valueEnd,
@@ -235,7 +235,7 @@ export class RecordWriter {
   }
 
   /** Returns the reason for which the open record, as written so far, would be rejected. */
-  problemWith(labelSet: LabelSet | undefined): RecordProblem | undefined {
+  problemWith(labelSet: EncodedLabelSet | undefined): RecordProblem | undefined {
     const labels = this.#routing.hasLabelCodec && labelSet?.count !== 0 ? labelSet : undefined;
     return this.#labelsProblem(labels) ?? this.#sizeProblem(labels) ?? this.#attributesProblem();
   }
@@ -265,7 +265,7 @@ export class RecordWriter {
    *
    * @throws LogboomError REQUEST_TOO_LARGE
    */
-  end(labelSet?: LabelSet, key?: string | Uint8Array): void {
+  end(labelSet?: EncodedLabelSet, key?: string | Uint8Array): void {
     const problem = this.tryEnd(labelSet, key);
     if (problem !== undefined) this.reject(problem.reason, problem.message);
   }
@@ -274,7 +274,7 @@ export class RecordWriter {
    * Works like `end`, but returns the problem of a record that exceeds a limit. The caller may then write it again in a
    * smaller form.
    */
-  tryEnd(labelSet?: LabelSet, key?: string | Uint8Array): RecordProblem | undefined {
+  tryEnd(labelSet?: EncodedLabelSet, key?: string | Uint8Array): RecordProblem | undefined {
     if (this.times.isAuto && !this.#isTimeSettled) this.findTime(labelSet);
     const source = labelSet?.count === 0 ? undefined : labelSet;
     const labels = this.#routing.hasLabelCodec ? source : undefined;
@@ -294,7 +294,7 @@ export class RecordWriter {
   }
 
   /** Works like `end`, for a record that holds an unreadable part of the body. */
-  endUnread(labelSet?: LabelSet, key?: Uint8Array): void {
+  endUnread(labelSet?: EncodedLabelSet, key?: Uint8Array): void {
     const accepted = this.#accepted;
     this.end(labelSet, key);
     this.#unread += this.#accepted - accepted;
@@ -372,7 +372,7 @@ export class RecordWriter {
     return this.#admits(bytes);
   }
 
-  #prependLabels({ encoded, count, textBytes }: LabelSet): void {
+  #prependLabels({ encoded, count, textBytes }: EncodedLabelSet): void {
     this.#attributes += count;
     this.#attributeBytes += textBytes;
     if (!this.#admits(encoded.length)) return;
@@ -393,7 +393,7 @@ export class RecordWriter {
     );
   }
 
-  #labelsProblem(labels: LabelSet | undefined): RecordProblem | undefined {
+  #labelsProblem(labels: EncodedLabelSet | undefined): RecordProblem | undefined {
     if (labels === undefined) return undefined;
     const { labelsPerSetMax, labelBytesPerSetMax } = this.limits.records;
     if (labels.count > labelsPerSetMax) return tooMany(labels.count, 'labels', labelsPerSetMax);
@@ -402,7 +402,7 @@ export class RecordWriter {
     return undefined;
   }
 
-  #sizeProblem(labels: LabelSet | undefined): RecordProblem | undefined {
+  #sizeProblem(labels: EncodedLabelSet | undefined): RecordProblem | undefined {
     const { recordBytesMax, batchBytesMax } = this.limits.records;
     const bytes = this.#fields.length + this.#excessBytes + (labels === undefined ? 0 : fieldHeadBytesMax);
     if (bytes > recordBytesMax) {
@@ -422,7 +422,7 @@ export class RecordWriter {
     return tooMany(bytes, 'bytes of attributes', attributeBytesPerRecordMax);
   }
 
-  #shardOf(source: LabelSet | undefined, key: string | Uint8Array | undefined): number {
+  #shardOf(source: EncodedLabelSet | undefined, key: string | Uint8Array | undefined): number {
     const { shardCount, defaultShard, isPinned } = this.#routing;
     if (isPinned || shardCount === 1) return defaultShard;
     return key === undefined ? (source?.shard ?? defaultShard) : shardOfKey(key, shardCount);

@@ -2,7 +2,7 @@
 import { fieldBytes, fieldHeadBytesMax, type ByteBuffer } from '../../lib/base/byte-buffer.js';
 import type { RecordSetWriter } from '../../lib/records/writer.js';
 import type { BatchMaker, EncodedBatch } from './batch-maker.js';
-import type { LabelSet } from './label-sets.js';
+import type { EncodedLabelSet } from './label-sets.js';
 
 export class ShardBatches {
   readonly full: EncodedBatch[] = [];
@@ -20,7 +20,7 @@ export class ShardBatches {
    *
    * @param fields the encoded record, without its label set
    */
-  add(fields: ByteBuffer, labels: LabelSet | undefined): number {
+  add(fields: ByteBuffer, labels: EncodedLabelSet | undefined): number {
     const { open } = this;
     if (open.recordCount > 0 && !this.#maker.hasCapacity(open, batchBytesOf(fields.length, labels), 1))
       this.full.push(this.#maker.cut(open));
@@ -34,7 +34,7 @@ export class ShardBatches {
 }
 
 /** Returns an upper bound on the bytes that a record and its label set take in a batch. */
-export function batchBytesOf(fieldsBytes: number, labels: LabelSet | undefined): number {
+export function batchBytesOf(fieldsBytes: number, labels: EncodedLabelSet | undefined): number {
   if (labels === undefined) return fieldBytes(fieldsBytes);
   return fieldBytes(fieldsBytes + fieldHeadBytesMax) + fieldBytes(labels.encoded.length);
 }

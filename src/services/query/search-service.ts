@@ -4,7 +4,7 @@ import type { PurgeProgress } from '../../lib/base/ports/purge.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { sealingOptionsOf } from '../../server/cluster/common/partition-options.js';
-import type { SegmentIndex } from './common/segments.js';
+import type { SearchIndex } from './common/segments.js';
 import type { QueryParts } from './common/parts.js';
 import { fanOutMethods } from './fan-out/fan-out.js';
 import { filteredTails } from './follow/filtered-tail.js';
@@ -15,7 +15,7 @@ import { Searcher } from './shard/searcher.js';
 
 export interface SearchService {
   readonly methods: ServiceMethods<'QueryService'>;
-  readonly index: SegmentIndex;
+  readonly index: SearchIndex;
   /** See `Indexer.purge`. */
   purge(lsns: ReadonlyMap<number, number>): PurgeProgress;
   stop(): Promise<void>;

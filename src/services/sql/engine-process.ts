@@ -11,7 +11,7 @@ import { containerMemoryMarker, memoryMarker, offerToKernel } from '../../lib/pl
 import { programFile } from '../../lib/platform/package-files.js';
 import { outOfMemory } from './common/errors.js';
 import { channelDescriptor, frameOf, lengthBytes } from './common/messages.js';
-import type { Answer, ChildOptions, Job, Outcome, Question } from './common/messages.js';
+import type { NodeResponse, ChildOptions, Job, JobOutcome, ChildRequest } from './common/messages.js';
 
 const childModule = fileURLToPath(programFile('sql-engine'));
 
@@ -77,21 +77,21 @@ export class EngineProcess {
     return !this.#isKilled && this.#failure === undefined;
   }
 
-  send(message: Job | Answer): void {
+  send(message: Job | NodeResponse): void {
     this.#channel?.cork();
     for (const bytes of frameOf(message)) this.#channel?.write(bytes);
     this.#channel?.uncork();
   }
 
   /** @throws LogboomError QUERY_LIMIT_EXCEEDED or WORKER_FAILED when the process has ended */
-  async receive(): Promise<Question | Outcome> {
+  async receive(): Promise<ChildRequest | JobOutcome> {
     for (;;) {
       const size =
         this.#receivedBytes < lengthBytes ? Infinity : Buffer.concat(this.#received, lengthBytes).readUInt32LE();
       // The child sends nothing further before it has a response.
       if (this.#receivedBytes >= lengthBytes + size) {
         this.#receivedBytes = 0;
-        return deserialize(Buffer.concat(this.#received.splice(0)).subarray(lengthBytes)) as Question | Outcome;
+        return deserialize(Buffer.concat(this.#received.splice(0)).subarray(lengthBytes)) as ChildRequest | JobOutcome;
       }
       if (this.#failure !== undefined) throw this.#failure;
       await new Promise<void>((resolve) => (this.#wake = resolve));

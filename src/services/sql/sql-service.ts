@@ -5,7 +5,7 @@ import type { ServiceMethods } from '../../server/api/common/service-methods.js'
 import { LocalCall, pulled } from '../../server/api/local-call.js';
 import { assert } from '../../lib/base/assert.js';
 import { SqlFormat, type ExecuteSqlRequest, type SqlValue } from '../../lib/proto/generated/logboom/v1/sql.js';
-import type { SegmentIndex } from '../query/common/segments.js';
+import type { SearchIndex } from '../query/common/segments.js';
 import { isInRepository } from '../query/fan-out/open-shard.js';
 import { invalidField } from '../query/fan-out/requests.js';
 import { loadBytes } from '../query/shard/shard-walk.js';
@@ -14,7 +14,7 @@ import type {
   RowEncoding,
   Execution,
   Parameter,
-  Sql,
+  SqlEngine,
   SqlEvent,
   Statement,
 } from './common/sql.js';
@@ -29,12 +29,12 @@ const encodings: Readonly<Partial<Record<number, RowEncoding>>> = {
   [SqlFormat.SQL_FORMAT_RAW_CSV]: { kind: 'csv', isSpreadsheetSafe: false },
 };
 
-export class SqlService implements Sql {
+export class SqlService implements SqlEngine {
   readonly methods: ServiceMethods<'SqlService'>;
   readonly #parts: TableParts;
   readonly #statements: Statements;
 
-  constructor(parts: TableParts, index: SegmentIndex) {
+  constructor(parts: TableParts, index: SearchIndex) {
     const local = new LocalShards(parts, index);
     this.#parts = parts;
     this.#statements = new Statements(parts, local);

@@ -9,7 +9,7 @@ import { limitExceeded } from '../query/common/errors.js';
 import { remoteWorkOf } from '../query/common/shard-search.js';
 import { withTimeLimit } from '../query/fan-out/time-limit.js';
 import { invalidStatement } from './common/errors.js';
-import type { Job, Outcome, Question } from './common/messages.js';
+import type { Job, JobOutcome, ChildRequest } from './common/messages.js';
 import type { SqlEvent } from './common/sql.js';
 import { EnginePool } from './engine-pool.js';
 import type { EngineProcess } from './engine-process.js';
@@ -57,7 +57,7 @@ export class Statements {
   }
 
   /** Returns the outcome, or throws it if it is a failure. */
-  async run(job: Job, outer: CallContext, emit: Emit): Promise<Outcome> {
+  async run(job: Job, outer: CallContext, emit: Emit): Promise<JobOutcome> {
     const { environment, configuration } = this.#parts;
     const { timeoutMs } = configuration.sql;
     const startMs = environment.clock.monotonicMs();
@@ -66,7 +66,7 @@ export class Statements {
     const exceeded = (): LogboomError =>
       limitExceeded('sql.timeoutMs', timeoutMs, 'The statement took too long', advice);
     let label = 'complete';
-    const work = async (context: CallContext): Promise<Outcome> => {
+    const work = async (context: CallContext): Promise<JobOutcome> => {
       const tables = new Tables(this.#parts, this.#local, context, job.type === 'execute' && job.allowPartial === true);
       const emitInTime: Emit = (event) => orAborted(emit(event), context.signal);
       const conversation = new Conversation(this.#parts, tables, context, emitInTime);
@@ -97,7 +97,7 @@ export class Statements {
     return this.#pool.stop();
   }
 
-  async #runInSlot(job: Job, conversation: Conversation, { signal, authorization }: CallContext): Promise<Outcome> {
+  async #runInSlot(job: Job, conversation: Conversation, { signal, authorization }: CallContext): Promise<JobOutcome> {
     const release = await this.#slots.acquire(1, signal);
     this.#running.set(this.#slots.used);
     let engine: EngineProcess | undefined;
@@ -145,7 +145,7 @@ class Conversation {
     this.#emit = emit;
   }
 
-  async hold(engine: EngineProcess, job: Job): Promise<Outcome> {
+  async hold(engine: EngineProcess, job: Job): Promise<JobOutcome> {
     engine.send(job);
     try {
       for (;;) {
@@ -170,7 +170,7 @@ class Conversation {
     }
   }
 
-  async #serve(request: Exclude<Question, { type: 'columns' | 'rows' }>): Promise<unknown> {
+  async #serve(request: Exclude<ChildRequest, { type: 'columns' | 'rows' }>): Promise<unknown> {
     switch (request.type) {
       case 'resolve': {
         const numbers: number[] = [];

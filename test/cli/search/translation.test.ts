@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { Histogram } from '../../../src/cli/search/histogram.js';
+import { MatchHistogram } from '../../../src/cli/search/histogram.js';
 import { countQueryOf, labelChoices, logQueryOf, regexpOfGlob } from '../../../src/cli/search/logql.js';
 import { loadMatcher } from '../../../src/cli/search/matcher.js';
 import type { Patterns } from '../../../src/cli/search/patterns.js';
@@ -90,7 +90,7 @@ test('the caret stands below its character, after wide and escaped ones too', ()
 });
 
 test('a histogram widens its bars to fit, in whatever order the times come', () => {
-  const histogram = new Histogram(11);
+  const histogram = new MatchHistogram(11);
   for (const minute of [9, 0, 0, 0, 0, 2, 2]) histogram.add(minute * 60_000 + 5);
   expect(histogram.lines()).toEqual([
     '█ ▄      ▂',

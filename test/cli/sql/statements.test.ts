@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { splitStatements } from '../../../src/cli/sql/statements.js';
+import { splitScript } from '../../../src/cli/sql/statements.js';
 
 test.each([
   ['a; b ;c', ['a', 'b '], 'c'],
@@ -13,5 +13,5 @@ test.each([
   ['/* a; /* b; */ c; */ d; /* e /* f */ g;', ['d'], '/* e /* f */ g;'],
   ['$x$ open;\n', [], '$x$ open;\n'],
 ])('%j has the statements %j and the rest %j', (text, statements, rest) => {
-  expect(splitStatements(text)).toEqual({ statements, rest });
+  expect(splitScript(text)).toEqual({ statements, rest });
 });

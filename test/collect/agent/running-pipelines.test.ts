@@ -7,13 +7,13 @@ import type { AgentSettings } from '../../../src/collect/agent/config/settings.j
 import { centralPolicy, localPolicy } from '../../../src/collect/agent/read-policy.js';
 import { RunningPipelines } from '../../../src/collect/agent/running-pipelines.js';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
-import { Field } from '../../../src/server/pipelines/field.js';
+import { ConfigField } from '../../../src/server/pipelines/field.js';
 import { parsePipeline } from '../../../src/server/pipelines/schema.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 
 const settingsOf = (data: object, directory = '/made-up'): AgentSettings => ({
   stateDir: path.join(directory, 'state'),
-  ...readSettings(new Field(data), { directory, home: directory }),
+  ...readSettings(new ConfigField(data), { directory, home: directory }),
 });
 const files = (name: string, more = {}): object => ({ name, topic: name, files: `/made-up/${name}/*.log`, ...more });
 

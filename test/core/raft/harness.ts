@@ -3,7 +3,7 @@ import {
   emptyConfState,
   RaftCore,
   type ConfState,
-  type Message,
+  type RaftMessage,
   type RaftOptions,
   type RaftOutput,
 } from '../../../src/core/raft/index.js';
@@ -57,8 +57,8 @@ export class Host {
   }
 
   /** Syncs all that was handed over, and applies what may be applied, until nothing moves. Answers what is sent. */
-  settle(): Message[] {
-    const sent: Message[] = [];
+  settle(): RaftMessage[] {
+    const sent: RaftMessage[] = [];
     for (let output = this.take(); output !== undefined; output = this.take()) {
       sent.push(...output.messages);
       if (output.persist !== undefined) this.core.onWalDurable(output.persist.token);
@@ -70,7 +70,7 @@ export class Host {
 }
 
 /** Delivers everything between hosts until nothing moves. `lost` drops messages. */
-export function settleAll(hosts: readonly Host[], lost: (message: Message) => boolean = () => false): void {
+export function settleAll(hosts: readonly Host[], lost: (message: RaftMessage) => boolean = () => false): void {
   for (let moved = true; moved;) {
     const sent = hosts.flatMap((host) => host.settle());
     moved = sent.length > 0;

@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asLsn, asReplicaId, asTerm } from '../../../src/lib/base/ids.js';
-import { decodeMessage, encodeMessage, RaftDecodeError, type Message } from '../../../src/core/raft/index.js';
+import { decodeMessage, encodeMessage, RaftDecodeError, type RaftMessage } from '../../../src/core/raft/index.js';
 
 const number = fc.oneof(fc.nat(300), fc.maxSafeNat());
 const lsn = fc.oneof(fc.nat(300), fc.nat({ max: 2 ** 31 - 1 })).map(asLsn);
@@ -29,12 +29,12 @@ const append = fc
     commit: lsn,
     content: fc.array(fc.record({ kind, term, data })),
   })
-  .map(({ content, ...rest }): Message => {
+  .map(({ content, ...rest }): RaftMessage => {
     const entries = content.map((entry, i) => ({ ...entry, lsn: asLsn(rest.previousLsn + i + 1) }));
     return { type: 'append', ...rest, entries };
   });
 
-const message: fc.Arbitrary<Message> = fc.oneof(
+const message: fc.Arbitrary<RaftMessage> = fc.oneof(
   append,
   fc.record({
     type: fc.constant('append-response' as const),
@@ -121,7 +121,7 @@ describe('message codec', () => {
   });
 
   it('keeps its layout', () => {
-    const golden: Message = {
+    const golden: RaftMessage = {
       type: 'append',
       from: asReplicaId(1),
       to: asReplicaId(2),

@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import type { SourceMutant } from '../../../cluster-sim/mutants/source-mutants.js';
 import { asLsn, asReplicaId, asTerm } from '../../../src/lib/base/ids.js';
-import type { Message, QuietOptions, RaftOptions } from '../../../src/core/raft/index.js';
+import type { RaftMessage, QuietOptions, RaftOptions } from '../../../src/core/raft/index.js';
 import { importMutated } from '../../support/mutated.js';
 import { bytes, Host, settleAll } from './harness.js';
 
@@ -35,7 +35,7 @@ async function mutatedGroup(mutant: SourceMutant): Promise<Host[]> {
   return group(new Nodes(), [1, 2, 3], {}, mutated.Host);
 }
 
-function tick(hosts: readonly Host[], times: number, lost?: (message: Message) => boolean): void {
+function tick(hosts: readonly Host[], times: number, lost?: (message: RaftMessage) => boolean): void {
   for (let left = times; left > 0; left -= 1) {
     for (const { core } of hosts) core.tick();
     settleAll(hosts, lost);
@@ -119,7 +119,7 @@ describe('a group in which nothing is to be done', () => {
 });
 
 describe('a group stays awake', () => {
-  const lost = (message: Message): boolean => message.to === 3 && message.type === 'append';
+  const lost = (message: RaftMessage): boolean => message.to === 3 && message.type === 'append';
 
   it('while a follower lags', () => {
     const hosts = group(new Nodes());
@@ -135,7 +135,7 @@ describe('a group stays awake', () => {
   it('falls quiet although a follower lags, with that bug', async () => {
     const hosts = await mutatedGroup('quiet-although-a-follower-lags');
     hosts[0]!.core.propose([bytes(3)]);
-    const isOfThird = ({ from, to }: Message): boolean => from === 3 || to === 3;
+    const isOfThird = ({ from, to }: RaftMessage): boolean => from === 3 || to === 3;
     settleAll(hosts, isOfThird);
     tick(hosts, 6, isOfThird);
     expect(quietOf(hosts)).toEqual([1, 2]);
@@ -270,7 +270,7 @@ describe('when a node is heard no more', () => {
 });
 
 describe('where not everybody hears everybody', () => {
-  const between = (one: number, other: number) => (message: Message) =>
+  const between = (one: number, other: number) => (message: RaftMessage) =>
     (message.from === one && message.to === other) || (message.from === other && message.to === one);
 
   it('a follower that does not hear the new leader does not sleep on under the one that has handed over', () => {
@@ -328,11 +328,11 @@ describe('the newest answer of a member decides', () => {
 
   it('answers that take longer than from one heartbeat to the next do not wake the leader again', () => {
     const hosts = group(new Nodes());
-    let underWay: { readonly at: number; readonly message: Message }[] = [];
+    let underWay: { readonly at: number; readonly message: RaftMessage }[] = [];
     let quietTicks = 0;
     for (let at = 0; at < 200; at += 1) {
       for (const { core } of hosts) core.tick();
-      const sent = (): Message[] => hosts.flatMap((host) => host.settle());
+      const sent = (): RaftMessage[] => hosts.flatMap((host) => host.settle());
       underWay.push(...sent().map((message) => ({ at: at + 1, message })));
       const due = underWay.filter((each) => each.at <= at);
       underWay = underWay.filter((each) => each.at > at);

@@ -1,11 +1,12 @@
 import { describe, expect, it } from 'vitest';
 import { InvariantViolation } from '../../../src/lib/base/assert.js';
 import { asLsn, asReplicaId, asTerm, noReplica } from '../../../src/lib/base/ids.js';
-import { encodeConfChange, EntryKind, type Message } from '../../../src/core/raft/index.js';
+import { encodeConfChange, EntryKind, type RaftMessage } from '../../../src/core/raft/index.js';
 import { ScenarioLog } from '../../scenarios/scenario-log.js';
 import { bytes, Host, ids, ledGroup, settleAll, votersConf } from './harness.js';
 
-const kinds = (messages: readonly Message[]): string[] => messages.map((message) => `${message.type}>${message.to}`);
+const kinds = (messages: readonly RaftMessage[]): string[] =>
+  messages.map((message) => `${message.type}>${message.to}`);
 
 describe('a single voter', () => {
   it('votes, leads and commits through the same path as a group, one sync each', () => {
@@ -84,7 +85,7 @@ describe('durability', () => {
 
   it('holds a vote back until it is synced, and promises of one output until the last sync they rest on', () => {
     const host = new Host(2, [1, 2, 3]);
-    const request: Message = {
+    const request: RaftMessage = {
       type: 'vote',
       from: asReplicaId(1),
       to: asReplicaId(2),
@@ -109,7 +110,7 @@ describe('durability', () => {
     const [append] = leader.settle();
     second.core.step(append!);
     second.core.step({
-      ...(append as Message & { type: 'append' }),
+      ...(append as RaftMessage & { type: 'append' }),
       previousLsn: asLsn(2),
       entries: [],
       commit: asLsn(2),
@@ -194,7 +195,7 @@ describe('flow control', () => {
 
   it('waits for entries that have to be loaded from disk', () => {
     const [leader, second, third] = ledGroup();
-    const toThird = (message: Message): boolean => message.to === 3;
+    const toThird = (message: RaftMessage): boolean => message.to === 3;
     for (let i = 0; i < 3; i += 1) leader.core.propose([bytes(1)]);
     settleAll([leader, second, third], toThird);
     const { log } = leader;
@@ -325,7 +326,7 @@ describe('configuration changes', () => {
   it('a joint configuration is left after a transfer that failed meanwhile', () => {
     const hosts = ledGroup();
     const [leader] = hosts;
-    const isTimeoutNow = ({ type }: Message): boolean => type === 'timeout-now';
+    const isTimeoutNow = ({ type }: RaftMessage): boolean => type === 'timeout-now';
     leader.core.transferLeader(asReplicaId(2));
     settleAll(hosts, isTimeoutNow);
     leader.core.applyConfChange({
@@ -432,7 +433,7 @@ describe('a storage fault', () => {
 describe('invariants', () => {
   it('two leaders of a term are noticed', () => {
     const [leader] = ledGroup();
-    const message: Message = {
+    const message: RaftMessage = {
       type: 'heartbeat',
       from: asReplicaId(2),
       to: asReplicaId(1),
@@ -445,7 +446,7 @@ describe('invariants', () => {
 
   it('a commit above the log is noticed, with the numbers', () => {
     const [, second] = ledGroup();
-    const message: Message = {
+    const message: RaftMessage = {
       type: 'heartbeat',
       from: asReplicaId(1),
       to: asReplicaId(2),

@@ -1,5 +1,11 @@
 import type { Lsn, ReplicaId, Term } from '../../../src/lib/base/ids.js';
-import { EntryKind, type ConfState, type Entry, type LogReader, type Message } from '../../../src/core/raft/index.js';
+import {
+  EntryKind,
+  type ConfState,
+  type RaftEntry,
+  type LogReader,
+  type RaftMessage,
+} from '../../../src/core/raft/index.js';
 
 /** What a checker found broken. */
 export class SoupViolation extends Error {
@@ -11,7 +17,7 @@ export interface CheckedReplica {
   /** What is synced. */
   readonly disk: LogReader;
   /** What was handed over. */
-  readonly view: LogReader & { readonly entries: readonly Entry[] };
+  readonly view: LogReader & { readonly entries: readonly RaftEntry[] };
 }
 
 function check(condition: boolean, message: () => string): asserts condition {
@@ -22,7 +28,7 @@ function check(condition: boolean, message: () => string): asserts condition {
 export class SoupChecker {
   readonly #leaders = new Map<Term, ReplicaId>();
   readonly #votes = new Map<string, ReplicaId>();
-  readonly #committed = new Map<Lsn, Entry>();
+  readonly #committed = new Map<Lsn, RaftEntry>();
   readonly #openReads = new Map<number, number>();
   #maxCommitted = 0;
   commits = 0;
@@ -108,7 +114,7 @@ export class SoupChecker {
   }
 
   /** A replica votes once a term, also across restarts. */
-  onSent(message: Message): void {
+  onSent(message: RaftMessage): void {
     if (message.type !== 'vote-response' || message.rejected) return;
     const key = `${message.from}@${message.term}`;
     const known = this.#votes.get(key);

@@ -15,7 +15,7 @@ import {
   type ConfState,
   type HardState,
   type LogStart,
-  type Message,
+  type RaftMessage,
   type Persist,
   type RaftOutput,
 } from '../../../src/core/raft/index.js';
@@ -66,7 +66,7 @@ class SoupReplica implements CheckedReplica {
   pending: Persist[] = [];
   /** Synced, and the report is on its way. */
   reportable = 0;
-  waiting: { token: number; messages: readonly Message[] }[] = [];
+  waiting: { token: number; messages: readonly RaftMessage[] }[] = [];
   durableToken = 0;
   applied: LogStart;
   /** What of the state survives a crash. */
@@ -107,7 +107,7 @@ export class Soup {
   readonly #actions: { weight: number; run: () => void }[];
   readonly #totalWeight: number;
   readonly #leases: boolean;
-  #network: Message[] = [];
+  #network: RaftMessage[] = [];
   #cut = new Set<string>();
   #archived: LogStart | undefined;
   #nextData = 1;
@@ -333,7 +333,7 @@ export class Soup {
 
   // ---- Network -----------------------------------------------------------------------------------------------------
 
-  #send(message: Message): void {
+  #send(message: RaftMessage): void {
     this.#checker.onSent(message);
     if (this.#network.length < 400) this.#network.push(message);
   }
@@ -345,7 +345,7 @@ export class Soup {
     const [message] = this.#network.splice(at, 1);
     if (this.#cut.has(`${message!.from}>${message!.to}`)) return;
     const target = this.#replicas.find((replica) => replica.id === message!.to);
-    target?.core.step(this.#chance(8) ? (decodeMessage(encodeMessage(message!)) as Message) : message!);
+    target?.core.step(this.#chance(8) ? (decodeMessage(encodeMessage(message!)) as RaftMessage) : message!);
   }
 
   #lose(): void {

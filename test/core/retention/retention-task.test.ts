@@ -8,7 +8,7 @@ import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
 import type { Environment } from '../../../src/lib/base/ports/environment.js';
 import { RetentionSchedule } from '../../../src/core/retention/retention-schedule.js';
 import { RetentionTask } from '../../../src/core/retention/retention-task.js';
-import type { RetainedReplica, RetentionOptions } from '../../../src/core/retention/retention-task.js';
+import type { RetainedReplica, RetentionTaskOptions } from '../../../src/core/retention/retention-task.js';
 import { getProducer } from '../../../src/core/streams/index.js';
 import { keyStreamId } from '../../../src/core/streams/format/keys.js';
 import { MemoryTransaction } from '../streams/support/memory-store.js';
@@ -37,7 +37,7 @@ beforeEach(() => {
   faults = [];
 });
 
-function makeTask(producerIdleMs = 1000, more: Partial<RetentionOptions> = {}): RetentionTask {
+function makeTask(producerIdleMs = 1000, more: Partial<RetentionTaskOptions> = {}): RetentionTask {
   const { store } = partition;
   const replica: RetainedReplica = {
     partitionId: asPartitionId(1),

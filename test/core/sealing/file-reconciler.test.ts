@@ -63,7 +63,7 @@ test('a file goes if its segment was retired while its name was synced', async (
   const other = { ...segment, sha256: 'f'.repeat(64) };
   vi.spyOn(node.disk, 'syncDirectory').mockImplementationOnce(async () => {
     await files.sweep(() => ({ appliedLsn: 0, persistedLsn: 0, sealed: () => other, isBegun: () => false }));
-    files.doubt(other);
+    files.markForSweep(other);
   });
   await files.store(other, { bytes: async () => Uint8Array.of(1) });
   expect(await node.fileNames()).toHaveLength(2);

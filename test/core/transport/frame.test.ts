@@ -3,7 +3,7 @@ import { crc32 as nodeCrc32 } from 'node:zlib';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import { asLsn, asPartitionId, asReplicaId, asTerm } from '../../../src/lib/base/ids.js';
-import { raftMessageBytes, type Message } from '../../../src/core/raft/index.js';
+import { raftMessageBytes, type RaftMessage } from '../../../src/core/raft/index.js';
 import { encodeError } from '../../../src/core/transport/common/error-codec.js';
 import {
   decodeMessages,
@@ -36,11 +36,11 @@ const data = fc.oneof(fc.uint8Array({ maxLength: 40 }), fc.uint8Array({ minLengt
 const kind = fc.constantFrom<0 | 1 | 2>(0, 1, 2);
 const append = fc
   .record({ ...base, at: fc.nat(1000), contents: fc.array(fc.record({ kind, data }), { maxLength: 4 }) })
-  .map(({ at, contents, ...rest }): Message => {
+  .map(({ at, contents, ...rest }): RaftMessage => {
     const entries = contents.map((entry, i) => ({ ...entry, term: asTerm(3), lsn: asLsn(at + i + 1) }));
     return { type: 'append', ...rest, previousLsn: asLsn(at), previousTerm: asTerm(2), commit: asLsn(at), entries };
   });
-const message: fc.Arbitrary<Message> = fc.oneof(
+const message: fc.Arbitrary<RaftMessage> = fc.oneof(
   append,
   fc.record({ type: fc.constant('heartbeat' as const), ...base, commit: number.map(asLsn), round: number }),
   fc.record({ type: fc.constant('timeout-now' as const), ...base }),
@@ -106,7 +106,7 @@ describe('frames of messages', () => {
     const entry = { term: asTerm(1), lsn: asLsn(1), kind: 0, data: large } as const;
     const [from, to] = [asReplicaId(1), asReplicaId(2)];
     const start = { term: asTerm(1), previousLsn: asLsn(0), previousTerm: asTerm(0), commit: asLsn(0) };
-    const append: Message = { type: 'append', from, to, ...start, entries: [entry] };
+    const append: RaftMessage = { type: 'append', from, to, ...start, entries: [entry] };
     const frame = encode([{ partitionId: asPartitionId(1), message: append }]);
     expect(frame.chunks).toContain(large);
     const bytes = joined(frame);
@@ -151,7 +151,7 @@ describe('frames of messages', () => {
     ['message', (frame: Buffer) => frame.writeUInt32LE(2, 12)],
     ['message', (frame: Buffer) => frame.writeUInt32LE(0, 12)],
   ])('are refused for their %s', (fault, damage) => {
-    const message: Message = { type: 'timeout-now', from: asReplicaId(1), to: asReplicaId(2), term: asTerm(300) };
+    const message: RaftMessage = { type: 'timeout-now', from: asReplicaId(1), to: asReplicaId(2), term: asTerm(300) };
     const bytes = joined(encode([{ partitionId: asPartitionId(300), message }]));
     damage(bytes);
     if (fault !== 'checksum') bytes.writeUInt32LE(crc32(bytes.subarray(4)), 0);

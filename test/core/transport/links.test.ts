@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
 import { asNodeId, asPartitionId } from '../../../src/lib/base/ids.js';
-import type { Message } from '../../../src/core/raft/index.js';
+import type { RaftMessage } from '../../../src/core/raft/index.js';
 import { appendOf, connectAll, heartbeat, isConnected, roundsOf, startNode, statusOf, until } from './support/nodes.js';
 import { startProxy } from './support/proxy.js';
 
@@ -45,7 +45,7 @@ describe('messages', () => {
     const hurried = await startNode(3, { options: { commitDelayMs: 1 } });
     connectAll([patient, two, hurried]);
     await until(() => isConnected(patient, two) && isConnected(hurried, two), 'the links');
-    const commitOnly = { ...appendOf(new Uint8Array(0)), entries: [] } as Message;
+    const commitOnly = { ...appendOf(new Uint8Array(0)), entries: [] } as RaftMessage;
     patient.links.send(two.id, p1, [commitOnly]);
     hurried.links.send(two.id, p1, [commitOnly]);
     await until(() => two.delivered.length > 0, 'the one that does not wait long');

@@ -3,7 +3,7 @@ import { expect, test } from 'vitest';
 import { settleLater } from '../../../cluster-sim/simulated-clock.js';
 import { asLsn } from '../../../src/lib/base/ids.js';
 import { sleep } from '../../../src/lib/base/ports/clock.js';
-import type { Entry } from '../../../src/core/raft/types.js';
+import type { RaftEntry } from '../../../src/core/raft/types.js';
 import type { WalOptions } from '../../../src/core/wal/options.js';
 import { Wal } from '../../../src/core/wal/wal.js';
 import {
@@ -46,7 +46,7 @@ async function history(wal: Wal, pause: () => Promise<void>, progress: Progress)
 }
 
 /** Not `toEqual`, which compares byte by byte and takes most of the time. */
-function expectEntries(found: readonly Entry[], from: number, to: number): void {
+function expectEntries(found: readonly RaftEntry[], from: number, to: number): void {
   const expected = entries(from, to, 1, entryBytes);
   expect(found.map(({ lsn }) => lsn)).toEqual(expected.map(({ lsn }) => lsn));
   expect(found.every(({ data }, at) => Buffer.compare(data, expected[at]?.data ?? data) === 0)).toBe(true);

@@ -8,7 +8,7 @@ import { settleLater } from '../../../cluster-sim/simulated-clock.js';
 import { isLogboomError } from '../../../src/lib/base/errors.js';
 import { asLsn, asTerm, type PartitionId, type ReplicaId } from '../../../src/lib/base/ids.js';
 import { sleep } from '../../../src/lib/base/ports/clock.js';
-import type { Entry } from '../../../src/core/raft/types.js';
+import type { RaftEntry } from '../../../src/core/raft/types.js';
 import type { WalOptions } from '../../../src/core/wal/options.js';
 import { Wal } from '../../../src/core/wal/wal.js';
 import {
@@ -221,11 +221,11 @@ class History {
     const lastTerm = Math.max(termAt(model, model.lastLsn) ?? 0, model.hardState.term);
     const term = newTerm ? lastTerm + 1 : Math.max(1, lastTerm);
     const count = random.pick([1, 1, 1, 2, 5, 12]);
-    const list: Entry[] = [];
+    const list: RaftEntry[] = [];
     for (let at = first; at < first + count; at++) {
       const size = random.pick([0, 1, 7, 8, 60, 300, 300, 1500, random.integer(0, 5000)]);
       const data = new Uint8Array(size).fill(random.integer(0, 255));
-      list.push({ lsn: asLsn(at), term: asTerm(term), kind: random.integer(0, 2) as Entry['kind'], data });
+      list.push({ lsn: asLsn(at), term: asTerm(term), kind: random.integer(0, 2) as RaftEntry['kind'], data });
     }
     const last = first + count - 1;
     const commit = random.integer(
@@ -245,7 +245,7 @@ class History {
   private persist(
     wal: Wal,
     id: PartitionId,
-    list: readonly Entry[],
+    list: readonly RaftEntry[],
     state: ModelPartition['hardState'] | undefined,
     mustSync: boolean,
   ): void {

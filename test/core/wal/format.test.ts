@@ -3,7 +3,7 @@ import { readFile, writeFile } from 'node:fs/promises';
 import { crc32 } from 'node:zlib';
 import { describe, expect, test } from 'vitest';
 import { asLsn, asPartitionId, asReplicaId, asTerm } from '../../../src/lib/base/ids.js';
-import type { ConfState, Entry } from '../../../src/core/raft/types.js';
+import type { ConfState, RaftEntry } from '../../../src/core/raft/types.js';
 import {
   decodeCreated,
   decodeEntryHead,
@@ -51,7 +51,7 @@ const segmentIds = fc.record({
   tag: fc.integer({ min: 1, max: 0xffff_ffff }),
 });
 const logStarts = fc.record({ lsn: safeInteger.map(asLsn), term: safeInteger.map(asTerm), confState: confStates });
-const entryList: fc.Arbitrary<Entry[]> = fc.array(
+const entryList: fc.Arbitrary<RaftEntry[]> = fc.array(
   fc.record({
     lsn: fc.integer({ min: 1, max: Number.MAX_SAFE_INTEGER }).map(asLsn),
     term: safeInteger.map(asTerm),
@@ -97,7 +97,7 @@ describe('frames round trip', () => {
         expect(frames.map(({ offset }) => offset)).toEqual(offsets);
         frames.forEach((frame, index) => {
           const head = decodeEntryHead(frame);
-          const { lsn, term, kind, data } = list[index] as Entry;
+          const { lsn, term, kind, data } = list[index] as RaftEntry;
           expect(head).toMatchObject({ lsn, term, kind, commit: lsn - 1, dataBytes: data.length });
           const stored = bytes.subarray(head?.dataOffset, (head?.dataOffset ?? 0) + data.length);
           expect(Buffer.compare(stored, data)).toBe(0);

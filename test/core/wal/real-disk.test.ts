@@ -8,7 +8,7 @@ import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
 import type { DiskFile } from '../../../src/lib/base/ports/disk.js';
 import { nodeDisk } from '../../../src/lib/platform/node-disk.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
-import type { Entry } from '../../../src/core/raft/types.js';
+import type { RaftEntry } from '../../../src/core/raft/types.js';
 import { Wal } from '../../../src/core/wal/index.js';
 import type { PartitionLog } from '../../../src/core/wal/types.js';
 import {
@@ -101,7 +101,8 @@ test('large groups go past the page cache, and the segment that they are in a hu
     const again = await Wal.open(environment, options, directory);
     const read = await readAll(again.partition(partitionId(1)) as PartitionLog);
     const expected = [...entries(1, 20, 1, 1000), ...entries(21, 40, 1, 300_001)];
-    const sums = (list: readonly Entry[]): unknown[] => list.map(({ lsn, data }) => [lsn, data.length, crc32(data)]);
+    const sums = (list: readonly RaftEntry[]): unknown[] =>
+      list.map(({ lsn, data }) => [lsn, data.length, crc32(data)]);
     expect(sums(read)).toEqual(sums(expected));
     await again.stop();
   } finally {

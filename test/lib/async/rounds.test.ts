@@ -1,12 +1,12 @@
 import { expect, test } from 'vitest';
-import { Rounds } from '../../../src/lib/async/rounds.js';
+import { PeriodicTask } from '../../../src/lib/async/periodic-task.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
 test('one round after another, at multiples of the pause, until it is stopped', async () => {
   const clock = new ManualClock();
   let begun = 0;
   let end = (): void => {};
-  const rounds = new Rounds(clock, 100, () => {
+  const rounds = new PeriodicTask(clock, 100, () => {
     begun += 1;
     return new Promise<void>((resolve) => (end = resolve));
   });
@@ -41,7 +41,7 @@ test('one round after another, at multiples of the pause, until it is stopped', 
 test('a pause may be another after each round', async () => {
   const clock = new ManualClock();
   let [begun, pauseMs] = [0, 100];
-  const rounds = new Rounds(
+  const rounds = new PeriodicTask(
     clock,
     () => pauseMs,
     () => void (begun += 1),
@@ -62,14 +62,14 @@ test('a pause may be another after each round', async () => {
 test('a round hears of the stop, and what it throws is told by it', async () => {
   const clock = new ManualClock();
   let heard: AbortSignal | undefined;
-  const rounds = new Rounds(clock, 100, (signal) => {
+  const rounds = new PeriodicTask(clock, 100, (signal) => {
     heard = signal;
   });
   rounds.run();
   expect(heard?.aborted).toBe(false);
   await rounds.stop();
   expect(heard?.aborted).toBe(true);
-  const failing = new Rounds(clock, 100, () => Promise.reject(new Error('broken')));
+  const failing = new PeriodicTask(clock, 100, () => Promise.reject(new Error('broken')));
   failing.run();
   await expect(failing.stop()).rejects.toThrow('broken');
 });

@@ -1,7 +1,7 @@
 /** The grammar of docs/reference/values.md. */
 import { describe, expect, test, vi } from 'vitest';
 import { parseBytes, parseDurationMs } from '../../../src/lib/base/units.js';
-import { parseTime } from '../../../src/cli/common/time.js';
+import { parseLocalTime } from '../../../src/cli/common/time.js';
 import { loadConfiguration } from '../../../src/server/config/index.js';
 
 const refusal = (words: string): object => ({ problem: expect.stringContaining(words) as unknown });
@@ -46,7 +46,7 @@ describe('times, on a machine in Berlin', () => {
   const nowMs = Date.UTC(2026, 0, 31, 12);
   const parse = (text: string, zone = 'Europe/Berlin'): unknown => {
     vi.stubEnv('TZ', zone);
-    return parseTime(text, nowMs);
+    return parseLocalTime(text, nowMs);
   };
 
   test.each([
@@ -113,7 +113,7 @@ describe('times, on a machine in Berlin', () => {
     expect(parse('Sat Jan 31 06:00:00 CST 2026', 'America/Chicago')).toBe(nowMs);
   });
 
-  test('an expiry counts forward', () => expect(parseTime('90d', nowMs, 'future')).toBe(nowMs + 90 * dayMs));
+  test('an expiry counts forward', () => expect(parseLocalTime('90d', nowMs, 'future')).toBe(nowMs + 90 * dayMs));
 });
 
 test.each([

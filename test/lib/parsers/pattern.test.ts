@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { expect, test } from 'vitest';
-import { Pattern } from '../../../src/lib/parsers/pattern.js';
+import { UserRegexp } from '../../../src/lib/parsers/pattern.js';
 import { rounds } from '../../support/rounds.js';
 
 test('a pattern means what it means in RE2, whichever engine runs it', () => {
@@ -13,7 +13,7 @@ test('a pattern means what it means in RE2, whichever engine runs it', () => {
   const text = fc.string({ unit: fc.constantFrom(...'aAé1 -][\t\n\r\v\u00a0\u2028😀'), maxLength: 8 });
   const property = fc.property(fc.array(part, { minLength: 1, maxLength: 3 }), fc.array(text), (parts, texts) => {
     const source = parts.map(([atom, more], index) => `(?P<g${index}>${atom}${more})`).join('');
-    const pattern = new Pattern(source);
+    const pattern = new UserRegexp(source);
     for (const each of texts) {
       const matcher = RE2JS.compile(source, RE2JS.DOTALL).matcher(each);
       const expected = matcher.find() ? parts.map((_, index) => matcher.group(index + 1)) : undefined;
@@ -32,5 +32,5 @@ test.each([
   ['(.*)(.*)(.*)(.*)(.*)x', 1000],
   ['a*[bc]', 500_000],
 ])('%s fails on %d letters without hanging', (source, length) => {
-  expect(new Pattern(source).test(`${'a'.repeat(length)}!`)).toBe(false);
+  expect(new UserRegexp(source).test(`${'a'.repeat(length)}!`)).toBe(false);
 });

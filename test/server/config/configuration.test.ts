@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { isLogboomError } from '../../../src/lib/base/errors.js';
-import { formatBytes, formatDurationMs, parseBytes, parseDurationMs } from '../../../src/lib/base/units.js';
+import { formatExactBytes, formatDurationMs, parseBytes, parseDurationMs } from '../../../src/lib/base/units.js';
 import { entryOverheadBytes } from '../../../src/server/config/validation.js';
 import { loadConfiguration, settingEntries } from '../../../src/server/config/index.js';
 import type { ConfigurationSources } from '../../../src/server/config/index.js';
@@ -532,7 +532,7 @@ describe('units', () => {
   test('what is written is read', () => {
     fc.assert(
       fc.property(fc.maxSafeNat(), (value) => {
-        expect(parseBytes(formatBytes(value))).toBe(value);
+        expect(parseBytes(formatExactBytes(value))).toBe(value);
         expect(parseDurationMs(formatDurationMs(value))).toBe(value);
       }),
     );

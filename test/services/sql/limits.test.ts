@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { Page } from '../../../src/services/sql/common/messages.js';
+import type { ScanPage } from '../../../src/services/sql/common/messages.js';
 import type { SqlEvent } from '../../../src/services/sql/common/sql.js';
 import { Scans } from '../../../src/services/sql/feed/scans.js';
 import { SeededRandom, testSeed } from '../../integration/support/random.js';
@@ -138,7 +138,7 @@ test.each([
 
 test('the scans that a statement leaves unfinished may keep only so many bytes in the node', async () => {
   const page = { shard: 0, fromSeq: 0, toSeq: 1, batches: new Uint8Array(2 ** 20), uncompressedBytes: 0 };
-  async function* pages(): AsyncGenerator<Page, void, void> {
+  async function* pages(): AsyncGenerator<ScanPage, void, void> {
     for (let count = 0; count < 200; count++) yield await Promise.resolve(page);
   }
   const scans = new Scans();

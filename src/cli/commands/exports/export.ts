@@ -17,7 +17,7 @@ import { escapeControls, formatBytes, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { NameArgument, NameOption } from '../../common/name-arguments.js';
 import { exportDescription, exportTable } from '../../output/export-view.js';
-import { print } from '../stream.js';
+import { printResult } from '../topics/stream.js';
 
 type Defined = 'topic' | 'format' | 'compression' | 'filter' | 'rawCsv' | 'partitionBy' | 'start' | 'adopt';
 
@@ -130,7 +130,7 @@ const create: Action = async (client, context, name, command) => {
     signal: context.signal,
   });
   const where = `${created.format} files in ${escapeControls(created.location)}`;
-  await print(context, created, `created export ${name}: topic ${topic} goes to ${where}`);
+  await printResult(context, created, `created export ${name}: topic ${topic} goes to ${where}`);
 };
 
 const listHelp = `
@@ -163,7 +163,7 @@ Examples:
 
 const describe: Action = async (client, context, name) => {
   const description = await client.exports.describe(name, { signal: context.signal });
-  await print(context, description, exportDescription(description, context.columns));
+  await printResult(context, description, exportDescription(description, context.columns));
 };
 
 const pauseHelp = `
@@ -175,11 +175,11 @@ Examples:
 `;
 
 const pause: Action = async (client, context, name) => {
-  await print(context, await client.exports.pause(name, { signal: context.signal }), `paused export ${name}`);
+  await printResult(context, await client.exports.pause(name, { signal: context.signal }), `paused export ${name}`);
 };
 
 const resume: Action = async (client, context, name) => {
-  await print(context, await client.exports.resume(name, { signal: context.signal }), `resumed export ${name}`);
+  await printResult(context, await client.exports.resume(name, { signal: context.signal }), `resumed export ${name}`);
 };
 
 const flushHelp = `
@@ -198,7 +198,7 @@ const flush: Action = async (client, context, name, command) => {
     throw new CommandError('INTERRUPTED', 'interrupted: some records may not be exported yet');
   });
   const { objects, objectBytes, lostRecords, undoneRecords } = flushed;
-  await print(
+  await printResult(
     context,
     flushed,
     `flushed export ${name}: it has ${plural(objects, 'file')}, ${formatBytes(objectBytes)}`,
@@ -221,5 +221,5 @@ Examples:
 
 const remove: Action = async (client, context, name) => {
   await client.exports.delete(name, { signal: context.signal });
-  await print(context, { name }, `deleted export ${name}; its files are kept`);
+  await printResult(context, { name }, `deleted export ${name}; its files are kept`);
 };

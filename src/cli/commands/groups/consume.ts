@@ -96,7 +96,7 @@ async function consume(
     clientId,
     sessionTimeoutMs,
     commit: 'manual',
-    onLoss: (loss) => tellLoss(context, loss),
+    onLoss: (loss) => reportLoss(context, loss),
     onInterruption: (error) => context.note(palette.yellow(`${error.message}; resuming`)),
     onResumption: () => context.note(palette.green('resumed')),
   });
@@ -141,7 +141,7 @@ async function printAll(
 }
 
 /** Reports the loss in every output format, so that it is never silent. */
-function tellLoss({ io, format, messagePalette }: CommandContext, loss: RecordLoss): void {
+function reportLoss({ io, format, messagePalette }: CommandContext, loss: RecordLoss): void {
   const { topic, shard, firstSeq, nextSeq } = loss;
   const text = `lost ${plural(nextSeq - firstSeq, 'record')} to retention: ${topic} shard ${shard}, seq ${firstSeq} to ${nextSeq - 1}`;
   io.stderr.write(format === 'json' ? toJsonLine({ lost: loss }) : `${messagePalette.yellow(text)}\n`);

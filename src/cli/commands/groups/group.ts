@@ -14,7 +14,7 @@ import { escapeControls, formatBytes, plural } from '../../common/format.js';
 import type { CommandIo } from '../../common/io.js';
 import { NameArgument, NameOption } from '../../common/name-arguments.js';
 import { groupDescription, groupTable, resetTable } from '../../output/group-view.js';
-import { print } from '../stream.js';
+import { printResult } from '../topics/stream.js';
 import { withGroupClient } from './hints.js';
 
 interface GroupOptions extends CommonOptions {
@@ -131,7 +131,7 @@ Examples:
 
 const describe: Action = async (client, context, group) => {
   const description = await client.groups.describe(group, { signal: context.signal });
-  await print(context, description, groupDescription(description, Date.now(), context.columns));
+  await printResult(context, description, groupDescription(description, Date.now(), context.columns));
 };
 
 const resetHelp = `
@@ -164,7 +164,7 @@ const reset: Action = async (client, context, group, options) => {
   });
   const what = `${plural(resets.length, 'checkpoint')} of group ${escapeControls(group)}`;
   const outcome = dryRun ? `nothing was changed; this would reset ${what}` : `reset ${what}`;
-  await print(context, { name: group, dryRun, resets }, `${resetTable(resets, context.columns)}${outcome}`);
+  await printResult(context, { name: group, dryRun, resets }, `${resetTable(resets, context.columns)}${outcome}`);
 };
 
 const holdHelp = `
@@ -179,7 +179,7 @@ Examples:
 const hold: Action = async (client, context, group, { topic = '', bytes = 0 }) => {
   const holds = await client.groups.hold(group, { topic, bytes }, { signal: context.signal });
   const what = bytes === 0 ? 'nothing' : `up to ${formatBytes(bytes)} of each shard`;
-  await print(context, { name: group, holds }, `group ${escapeControls(group)} holds ${what} of topic ${topic}`);
+  await printResult(context, { name: group, holds }, `group ${escapeControls(group)} holds ${what} of topic ${topic}`);
 };
 
 const deleteHelp = `
@@ -191,5 +191,5 @@ Examples:
 
 const remove: Action = async (client, context, group) => {
   await client.groups.delete(group, { signal: context.signal });
-  await print(context, { name: group }, `deleted group ${escapeControls(group)}`);
+  await printResult(context, { name: group }, `deleted group ${escapeControls(group)}`);
 };

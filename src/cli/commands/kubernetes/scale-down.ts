@@ -60,7 +60,7 @@ export type ScaleDownStep =
   | { readonly type: 'done'; readonly removed: readonly number[] };
 
 /** Decides from the metadata alone, so that a repeated command resumes where the last one stopped. @throws CommandError */
-export function nextStep({ members, placements, settings }: Membership, replicas: number): ScaleDownStep {
+export function nextScaleDownStep({ members, placements, settings }: Membership, replicas: number): ScaleDownStep {
   const above = members.filter(({ id }) => id > replicas);
   const leaving = above.filter(({ state }) => state !== 'removed');
   const staying = members.filter(({ id, state }) => id <= replicas && state === 'active').length;
@@ -97,7 +97,7 @@ async function removeAbove(
   for (;;) {
     let text: string;
     try {
-      const step = nextStep(await cluster.membership({ signal }), replicas);
+      const step = nextScaleDownStep(await cluster.membership({ signal }), replicas);
       if (step.type === 'done') return step.removed;
       if (step.type === 'drain') await cluster.drainNode(step.node, { signal });
       if (step.type === 'remove') {
@@ -107,7 +107,7 @@ async function removeAbove(
       text = step.type === 'wait' ? step.because : `${step.type} node ${step.node}`;
       succeededMs = performance.now();
     } catch (error) {
-      if (!mayPass(error) || performance.now() - succeededMs > failingMsMax) throw error;
+      if (!isTransient(error) || performance.now() - succeededMs > failingMsMax) throw error;
       text = `trying again: ${(error as Error).message}`;
     }
     if (text !== said) say(text);
@@ -117,6 +117,6 @@ async function removeAbove(
 }
 
 /** NODE_REMOVED counts as transient, because the call may have reached a node that was just removed. */
-const mayPass = (error: unknown): boolean =>
+const isTransient = (error: unknown): boolean =>
   isClientError(error) ||
   (isLogboomError(error) && (error.retryable || ['NODE_REMOVED', 'DEADLINE_EXCEEDED'].includes(error.reason)));

@@ -33,6 +33,6 @@ export function addOperatorCommand(program: Command, io: CommandIo): void {
     .option('--metrics <host:port>', 'serve Prometheus metrics and health checks there')
     .addHelpText('after', examples)
     // The import is lazy, because other commands do not need the operator.
-    .action(async (_: unknown, command: Command) => (await import('./run.js')).run(io, command.opts()));
+    .action(async (_: unknown, command: Command) => (await import('./run.js')).runOperatorCommand(io, command.opts()));
   withJsonOption(operator, io);
 }

@@ -1,7 +1,7 @@
 import { findApiServer, isHttpUrl } from '../../../lib/kubernetes/api-server.js';
 import { Operator } from '../../../collect/operator/operator.js';
 import { groupLengthMax } from '../../../collect/operator/wanted.js';
-import { Field } from '../../../server/pipelines/field.js';
+import { ConfigField } from '../../../server/pipelines/field.js';
 import { readListenAddress, readName, readTopic } from '../../../server/pipelines/values.js';
 import { HealthServer, listeningAt, type ProbeResult } from '../../../lib/platform/health-server.js';
 import { makeLogger } from '../../../lib/platform/pino-logger.js';
@@ -29,10 +29,14 @@ const probeResult = (isHealthy: boolean): ProbeResult => ({
   body: isHealthy ? 'ok' : "see the operator's log",
 });
 
-export async function run(io: CommandIo, flags: OperatorFlags): Promise<void> {
-  const read = (flag: string, value: string | undefined, reader: (field: Field) => string): string | undefined => {
+export async function runOperatorCommand(io: CommandIo, flags: OperatorFlags): Promise<void> {
+  const read = (
+    flag: string,
+    value: string | undefined,
+    reader: (field: ConfigField) => string,
+  ): string | undefined => {
     try {
-      return value === undefined ? undefined : reader(new Field(value, [flag]));
+      return value === undefined ? undefined : reader(new ConfigField(value, [flag]));
     } catch (error) {
       throw new UsageError((error as Error).message);
     }

@@ -1,6 +1,6 @@
 /** Applies a pipeline's `drop` and `mask` to bytes. Unmasked bytes are preserved, even if they are not UTF-8. */
 import { isUtf8 } from '../../../lib/base/protobuf.js';
-import type { Pattern, MatchSpan } from '../../../lib/parsers/pattern.js';
+import type { UserRegexp, MatchSpan } from '../../../lib/parsers/pattern.js';
 import type { CompiledRedaction } from '../../../server/pipelines/check-parsing.js';
 import type { Labels } from './source.js';
 
@@ -138,7 +138,7 @@ export class Redactor {
 }
 
 /** Returns the named groups of each match, or the whole match if no named group took part. */
-function secretsIn(text: string, pattern: Pattern): MatchSpan[] {
+function secretsIn(text: string, pattern: UserRegexp): MatchSpan[] {
   const named = [...pattern.groups.values()];
   return pattern.spans(text).flatMap((groups) => {
     const chosen = named.map((number) => groups[number]).filter((span) => span !== undefined);

@@ -2,7 +2,7 @@
 import { stat } from 'node:fs/promises';
 import path from 'node:path';
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { Field } from '../../../server/pipelines/field.js';
+import type { ConfigField } from '../../../server/pipelines/field.js';
 import { readSmallFile } from '../../../server/pipelines/small-file.js';
 import { readPath } from '../../../server/pipelines/values.js';
 import type { LocalPlace } from '../../../server/pipelines/values.js';
@@ -16,7 +16,7 @@ export interface Defaults {
   readonly nodeName: string | undefined;
 }
 
-export class Configuration {
+export class AgentConfiguration {
   readonly file: string | undefined;
   readonly #flags: GivenSettings;
   readonly #defaults: Defaults;
@@ -48,7 +48,7 @@ export class Configuration {
    * @throws LogboomError CONFIGURATION_INVALID
    */
   async stateDirectory(): Promise<string> {
-    const inFile = (root: Field, place: LocalPlace): string | undefined => {
+    const inFile = (root: ConfigField, place: LocalPlace): string | undefined => {
       const field = new Map(root.value === null ? [] : root.entries()).get('stateDir');
       return field && readPath(field, place);
     };
@@ -79,7 +79,7 @@ export class Configuration {
   }
 
   /** Returns undefined if no file is configured. */
-  async #read<Result>(read: (root: Field, place: LocalPlace) => Result): Promise<Result | undefined> {
+  async #read<Result>(read: (root: ConfigField, place: LocalPlace) => Result): Promise<Result | undefined> {
     const { file } = this;
     if (file === undefined) return undefined;
     this.#loaded = undefined;

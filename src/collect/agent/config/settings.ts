@@ -1,15 +1,21 @@
 /** The agent's settings (docs/send/agent.md). A file and the flags both give them as plain data. */
-import { formatBytes } from '../../../lib/base/units.js';
+import { formatExactBytes } from '../../../lib/base/units.js';
 import {
   filesInTotalMin,
   logFileLimits,
   rotationInterval,
   rotationIntervalRule,
 } from '../../../lib/own-logs/limits.js';
-import type { Field } from '../../../server/pipelines/field.js';
+import type { ConfigField } from '../../../server/pipelines/field.js';
 import type { PipelineSpec } from '../../../server/pipelines/pipeline.js';
 import { readPipelines } from '../../../server/pipelines/schema.js';
-import { readGlob, readLabels, readListenAddress, readName, readPath } from '../../../server/pipelines/values.js';
+import {
+  readGlob,
+  readConfiguredLabels,
+  readListenAddress,
+  readName,
+  readPath,
+} from '../../../server/pipelines/values.js';
 import type { LocalPlace } from '../../../server/pipelines/values.js';
 import type { Labels } from '../common/source.js';
 
@@ -60,10 +66,14 @@ interface LogSettings {
   readonly topic?: boolean;
 }
 
-type Readers = Readonly<Record<string, (field: Field) => unknown>>;
+type Readers = Readonly<Record<string, (field: ConfigField) => unknown>>;
 type Section<Of extends Readers> = { [Key in keyof Of]?: Exclude<ReturnType<Of[Key]>, undefined> };
 
-function readSection<Of extends Readers>(section: Field, readers: Of, hints?: Record<string, string>): Section<Of> {
+function readSection<Of extends Readers>(
+  section: ConfigField,
+  readers: Of,
+  hints?: Record<string, string>,
+): Section<Of> {
   if (section.value === null) return {};
   const fields = Object.entries(section.fields(Object.keys(readers), hints));
   const values = fields.map(([key, field]) => [key, field && readers[key]?.(field)]);
@@ -82,11 +92,11 @@ const hints = {
  * @param isDryRun whether to also accept a file written for `logboom pipeline apply`
  * @throws FieldError
  */
-export function readSettings(root: Field, place: LocalPlace, isDryRun = false): GivenSettings {
-  const file = (field: Field): string => readPath(field, place);
-  const line = (field: Field): string => field.line();
-  const flag = (field: Field): boolean => field.flag();
-  const list = (field: Field): Field[] => (field.value === null ? [] : field.items());
+export function readSettings(root: ConfigField, place: LocalPlace, isDryRun = false): GivenSettings {
+  const file = (field: ConfigField): string => readPath(field, place);
+  const line = (field: ConfigField): string => field.line();
+  const flag = (field: ConfigField): boolean => field.flag();
+  const list = (field: ConfigField): ConfigField[] => (field.value === null ? [] : field.items());
   const settings = readSection(
     root,
     {
@@ -102,7 +112,7 @@ export function readSettings(root: Field, place: LocalPlace, isDryRun = false): 
       name: readName,
       group: readName,
       metrics: readListenAddress,
-      labels: readLabels,
+      labels: readConfiguredLabels,
       allowedPaths: (field) =>
         list(field).map((item) => {
           if (/^(container|listen):./.test(item.line())) return item.line();
@@ -155,7 +165,7 @@ export function readSettings(root: Field, place: LocalPlace, isDryRun = false): 
   };
 }
 
-function readLog(section: Field, place: LocalPlace): LogSettings {
+function readLog(section: ConfigField, place: LocalPlace): LogSettings {
   const { fileBytes, fileAgeMs, totalBytes } = logFileLimits;
   const log = readSection(section, {
     level: (level) => level.word(['debug', 'info', 'warn', 'error'], { warning: 'warn', err: 'error', trace: 'debug' }),
@@ -171,23 +181,23 @@ function readLog(section: Field, place: LocalPlace): LogSettings {
   });
   const oneFile = log.fileBytes ?? fileBytes.default;
   if ((log.totalBytes ?? totalBytes.default) < filesInTotalMin * oneFile)
-    section.refuse(`"totalBytes" must be at least three times "fileBytes" (${formatBytes(oneFile)})`);
+    section.refuse(`"totalBytes" must be at least three times "fileBytes" (${formatExactBytes(oneFile)})`);
   return log;
 }
 
-function withoutGroups(pipeline: Field): Field {
+function withoutGroups(pipeline: ConfigField): ConfigField {
   return pipeline.isMap ? pipeline.with({ ...(pipeline.value as object), groups: undefined }) : pipeline;
 }
 
 /** Parses a share of one core, such as `25%` or `0.25`. */
-function readCpu(field: Field): number {
+function readCpu(field: ConfigField): number {
   const [, amount, percent] = /^(\d*\.?\d+)\s*(%?)$/.exec(field.text().trim()) ?? [];
   const share = Number(amount) / (percent ? 100 : 1);
   return share >= 0.01 && share <= 1 ? share : field.refuseValue('is not a share of one core from 1% to 100%');
 }
 
 /** Parses bytes per second, such as `10MB/s` or `10MB`. */
-function readRate(field: Field): number {
+function readRate(field: ConfigField): number {
   return field.with(field.text().replace(/\s*\/\s*s(ec)?$/i, '')).bytes(1 << 10, 2 ** 40);
 }
 

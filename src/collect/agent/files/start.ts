@@ -1,5 +1,5 @@
 /** Supports sources that start reading in the middle of a file. */
-import { encodingOf, lineFeedOf } from '../../../lib/content/encoding.js';
+import { textEncodingOf, lineFeedOf } from '../../../lib/content/encoding.js';
 import { carriageReturnFor, lineEndsAt } from '../../../lib/content/line-ends.js';
 import { LineReader } from '../../../lib/content/line-reader.js';
 import { fingerprintOfEdges } from '../../tailer/common/fingerprint.js';
@@ -34,7 +34,7 @@ async function atEnd({ record, file }: FileGeneration, encoding: string | undefi
 
 async function lastLineStart(file: TailedFile, encoding: string | undefined): Promise<number> {
   const head = await file.head();
-  const lineFeed = lineFeedOf(encodingOf(head, encoding).name);
+  const lineFeed = lineFeedOf(textEncodingOf(head, encoding).name);
   const end = file.seen.offset - (file.seen.offset % lineFeed.length);
   for (const length of [4096, lastLineBytesMax]) {
     const bytes = await file.bytesBefore(end, length);

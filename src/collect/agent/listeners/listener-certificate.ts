@@ -4,7 +4,7 @@ import { readAuthorities, readOwnCertificate, requireUsable } from '../../../ser
 import { WatchedFiles } from '../../../server/auth/watched-files.js';
 import { DiskError } from '../../../lib/base/ports/disk.js';
 import { noMetrics } from '../../../lib/base/ports/metrics.js';
-import { Rounds } from '../../../lib/async/rounds.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { nodeClock } from '../../../lib/platform/node-clock.js';
 import type { TlsOptions } from 'node:tls';
 import type { Logger } from '../../../lib/base/ports/logger.js';
@@ -49,7 +49,7 @@ export async function watchCertificate(
   );
   let options = await files.load();
   const callbacks: (() => void)[] = [];
-  const rounds = new Rounds(nodeClock, checkEveryMs, async () => {
+  const rounds = new PeriodicTask(nodeClock, checkEveryMs, async () => {
     const renewed = await files.reload();
     if (renewed === undefined) return;
     options = renewed;

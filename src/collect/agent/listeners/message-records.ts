@@ -1,6 +1,6 @@
 /** Collects the records that the server's formats make of a body, so that delivery can take them in several slices. */
 import { LabelSets } from '../../../services/ingest/label-sets.js';
-import type { LabelPair, LabelSet } from '../../../services/ingest/label-sets.js';
+import type { LabelPair, EncodedLabelSet } from '../../../services/ingest/label-sets.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
 import type { Redactor } from '../common/redactor.js';
 import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';
@@ -28,7 +28,7 @@ export class MessageRecords implements MessageOutput {
   readonly limits: MessageOutput['limits'];
   readonly #ownLabels: Labels;
   readonly #sets = new LabelSets(1);
-  readonly #labels = new WeakMap<LabelSet, Labels>();
+  readonly #labels = new WeakMap<EncodedLabelSet, Labels>();
   #records: MessageRecord[] = [];
   #open: MessageRecord;
 
@@ -52,7 +52,7 @@ export class MessageRecords implements MessageOutput {
     return records;
   }
 
-  labels(pairs: Iterable<LabelPair>): LabelSet {
+  labels(pairs: Iterable<LabelPair>): EncodedLabelSet {
     const list = [...pairs];
     const set = this.#sets.of(list);
     if (!this.#labels.has(set)) this.#labels.set(set, { ...this.#ownLabels, ...Object.fromEntries(list) });
@@ -89,7 +89,7 @@ export class MessageRecords implements MessageOutput {
     this.#open.unparsed = why;
   }
 
-  end(set?: LabelSet): void {
+  end(set?: EncodedLabelSet): void {
     this.#open.labels = (set && this.#labels.get(set)) ?? this.#ownLabels;
     this.#records.push(this.#open);
   }

@@ -1,7 +1,7 @@
 /** The records that an agent would make of sample lines. A node runs this in a worker thread, for `POST /v1/parse`. */
 import { parseErrorKey } from '../../../lib/base/marks.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { Field } from '../../../server/pipelines/field.js';
+import { ConfigField } from '../../../server/pipelines/field.js';
 import { parsePipeline } from '../../../server/pipelines/schema.js';
 import type { RecordOutput } from '../common/source.js';
 import { loadProcessor } from './load-processor.js';
@@ -50,7 +50,7 @@ class Records implements RecordOutput {
  * @throws LogboomError INVALID_ARGUMENT, CONFIGURATION_INVALID
  */
 export async function previewParsing(body: Uint8Array): Promise<string> {
-  const request = new Field(jsonOf(body));
+  const request = new ConfigField(jsonOf(body));
   const { sample, multiline, parser, time } = request.fields(['sample', 'multiline', 'parser', 'time']);
   const text = sample?.value;
   if (typeof text !== 'string') throw new LogboomError('INVALID_ARGUMENT', 'sample: must be the lines, as one string');

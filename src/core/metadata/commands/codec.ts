@@ -3,7 +3,7 @@ import { Packr } from 'msgpackr';
 import { InvariantViolation } from '../../../lib/base/assert.js';
 import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
 import { firstFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
-import { readHeader } from '../../../lib/base/header-reader.js';
+import { readCommandHeader } from '../../../lib/base/header-reader.js';
 import { refused } from './apply-context.js';
 import type { ApplyContext, CommandDefinition, CommandVerdict } from './apply-context.js';
 import type { MetadataCommand } from './commands.js';
@@ -75,7 +75,7 @@ export function decodeCommand(entry: Uint8Array): StampedCommand {
       `entry was written by a newer version: command type ${type} is not known to this node`,
     );
   }
-  const header = readHeader(packr, headerBytes);
+  const header = readCommandHeader(packr, headerBytes);
   const version = header.integer();
   if (version !== definition.version) {
     throw new InvariantViolation(

@@ -18,7 +18,7 @@ export function losesQuorum(partition: PartitionView, isGone: (replica: ReplicaV
 }
 
 /** Whether the node has a voter in the group, and the other voters would not form a quorum without it. */
-export function isMissedWithout(partition: PartitionView, nodeId: number): boolean {
+export function isNeededForQuorum(partition: PartitionView, nodeId: number): boolean {
   const isGone = (replica: ReplicaView): boolean => replica.nodeId === nodeId;
   return partition.replicas.some((one) => isGone(one) && isCounted(one)) && losesQuorum(partition, isGone);
 }

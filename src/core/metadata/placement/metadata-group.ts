@@ -5,7 +5,7 @@
  * more would only slow down each change. The others are learners. One is promoted when a voter's node dies or drains.
  */
 import type { NodeId } from '../../../lib/base/ids.js';
-import { isMissedWithout } from '../commands/replica-edits.js';
+import { isNeededForQuorum } from '../commands/replica-edits.js';
 import { metadataLimits, metadataPartitionId } from '../common/limits.js';
 import { clusterSettings } from '../common/settings.js';
 import type { ClusterSettings } from '../common/settings.js';
@@ -76,7 +76,9 @@ class MetadataPlanner {
     const active = [...this.#state.nodes.values()].filter((node) => node.state === 'active').length;
     const staying = voters.filter(({ nodeId }) => this.#state.nodes.get(nodeId)?.state === 'active').length;
     // A draining voter that the quorum depends on, as in a group of two, needs a replacement before it can leave.
-    const isMissed = voters.some(({ nodeId }) => this.#isDraining(nodeId) && isMissedWithout(this.#partition, nodeId));
+    const isMissed = voters.some(
+      ({ nodeId }) => this.#isDraining(nodeId) && isNeededForQuorum(this.#partition, nodeId),
+    );
     // A group of two voters stops when either fails, so a second is promoted only if a third can follow at once.
     const isGrowing = staying < metadataVoters(active) && (voters.length > 1 || another !== undefined);
     return isGrowing || isMissed ? this.#move('metadata-voter', { promoted }) : undefined;
@@ -104,7 +106,7 @@ class MetadataPlanner {
     const isMovable = voters.every(({ state }) => state === 'settled') && this.#hasMajority(voters);
     if (!isMovable || voters.length <= this.#settings.replicationFactor) return undefined;
     const leaving = voters.find(({ nodeId }) => {
-      return this.#isDraining(nodeId) && isMissedWithout(this.#partition, nodeId) && !this.#holdsMore(nodeId);
+      return this.#isDraining(nodeId) && isNeededForQuorum(this.#partition, nodeId) && !this.#holdsMore(nodeId);
     });
     return leaving && this.#move('draining-node', { removed: leaving });
   }

@@ -3,7 +3,7 @@ import { orAborted } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { Random } from '../../../lib/base/ports/random.js';
-import type { ConfirmedRead, Refusal, RequestResult } from '../../raft/types.js';
+import type { ConfirmedRead, RaftRefusal, RequestResult } from '../../raft/types.js';
 import { notReadable } from '../common/errors.js';
 
 interface Batch {
@@ -30,7 +30,7 @@ export interface LinearizableReadsParts {
   readonly appliedLsn: () => Lsn;
   /** The error that currently blocks applies, if any. */
   readonly heldUp: () => LogboomError | undefined;
-  readonly refused: (refusal: Refusal) => LogboomError;
+  readonly refused: (refusal: RaftRefusal) => LogboomError;
   readonly notLeader: () => LogboomError;
 }
 

@@ -6,7 +6,7 @@ import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
-import { EntryKind, type ConfState, type Entry } from '../../raft/types.js';
+import { EntryKind, type ConfState, type RaftEntry } from '../../raft/types.js';
 import { ApplyTransaction, type StateStore, type StateStoreStats } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
 import {
@@ -58,15 +58,15 @@ export interface ProcessorEvents<Result> {
   /** Backpressure: returns a promise to await while unflushed state exceeds the memory budget, otherwise undefined. */
   awaitCapacity(): Promise<void> | undefined;
   /** Applies a configuration entry and returns the resulting configuration. A replay returns the same one again. */
-  onConfChange(entry: Entry): ConfState;
+  onConfChange(entry: RaftEntry): ConfState;
   /** Effects up to `appliedLsn` are readable. */
   onApplied(appliedLsn: Lsn, topics: Iterable<number>): void;
-  onResult(entry: Entry, result: Result): void;
+  onResult(entry: RaftEntry, result: Result): void;
   /**
    * A partition command was applied. For a checkpoint, the store is exactly at `entry.lsn` during the call, on every
    * replica.
    */
-  onPartitionCommand(entry: Entry, command: PartitionCommand): void;
+  onPartitionCommand(entry: RaftEntry, command: PartitionCommand): void;
   /**
    * Applies are blocked, because the store has failed and cannot be reopened yet. If it is waiting for disk space, the
    * applied state stays readable.
@@ -333,7 +333,7 @@ export class ApplyProcessor<Result> {
   }
 
   /** Applies as many of the entries as fit in one group. A checkpoint ends the group. */
-  #applyEntries(entries: readonly Entry[], transaction: ApplyTransaction): AppliedEntry<Result>[] {
+  #applyEntries(entries: readonly RaftEntry[], transaction: ApplyTransaction): AppliedEntry<Result>[] {
     const applied = [];
     for (const entry of entries) {
       const outcome = this.#applyEntry(entry, transaction);
@@ -345,7 +345,7 @@ export class ApplyProcessor<Result> {
     return applied;
   }
 
-  #applyEntry(entry: Entry, transaction: ApplyTransaction): AppliedEntry<Result> {
+  #applyEntry(entry: RaftEntry, transaction: ApplyTransaction): AppliedEntry<Result> {
     transaction.begin(entry.lsn);
     let result: Result | undefined;
     let command: PartitionCommand | undefined;
@@ -485,7 +485,7 @@ export class ApplyProcessor<Result> {
 }
 
 interface AppliedEntry<Result> {
-  readonly entry: Entry;
+  readonly entry: RaftEntry;
   /** This is undefined for entries that are not state machine commands. */
   readonly result: Result | undefined;
   readonly command: PartitionCommand | undefined;

@@ -4,7 +4,7 @@
  * as checkpoints, do not count as commands.
  */
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
-import { EntryKind, type Entry } from '../../raft/types.js';
+import { EntryKind, type RaftEntry } from '../../raft/types.js';
 import type { PartitionLog } from '../../wal/types.js';
 import { isPartitionCommand } from '../common/partition-command.js';
 import type { ArchivingContext } from './archiving-context.js';
@@ -75,7 +75,7 @@ export class UnarchivedAge {
   }
 
   /** A command of the state machine was applied. */
-  onCommand(entry: Entry): void {
+  onCommand(entry: RaftEntry): void {
     if (entry.lsn <= this.#seenLsn) return;
     this.#seenLsn = entry.lsn;
     if (!this.#awaitsFirst || entry.lsn <= this.#parts.committed.state.archivedLsn) return;
@@ -90,7 +90,7 @@ export class UnarchivedAge {
   }
 
   /** A time ahead of this node's clock counts as now, so that a wrong clock cannot postpone a snapshot. */
-  #proposedMs({ data }: Entry): number {
+  #proposedMs({ data }: RaftEntry): number {
     const { clock } = this.#parts.environment;
     const nowMs = clock.wallMs();
     return clock.monotonicMs() - Math.max(0, nowMs - (this.#parts.timeOf(data) ?? nowMs));
@@ -117,7 +117,7 @@ export class UnarchivedAge {
     });
   }
 
-  async #firstCommand(firstLsn: number, lastLsn: Lsn): Promise<Entry | undefined> {
+  async #firstCommand(firstLsn: number, lastLsn: Lsn): Promise<RaftEntry | undefined> {
     const { log, signal } = this.#parts;
     for (let from = firstLsn; from <= lastLsn && !signal.aborted;) {
       const entries = await log.read(asLsn(from), asLsn(lastLsn + 1), readBytesMax);
@@ -129,5 +129,5 @@ export class UnarchivedAge {
   }
 }
 
-const isMachineCommand = ({ kind, data }: Entry): boolean =>
+const isMachineCommand = ({ kind, data }: RaftEntry): boolean =>
   kind === EntryKind.normal && data.length > 0 && !isPartitionCommand(data);

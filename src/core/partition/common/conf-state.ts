@@ -2,7 +2,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { ReplicaId } from '../../../lib/base/ids.js';
 import { decodeConfChange, membersOf } from '../../raft/index.js';
-import type { ConfState, Entry } from '../../raft/types.js';
+import type { ConfState, RaftEntry } from '../../raft/types.js';
 
 /**
  * Index key of the configuration in force at the applied LSN. Keys below 0x10 belong to the partition, those below 0x08
@@ -47,7 +47,7 @@ export const highestReplicaKey = Uint8Array.of(0x0b);
  * A removed replica id must never be reused. The current members do not show which ids were removed, so the highest is
  * stored.
  */
-export function highestReplicaId(stored: Uint8Array | undefined, confState: ConfState, change?: Entry): ReplicaId {
+export function highestReplicaId(stored: Uint8Array | undefined, confState: ConfState, change?: RaftEntry): ReplicaId {
   const known = stored === undefined ? 0 : Number(new TextDecoder().decode(stored));
   if (!Number.isSafeInteger(known)) {
     throw new LogboomError('STATE_STORE_CORRUPT', 'the stored highest replica id of the partition is not a number');

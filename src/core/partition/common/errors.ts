@@ -1,7 +1,7 @@
 /** The errors with which a replica rejects requests. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import type { Refusal } from '../../raft/types.js';
+import type { RaftRefusal } from '../../raft/types.js';
 
 export function leadershipLost(): LogboomError {
   return new LogboomError(
@@ -52,7 +52,7 @@ export function notLeader(partitionId: PartitionId, leader: ReplicaId): LogboomE
 }
 
 /** The Raft core rejected a proposal, a configuration change or a leadership transfer. */
-export function refused(partitionId: PartitionId, { reason, leader }: Refusal): LogboomError {
+export function refused(partitionId: PartitionId, { reason, leader }: RaftRefusal): LogboomError {
   switch (reason) {
     case 'uncommitted-limit':
       return new LogboomError('QUEUE_FULL', 'the leader has reached its limit of uncommitted bytes; retry later', {

@@ -1,6 +1,6 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
-import type { Entry, WireMessage, StorageFault } from '../../raft/types.js';
+import type { RaftEntry, WireMessage, StorageFault } from '../../raft/types.js';
 import type { ReplicaTransport } from './types.js';
 
 /** The services that a node provides to its replicas. */
@@ -18,7 +18,7 @@ export interface ReplicaHost {
   /** The current fault of the WAL's disk, if any. */
   storageFault(): StorageFault | undefined;
   /** Reserves WAL space for entries from a leader. Returns false if there is not enough. */
-  takeSpaceFor(entries: readonly Entry[]): boolean;
+  takeSpaceFor(entries: readonly RaftEntry[]): boolean;
   /** Whether the node rejects appends to keep its remaining disk space for operations that free space. */
   isShortOfSpace(): boolean;
   /** Returns true if there is no storage fault and the node is not short of space. */

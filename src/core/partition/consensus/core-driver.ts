@@ -2,7 +2,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { RaftCore } from '../../raft/index.js';
-import type { ConfirmedRead, Leadership, LogStart, Message, RaftOutput } from '../../raft/types.js';
+import type { ConfirmedRead, Leadership, LogStart, RaftMessage, RaftOutput } from '../../raft/types.js';
 import type { PartitionLog } from '../../wal/types.js';
 import type { ReplicaObserver } from '../common/observer.js';
 import type { Watermarks } from '../common/watermarks.js';
@@ -13,7 +13,7 @@ export interface CoreDriverParts {
   readonly watermarks: Watermarks;
   readonly observer: ReplicaObserver | undefined;
   /** Sends to other replicas of the group. May drop messages. */
-  readonly send: (messages: readonly Message[]) => void;
+  readonly send: (messages: readonly RaftMessage[]) => void;
   /** While a snapshot replaces the state and the log, the core's output is held back. It is executed afterwards. */
   readonly isInstalling: () => boolean;
   readonly isStopped: () => boolean;
@@ -145,14 +145,14 @@ export class CoreDriver {
 
 /** Holds back messages that promise durability (votes, accepted appends) until the WAL has synced their data. */
 class MessagesAfterDurable {
-  readonly #send: (messages: readonly Message[]) => void;
+  readonly #send: (messages: readonly RaftMessage[]) => void;
   /** The messages wait in token order. */
-  readonly #waiting: { readonly token: number; readonly messages: readonly Message[] }[] = [];
+  readonly #waiting: { readonly token: number; readonly messages: readonly RaftMessage[] }[] = [];
   #handedToken = 0;
   #durableToken = 0;
   #settledWaiters: (() => void)[] = [];
 
-  constructor(send: (messages: readonly Message[]) => void) {
+  constructor(send: (messages: readonly RaftMessage[]) => void) {
     this.#send = send;
   }
 

@@ -1,6 +1,6 @@
 /** The Raft core's view of the log. Requested entries that are not in memory are loaded in the background. */
 import type { Lsn, Term } from '../../../lib/base/ids.js';
-import type { Entry, LogReader } from '../../raft/types.js';
+import type { RaftEntry, LogReader } from '../../raft/types.js';
 import type { PartitionLog } from '../../wal/types.js';
 
 interface Wanted {
@@ -38,7 +38,7 @@ export class LoadingLog implements LogReader {
     return this.#log.termAt(lsn);
   }
 
-  entriesInMemory(from: Lsn, to: Lsn, maxBytes: number): readonly Entry[] | undefined {
+  entriesInMemory(from: Lsn, to: Lsn, maxBytes: number): readonly RaftEntry[] | undefined {
     const entries = this.#log.entriesInMemory(from, to, maxBytes);
     if (entries === undefined) this.#want({ from, to, maxBytes });
     return entries;

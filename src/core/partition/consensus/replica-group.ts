@@ -5,10 +5,10 @@ import { decodeConfChange, isOnlyVoter, type RaftCore } from '../../raft/index.j
 import type {
   ConfChange,
   ConfState,
-  Entry,
+  RaftEntry,
   Leadership,
   LogStart,
-  Message,
+  RaftMessage,
   RaftStatus,
   RequestResult,
 } from '../../raft/types.js';
@@ -186,14 +186,14 @@ export class ReplicaGroup {
     this.#confDurability.tick(this.#parts.watermarks.applied);
   }
 
-  deliver(message: Message): void {
+  deliver(message: RaftMessage): void {
     // The leader sends the entries again, as it does after any lost message.
     if (message.type === 'append' && !this.#hasSpaceFor(message.entries)) return;
     this.#driver.report(() => this.#core.step(message));
   }
 
   /** Entries that are sent a second time need no space. */
-  #hasSpaceFor(entries: readonly Entry[]): boolean {
+  #hasSpaceFor(entries: readonly RaftEntry[]): boolean {
     const { host, log } = this.#parts.dependencies;
     if (!host.isShortOfSpace()) return true;
     return host.takeSpaceFor(entries.filter(({ lsn, term }) => lsn >= log.firstLsn && log.termAt(lsn) !== term));
@@ -230,7 +230,7 @@ export class ReplicaGroup {
   }
 
   /** Returns the configuration in force after the entry. A replay returns the same one again. */
-  applyConfChange(entry: Entry): ConfState {
+  applyConfChange(entry: RaftEntry): ConfState {
     const known = this.#confHistory.covers(entry.lsn) ? this.#confHistory.at(entry.lsn) : undefined;
     const confState = known ?? this.#request(() => this.#core.applyConfChange(decodeConfChange(entry.data)));
     if (known === undefined) this.#confHistory.changed(entry.lsn, confState);

@@ -308,7 +308,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     return {
       send: (partitionId, messages) => transport.send(partitionId, messages),
       ask: (partitionId, to, request, askOptions) => transport.ask(partitionId, to, request, askOptions),
-      awaitCapacity: () => this.#flushScheduler.awaitRoom(id),
+      awaitCapacity: () => this.#flushScheduler.awaitCapacity(id),
       atEndOfTurn: (work) => this.#turnQueue.add(work),
       nodesKnown,
       appendsRefused: () => walHealth.appendsRefused(),

@@ -1,7 +1,7 @@
 /** Whether the node's WAL can accept appends: its disk may be full or hung, or its write queue may be full. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
-import type { Entry, StorageFault } from '../../raft/types.js';
+import type { RaftEntry, StorageFault } from '../../raft/types.js';
 import type { WriteAheadLog } from '../../wal/types.js';
 import { WalStallDetector } from '../consensus/wal-stall-detector.js';
 
@@ -70,20 +70,20 @@ export class WalHealth {
    * Whether a follower may store these entries. The end of the WAL's last segment is kept for votes, trim points and the
    * empty entries of new leaders: behind an entry that does not fit, they would wait until there is space.
    */
-  takeSpaceFor(entries: readonly Entry[]): boolean {
+  takeSpaceFor(entries: readonly RaftEntry[]): boolean {
     if (this.#wal.space === 'ok' || entries.every(({ data }) => data.length === 0)) return true;
     const bytes = entries.reduce((sum, { data }) => sum + data.length + entryOverheadBytes, 0);
-    const roomBytes = this.#wal.roomBytes - this.#wal.segmentBytes / 8;
-    this.#isOutgrown ||= bytes > roomBytes;
-    if (this.#takenBytes + bytes > roomBytes) return false;
+    const writableBytes = this.#wal.writableBytes - this.#wal.segmentBytes / 8;
+    this.#isOutgrown ||= bytes > writableBytes;
+    if (this.#takenBytes + bytes > writableBytes) return false;
     this.#takenBytes += bytes;
     return true;
   }
 
   /** A WAL that only lacks its next segment is not full yet, because a deletion must be able to reach it. */
   get #isFull(): boolean {
-    const { roomBytes, segmentBytes } = this.#wal;
-    return this.#isOutgrown || roomBytes < segmentBytes / 4;
+    const { writableBytes, segmentBytes } = this.#wal;
+    return this.#isOutgrown || writableBytes < segmentBytes / 4;
   }
 
   tick(): void {

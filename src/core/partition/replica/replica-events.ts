@@ -2,7 +2,7 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
-import type { Entry, LogStart } from '../../raft/types.js';
+import type { RaftEntry, LogStart } from '../../raft/types.js';
 import { AppliedWaiters } from '../apply/applied-reads.js';
 import { leadershipLost, notApplied } from '../common/errors.js';
 import { Watchers } from '../common/watchers.js';
@@ -50,7 +50,7 @@ export class ReplicaEvents<Result, Machine extends StateMachine<Result>> {
     });
   }
 
-  onResult(entry: Entry, result: Result): void {
+  onResult(entry: RaftEntry, result: Result): void {
     const { snapshots, proposals } = this.#components;
     snapshots.onMachineCommand(entry);
     proposals.pending.applied(entry.lsn, entry.term, result);

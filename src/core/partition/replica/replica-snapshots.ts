@@ -7,7 +7,7 @@ import { nextInteger } from '../../../lib/base/ports/random.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import { isQuorum } from '../../raft/index.js';
-import type { Entry, LogStart, RaftStatus } from '../../raft/types.js';
+import type { RaftEntry, LogStart, RaftStatus } from '../../raft/types.js';
 import { readProgress } from '../../snapshot/index.js';
 import { ArchivePurge } from '../archive/archive-purge.js';
 import { ArchivedSegments } from '../archive/archived-segments.js';
@@ -378,12 +378,12 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#archives.rejectAll(error);
   }
 
-  onMachineCommand(entry: Entry): void {
+  onMachineCommand(entry: RaftEntry): void {
     this.#age.onCommand(entry);
   }
 
   /** A partition command was applied. A checkpoint is always the last entry of its apply group. */
-  onCommand({ lsn, term }: Entry, command: PartitionCommand): void {
+  onCommand({ lsn, term }: RaftEntry, command: PartitionCommand): void {
     if (command.type === 'archive') {
       this.#readArchive();
       this.#archives.applied(lsn, term, undefined);

@@ -63,7 +63,7 @@ export class SegmentFiles {
       if (namePattern.test(name)) files.#names.add(name);
       else if (name.endsWith(partSuffix)) await disk.removeFile(`${directory}/${name}`);
     }
-    files.doubtAll();
+    files.markAllForSweep();
     return files;
   }
 
@@ -198,12 +198,12 @@ export class SegmentFiles {
   }
 
   /** Makes the file a candidate for deletion, because the state may no longer refer to it. */
-  doubt(segment: SegmentRef): void {
+  markForSweep(segment: SegmentRef): void {
     const name = nameOf(segment);
     if (this.#names.has(name) || this.#storing.has(name)) this.#deletionCandidates.set(name, undefined);
   }
 
-  doubtAll(): void {
+  markAllForSweep(): void {
     for (const name of this.#names) this.#deletionCandidates.set(name, undefined);
   }
 

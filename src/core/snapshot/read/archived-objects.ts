@@ -1,4 +1,4 @@
-import { inTurns } from '../../../lib/async/steps.js';
+import { inSlices } from '../../../lib/async/steps.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId } from '../../../lib/base/ids.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
@@ -220,7 +220,7 @@ export class ArchivedObjects implements ChunkSource {
     }
     const { store } = this.tools;
     const bytes = await onObject(store, object, () => store.get(object, { ...options, bytesMax: manifestBytesMax }));
-    const manifest = await inTurns(this.tools.clock, parseManifestInSteps(object, bytes));
+    const manifest = await inSlices(this.tools.clock, parseManifestInSteps(object, bytes));
     if (manifest.clusterId !== this.clusterId || manifest.partitionId !== this.partitionId) {
       const owner = `partition ${manifest.partitionId} of cluster ${manifest.clusterId}`;
       throw corrupt(object, `belongs to ${owner}`);

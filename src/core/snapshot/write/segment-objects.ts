@@ -1,5 +1,5 @@
 /** Finds the objects that hold a snapshot's segments already, and stores the others. gc/collector.ts says why that is safe. */
-import { forEachInSteps, inTurns } from '../../../lib/async/steps.js';
+import { forEachInSteps, inSlices } from '../../../lib/async/steps.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { NamedSegment } from '../../../lib/base/state-machine.js';
@@ -78,7 +78,7 @@ export async function findObjects(
   }
   const { clock } = archive.tools;
   const named = new Map<string, ManifestSegment>();
-  await inTurns(
+  await inSlices(
     clock,
     forEachInSteps(newest?.segments ?? [], (segment) => named.set(segmentPrefix(segment), segment)),
   );
@@ -91,7 +91,7 @@ export async function findObjects(
     if (parsed === undefined || parsed.snapshotLsn <= confirmedLsn) return;
     if (checked.has(name) || !pending.has(segmentPrefix(parsed))) pending.set(segmentPrefix(parsed), name);
   };
-  await inTurns(clock, forEachInSteps(sizes.keys(), sort));
+  await inSlices(clock, forEachInSteps(sizes.keys(), sort));
   const usable = new Set(pending.values());
   for (const name of checked) if (!usable.has(name)) checked.delete(name);
   const isOwnRepository = newest?.repositoryId !== undefined && newest.repositoryId === archive.tools.repositoryId;

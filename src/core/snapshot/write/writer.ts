@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto';
 import { linkAbort } from '../../../lib/async/abort.js';
-import { inTurns } from '../../../lib/async/steps.js';
+import { inSlices } from '../../../lib/async/steps.js';
 import { assert } from '../../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
@@ -402,7 +402,7 @@ export class SnapshotWriter {
       if (isLogboomError(error, 'SNAPSHOT_CORRUPT')) this.#fresh.forget();
       throw error;
     }
-    const bytes = await inTurns(tools.clock, encodeManifestInSteps(manifest));
+    const bytes = await inSlices(tools.clock, encodeManifestInSteps(manifest));
     this.#abort.signal.throwIfAborted();
     this.#requireTime();
     await this.#put(object, bytes);

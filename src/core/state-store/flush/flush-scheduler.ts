@@ -23,7 +23,7 @@ export interface FlushTarget {
 }
 
 /**
- * `awaitRoom` polls all stores at most this often, and otherwise only the caller's. It runs on every apply, so a full
+ * `awaitCapacity` polls all stores at most this often, and otherwise only the caller's. It runs on every apply, so a full
  * poll each time would cost too much.
  */
 const pollIntervalMs = 10;
@@ -143,7 +143,7 @@ export class FlushScheduler {
    *
    * @param id the store that is about to be written
    */
-  awaitRoom(id: PartitionId): Promise<void> | undefined {
+  awaitCapacity(id: PartitionId): Promise<void> | undefined {
     const startedMs = this.#clock.monotonicMs();
     if (startedMs - this.#polledAtMs >= pollIntervalMs) this.#poll();
     else {

@@ -10,7 +10,7 @@ import {
   secondFeatureLevel,
   thirdFeatureLevel,
 } from '../../../lib/base/feature-level.js';
-import { readHeader, type HeaderField, type HeaderReader } from '../../../lib/base/header-reader.js';
+import { readCommandHeader, type HeaderField, type HeaderReader } from '../../../lib/base/header-reader.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { appendType, appendVersion, decodeAppend, encodeAppend } from './append.js';
 import type { HistoryCommand, StreamsCommand } from './commands.js';
@@ -178,7 +178,7 @@ function historyHeaderOf(command: HistoryCommand): Header {
 export function decodeCommand(entry: Uint8Array): StampedCommand {
   const { type, header: headerBytes, payload } = splitEntry(entry);
   const decoder = decoderOf(type);
-  const header = readHeader(packr, headerBytes);
+  const header = readCommandHeader(packr, headerBytes);
   const version = header.integer();
   if (version !== decoder.version) {
     throw new InvariantViolation(

@@ -41,7 +41,7 @@ export const markOverlaps = (mark: ErasureMark, fromSeq: number, toSeq: number):
   markedFrom(mark, fromSeq) < toSeq;
 
 /** Returns whether a mark with an LSN above `afterLsn` covers a seq in `[fromSeq, toSeq)`. */
-export const isMarked = (
+export const isMarkedForErasure = (
   { erasures }: { readonly erasures: StreamErasures },
   fromSeq: number,
   toSeq: number,

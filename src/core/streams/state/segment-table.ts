@@ -176,7 +176,7 @@ export class SegmentTable {
   }
 
   /** Returns and resets the changes. Only the task that maintains the replica's files may call this. */
-  takeNews(): SegmentChanges {
+  takeChanges(): SegmentChanges {
     const changes = this.#changes;
     this.#changes = { isReloaded: false, sealed: [], retired: [] };
     return changes;
@@ -185,7 +185,7 @@ export class SegmentTable {
 
 export type PublishedSegments = Pick<
   SegmentTable,
-  'of' | 'streamIds' | 'byId' | 'all' | 'count' | 'fileBytes' | 'fileBytesOf' | 'begun' | 'takeNews'
+  'of' | 'streamIds' | 'byId' | 'all' | 'count' | 'fileBytes' | 'fileBytesOf' | 'begun' | 'takeChanges'
 >;
 
 /** Returns the index of the first segment that ends above `seq`, or the number of segments if there is none. */

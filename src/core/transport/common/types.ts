@@ -94,7 +94,7 @@ export type CallMethod =
       handle(request: Uint8Array, context: PeerCallContext): AsyncIterable<Uint8Array>;
     });
 
-export interface CallOptions {
+export interface PeerCallOptions {
   /**
    * The time allowed until the end of the response. The default is `callDeadlineMs` for a unary call, and no limit for
    * a stream.
@@ -143,8 +143,8 @@ export interface NodeLinks {
   removePeer(nodeId: NodeId): void;
   send(nodeId: NodeId, partitionId: PartitionId, messages: readonly WireMessage[]): void;
   sendNodeHeartbeat(epoch: number): void;
-  call(nodeId: NodeId, method: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array>;
-  callAt(address: NodeAddress, method: string, request: Uint8Array, options?: CallOptions): Promise<Uint8Array>;
+  call(nodeId: NodeId, method: string, request: Uint8Array, options?: PeerCallOptions): Promise<Uint8Array>;
+  callAt(address: NodeAddress, method: string, request: Uint8Array, options?: PeerCallOptions): Promise<Uint8Array>;
   readonly status: readonly Pick<PeerStatus, 'nodeId' | 'state' | 'hello'>[];
   stop(): Promise<void>;
 }

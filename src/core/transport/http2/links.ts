@@ -8,7 +8,7 @@ import { linkMetrics } from '../common/metrics.js';
 import { resolveLinkOptions } from '../common/options.js';
 import type {
   CallMethod,
-  CallOptions,
+  PeerCallOptions,
   LinkEnvironment,
   LinkParts,
   LinksConfiguration,
@@ -115,7 +115,7 @@ export class Links implements NodeLinks {
    * @throws LogboomError the peer's error; NODE_UNREACHABLE (fact `outcome`), DEADLINE_EXCEEDED, CANCELLED, QUEUE_FULL,
    *   MESSAGE_TOO_LARGE, LINK_CORRUPT, UNIMPLEMENTED, or the reason for a rejection
    */
-  call(nodeId: NodeId, method: string, request: Uint8Array, options: CallOptions = {}): Promise<Uint8Array> {
+  call(nodeId: NodeId, method: string, request: Uint8Array, options: PeerCallOptions = {}): Promise<Uint8Array> {
     const peer = this.#peers.get(nodeId);
     return peer === undefined ? Promise.reject(unknownPeer(nodeId)) : peer.call(method, request, options);
   }
@@ -129,7 +129,7 @@ export class Links implements NodeLinks {
     nodeId: NodeId,
     method: string,
     request: Uint8Array,
-    options: CallOptions = {},
+    options: PeerCallOptions = {},
   ): AsyncGenerator<Uint8Array, void, void> {
     const peer = this.#peers.get(nodeId);
     if (peer === undefined) throw unknownPeer(nodeId);
@@ -146,7 +146,7 @@ export class Links implements NodeLinks {
     address: NodeAddress,
     method: string,
     request: Uint8Array,
-    options: CallOptions = {},
+    options: PeerCallOptions = {},
   ): Promise<Uint8Array> {
     const { session, destroy } = openSession(this.#parts, address);
     session.on('error', () => {});

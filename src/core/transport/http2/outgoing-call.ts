@@ -5,7 +5,7 @@ import { decodeError } from '../common/error-codec.js';
 import { linkFailure, tooLarge, type CallOutcome } from '../common/failures.js';
 import { encodeFrame, FrameAssembler, linkFrameHeaderBytes, FrameKind, LinkFormatError } from '../common/frame.js';
 import { helloHeaders } from '../common/identity.js';
-import type { CallOptions, LinkParts } from '../common/types.js';
+import type { PeerCallOptions, LinkParts } from '../common/types.js';
 import { LinkFrameReader, writeFrames } from './frame-stream.js';
 import { callPathPrefix, destroySoon, NGHTTP2_REFUSED_STREAM, timeoutHeader } from './sessions.js';
 
@@ -14,7 +14,7 @@ export interface OutgoingCall {
   readonly request: Uint8Array;
   /** Undefined accepts any node at the address. */
   readonly toNodeId: NodeId | undefined;
-  readonly options: CallOptions;
+  readonly options: PeerCallOptions;
 }
 
 /** Makes a unary call, and returns its single response message. */

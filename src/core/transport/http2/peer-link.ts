@@ -7,7 +7,7 @@ import { isRefusal, nodeUnreachable } from '../common/failures.js';
 import type { MemberHello } from '../common/identity.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import { OutgoingQueue } from '../common/outgoing-queue.js';
-import type { CallOptions, LinkFailure, LinkParts, NodeAddress, PeerStatus } from '../common/types.js';
+import type { PeerCallOptions, LinkFailure, LinkParts, NodeAddress, PeerStatus } from '../common/types.js';
 import { CallBudget } from './call-budget.js';
 import { PeerConnection } from './connection.js';
 import { callMany, callOnce, type OutgoingCall } from './outgoing-call.js';
@@ -99,7 +99,7 @@ export class PeerLink {
     if (this.#hello?.takesPresence === true) this.#connection?.writePresence(epoch);
   }
 
-  async call(method: string, request: Uint8Array, options: CallOptions): Promise<Uint8Array> {
+  async call(method: string, request: Uint8Array, options: PeerCallOptions): Promise<Uint8Array> {
     const { clock } = this.#parts.environment;
     const startMs = clock.monotonicMs();
     try {
@@ -116,7 +116,11 @@ export class PeerLink {
     }
   }
 
-  async *callStream(method: string, request: Uint8Array, options: CallOptions): AsyncGenerator<Uint8Array, void, void> {
+  async *callStream(
+    method: string,
+    request: Uint8Array,
+    options: PeerCallOptions,
+  ): AsyncGenerator<Uint8Array, void, void> {
     const release = this.#budget.enter(this.nodeId, request.length);
     let failure: unknown;
     try {
@@ -273,7 +277,7 @@ export class PeerLink {
   async #counted<T>(
     method: string,
     request: Uint8Array,
-    options: CallOptions,
+    options: PeerCallOptions,
     run: (connection: PeerConnection, call: OutgoingCall) => Promise<T>,
   ): Promise<T> {
     const release = this.#budget.enter(this.nodeId, request.length);
@@ -289,7 +293,7 @@ export class PeerLink {
   async #ready(
     method: string,
     request: Uint8Array,
-    options: CallOptions,
+    options: PeerCallOptions,
   ): Promise<OutgoingCall & { connection: PeerConnection }> {
     const { clock } = this.#parts.environment;
     const startMs = clock.monotonicMs();
@@ -308,7 +312,7 @@ export class PeerLink {
     return nodeUnreachable(`no connection to node ${this.nodeId}: ${detail}`, 'not-sent', this.#lastFailure?.error);
   }
 
-  #connected(method: string, { timeoutMs, signal }: CallOptions): Promise<void> {
+  #connected(method: string, { timeoutMs, signal }: PeerCallOptions): Promise<void> {
     return new Promise((resolve, reject) => {
       const { clock } = this.#parts.environment;
       const finish = (failure: LogboomError | undefined): void => {

@@ -7,7 +7,7 @@ interface Text {
   readonly end: number;
 }
 
-export interface Decoded extends Text {
+export interface UnescapedText extends Text {
   /** The bytes outside `[changedStart, changedEnd)` are unchanged. */
   readonly changedStart: number;
   readonly changedEnd: number;
@@ -65,7 +65,7 @@ export function decodeEscapes(
   { bytes, start, end }: Text,
   allocate: (bytes: number) => Buffer,
   origins?: [start: number, end: number][],
-): Decoded | undefined {
+): UnescapedText | undefined {
   const out = allocate(end - start);
   let length = 0;
   let changedStart = -1;

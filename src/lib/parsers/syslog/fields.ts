@@ -1,6 +1,6 @@
 /** Parses the lines of the files that syslog daemons write. */
 import { fieldKey } from '../common/fields.js';
-import { attributesOf, parseSyslog } from './parser.js';
+import { syslogAttributesOf, parseSyslog } from './parser.js';
 import { absurdity } from './time.js';
 import type { FieldParser } from '../common/fields.js';
 import type { TimeZone } from '../time/time-zone.js';
@@ -21,7 +21,8 @@ export function syslogFields(pipelineZone: TimeZone, now: () => number): FieldPa
     if (timeNanos !== undefined && absurd === undefined) fields.addText(timeKey, formatTime(timeNanos));
     if (host !== undefined) fields.addText(hostKey, host);
     if (app !== undefined) fields.addText(appKey, app);
-    for (const [name, value] of attributesOf(message)) fields.addText(usualKeys.get(name) ?? fieldKey(name), value);
+    for (const [name, value] of syslogAttributesOf(message))
+      fields.addText(usualKeys.get(name) ?? fieldKey(name), value);
     if (message.header === 'none') return absurd ?? 'the line has no syslog header';
     return absurd ?? message.doubt ?? (message.isStructuredDataInvalid ? 'the structured data is invalid' : undefined);
   };

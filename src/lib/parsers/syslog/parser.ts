@@ -89,7 +89,7 @@ export function parseSyslog(bytes: Buffer, context: SyslogContext): SyslogMessag
 }
 
 /** The fields other than time, host and app, under the names that records have for them. */
-export function attributesOf({
+export function syslogAttributesOf({
   priority,
   procId,
   msgId,

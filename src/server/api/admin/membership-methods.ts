@@ -1,21 +1,21 @@
 /** The methods of ClusterService that change membership and placement. They run on the metadata leader. */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
-import { clusterSettings, isMissedWithout, settingRules } from '../../../core/metadata/index.js';
+import { clusterSettings, isNeededForQuorum, settingRules } from '../../../core/metadata/index.js';
 import { metadataPartition } from '../../cluster/common/replicas.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Random } from '../../../lib/base/ports/random.js';
 import type { ClusterState, MetadataCommand, NodeView, PartitionView } from '../../../core/metadata/index.js';
 import { decodeWait } from '../diagnosis/membership-findings.js';
-import type { Membership } from '../../cluster/membership/membership.js';
+import type { MembershipAdmin } from '../../cluster/membership/membership.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Init } from '../../../lib/proto/codec.js';
 
 export class MembershipMethods {
-  readonly #membership: Membership;
+  readonly #membership: MembershipAdmin;
   readonly #random: Random;
 
-  constructor(membership: Membership, random: Random) {
+  constructor(membership: MembershipAdmin, random: Random) {
     this.#membership = membership;
     this.#random = random;
   }
@@ -141,7 +141,7 @@ function memberMessage({ partitions }: ClusterState, node: NodeView): messages.M
   const held = [...partitions.values()].filter((partition) => {
     // Every node has a metadata replica. It counts only on a draining node that cannot be removed until that replica is
     // gone.
-    if (partition.id === metadataPartition) return state === 'draining' && isMissedWithout(partition, id);
+    if (partition.id === metadataPartition) return state === 'draining' && isNeededForQuorum(partition, id);
     return partition.replicas.some(({ nodeId }) => nodeId === id);
   });
   return {

@@ -2,7 +2,7 @@
  * Measures how fast the streams of this node's replicas grow. It samples counters that the streams have anyway, and
  * reads no record.
  */
-import { Rounds } from '../../../lib/async/rounds.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { isSystemStream, isUnlisted } from '../../../lib/base/shards.js';
@@ -38,7 +38,7 @@ export interface StreamGrowthParts {
 
 export class StreamGrowth {
   readonly #parts: StreamGrowthParts;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #startedMs: number;
   /** The key is the stream's name. */
   #histories = new Map<string, History>();
@@ -46,7 +46,7 @@ export class StreamGrowth {
   constructor(parts: StreamGrowthParts) {
     this.#parts = parts;
     this.#startedMs = parts.clock.monotonicMs();
-    this.#rounds = new Rounds(parts.clock, sampleEveryMs, () => this.#sample());
+    this.#rounds = new PeriodicTask(parts.clock, sampleEveryMs, () => this.#sample());
   }
 
   /** The first sample waits, since the entries that the replicas apply right after a start are not new. */

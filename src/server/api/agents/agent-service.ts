@@ -149,7 +149,7 @@ export class AgentMethods {
       const stamp = { timeUnixMs: Math.floor(environment.clock.wallMs()), author: caller.name ?? '' };
       // This bypasses `#historyOf`, because the state may have changes that are not stored yet, and must wake nobody.
       const planned = plan(new PipelineHistory(state), stamp);
-      if (planned.edits.size > 0) admission.assertDiskHasRoom();
+      if (planned.edits.size > 0) admission.requireDiskSpace();
       return planned;
     });
     // The change is stored whatever happens here. A read fails when the leadership is lost, which wakes the waiters too.

@@ -3,7 +3,7 @@ import { isDeepStrictEqual } from 'node:util';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { CheckedPipeline } from '../../pipelines/central.js';
 import type { PipelineChange, PipelineVersion } from '../../../lib/proto/generated/logboom/v1/agents.js';
-import type { Edits, TableState } from '../streams/system-table.js';
+import type { TableEdits, TableState } from '../streams/system-table.js';
 
 /** A value of the table, under the key `NAME/VERSION`. */
 export interface StoredVersion extends PipelineVersion {
@@ -14,7 +14,7 @@ export interface StoredVersion extends PipelineVersion {
 export type VersionStamp = Pick<PipelineVersion, 'timeUnixMs' | 'author'>;
 
 export interface PipelinePlan<Result> {
-  readonly edits: Edits<StoredVersion>;
+  readonly edits: TableEdits<StoredVersion>;
   readonly result: Result;
 }
 

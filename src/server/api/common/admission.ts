@@ -40,7 +40,7 @@ export class AppendAdmission {
    */
   admit(bytes: number): () => void {
     if (this.#closed) throw shuttingDown();
-    this.assertDiskHasRoom();
+    this.requireDiskSpace();
     if (this.#items >= this.#itemsMax) throw this.#full('append.inFlightItems', this.#items, this.#itemsMax);
     if (this.#bytes + bytes > this.#bytesMax) throw this.#full('append.inFlightBytes', this.#bytes, this.#bytesMax);
     this.#bytes += bytes;
@@ -56,7 +56,7 @@ export class AppendAdmission {
   }
 
   /** Guards writes that are not appends. @throws LogboomError DISK_FULL */
-  assertDiskHasRoom(): void {
+  requireDiskSpace(): void {
     if (this.#diskFull) throw diskFull(this.#diskFull);
   }
 

@@ -11,7 +11,7 @@ import type { ErrorReporter } from './error-reporter.js';
 import type { QueryLimits } from './query-limits.js';
 
 /** A call as its adapter sees it. */
-export interface IncomingCall extends Pick<
+export interface AdapterCall extends Pick<
   CallContext,
   'authorization' | 'isForwarded' | 'isLocal' | 'deadlineUnixMs' | 'ownBatch'
 > {
@@ -62,7 +62,7 @@ export class Calls {
   /** Runs `method` for an authenticated caller. Rejects with nothing but LogboomErrors that a caller may see. */
   async run<Result>(
     name: string,
-    call: IncomingCall,
+    call: AdapterCall,
     method: (context: CallContext) => Promise<Result>,
   ): Promise<Result> {
     const controller = new AbortController();
@@ -109,7 +109,7 @@ export class Calls {
   }
 
   /** Neither a deadline nor a keepalive ends a call whose caller leaves no flow-control window for its response. */
-  #limitSending(call: IncomingCall): () => void {
+  #limitSending(call: AdapterCall): () => void {
     const { clock, sendTimeoutMs, isMemoryAwaited } = this.#parts;
     const onTimeout = (): void => {
       if (isMemoryAwaited()) call.disconnect();

@@ -49,7 +49,7 @@ export interface MessageSink<Message> {
 }
 
 /** An adapter's channel for encoded messages to the caller. */
-export interface MessageWriter {
+export interface ResponseWriter {
   /** Calls `onSent` when the message has left the node; never, if the call ends before. */
   write(message: Buffer, onSent: () => void): void;
 }

@@ -1,7 +1,7 @@
 /** The interface between an append session and the code that executes its appends. */
 
 /** The position of an append in its session's queue, which keeps the appends in the order in which they were sent. */
-export interface AppendTurn {
+export interface AppendQueuePosition {
   /** Settles when all appends before it were proposed or refused. */
   readonly previous: Promise<void>;
   /** Call this once the append was proposed or refused. */
@@ -9,7 +9,7 @@ export interface AppendTurn {
 }
 
 /** One message of a session. */
-export interface SessionRequest {
+export interface SessionAppendRequest {
   /** The message as it was received. */
   readonly message: Buffer;
   /** The id as the varint bytes of the message. */
@@ -24,7 +24,7 @@ export interface SessionAppends {
    * Returns the encoded response, and never rejects. It proposes once `previous` has settled, and calls `done` when it
    * has proposed or never will.
    */
-  answer(request: SessionRequest, signal: AbortSignal, queuePosition: AppendTurn): Promise<Buffer>;
+  answer(request: SessionAppendRequest, signal: AbortSignal, queuePosition: AppendQueuePosition): Promise<Buffer>;
   /** The session has ended. */
   close(): void;
 }

@@ -7,7 +7,7 @@ import { finding, worstFirst, type Finding } from './finding.js';
 import { peerFindings } from './peer-findings.js';
 import { quorumFindings } from './quorum-findings.js';
 import { replicaFindings } from './replica-findings.js';
-import { problemOf, runsUnseen } from './reports.js';
+import { nodeProblemOf, runsUnseen } from './reports.js';
 import { repositoryFindings } from './repository-findings.js';
 import { sealingFindings } from './sealing-findings.js';
 import { tieringFindings } from './tiering-findings.js';
@@ -42,7 +42,7 @@ export function clusterFindings(
 }
 
 function nodeFindings(node: Node): Finding[] {
-  const problem = problemOf(node);
+  const problem = nodeProblemOf(node);
   if (problem === undefined) return [];
   const { id, name } = node;
   const about = { what: `node ${id} (${name}): ${problem.message}`, nodes: [id] };

@@ -1,7 +1,7 @@
 /** Reports partitions without a majority, without a leader, or without a voter to spare. */
 import type { Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
-import { idsOf, isMetadata, isSilent, leaderOf, nameOf, partitionsText, runsUnseen } from './reports.js';
+import { idsOf, isMetadata, isSilent, leaderOf, nodeNameOf, partitionsText, runsUnseen } from './reports.js';
 
 const votersOf = ({ replicas }: Partition): Replica[] => replicas.filter(({ learner }) => !learner);
 
@@ -98,7 +98,7 @@ function silentVoters(nodes: readonly Node[], partitions: readonly Partition[]):
 
 function silentNames(nodes: readonly Node[], partitions: readonly Partition[]): string {
   return silentVoters(nodes, partitions)
-    .map((id) => nameOf(nodes, id))
+    .map((id) => nodeNameOf(nodes, id))
     .join(', ');
 }
 

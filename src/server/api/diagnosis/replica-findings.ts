@@ -4,7 +4,7 @@ import type { BootstrapProblemCode } from '../../../core/partition/index.js';
 import type { Bootstrap, Node, Partition, Replica } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 import { bootstrapText } from './progress-text.js';
-import { isSilent, leaderOf, nameOf, partitionsText, replicaLag } from './reports.js';
+import { isSilent, leaderOf, nodeNameOf, partitionsText, replicaLag } from './reports.js';
 
 /** The number of entries by which a replica may be behind for a moment under load. */
 const lagMax = 10_000;
@@ -15,7 +15,7 @@ type Trouble = Pick<Finding, 'code' | 'severity' | 'what' | 'action' | 'details'
 export function replicaFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   return partitions.flatMap((partition) =>
     partition.replicas.flatMap((replica) => {
-      const node = nameOf(nodes, replica.nodeId);
+      const node = nodeNameOf(nodes, replica.nodeId);
       const trouble = isSilent(replica) ? undefined : troubleOf(replica, partition, node);
       if (trouble === undefined) return [];
       const what = `${partitionsText([partition], partitions)} on ${node}${trouble.what}`;

@@ -27,7 +27,7 @@ export function unarchivedAgeOf(partition: Partition): number | undefined {
 }
 
 /** Returns undefined for a healthy node. */
-export function problemOf({ problem, state, startedUnixMs }: Node): Cause | undefined {
+export function nodeProblemOf({ problem, state, startedUnixMs }: Node): Cause | undefined {
   if (problem !== undefined || state === 'ok') return problem;
   // A server of the first release sends no code. Only a node that responds reports when it started.
   if (startedUnixMs !== 0) return { code: 'OTHER', message: state, details: {} };
@@ -41,7 +41,7 @@ export function problemOf({ problem, state, startedUnixMs }: Node): Cause | unde
 /** The node cannot be asked for its report, but its peer connection is up, so its replicas still vote. */
 export const runsUnseen = ({ problem }: Node): boolean => problem?.details['linked'] === 'true';
 
-export const nameOf = (nodes: readonly Node[], id: number): string =>
+export const nodeNameOf = (nodes: readonly Node[], id: number): string =>
   nodes.find((node) => node.id === id)?.name ?? `node ${id}`;
 
 export const idsOf = (partitions: readonly Partition[]): number[] => partitions.map(({ id }) => id);

@@ -9,7 +9,7 @@ import type {
   Sealing,
 } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
-import { idsOf, leaderOf, nameOf, ofLeaders, partitionsText } from './reports.js';
+import { idsOf, leaderOf, nodeNameOf, ofLeaders, partitionsText } from './reports.js';
 
 /** The alert rule LogboomSealingBehind has the same limit. */
 const behindBytes = 2 ** 30;
@@ -44,7 +44,7 @@ function missingFindings(nodes: readonly Node[], partition: number, { nodeId, se
     finding({
       code: 'SEGMENT_MISSING',
       severity: 'degraded',
-      what: `node ${nodeId} (${nameOf(nodes, nodeId)}) has no sound file of ${recordsText(first)}${more}: ${first.problem}`,
+      what: `node ${nodeId} (${nodeNameOf(nodes, nodeId)}) has no sound file of ${recordsText(first)}${more}: ${first.problem}`,
       action:
         'The node keeps trying. Bring back a node or the repository that has a copy, or free disk space if that is the cause. ' +
         'If there is no copy, see "A damaged segment" in docs/operate/recovery.md.',

@@ -4,7 +4,7 @@ import { streamNameOf } from '../wire/stream-name.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
-import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
+import type { AppendQueuePosition, SessionAppends, SessionAppendRequest } from '../common/session-appends.js';
 import type { Leaders } from '../../cluster/leadership/leaders.js';
 
 export interface ArrivedAppendsParts {
@@ -28,7 +28,11 @@ export class ArrivedAppends implements SessionAppends {
     this.#local = local;
   }
 
-  async answer(request: SessionRequest, signal: AbortSignal, queuePosition: AppendTurn): Promise<Buffer> {
+  async answer(
+    request: SessionAppendRequest,
+    signal: AbortSignal,
+    queuePosition: AppendQueuePosition,
+  ): Promise<Buffer> {
     const { leaders, clock, partitionOf, publicError } = this.#parts;
     const stream = streamNameOf(request.append);
     const partitionId = stream === undefined ? undefined : partitionOf(stream);

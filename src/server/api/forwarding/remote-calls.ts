@@ -10,7 +10,7 @@ import { neverSent } from '../../../client/common/never-sent.js';
 import { decodeErrorInfo, statusTrailer } from '../../../lib/proto/status.js';
 import { isCertificateFailure } from '../common/certificate-failure.js';
 import { ForwardedError } from '../common/forwarded-error.js';
-import { lateAnswerMs } from '../../cluster/leadership/leaders.js';
+import { lateResponseMs } from '../../cluster/leadership/leaders.js';
 import type { CallOptions, Client, ClientReadableStream, ClientUnaryCall, ServiceError } from '@grpc/grpc-js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
@@ -180,7 +180,7 @@ export class RemoteCalls {
     const unwatch = leaders.watch(partitionId, () => {
       const route = leaders.routeOf(partitionId);
       const hasMoved = route !== undefined && (route.type === 'local' || route.nodeId !== node.nodeId);
-      if (hasMoved && !outlivesLeadership && timers.length === 0) timers.push(clock.setTimer(lateAnswerMs, abort));
+      if (hasMoved && !outlivesLeadership && timers.length === 0) timers.push(clock.setTimer(lateResponseMs, abort));
     });
     signal.addEventListener('abort', abort, { once: true });
     if (signal.aborted) abort();

@@ -7,14 +7,14 @@
  * later ones go to its successor, where record numbers and conditions tell whether they fit.
  */
 import { encodeAppendSessionError } from '../wire/responses.js';
-import { isSameRoute, lateAnswerMs, leaderWaitMs } from '../../cluster/leadership/leaders.js';
+import { isSameRoute, lateResponseMs, leaderWaitMs } from '../../cluster/leadership/leaders.js';
 import { streamNameOf } from '../wire/stream-name.js';
 import { UpstreamSession } from './upstream-session.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { Clock, Timer } from '../../../lib/base/ports/clock.js';
 import type { AppendAdmission } from '../common/admission.js';
-import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
+import type { AppendQueuePosition, SessionAppends, SessionAppendRequest } from '../common/session-appends.js';
 import type { Leaders, RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { RemoteCalls } from './remote-calls.js';
 
@@ -40,7 +40,11 @@ export class RoutedAppends implements SessionAppends {
     this.#parts = parts;
   }
 
-  async answer(request: SessionRequest, signal: AbortSignal, queuePosition: AppendTurn): Promise<Buffer> {
+  async answer(
+    request: SessionAppendRequest,
+    signal: AbortSignal,
+    queuePosition: AppendQueuePosition,
+  ): Promise<Buffer> {
     const { local, leaders, admission, clock, partitionOf, publicError } = this.#parts;
     const stream = streamNameOf(request.append);
     if (stream === undefined) return local.answer(request, signal, queuePosition);
@@ -94,7 +98,7 @@ export class RoutedAppends implements SessionAppends {
   #onLeaderChange(partitionId: PartitionId): void {
     const { clock, leaders } = this.#parts;
     const before = leaders.routeOf(partitionId);
-    const timer = clock.setTimer(lateAnswerMs, () => {
+    const timer = clock.setTimer(lateResponseMs, () => {
       this.#timers.delete(timer);
       const route = leaders.routeOf(partitionId);
       if (route === undefined) return;

@@ -2,7 +2,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { encodeAppendSessionError } from '../wire/responses.js';
 import type { ClientDuplexStream, ServiceError } from '@grpc/grpc-js';
 import type { PartitionId } from '../../../lib/base/ids.js';
-import type { SessionRequest } from '../common/session-appends.js';
+import type { SessionAppendRequest } from '../common/session-appends.js';
 import type { RemoteNode } from '../../cluster/leadership/leaders.js';
 import type { RemoteCalls } from './remote-calls.js';
 
@@ -47,7 +47,7 @@ export class UpstreamSession {
     this.#call.on('end', () => this.#end(undefined));
   }
 
-  send(partitionId: PartitionId, { message, requestId }: SessionRequest): Promise<Buffer> {
+  send(partitionId: PartitionId, { message, requestId }: SessionAppendRequest): Promise<Buffer> {
     return new Promise((resolve) => {
       this.#pending.push({ requestId, partitionId, resolve });
       this.#call.write(message);

@@ -11,8 +11,8 @@
 import { setMaxListeners } from 'node:events';
 import { decodeAppendSessionRequest, decodeSessionAppend, messageAppendsMax } from '../wire/requests.js';
 import { encodeAppendSessionAnswers, withAppendsMax } from '../wire/responses.js';
-import type { SessionAppends, SessionRequest } from '../common/session-appends.js';
-import type { CallContext, MessageWriter } from '../common/context.js';
+import type { SessionAppends, SessionAppendRequest } from '../common/session-appends.js';
+import type { CallContext, ResponseWriter } from '../common/context.js';
 
 export interface AppendSessionOptions {
   readonly inFlightBytesMax: number;
@@ -25,7 +25,7 @@ export interface AppendSessionOptions {
 }
 
 /** The two directions of a session, as an adapter provides them. Messages are encoded. */
-export interface SessionChannel extends MessageWriter {
+export interface SessionChannel extends ResponseWriter {
   listen(listener: SessionListener): void;
   /** No more messages are delivered until `resume`. */
   pause(): void;
@@ -106,7 +106,7 @@ class AppendSession {
 
   #receive(message: Buffer): void {
     if (this.#ended) return;
-    let requests: readonly SessionRequest[];
+    let requests: readonly SessionAppendRequest[];
     try {
       requests = requestsOf(message, this.#appendsMax);
     } catch (error) {
@@ -124,13 +124,13 @@ class AppendSession {
   }
 
   /** Starts all appends of the message at once. */
-  #answer(message: Buffer, requests: readonly SessionRequest[]): Promise<Buffer> {
+  #answer(message: Buffer, requests: readonly SessionAppendRequest[]): Promise<Buffer> {
     const [first] = requests;
     if (first?.message === message) return this.#append(first);
     return Promise.all(requests.map((request) => this.#append(request))).then(encodeAppendSessionAnswers);
   }
 
-  #append(request: SessionRequest): Promise<Buffer> {
+  #append(request: SessionAppendRequest): Promise<Buffer> {
     const previous = this.#proposed;
     let done = (): void => {};
     const own = new Promise<void>((resolve) => (done = resolve));
@@ -186,7 +186,7 @@ class AppendSession {
  *
  * @throws LogboomError INVALID_ARGUMENT
  */
-function requestsOf(message: Buffer, appendsMax: number): readonly SessionRequest[] {
+function requestsOf(message: Buffer, appendsMax: number): readonly SessionAppendRequest[] {
   const { requestId, append, appends } = decodeAppendSessionRequest(message, appendsMax);
   if (appends.length === 0) return [{ message, requestId, append: append ?? noBytes }];
   return appends.map((bytes) => {

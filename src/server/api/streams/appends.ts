@@ -45,7 +45,7 @@ import type {
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { AppendAdmission } from '../common/admission.js';
 import type { CallContext, OwnBatch } from '../common/context.js';
-import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
+import type { AppendQueuePosition, SessionAppends, SessionAppendRequest } from '../common/session-appends.js';
 import { requireUnprotected } from '../common/protected-topics.js';
 import type { Router } from '../common/routing.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/streams.js';
@@ -68,7 +68,7 @@ export interface AppendHandlerParts {
 /** Where an append comes from. */
 export interface AppendOrigin {
   readonly caller?: RateLimitedSender;
-  readonly queuePosition?: AppendTurn;
+  readonly queuePosition?: AppendQueuePosition;
   readonly ownBatch?: OwnBatch | undefined;
 }
 
@@ -79,7 +79,7 @@ const timeSliceChangeBytes = 64 * 1024;
 /** A lookup is out of date only if another segment was sealed meanwhile. */
 const repeatLookupsMax = 5;
 
-export class Appender {
+export class AppendHandler {
   readonly #environment: Environment;
   readonly #router: Router;
   readonly #admission: AppendAdmission;
@@ -173,7 +173,7 @@ export class Appender {
     signal: AbortSignal,
   ): Promise<messages.FenceProducerResponse> {
     requireCheckpointsLevel(this.#featureLevel());
-    this.#admission.assertDiskHasRoom();
+    this.#admission.requireDiskSpace();
     const { producerId: id, epoch, fencingToken, expectedEpoch } = request;
     const conditions = { producer: { id, epoch, firstRecordNumber: 0 }, fencingToken, expectedEpoch };
     const commandOf = (stream: StreamView): ProducerCommand => updateProducerCommand(stream, conditions, this.#limits);
@@ -257,7 +257,7 @@ export class Appender {
     name: string,
     commandOf: (stream: StreamView) => ProducerCommand,
     signal: AbortSignal,
-    queuePosition?: AppendTurn,
+    queuePosition?: AppendQueuePosition,
   ): Promise<StreamsResult> {
     const replica = this.#router.replicaOfStream(name);
     const known = replica.machine.streamByName(name);
@@ -334,18 +334,22 @@ function withoutRecords(result: StreamsResult): AppendedResult {
 
 /** Carries out the appends of a session on this node. */
 export class LocalAppends implements SessionAppends {
-  readonly #appender: Appender;
+  readonly #appender: AppendHandler;
   readonly #publicError: (error: unknown) => LogboomError;
   readonly #caller: RateLimitedSender;
 
   /** @param publicError the error as the client may see it */
-  constructor(appender: Appender, publicError: (error: unknown) => LogboomError, caller: RateLimitedSender) {
+  constructor(appender: AppendHandler, publicError: (error: unknown) => LogboomError, caller: RateLimitedSender) {
     this.#appender = appender;
     this.#caller = caller;
     this.#publicError = publicError;
   }
 
-  async answer({ append, requestId }: SessionRequest, signal: AbortSignal, queuePosition: AppendTurn): Promise<Buffer> {
+  async answer(
+    { append, requestId }: SessionAppendRequest,
+    signal: AbortSignal,
+    queuePosition: AppendQueuePosition,
+  ): Promise<Buffer> {
     try {
       return encodeAppendSessionOk(
         requestId,

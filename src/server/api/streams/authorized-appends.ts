@@ -3,7 +3,7 @@ import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
 import type { Requirement } from '../../auth/permissions.js';
 import { encodeAppendSessionError } from '../wire/responses.js';
 import type { Caller } from '../../auth/authenticator.js';
-import type { AppendTurn, SessionAppends, SessionRequest } from '../common/session-appends.js';
+import type { AppendQueuePosition, SessionAppends, SessionAppendRequest } from '../common/session-appends.js';
 
 export const sessionRequirement: Requirement = { on: 'each-message', anyOf: ['append'] };
 
@@ -35,7 +35,7 @@ class AuthorizedAppends implements SessionAppends {
     this.#publicError = publicError;
   }
 
-  answer(request: SessionRequest, signal: AbortSignal, queuePosition: AppendTurn): Promise<Buffer> {
+  answer(request: SessionAppendRequest, signal: AbortSignal, queuePosition: AppendQueuePosition): Promise<Buffer> {
     try {
       this.#caller.require(sessionRequirement, this.#streamOf(request.append));
     } catch (error) {

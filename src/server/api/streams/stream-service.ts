@@ -75,7 +75,7 @@ export class StreamMethods {
 
   async createStream(request: messages.CreateStreamRequest): Promise<messages.CreateStreamResponse> {
     const { admission, limits, environment } = this.#parts;
-    admission.assertDiskHasRoom();
+    admission.requireDiskSpace();
     const { name, config = { retentionAgeMs: 0, retentionBytes: 0 }, fencingToken, ifNotExists } = request;
     const epoch = nextIdentity(environment.random);
     const command = createStreamCommand({ name, config, fencingToken, ifNotExists }, epoch, limits);
@@ -199,7 +199,7 @@ export class StreamMethods {
     shardingOf: (epoch: number) => Sharding | undefined,
   ): Promise<Created> {
     const { admission, limits, environment } = this.#parts;
-    admission.assertDiskHasRoom();
+    admission.requireDiskSpace();
     const epoch = nextIdentity(environment.random);
     const request = { name: topicOfStream(name), config, fencingToken: '', ifNotExists: true };
     const command = createStreamCommand(request, epoch, limits);

@@ -39,7 +39,7 @@ export interface TableState<Entries> {
 }
 
 /** Undefined removes the key. */
-export type Edits<Value> = ReadonlyMap<string, Value | undefined>;
+export type TableEdits<Value> = ReadonlyMap<string, Value | undefined>;
 
 export interface SystemTableOptions<Entries> {
   readonly newEntries: () => Entries;
@@ -50,7 +50,7 @@ export interface SystemTableOptions<Entries> {
 interface Change<Value, Entries> {
   readonly signal: AbortSignal;
   /** `finish` gives the caller its result. */
-  readonly plan: (state: TableState<Entries>) => { readonly edits: Edits<Value>; readonly finish: () => void };
+  readonly plan: (state: TableState<Entries>) => { readonly edits: TableEdits<Value>; readonly finish: () => void };
   readonly reject: (error: unknown) => void;
 }
 
@@ -134,7 +134,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
    */
   async change<Result>(
     signal: AbortSignal,
-    plan: (state: TableState<Entries>) => { readonly edits: Edits<Value>; readonly result: Result },
+    plan: (state: TableState<Entries>) => { readonly edits: TableEdits<Value>; readonly result: Result },
   ): Promise<Result> {
     const { waitingMax: max } = this.#options;
     if (this.#queue.length >= max) {

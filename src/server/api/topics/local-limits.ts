@@ -13,7 +13,7 @@ import type { StreamConfig } from '../../../core/streams/index.js';
 import type { Configuration } from '../../config/index.js';
 import { systemTopics } from './system-topics.js';
 
-export class LocalLimits {
+export class LocalLimitPolicy {
   readonly #configuration: Configuration;
   readonly #featureLevel: () => number;
 

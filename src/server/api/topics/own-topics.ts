@@ -77,7 +77,7 @@ export class OwnTopics {
     const partitionId = router.partitionOf(topic);
     if (leaders.routeOf(partitionId)?.type !== 'local') throw leaders.notLeader(partitionId);
     // The audit's few records may use the disk's reserve, like the deletions that they report.
-    if (topic !== auditTopic) admission.assertDiskHasRoom();
+    if (topic !== auditTopic) admission.requireDiskSpace();
     const replica = router.replica(partitionId);
     const propose = async (command: StreamsCommand): Promise<StreamsResult> => {
       const stamp = { timeMs: Math.floor(environment.clock.wallMs()), featureLevel: featureLevel() };

@@ -28,7 +28,7 @@ export class TopicCatalog {
 
   /** Runs where the first shard is led. */
   async get({ name }: messages.GetTopicRequest, context: CallContext): Promise<messages.GetTopicResponse> {
-    requireTopicName(name);
+    refuseShardName(name);
     const first = await this.#parts.streams.newest(name, context.signal);
     if (first === undefined || first.sharding?.isDeleting === true) throw topicNotFound(name, first);
     return { topic: await this.describe(first, context) };
@@ -107,7 +107,7 @@ function asOfAnotherPartition(error: unknown): never {
 }
 
 /** @throws LogboomError STREAM_NAME_INVALID for the name of a further shard; any other is simply looked for */
-export function requireTopicName(name: string): void {
+export function refuseShardName(name: string): void {
   if (topicOfStream(name) !== name) validateTopicName(name, 1);
 }
 

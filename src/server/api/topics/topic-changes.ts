@@ -16,17 +16,17 @@ import type { ConfigChange, Sharding, StreamView } from '../../../core/streams/i
 import type { CallContext } from '../common/context.js';
 import type { Forwarding } from '../forwarding/forwarding.js';
 import type { StreamMethods } from '../streams/stream-service.js';
-import { withLimitsOf, type LocalLimits } from './local-limits.js';
+import { withLimitsOf, type LocalLimitPolicy } from './local-limits.js';
 import { callLeaderOf, eachFurtherShard } from './shard-calls.js';
 import { defaultConfig, isOvertaken, type ShardSync } from './shard-sync.js';
-import { requireTopicName, topicNotFound, type TopicCatalog } from './topic-catalog.js';
+import { refuseShardName, topicNotFound, type TopicCatalog } from './topic-catalog.js';
 
 export interface TopicChangesParts {
   readonly streams: StreamMethods;
   readonly shards: ShardSync;
   readonly catalog: TopicCatalog;
   readonly forwarding: Forwarding;
-  readonly localLimits: Pick<LocalLimits, 'defaultOf'>;
+  readonly localLimits: Pick<LocalLimitPolicy, 'defaultOf'>;
 }
 
 export class TopicChanges {
@@ -70,7 +70,7 @@ export class TopicChanges {
 
   async update(request: messages.UpdateTopicRequest, context: CallContext): Promise<messages.UpdateTopicResponse> {
     const { name, shards = 1 } = request;
-    requireTopicName(name);
+    refuseShardName(name);
     if (request.shards !== undefined) requireShards(name, shards);
     const first = await this.#change(name, context, (seen) => this.#writePlan(seen, request));
     return afterFirstStep(name, async () => {
@@ -80,7 +80,7 @@ export class TopicChanges {
   }
 
   async delete({ name, expectedEpoch }: messages.DeleteTopicRequest, context: CallContext): Promise<object> {
-    requireTopicName(name);
+    refuseShardName(name);
     const marked = await this.#change(name, context, async (first) => {
       requireEpoch(first, expectedEpoch);
       if (first.sharding === undefined) {

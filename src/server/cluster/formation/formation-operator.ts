@@ -20,7 +20,7 @@ import {
 } from './formation-call.js';
 import type { LinkHost } from '../../../core/transport/index.js';
 import type { Configuration, ListedNode } from '../../config/index.js';
-import type { FormationAnswer } from './formation-verdict.js';
+import type { FormationResponse } from './formation-verdict.js';
 
 const pollTimeoutMs = 2000;
 /** The timeout allows for the founder's two rounds of calls to the other nodes, each of which may run into its timeout. */
@@ -61,9 +61,9 @@ export class FormationOperator {
   }
 
   /** Returns the state of each listed node, in list order. */
-  poll(): Promise<FormationAnswer[]> {
+  poll(): Promise<FormationResponse[]> {
     return Promise.all(
-      this.#listed.map(async (node): Promise<FormationAnswer> => {
+      this.#listed.map(async (node): Promise<FormationResponse> => {
         const options = { timeoutMs: pollTimeoutMs };
         const address = nodeAddress(node.linkAddress);
         try {

@@ -22,7 +22,7 @@ export interface FormationState {
 }
 
 /** The response of a listed node, or the reason why there is none. */
-export type FormationAnswer =
+export type FormationResponse =
   | { readonly node: ListedNode; readonly state: FormationState }
   | { readonly node: ListedNode; readonly failure: string };
 
@@ -60,7 +60,7 @@ export function choiceProblem(listed: readonly ListedNode[], chosen: readonly nu
  */
 export function judgeFormation(
   own: FormationState,
-  responses: readonly FormationAnswer[],
+  responses: readonly FormationResponse[],
   chosen?: readonly number[],
 ): FormationVerdict {
   const formed = responses.flatMap((response) =>
@@ -102,7 +102,7 @@ export function judgeFormation(
  *
  * @param incarnation the incarnation of the node that asks, which may have reached itself
  */
-export function misnumberedNodes(responses: readonly FormationAnswer[], incarnation?: string): string | undefined {
+export function misnumberedNodes(responses: readonly FormationResponse[], incarnation?: string): string | undefined {
   const problems = responses.flatMap((response) => {
     if ('failure' in response || response.state.self.id === response.node.id) return [];
     const { node, state } = response;
@@ -114,7 +114,7 @@ export function misnumberedNodes(responses: readonly FormationAnswer[], incarnat
 }
 
 /** Suggests `cluster init` if some nodes are missing and the others form a majority. */
-function advice({ listed }: FormationState, responses: readonly FormationAnswer[]): string {
+function advice({ listed }: FormationState, responses: readonly FormationResponse[]): string {
   const silent = responses.filter((response) => 'failure' in response).map(({ node }) => node.id);
   if (silent.length === 0 || listed.length - silent.length < majorityOf(listed)) return '';
   const which = `${silent.length === 1 ? 'node' : 'nodes'} ${silent.join(', ')}`;

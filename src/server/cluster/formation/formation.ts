@@ -35,7 +35,7 @@ import { judgeFormation } from './formation-verdict.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { ListedNode } from '../../config/index.js';
 import type { FormationRecord } from '../common/formation-record.js';
-import type { FormationAnswer, FormationState } from './formation-verdict.js';
+import type { FormationResponse, FormationState } from './formation-verdict.js';
 import type { FormationPromise } from './formation-promise.js';
 import type { InitRequests } from './formation-call.js';
 
@@ -123,10 +123,10 @@ async function promiseProblem(
 
 const messageOf = (error: unknown): string => (error instanceof Error ? error.message : String(error));
 
-function askAll({ own, ask }: FormationParts): Promise<FormationAnswer[]> {
+function askAll({ own, ask }: FormationParts): Promise<FormationResponse[]> {
   const others = own.listed.filter(({ id }) => id !== own.self.id);
   return Promise.all(
-    others.map(async (node): Promise<FormationAnswer> => {
+    others.map(async (node): Promise<FormationResponse> => {
       try {
         return { node, state: await ask(node) };
       } catch (error) {

@@ -11,7 +11,7 @@ const refusedRetryAfterMs = 100;
 /** How long a forwarded request waits for a newly elected local replica to become ready to serve. */
 export const becomingWaitMs = 1000;
 /** After a leader change, responses from the old leader may still be in flight. */
-export const lateAnswerMs = 250;
+export const lateResponseMs = 250;
 
 /** The part of a local replica that routing uses. */
 export interface LeadingReplica {

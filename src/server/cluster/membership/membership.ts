@@ -3,7 +3,7 @@ import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import type { AppliedResult, ClusterState, MetadataCommand, NodeView } from '../../../core/metadata/index.js';
 
 /** The authoritative view of the members, on the metadata leader. */
-export interface Membership {
+export interface MembershipAdmin {
   /** @throws LogboomError NOT_LEADER */
   readonly state: () => ClusterState;
   /** Nodes that have asked to join and have not been admitted. */

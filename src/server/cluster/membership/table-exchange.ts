@@ -4,7 +4,7 @@
  * with the version that it has. Every version is committed state, so a response can be outdated but never wrong.
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { Rounds } from '../../../lib/async/rounds.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { decodePartitionTable, encodePartitionTable } from '../../../core/metadata/index.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
@@ -46,13 +46,13 @@ export interface TableExchangeParts {
 
 export class TableExchange {
   readonly #parts: TableExchangeParts;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   #checks = 0;
   #wasAnswered = false;
 
   constructor(parts: TableExchangeParts) {
     this.#parts = parts;
-    this.#rounds = new Rounds(parts.environment.clock, checkEveryMs, (signal) => this.#check(signal));
+    this.#rounds = new PeriodicTask(parts.environment.clock, checkEveryMs, (signal) => this.#check(signal));
   }
 
   /** Whether any node has responded since the start. */

@@ -1,6 +1,6 @@
 /** Reconciles every group that this node leads with its placement in the metadata, and reports the progress. */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { Rounds } from '../../../lib/async/rounds.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { nextReconcileStep, placementReports } from '../../../core/metadata/index.js';
 import { actualConfiguration, groupStatus, MemberActivity } from './group-status.js';
 import { TransferPauses } from '../leadership/transfer-pauses.js';
@@ -49,7 +49,7 @@ interface Settled {
 /** Every step is derived from applied state, so a new leader can continue at any point. */
 export class GroupReconciler {
   readonly #parts: GroupReconcilerParts;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #pauses: TransferPauses;
   readonly #groups = new Map<PartitionId, LedGroup>();
   readonly #reportedMs = new Map<string, number>();
@@ -58,7 +58,7 @@ export class GroupReconciler {
   constructor(parts: GroupReconcilerParts) {
     this.#parts = parts;
     this.#pauses = new TransferPauses(parts.environment.clock, transferPauseMsMax);
-    this.#rounds = new Rounds(
+    this.#rounds = new PeriodicTask(
       parts.environment.clock,
       () => this.#pauseMs,
       () => this.#checkAll(),

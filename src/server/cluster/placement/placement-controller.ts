@@ -1,6 +1,6 @@
 /** Runs on the metadata leader, and changes replica placement and leaderships step by step. */
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { Rounds } from '../../../lib/async/rounds.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { nextIdentity } from '../../../lib/base/ports/random.js';
 import {
   clusterSettings,
@@ -55,7 +55,7 @@ interface Situation {
 
 export class PlacementController {
   readonly #parts: PlacementControllerParts;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #liveness = new LivenessTracker();
   #lastTransferMs = Number.NEGATIVE_INFINITY;
   readonly #pauses: TransferPauses;
@@ -64,7 +64,7 @@ export class PlacementController {
   constructor(parts: PlacementControllerParts) {
     this.#parts = parts;
     this.#pauses = new TransferPauses(parts.environment.clock, transferPauseMsMax);
-    this.#rounds = new Rounds(parts.environment.clock, checkEveryMs, () => this.#checkIfLeader());
+    this.#rounds = new PeriodicTask(parts.environment.clock, checkEveryMs, () => this.#checkIfLeader());
   }
 
   run(): void {

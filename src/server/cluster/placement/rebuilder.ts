@@ -4,7 +4,7 @@
  * or the log. The request is rejected while the group would lose its majority, so it is repeated until the other
  * replicas are back.
  */
-import { Rounds } from '../../../lib/async/rounds.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { NodeReplica } from '../common/replicas.js';
@@ -22,14 +22,14 @@ export interface RebuilderParts {
 
 export class Rebuilder {
   readonly #parts: RebuilderParts;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   /** When the metadata accepted the last rebuild request for each partition. */
   readonly #acceptedMs = new Map<PartitionId, number>();
   readonly #problems = new Map<PartitionId, string>();
 
   constructor(parts: RebuilderParts) {
     this.#parts = parts;
-    this.#rounds = new Rounds(parts.environment.clock, checkEveryMs, () => this.#check());
+    this.#rounds = new PeriodicTask(parts.environment.clock, checkEveryMs, () => this.#check());
   }
 
   run(): void {

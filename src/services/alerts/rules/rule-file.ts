@@ -2,7 +2,7 @@
 import path from 'node:path';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { AlertRule } from '../../../lib/proto/generated/logboom/v1/alerts.js';
-import { FieldError, type Field } from '../../../server/pipelines/field.js';
+import { FieldError, type ConfigField } from '../../../server/pipelines/field.js';
 import { readYamlDocuments } from '../../../server/pipelines/yaml-file.js';
 import { leafPipelinesOf, pipelineOf, queryOf } from '../../query/scan/compiled.js';
 import { alertLimits } from '../common/limits.js';
@@ -77,7 +77,7 @@ function readGroups(file: string, bytes: Uint8Array, { namespace, fallback }: Na
   }).flat();
 }
 
-function readGroup(field: Field, namespace: string): WrittenGroup {
+function readGroup(field: ConfigField, namespace: string): WrittenGroup {
   const group = givenFields(field, ['name', 'interval', 'limit', 'query_offset', 'labels', 'rules'], groupHints);
   return {
     namespace,
@@ -92,7 +92,7 @@ function readGroup(field: Field, namespace: string): WrittenGroup {
   };
 }
 
-function readRule(field: Field): AlertRule {
+function readRule(field: ConfigField): AlertRule {
   const keys = ['alert', 'record', 'expr', 'for', 'keep_firing_for', 'labels', 'annotations'] as const;
   const rule = givenFields(field, keys, ruleHints);
   rule.record?.refuse('recording rules are not supported, because Logboom stores no metrics; remove this rule');
@@ -109,16 +109,16 @@ function readRule(field: Field): AlertRule {
   return read;
 }
 
-function readDuration(field: Field | undefined): number {
+function readDuration(field: ConfigField | undefined): number {
   return field?.durationMs(0, alertLimits.durationMs) ?? 0;
 }
 
-function readInterval(field: Field | undefined): number {
+function readInterval(field: ConfigField | undefined): number {
   const { min, max } = alertLimits.intervalMs;
   return field === undefined || readDuration(field) === 0 ? 0 : field.durationMs(min, max);
 }
 
-function readQuery(field: Field): string {
+function readQuery(field: ConfigField): string {
   const text = readText(field, alertLimits.exprBytes);
   try {
     if (queryOf(text).type === 'log') pipelineOf(text);
@@ -130,7 +130,7 @@ function readQuery(field: Field): string {
   return text;
 }
 
-function readTemplates(field: Field | undefined): Record<string, string> {
+function readTemplates(field: ConfigField | undefined): Record<string, string> {
   return Object.fromEntries(
     (field?.entries() ?? []).map(([name, value]) => {
       const text = value.value === null ? '' : readText(value, alertLimits.templateBytes);
@@ -140,23 +140,23 @@ function readTemplates(field: Field | undefined): Record<string, string> {
   );
 }
 
-function readText(field: Field, lengthMax: number): string {
+function readText(field: ConfigField, lengthMax: number): string {
   if (field.isMap) field.refuse("YAML takes a text that begins with { for a map; put it in 'single quotes'");
   return field.text({ mayBeEmpty: true, lengthMax });
 }
 
 /** Drops keys with an empty value, because tools write unset keys that way. */
 function givenFields<const Key extends string>(
-  field: Field,
+  field: ConfigField,
   known: readonly Key[],
   hints: Readonly<Record<string, string>>,
-): Partial<Record<Key, Field>> {
-  const all = Object.entries<Field | undefined>(field.fields(known, hints));
+): Partial<Record<Key, ConfigField>> {
+  const all = Object.entries<ConfigField | undefined>(field.fields(known, hints));
   const given = all.filter(([, each]) => each?.value !== null && each?.value !== '');
-  return Object.fromEntries(given) as Partial<Record<Key, Field>>;
+  return Object.fromEntries(given) as Partial<Record<Key, ConfigField>>;
 }
 
-function hasKey({ isMap, value }: Field, key: string): boolean {
+function hasKey({ isMap, value }: ConfigField, key: string): boolean {
   return isMap && Object.hasOwn(value as object, key);
 }
 
@@ -174,7 +174,7 @@ class NamedError extends FieldError {
   }
 }
 
-function naming<Result>(kind: string, field: Field, key: string, read: () => Result): Result {
+function naming<Result>(kind: string, field: ConfigField, key: string, read: () => Result): Result {
   try {
     return read();
   } catch (error) {

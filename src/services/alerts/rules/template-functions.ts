@@ -3,8 +3,8 @@ import type { Context, Functions, TemplateFunction } from '../../query/pipeline/
 import { fixed, variadic } from '../../query/pipeline/templates/function.js';
 import { printf } from '../../query/pipeline/templates/printf.js';
 import { commonFunctions } from '../../query/pipeline/templates/template.js';
-import type { Value } from '../../query/pipeline/templates/values.js';
-import { TemplateError, textOf, Time, typeOf } from '../../query/pipeline/templates/values.js';
+import type { TemplateValue } from '../../query/pipeline/templates/values.js';
+import { TemplateError, templateTextOf, Time, typeOf } from '../../query/pipeline/templates/values.js';
 import { parseNumber } from '../../query/pipeline/units.js';
 import { parseDurationMs } from '../../../lib/base/units.js';
 
@@ -26,7 +26,7 @@ const htmlEscapes: Readonly<Record<string, string>> = {
 const common = (name: string): TemplateFunction => commonFunctions[name] as TemplateFunction;
 
 /** Unlike the arithmetic of LogQL's templates, these functions fail on a value that is not a number. */
-function numberOf(value: Value): number {
+function numberOf(value: TemplateValue): number {
   const number = typeof value === 'string' ? parseNumber(value) : typeof value === 'bigint' ? Number(value) : value;
   if (typeof number === 'number') return number;
   throw new TemplateError(`a number is needed, and this ${typeOf(value)} is none`);
@@ -77,7 +77,7 @@ function stripDomain(address: string): string {
   return `${host.split('.', 1)[0]}${port === '' ? '' : `:${port}`}`;
 }
 
-function slice([whole = '', from = 0n, to]: Value[]): Value {
+function slice([whole = '', from = 0n, to]: TemplateValue[]): TemplateValue {
   if (typeof whole !== 'string') throw new TemplateError(`slice needs a string, not ${typeOf(whole)}`);
   const bytes = Buffer.from(whole);
   const [start, end] = [numberOf(from), to === undefined ? bytes.length : numberOf(to)];
@@ -93,7 +93,7 @@ export const alertFunctions: Functions = {
   humanize1024: humanizing((value, short) => scaledDown(value, 1024, binaryPrefixes, short)),
   humanizeDuration: humanizing(duration),
   humanizePercentage: fixed(['value'], (value, { budget }) => printf(budget, '%.4g%%', [numberOf(value) * 100])),
-  humanizeTimestamp: humanizing((value) => textOf(timeOf(value))),
+  humanizeTimestamp: humanizing((value) => templateTextOf(timeOf(value))),
   toTime: fixed(['value'], (value) => timeOf(numberOf(value))),
   parseDuration: fixed(['text'], (text) => {
     const ms = text.length > 100 ? undefined : parseDurationMs(text);

@@ -2,7 +2,7 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { compilationOf } from '../../query/pipeline/stage.js';
 import { compileInDialect, type Fill } from '../../query/pipeline/templates/template.js';
-import { Budget, TemplateError, type Value } from '../../query/pipeline/templates/values.js';
+import { Budget, TemplateError, type TemplateValue } from '../../query/pipeline/templates/values.js';
 import type { LabelSet, TemplateData } from '../common/ports.js';
 import { alertFunctions } from './template-functions.js';
 
@@ -63,15 +63,15 @@ function compile(source: string): Fill | string {
 }
 
 /** Fails on an unknown field, as a Go struct does. An empty text for `.app` would hide the mistake. */
-class Dot extends Map<string, Value> {
-  override get(name: string): Value | undefined {
+class Dot extends Map<string, TemplateValue> {
+  override get(name: string): TemplateValue | undefined {
     if (this.has(name)) return super.get(name);
     throw new TemplateError(`there is no field .${name}; for a label, write $labels.${name}`);
   }
 }
 
 /** Returns the values in the order of `variables`. */
-function valuesOf({ labels, value, externalLabels, externalUrl }: TemplateData & TemplateGlobals): Value[] {
+function valuesOf({ labels, value, externalLabels, externalUrl }: TemplateData & TemplateGlobals): TemplateValue[] {
   const fields = {
     Labels: new Map(Object.entries(labels)),
     Value: value,

@@ -2,7 +2,7 @@
 import { getHeapStatistics } from 'node:v8';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { AlertSample } from '../../../lib/proto/generated/logboom/v1/alerts.js';
-import type { Batch, Entry, QueryPipeline } from '../../query/common/records.js';
+import type { QueryBatch, PipelineEntry, QueryPipeline } from '../../query/common/records.js';
 import { Candidates } from '../../query/scan/candidates.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
 import { cutText } from '../common/labels.js';
@@ -70,7 +70,7 @@ class RuleMatcher {
   }
 
   /** Takes and returns the decompressed batch, so that only the first rule decompresses it. */
-  scan(batch: Batch, bytes: Buffer | undefined): Buffer | undefined {
+  scan(batch: QueryBatch, bytes: Buffer | undefined): Buffer | undefined {
     if (this.#problem !== undefined) return bytes;
     try {
       const pipeline = compiled(this.#rule.expr);
@@ -91,7 +91,7 @@ class RuleMatcher {
     }
   }
 
-  #add(entry: Entry): void {
+  #add(entry: PipelineEntry): void {
     const { by, matchesMax } = this.#rule;
     const own = by.length === 0 ? '[]' : JSON.stringify(by.map((name) => entry.label(name)));
     const key = this.#groups.has(own) || this.#groups.size < matchesMax ? own : '';
@@ -120,7 +120,7 @@ class RuleMatcher {
    * Returns the labels to store with the alert: first those that the templates name, then the source's, up to the size
    * limit.
    */
-  #labelsOf(entry: Entry): LabelSet {
+  #labelsOf(entry: PipelineEntry): LabelSet {
     const { by, wanted } = this.#rule;
     const labels: [string, string][] = [];
     let left: number = alertLimits.labelBytes;

@@ -12,7 +12,7 @@ import { LocalCall } from '../../../server/api/local-call.js';
 import type { Caller } from '../../../server/auth/authenticator.js';
 import type { QueryParts } from '../../query/common/parts.js';
 import { listShards } from '../../query/fan-out/shard-listing.js';
-import { failureOf } from '../../query/fan-out/shards.js';
+import { errorOfGap } from '../../query/fan-out/shards.js';
 import { alertLimits } from '../common/limits.js';
 import type { AlertQueries, QueryCaller } from '../common/queries.js';
 import { erasedLsnReader, pageScanner, readLine, type MatchBatches, type PageParts } from './pages.js';
@@ -49,7 +49,7 @@ export function nodeQueries(parts: Parts): AlertQueries {
       const { shards, gaps } = await asCall(parts, { signal }, (context) => listShards(parts, request, context));
       return {
         ends: new Map(shards.map(({ stream, epoch, nextSeq }) => [stream, { epoch, seq: nextSeq }])),
-        gaps: gaps.map((gap) => ({ topic: gap.topic, error: withoutAdvice(failureOf(gap)) })),
+        gaps: gaps.map((gap) => ({ topic: gap.topic, error: withoutAdvice(errorOfGap(gap)) })),
       };
     },
     scan: pageScanner(parts, match),

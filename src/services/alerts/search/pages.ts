@@ -5,7 +5,7 @@ import { asSeq } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { Api } from '../../../server/api/api.js';
-import type { Batch, SeqRange } from '../../query/common/records.js';
+import type { QueryBatch, SeqRange } from '../../query/common/records.js';
 import { acceptCodecs, sliceOf } from '../../query/follow/pages.js';
 import { alertLimits } from '../common/limits.js';
 import type { AlertQueries, RulePosition, RuleScan, ScannedRule, RuleScanRequest } from '../common/queries.js';
@@ -14,7 +14,7 @@ export interface MatchInput {
   readonly topic: string;
   readonly shard: number;
   /** The batches are consecutive, and in their stored encoding. */
-  readonly batches: readonly Batch[];
+  readonly batches: readonly QueryBatch[];
   readonly range: SeqRange;
   readonly rules: readonly ScannedRule[];
 }

@@ -13,7 +13,7 @@ import type { PassSharing } from '../../../server/api/common/pass-sharing.js';
 import { anyone, type Caller } from '../../../server/auth/authenticator.js';
 import type { QueryParts } from '../../query/common/parts.js';
 import { parseInWorker } from '../../query/fan-out/plan.js';
-import { topicsOf } from '../../query/fan-out/shard-listing.js';
+import { selectedTopicsOf } from '../../query/fan-out/shard-listing.js';
 import { decodeTailToken, encodeTailToken, type TailPosition } from '../../query/fan-out/tail-token.js';
 import { limitReached, limits } from '../common/limits.js';
 import type { ErasureSearch, ErasureMatches } from '../common/ports.js';
@@ -29,7 +29,7 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
     async topicsNamed({ query: text, topics, purgeOnly }, signal) {
       if (purgeOnly) return topics;
       const query = await parseInWorker(parts, text, signal);
-      if (query.type === 'log') return topics.length > 0 ? topics : (topicsOf(query) ?? []);
+      if (query.type === 'log') return topics.length > 0 ? topics : (selectedTopicsOf(query) ?? []);
       const message = 'An erasure takes a log query, such as {topic="web"} |= "secret", and no metric query.';
       throw new LogboomError('QUERY_INVALID', message);
     },

@@ -3,7 +3,7 @@ import { asSeq } from '../../../lib/base/ids.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
 import { isObjectStoreError } from '../../../core/object-store/index.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
-import type { Batch, SeqRange, TimeRange } from '../../query/common/records.js';
+import type { QueryBatch, SeqRange, TimeRange } from '../../query/common/records.js';
 import { unpackBatches } from '../../query/scan/packing.js';
 import { forkSeqOf, type StreamBounds, type StreamFork } from '../../../core/streams/index.js';
 import type { FilePiece } from '../files/index-entry.js';
@@ -23,7 +23,7 @@ export interface ShardArchiveParts extends ShardIndexParts {
   readonly workers: Workers;
   /** The permits to fetch and decode a piece. */
   readonly loads: Semaphore;
-  readonly pieces: LruCache<readonly Batch[]>;
+  readonly pieces: LruCache<readonly QueryBatch[]>;
 }
 
 /** The records that were exported under one epoch. A restore begins another. */
@@ -33,7 +33,7 @@ interface History extends SeqRange {
 
 /** The batches that the archive has in a range. */
 interface Records extends SeqRange {
-  readonly batches: readonly Batch[];
+  readonly batches: readonly QueryBatch[];
   readonly lastAppendMs: number;
 }
 
@@ -121,7 +121,7 @@ export class ShardArchive {
     return missingSeq ?? this.stream.nextSeq;
   }
 
-  async *batches(time?: TimeRange, { seqs, onGap }: FeedOptions = {}): AsyncGenerator<readonly Batch[]> {
+  async *batches(time?: TimeRange, { seqs, onGap }: FeedOptions = {}): AsyncGenerator<readonly QueryBatch[]> {
     const isWanted = ({ minNanos, maxNanos }: FilePiece): boolean =>
       time === undefined || (BigInt(maxNanos) >= time.startNanos && BigInt(minNanos) < time.endNanos);
     const whole = { fromSeq: this.stream.firstSeq, toSeq: this.stream.nextSeq };
@@ -177,7 +177,7 @@ export class ShardArchive {
     piece: FilePiece,
     range: SeqRange,
     keeps: boolean,
-  ): Promise<readonly Batch[]> {
+  ): Promise<readonly QueryBatch[]> {
     const { store, place, spec, workers, loads, pieces, signal } = this.#parts;
     const key = cacheKey(this.#parts, `${object} ${piece.crc32} ${range.fromSeq} ${range.toSeq}`);
     const known = pieces.get(key);

@@ -2,7 +2,7 @@
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, asSeq } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { Batch } from '../../query/common/records.js';
+import type { QueryBatch } from '../../query/common/records.js';
 import {
   pageBytes,
   pageLimit,
@@ -41,7 +41,7 @@ export async function readShardPage(
   const isAtEnd = (): boolean => (isBackward ? seq <= lowest : seq >= archive.stream.nextSeq);
 
   /** Returns false when the page is full before the batch is read. */
-  const take = async (batch: Batch): Promise<boolean> => {
+  const take = async (batch: QueryBatch): Promise<boolean> => {
     let from = Math.max(0, (isBackward ? lowest : seq) - batch.firstSeq);
     let to = Math.min(batch.recordCount, isBackward ? seq - batch.firstSeq : Infinity);
     const wanted = to - from;
@@ -62,7 +62,7 @@ export async function readShardPage(
   try {
     filling: while (recordsLeft > 0 && !isAtEnd()) {
       const { batches, fromSeq, toSeq } = await archive.recordsAt(isBackward ? seq - 1 : seq);
-      const isAhead = ({ firstSeq, recordCount }: Batch): boolean =>
+      const isAhead = ({ firstSeq, recordCount }: QueryBatch): boolean =>
         isBackward ? firstSeq < seq : firstSeq + recordCount > seq;
       const ahead = batches.filter(isAhead);
       for (const batch of isBackward ? ahead.reverse() : ahead) if (!(await take(batch))) break filling;
@@ -100,7 +100,7 @@ async function startOf(
 }
 
 /** Files keep neither a batch's LSN nor its producer. */
-const loadedOf = (batch: Batch): LoadedBatch => ({
+const loadedOf = (batch: QueryBatch): LoadedBatch => ({
   lsn: asLsn(0),
   records: { ...batch, contentCrc: 0, streamId: 0, producer: undefined },
 });

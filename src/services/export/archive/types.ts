@@ -2,7 +2,7 @@
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { ObjectStore } from '../../../core/object-store/index.js';
-import type { Batch, SeqRange, TimeRange } from '../../query/common/records.js';
+import type { QueryBatch, SeqRange, TimeRange } from '../../query/common/records.js';
 import type { StreamFork } from '../../../core/streams/index.js';
 import type { FileSpec } from '../files/types.js';
 
@@ -63,7 +63,7 @@ export interface ArchivedShard extends SeqRange {
    * @param time only narrows the feed: pieces that cannot have an event time in it may be left out
    * @throws LogboomError ARCHIVE_INCOMPLETE, ARCHIVE_CORRUPT, ARCHIVE_UNAVAILABLE, ARCHIVE_REFUSED
    */
-  batches(time?: TimeRange, options?: FeedOptions): AsyncIterable<readonly Batch[]>;
+  batches(time?: TimeRange, options?: FeedOptions): AsyncIterable<readonly QueryBatch[]>;
 }
 
 export interface Archive {

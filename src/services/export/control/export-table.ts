@@ -2,7 +2,7 @@
  * Stores exports as entries of `@groups`. Each is a consumer group that no request can name. Its positions are the
  * group's checkpoints, so retention waits for an export just as it does for a group.
  */
-import type { Edits } from '../../../server/api/streams/system-table.js';
+import type { TableEdits } from '../../../server/api/streams/system-table.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { shardIndexOf, shardName } from '../../../lib/base/shards.js';
 import type { GroupsState } from '../../groups/table/draft.js';
@@ -63,7 +63,7 @@ export const definitionEdit = (definition: Definition): [string, GroupTableValue
 ];
 
 /** @param starts is indexed by shard */
-export function creationEdits(definition: Definition, starts: readonly GroupPosition[]): Edits<GroupTableValue> {
+export function creationEdits(definition: Definition, starts: readonly GroupPosition[]): TableEdits<GroupTableValue> {
   const { name, topic, holdBytes, createdUnixMs: timeMs } = definition;
   const group = exportGroupOf(name);
   const edits = new Map([definitionEdit(definition)]);
@@ -74,7 +74,7 @@ export function creationEdits(definition: Definition, starts: readonly GroupPosi
 }
 
 /** Deletes all entries in one change, because an export that had lost only its positions would begin again. */
-export function deletionEdits({ entries }: GroupsState, name: string): Edits<GroupTableValue> {
+export function deletionEdits({ entries }: GroupsState, name: string): TableEdits<GroupTableValue> {
   const group = exportGroupOf(name);
   const keys = kinds.flatMap((kind) =>
     [...entries.group(group)[kind].keys()].map((each) => groupKeyOf(kind, each, group)),
@@ -87,7 +87,7 @@ export function stepEdits(
   table: GroupsState,
   { name, id, stream, state }: StepRequest,
   timeMs: number,
-): Edits<GroupTableValue> {
+): TableEdits<GroupTableValue> {
   const edits = new Map<string, GroupTableValue>();
   const definition = definitionOf(table, name);
   if (definition?.id !== id || (definition.isPaused && state.progress.intent !== undefined)) return edits;

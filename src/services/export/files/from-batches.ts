@@ -1,6 +1,6 @@
 /** Turns stored batches into rows, through an export's filter. Runs in a worker thread. */
 import { topicLabel } from '../../query/common/records.js';
-import type { Batch, Entry, Labels, SeqRange } from '../../query/common/records.js';
+import type { QueryBatch, PipelineEntry, Labels, SeqRange } from '../../query/common/records.js';
 import { detectedLevelLabel } from '../../query/pipeline/detected-level.js';
 import { BatchReader } from '../../query/records/batch-reader.js';
 import { pipelineOf, queryOf } from '../../query/scan/compiled.js';
@@ -30,7 +30,7 @@ export interface ExportRows {
 export function exportRowsOf(
   spec: FileSpec,
   topic: string,
-  batches: readonly Batch[],
+  batches: readonly QueryBatch[],
   range: SeqRange,
   bytesMax: number,
 ): ExportRows {
@@ -114,7 +114,7 @@ class RowMaker {
     return this.#labels.pairs;
   }
 
-  #fieldsOf(entry: Entry): (string | null)[] {
+  #fieldsOf(entry: PipelineEntry): (string | null)[] {
     return this.#fields.map((name) => wellFormed(entry.label(name)) || null);
   }
 }
@@ -123,7 +123,7 @@ class RowMaker {
  * Returns the labels and attributes as a search shows them, without the two that a search adds. Parsed fields count as
  * attributes.
  */
-function shownPairs(entry: Entry): [Pairs, Pairs] {
+function shownPairs(entry: PipelineEntry): [Pairs, Pairs] {
   const { labels, attributes, parsed } = entry.fields();
   const added = entry.record.attributes().has(detectedLevelLabel) ? '' : detectedLevelLabel;
   const listed = (fields: Labels, without: string): [string, string][] =>

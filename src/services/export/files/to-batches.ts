@@ -3,7 +3,7 @@ import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { RecordSetWriter } from '../../../lib/records/writer.js';
 import { compressZstd } from '../../../lib/zstd/sync.js';
-import type { Batch } from '../../query/common/records.js';
+import type { QueryBatch } from '../../query/common/records.js';
 import { PairEncoder } from './pairs.js';
 import type { ExportRow } from './rows.js';
 
@@ -13,8 +13,8 @@ const batchBytesMax = 256 * 1024;
 const compressedBytesMin = 1024;
 
 /** A batch has rows of consecutive seqs and one append time. */
-export function batchesOf(rows: readonly ExportRow[]): Batch[] {
-  const batches: Batch[] = [];
+export function batchesOf(rows: readonly ExportRow[]): QueryBatch[] {
+  const batches: QueryBatch[] = [];
   const set = new RecordSetWriter(2 * batchBytesMax);
   const pairs = new PairEncoder();
   const fields = new ByteBuffer(1024);
@@ -44,7 +44,7 @@ export function batchesOf(rows: readonly ExportRow[]): Batch[] {
 }
 
 /** Leaves the writer empty. */
-function take(set: RecordSetWriter, { seq, appendTimeMs }: ExportRow): Batch {
+function take(set: RecordSetWriter, { seq, appendTimeMs }: ExportRow): QueryBatch {
   const { payload: content, recordCount } = set;
   const plain = content.length < compressedBytesMin ? Codec.none : Codec.zstd;
   const codec = set.hasLabelSets ? Codec.zstdLabels : plain;

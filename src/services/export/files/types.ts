@@ -2,7 +2,7 @@
  * The specification of an export's files, and the port through which they are written. docs/formats/export.md has the
  * formats.
  */
-import type { Batch, SeqRange } from '../../query/common/records.js';
+import type { QueryBatch, SeqRange } from '../../query/common/records.js';
 import type { StreamFork } from '../../../core/streams/index.js';
 
 export type FileFormat = 'parquet' | 'csv' | 'json';
@@ -63,7 +63,7 @@ export interface ExportFileWriter {
    *
    * @throws LogboomError DATA_CORRUPT, and those of `Workers.run`
    */
-  add(batches: readonly Batch[], toSeq?: number): Promise<void>;
+  add(batches: readonly QueryBatch[], toSeq?: number): Promise<void>;
   /** @param name of the data object, from `objectName` */
   finish(name: string): Promise<FinishedFile>;
 }

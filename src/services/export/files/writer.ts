@@ -1,7 +1,7 @@
 /** The main thread's side of writing a file: it gathers batches, has workers encode them piece by piece, and keeps the bytes. */
 import { assert } from '../../../lib/base/assert.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
-import type { Batch } from '../../query/common/records.js';
+import type { QueryBatch } from '../../query/common/records.js';
 import { packBatches } from '../../query/scan/packing.js';
 import { encodeIndexEntry, indexVersion } from './index-entry.js';
 import { indexName } from './names.js';
@@ -58,7 +58,7 @@ class PooledWriter implements ExportFileWriter {
   readonly #pieces: tasks.EncodedPiece[] = [];
   #encodedBytes = 0;
   /** These batches hold the records from `#encodedSeq` up to `nextSeq`. */
-  #waiting: Batch[] = [];
+  #waiting: QueryBatch[] = [];
   #waitingText = 0;
   #waitingMemory = 0;
   #encodedSeq: number;
@@ -73,7 +73,7 @@ class PooledWriter implements ExportFileWriter {
     return this.#encodedBytes + Math.ceil(this.#waitingText / (compression === 'none' ? 1 : usualCompression));
   }
 
-  async add(batches: readonly Batch[], toSeq = Infinity): Promise<void> {
+  async add(batches: readonly QueryBatch[], toSeq = Infinity): Promise<void> {
     const { spec, pieceBytes } = this.#parts;
     const textMax = spec.filter === '' ? pieceBytes : filterFactor * pieceBytes;
     for (const batch of batches) {
@@ -116,7 +116,7 @@ class PooledWriter implements ExportFileWriter {
     return { ...range, rows, bytes: end + foot.length, objects: [index, { name, parts }] };
   }
 
-  #wait(batch: Batch): void {
+  #wait(batch: QueryBatch): void {
     this.#waiting.push(batch);
     this.#waitingText += batch.uncompressedBytes;
     this.#waitingMemory += batchBytes + batch.payload.length;

@@ -5,7 +5,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import { localShard } from '../../query/common/local-shard.js';
-import type { Batch } from '../../query/common/records.js';
+import type { QueryBatch } from '../../query/common/records.js';
 import { batchHolding, batchNear, historyReader, waitsBriefly, type StreamView } from '../../../core/streams/index.js';
 import type { ShardPollRequest } from '../common/calls.js';
 import { hasEnded, needsRecovery, type Definition } from '../common/state.js';
@@ -91,8 +91,8 @@ export async function buildFile(
   assert(fromSeq < endSeq, () => `a file of ${stream.name} begins at ${fromSeq}, and the records end at ${endSeq}`);
   const writer = writers.open(spec, history, fromSeq, signal);
   let batches = await read(source, fromSeq, endSeq);
-  const firstMs = (batches[0] as Batch).appendTimeMs;
-  const isInPrefix = ({ appendTimeMs }: Batch): boolean =>
+  const firstMs = (batches[0] as QueryBatch).appendTimeMs;
+  const isInPrefix = ({ appendTimeMs }: QueryBatch): boolean =>
     prefixEndMs(spec, appendTimeMs) === prefixEndMs(spec, firstMs);
   for (let scannedBytes = 0; batches[0] !== undefined && isInPrefix(batches[0]);) {
     const piece = takeBatches(batches, fileBytes, isInPrefix);
@@ -124,7 +124,7 @@ export async function rebuildFile(
 }
 
 /** Removes the first batches, of about `bytes` of text, so that a small file ends near its size. */
-function takeBatches(batches: Batch[], bytes: number, belongs: (batch: Batch) => boolean): Batch[] {
+function takeBatches(batches: QueryBatch[], bytes: number, belongs: (batch: QueryBatch) => boolean): QueryBatch[] {
   let count = 0;
   let taken = 0;
   for (const batch of batches) {
@@ -135,12 +135,12 @@ function takeBatches(batches: Batch[], bytes: number, belongs: (batch: Batch) =>
   return batches.splice(0, count);
 }
 
-function read({ replica, stream, signal }: ExportInput, fromSeq: number, toSeq: number): Promise<Batch[]> {
+function read({ replica, stream, signal }: ExportInput, fromSeq: number, toSeq: number): Promise<QueryBatch[]> {
   signal.throwIfAborted();
   return localShard(replica, stream.id).load({ fromSeq, toSeq }, readBytesMax);
 }
 
-async function readUnlessTrimmed(source: ExportInput, writer: ExportFileWriter, toSeq: number): Promise<Batch[]> {
+async function readUnlessTrimmed(source: ExportInput, writer: ExportFileWriter, toSeq: number): Promise<QueryBatch[]> {
   try {
     return await read(source, writer.nextSeq, toSeq);
   } catch (error) {

@@ -1,7 +1,7 @@
 /** Supplies a token from a file, for listeners whose protocol cannot carry one, and for the node's own log. */
 import { WatchedFiles } from '../../../server/auth/watched-files.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import { Rounds } from '../../../lib/async/rounds.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { serverLogTopic } from '../../../lib/base/shards.js';
 import { decodeTextFile } from '../../../lib/base/text-file.js';
 import type { RequestContext } from '../../../server/api/api.js';
@@ -15,7 +15,7 @@ export class ConfiguredIdentity {
   readonly topic: string;
   readonly #parts: ListenerParts;
   readonly #name: 'syslog' | 'lumberjack' | 'log';
-  #rounds: Rounds | undefined;
+  #rounds: PeriodicTask | undefined;
 
   constructor(parts: ListenerParts, name: 'syslog' | 'lumberjack' | 'log') {
     this.#parts = parts;
@@ -45,7 +45,7 @@ export class ConfiguredIdentity {
       const fields = { setting, topic: this.topic, cause: (error as Error).message };
       environment.logger.error('the token of a listener may not append: its senders have to wait', fields);
     }
-    this.#rounds = new Rounds(environment.clock, checkEveryMs, async () => {
+    this.#rounds = new PeriodicTask(environment.clock, checkEveryMs, async () => {
       this.context = (await file.reload()) ?? this.context;
     });
     this.#rounds.run('later');

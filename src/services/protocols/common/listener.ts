@@ -7,14 +7,14 @@ import type { Configuration } from '../../../server/config/index.js';
 import type { ExternalGroups } from '../../groups/external-groups.js';
 import type { Sink } from '../../ingest/sink.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
-import type { Sql } from '../../sql/common/sql.js';
+import type { SqlEngine } from '../../sql/common/sql.js';
 
 export interface ListenerParts {
   readonly environment: Environment;
   readonly configuration: Configuration;
   readonly api: Api;
   readonly groups: ExternalGroups;
-  readonly sql: Sql;
+  readonly sql: SqlEngine;
   readonly sink: Sink;
   readonly workers: Workers;
   /** The pool that renders query results. It is separate, so that rendering does not delay senders. */

@@ -1,5 +1,5 @@
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { LabelSet } from '../../ingest/label-sets.js';
+import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { writeFittingValue } from './fitting.js';
 
@@ -27,7 +27,13 @@ export function countMalformed(out: RecordWriter): void {
 export const causeBytes = 256;
 
 /** Stores a part of a request that could not be read as a record of its own, as it was sent. */
-export function keepUnread(out: RecordWriter, part: Buffer, cause: string, labels?: LabelSet, key?: Uint8Array): void {
+export function keepUnread(
+  out: RecordWriter,
+  part: Buffer,
+  cause: string,
+  labels?: EncodedLabelSet,
+  key?: Uint8Array,
+): void {
   out.begin();
   out.mark('syntax', cause);
   writeFittingValue(out, part, causeBytes + (labels?.encoded.length ?? 0));

@@ -6,7 +6,7 @@ import type {
   UntypedHandleCall,
   sendUnaryData,
 } from '@grpc/grpc-js';
-import { callerGaveUp, deadlinePassed, type IncomingCall } from '../../../server/api/common/calls.js';
+import { callerGaveUp, deadlinePassed, type AdapterCall } from '../../../server/api/common/calls.js';
 import type { EncodedApi } from '../../../server/api/encoded-api.js';
 import { forwardedHeader } from '../../../server/api/forwarding/remote-calls.js';
 import type { SessionChannel } from '../../../server/api/streams/append-session.js';
@@ -117,7 +117,7 @@ class CallMetrics {
   }
 }
 
-function incoming(call: AnyCall, clock: Clock): IncomingCall {
+function incoming(call: AnyCall, clock: Clock): AdapterCall {
   const deadlineUnixMs = Number(call.getDeadline());
   const isForwarded = call.metadata.get(forwardedHeader).length > 0;
   return {

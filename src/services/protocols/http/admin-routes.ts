@@ -12,7 +12,7 @@ import type { Api } from '../../../server/api/api.js';
 import { leaderOf } from '../../../server/api/diagnosis/reports.js';
 import { withoutRepository } from '../../../server/api/diagnosis/trim-advice.js';
 import { explainTrim } from '../../../server/api/diagnosis/trim-explanation.js';
-import type { Route } from './server/exchange.js';
+import type { HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
 
 const uint32Max = 0xffff_ffff;
@@ -28,7 +28,7 @@ const topicChange = z.strictObject({
 });
 const newTopic = topicChange.extend({ name: z.string(), if_not_exists: z.boolean().optional() });
 
-export function adminRoutes(api: Api): Route[] {
+export function adminRoutes(api: Api): HttpRoute[] {
   return [
     route('GET', '/v1/topics', ['prefix', 'limit', 'page_token'], async ({ context }, query) => {
       const request = {

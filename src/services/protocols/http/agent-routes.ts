@@ -3,7 +3,7 @@ import { z } from 'zod';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { NewPipeline, PipelineChange, PipelineVersion } from '../../../lib/proto/generated/logboom/v1/agents.js';
 import type { ListenerParts } from '../common/listener.js';
-import type { Exchange, Route } from './server/exchange.js';
+import type { Exchange, HttpRoute } from './server/exchange.js';
 import { parsedBody, route } from './server/json-route.js';
 import { Verbatim } from './server/proto-names.js';
 import { UrlParameters } from './server/query.js';
@@ -18,7 +18,7 @@ const application = z.strictObject({
 
 const named = ({ params }: Exchange): { name: string | undefined } => ({ name: params['name'] });
 
-export function agentRoutes(parts: ListenerParts): Route[] {
+export function agentRoutes(parts: ListenerParts): HttpRoute[] {
   const { api } = parts;
   return [
     route('GET', '/v1/agents', ['group', 'page_token'], async ({ context }, query) => [

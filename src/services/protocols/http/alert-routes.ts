@@ -4,7 +4,7 @@ import type { Init } from '../../../lib/proto/codec.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { Api } from '../../../server/api/api.js';
 import { isSet } from './records/read-query.js';
-import type { Exchange, Route } from './server/exchange.js';
+import type { Exchange, HttpRoute } from './server/exchange.js';
 import { parsedBody, route } from './server/json-route.js';
 
 /** Parsing a body of this size takes a few milliseconds of the thread that runs consensus. */
@@ -64,7 +64,7 @@ async function bodyOf<Body>(exchange: Exchange, schema: z.ZodType<Body>): Promis
 }
 
 /** Names may have slashes, so they are parameters and not parts of the path. */
-export function alertRoutes(api: Api): Route[] {
+export function alertRoutes(api: Api): HttpRoute[] {
   return [
     route('GET', '/v1/rules', ['namespace', 'group', 'rule', 'without_alerts'], async ({ context }, query) => {
       const names = { namespace: query.text('namespace'), group: query.text('group'), rule: query.text('rule') };

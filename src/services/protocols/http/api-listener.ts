@@ -13,12 +13,12 @@ import { openApiRoute } from './openapi-route.js';
 import { appendRoutes } from './records/append-route.js';
 import { readRoutes } from './records/read-routes.js';
 import { searchRoutes } from './search/search-routes.js';
-import type { Route } from './server/exchange.js';
+import type { HttpRoute } from './server/exchange.js';
 import { HttpServer } from './server/http-server.js';
 import { sqlRoute } from './sql-route.js';
 
 /** Returns the routes that proto/openapi.yaml describes. */
-export function apiRoutes(parts: ListenerParts): Route[] {
+export function apiRoutes(parts: ListenerParts): HttpRoute[] {
   return [
     ...appendRoutes(parts),
     ...readRoutes(parts),
@@ -35,7 +35,7 @@ export function apiRoutes(parts: ListenerParts): Route[] {
 }
 
 /** @param otherRoutes the routes of other protocols that share the port */
-export function apiListener(parts: ListenerParts, otherRoutes: readonly Route[]): Listener {
+export function apiListener(parts: ListenerParts, otherRoutes: readonly HttpRoute[]): Listener {
   const { environment, configuration, sink, authenticator, tls } = parts;
   const { ingest, api } = configuration;
   const { host, port } = listenerAddress(configuration, 'api');

@@ -2,7 +2,7 @@
 import { readFile } from 'node:fs/promises';
 import { packageFile } from '../../../lib/platform/package-files.js';
 import { HttpError } from './server/errors.js';
-import type { Exchange, Route } from './server/exchange.js';
+import type { Exchange, HttpRoute } from './server/exchange.js';
 
 const directory = packageFile('dist/console/');
 
@@ -26,7 +26,7 @@ const pagePolicy = [
   "trusted-types 'none'",
 ].join('; ');
 
-export function consoleRoutes(): Route[] {
+export function consoleRoutes(): HttpRoute[] {
   return [
     { method: 'GET', path: '/', isPublic: true, handle: sendPage },
     { method: 'GET', path: '/assets/:name', isPublic: true, handle: sendAsset },

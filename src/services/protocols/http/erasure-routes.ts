@@ -2,7 +2,7 @@
 import { z } from 'zod';
 import type { ListenerParts } from '../common/listener.js';
 import { requestedTimeOf, timeParameters } from './search/time-range.js';
-import type { Route } from './server/exchange.js';
+import type { HttpRoute } from './server/exchange.js';
 import { parsedBody, route } from './server/json-route.js';
 import { UrlParameters } from './server/query.js';
 
@@ -25,7 +25,7 @@ const eraseBody = z.strictObject({
   purge_only: flag,
 });
 
-export function erasureRoutes({ api, environment }: ListenerParts): Route[] {
+export function erasureRoutes({ api, environment }: ListenerParts): HttpRoute[] {
   return [
     route('GET', '/v1/erasures', ['id'], async ({ context }, query) => [
       200,

@@ -1,7 +1,7 @@
 /** `/v1/exports`: the methods of ExportService, with the field names of proto/. */
 import { z } from 'zod';
 import type { Api } from '../../../server/api/api.js';
-import type { Exchange, Route } from './server/exchange.js';
+import type { Exchange, HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';
 
 const count = z.int().min(0).optional();
@@ -27,7 +27,7 @@ const actions = { pause: 'PauseExport', resume: 'ResumeExport', flush: 'FlushExp
 
 const named = ({ params }: Exchange): { name: string | undefined } => ({ name: params['name'] });
 
-export function exportRoutes(api: Api): Route[] {
+export function exportRoutes(api: Api): HttpRoute[] {
   return [
     route('GET', '/v1/exports', ['topic'], async ({ context }, query) => [
       200,

@@ -2,7 +2,7 @@
 import type { Api } from '../../../server/api/api.js';
 import { GroupProtocol, type GroupSummary } from '../../../lib/proto/generated/logboom/v1/groups.js';
 import { isSet } from './records/read-query.js';
-import type { Route } from './server/exchange.js';
+import type { HttpRoute } from './server/exchange.js';
 import { route } from './server/json-route.js';
 
 const protocolNames: ReadonlyMap<number, string> = new Map([
@@ -15,7 +15,7 @@ const summaryOf = (group: GroupSummary): object => ({
   protocol: protocolNames.get(group.protocol) ?? 'none',
 });
 
-export function groupRoutes(api: Api): Route[] {
+export function groupRoutes(api: Api): HttpRoute[] {
   return [
     route('GET', '/v1/groups', ['topic', 'with_lag', 'limit', 'page_token'], async ({ context }, query) => {
       const request = {

@@ -2,13 +2,13 @@
 import { readFile } from 'node:fs/promises';
 import { parse } from 'yaml';
 import { packageFile } from '../../../lib/platform/package-files.js';
-import { jsonBody, type Body } from './server/errors.js';
-import type { Route } from './server/exchange.js';
+import { jsonBody, type ResponseBody } from './server/errors.js';
+import type { HttpRoute } from './server/exchange.js';
 
 const file = packageFile('proto/openapi.yaml');
 
-export function openApiRoute(): Route {
-  let body: Body | undefined;
+export function openApiRoute(): HttpRoute {
+  let body: ResponseBody | undefined;
   return {
     method: 'GET',
     path: '/v1/openapi.json',

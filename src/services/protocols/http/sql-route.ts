@@ -6,7 +6,7 @@ import { SqlFormat, type ExecuteSqlResponse, type SqlValue } from '../../../lib/
 import type { ListenerParts } from '../common/listener.js';
 import { isSet } from './records/read-query.js';
 import { errorJson } from './server/errors.js';
-import type { Exchange, Route } from './server/exchange.js';
+import type { Exchange, HttpRoute } from './server/exchange.js';
 import { parsedBody } from './server/json-route.js';
 import { withProtoNames } from './server/proto-names.js';
 import { badParameter, UrlParameters } from './server/query.js';
@@ -36,7 +36,7 @@ const jsonRequest = z.strictObject({
 
 type Chunk = Uint8Array | string;
 
-export function sqlRoute(parts: ListenerParts): Route {
+export function sqlRoute(parts: ListenerParts): HttpRoute {
   return {
     method: 'POST',
     path: '/v1/sql',

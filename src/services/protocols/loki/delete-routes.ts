@@ -4,14 +4,14 @@ import type { Erasure } from '../../../lib/proto/generated/logboom/v1/erasures.j
 import { inLokiMode } from '../../query/common/loki-mode.js';
 import type { ListenerParts } from '../common/listener.js';
 import { asField } from '../http/search/time-range.js';
-import type { Exchange, Route } from '../http/server/exchange.js';
+import type { Exchange, HttpRoute } from '../http/server/exchange.js';
 import { parametersOf } from '../http/server/form.js';
 import { badParameter } from '../http/server/query.js';
 import { LokiRequest, tenantTopics } from './search/request.js';
 
 const path = '/loki/api/v1/delete';
 
-export function deleteRoutes({ api, environment }: ListenerParts): Route[] {
+export function deleteRoutes({ api, environment }: ListenerParts): HttpRoute[] {
   const ask = async (exchange: Exchange): Promise<void> => {
     const request = new LokiRequest(exchange, await parametersOf(exchange), environment.clock.wallMs());
     const query = inLokiMode(request.query());

@@ -1,12 +1,12 @@
 /** The code that the JSON and protobuf formats of a push share. */
-import type { LabelSet } from '../../ingest/label-sets.js';
+import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../common/fitting.js';
 import { causeBytes } from '../common/malformed.js';
 import { parseSelector } from './selector.js';
 
 export interface PushSource {
-  readonly labels: LabelSet;
+  readonly labels: EncodedLabelSet;
   /** A problem with the labels, with which each entry of the stream is marked. */
   readonly problem?: string;
 }

@@ -2,8 +2,8 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { IngestResult } from '../../ingest/sink.js';
 import type { ListenerParts } from '../common/listener.js';
-import type { Body } from '../http/server/errors.js';
-import type { Exchange, Route } from '../http/server/exchange.js';
+import type { ResponseBody } from '../http/server/errors.js';
+import type { Exchange, HttpRoute } from '../http/server/exchange.js';
 import { lokiJson } from './json-format.js';
 import { lokiProtobuf } from './protobuf-format.js';
 import { deleteRoutes } from './delete-routes.js';
@@ -13,10 +13,10 @@ import { lokiSearchRoutes } from './search/search-routes.js';
 const protocol = 'loki';
 
 /** Senders copy the first line of an error into their own log, and Grafana shows all of it. */
-const textBody = (text: string): Body => ({ type: 'text/plain; charset=utf-8', content: `${text}\n` });
-const errorBody = ({ reason, message }: LogboomError): Body => textBody(`${reason}: ${message}`);
+const textBody = (text: string): ResponseBody => ({ type: 'text/plain; charset=utf-8', content: `${text}\n` });
+const errorBody = ({ reason, message }: LogboomError): ResponseBody => textBody(`${reason}: ${message}`);
 
-export function lokiRoutes(parts: ListenerParts): Route[] {
+export function lokiRoutes(parts: ListenerParts): HttpRoute[] {
   const { sink, isReady } = parts;
   const push = async (exchange: Exchange): Promise<void> => {
     const { topic, context } = exchange;

@@ -6,7 +6,7 @@ import { RecordTimes } from '../../ingest/record-times.js';
 import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
 import { forEachEvent } from './frames.js';
 import type { Format } from '../../ingest/format.js';
-import type { LabelSet } from '../../ingest/label-sets.js';
+import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { MessageOutput } from '../common/fitting.js';
 
 /**
@@ -43,7 +43,7 @@ class EventWriter {
   readonly #out: MessageOutput;
   readonly #fields: JsonFields;
   readonly #time: RecordTimes;
-  #lastSource: { readonly pairs: ReadonlyMap<string, string>; readonly labels: LabelSet } | undefined;
+  #lastSource: { readonly pairs: ReadonlyMap<string, string>; readonly labels: EncodedLabelSet } | undefined;
 
   constructor(out: MessageOutput, nowMs: number) {
     this.#time = new RecordTimes({ nowMs });
@@ -102,7 +102,7 @@ class EventWriter {
     return Buffer.byteLength(key) + valueBytes + fieldOverheadBytes;
   }
 
-  #writeWhole(event: Buffer, why: string, labels?: LabelSet, hasTime = false): void {
+  #writeWhole(event: Buffer, why: string, labels?: EncodedLabelSet, hasTime = false): void {
     const out = this.#out;
     out.begin();
     writeFittingValue(out, event, labels?.encoded.length ?? 0);
@@ -111,7 +111,7 @@ class EventWriter {
     out.end(labels);
   }
 
-  #labels(pairs: ReadonlyMap<string, string>): LabelSet {
+  #labels(pairs: ReadonlyMap<string, string>): EncodedLabelSet {
     const last = this.#lastSource;
     if (last?.pairs.size === pairs.size && [...pairs].every(([key, value]) => last.pairs.get(key) === value))
       return last.labels;

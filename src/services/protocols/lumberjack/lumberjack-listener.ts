@@ -3,7 +3,7 @@
  * any failure the connection is closed, and the sender resends the unacknowledged windows.
  */
 import { setMaxListeners } from 'node:events';
-import { Rounds } from '../../../lib/async/rounds.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { formatAddress } from '../../../lib/platform/listen.js';
 import { GrowingMemory } from '../common/growing-memory.js';
@@ -68,7 +68,7 @@ export class LumberjackListener implements Listener {
       if (socket.writableLength > unreadAckBytesMax) socket.destroy();
       else if (socket.writable) socket.write(ackFrame(sequence));
     };
-    const keepAlive = new Rounds(clock, keepAliveMs, () => (isIdle ? undefined : acknowledge(0)));
+    const keepAlive = new PeriodicTask(clock, keepAliveMs, () => (isIdle ? undefined : acknowledge(0)));
     const reader = new WindowReader({
       bytesMax,
       read: async (isInWindow) => {

@@ -5,7 +5,7 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
 import type { Format } from '../../ingest/format.js';
-import type { LabelSet } from '../../ingest/label-sets.js';
+import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
 import { LogRecordFields } from './record-fields.js';
@@ -34,7 +34,7 @@ interface Description {
 
 /** The fields that all records of a ScopeLogs share. */
 interface Group {
-  readonly labels: LabelSet;
+  readonly labels: EncodedLabelSet;
   readonly attributes: readonly (readonly [Buffer, Buffer])[];
   readonly unread: readonly UnparsedPart[];
 }

@@ -1,6 +1,6 @@
 /** The fields of a LogRecord beside its body and attributes: its time, and attributes with fixed names. */
 import type { ProtobufReader } from '../../../lib/base/protobuf.js';
-import type { LabelSet } from '../../ingest/label-sets.js';
+import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 
 interface Name {
@@ -127,7 +127,7 @@ export class LogRecordFields {
     }
   }
 
-  write(source: LabelSet): void {
+  write(source: EncodedLabelSet): void {
     const severity = this.#severityNumber;
     const { start, end } = this.#severityText;
     const level = severity > 0 ? levels[(severity - 1) >> 2] : undefined;
@@ -145,7 +145,7 @@ export class LogRecordFields {
   }
 
   /** A time in the line, where the topic asks for it, is closer to the event than the time at which a collector saw the line. */
-  #times(source: LabelSet): void {
+  #times(source: EncodedLabelSet): void {
     const low = this.#observedLow;
     const high = this.#observedHigh;
     if (this.#timestamp(this.#timeLow, this.#timeHigh)) {

@@ -2,8 +2,8 @@
 import type { LogboomError } from '../../../lib/base/errors.js';
 import type { Sink } from '../../ingest/sink.js';
 import { boundedText, encodeStatus } from '../../../lib/proto/status.js';
-import { HttpError, jsonBody, type Body } from '../http/server/errors.js';
-import type { Exchange, Route } from '../http/server/exchange.js';
+import { HttpError, jsonBody, type ResponseBody } from '../http/server/errors.js';
+import type { Exchange, HttpRoute } from '../http/server/exchange.js';
 import { otlpJson } from './json-format.js';
 import { otlpProtobuf } from './protobuf-format.js';
 import { jsonResponse, protobufResponse, protocol, statusCodeOf } from './responses.js';
@@ -12,7 +12,7 @@ const protobufType = 'application/x-protobuf';
 const isProtobuf = ({ mediaType }: Exchange): boolean =>
   mediaType === protobufType || mediaType === 'application/protobuf';
 
-export function otlpRoutes(sink: Sink): Route[] {
+export function otlpRoutes(sink: Sink): HttpRoute[] {
   const handle = async (exchange: Exchange): Promise<void> => {
     const { topic, context, encodings } = exchange;
     sink.authorize(topic, context);
@@ -34,7 +34,7 @@ export function otlpRoutes(sink: Sink): Route[] {
 }
 
 /** Encodes the error as a google.rpc.Status. */
-function errorBody(error: LogboomError, exchange: Exchange): Body {
+function errorBody(error: LogboomError, exchange: Exchange): ResponseBody {
   const code = statusCodeOf(error);
   if (isProtobuf(exchange)) return { type: protobufType, content: encodeStatus(error, code) };
   const info = { '@type': 'type.googleapis.com/google.rpc.ErrorInfo', reason: error.reason, domain: 'logboom' };

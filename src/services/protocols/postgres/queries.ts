@@ -10,7 +10,7 @@ import type {
   RowEncoding,
   Parameter,
   SessionFacts,
-  Sql,
+  SqlEngine,
   SqlEvent,
   Statement,
 } from '../../sql/common/sql.js';
@@ -44,11 +44,11 @@ export function writtenTypesOf(sql: string, dialect: string | undefined): Map<nu
 }
 
 export class Queries {
-  readonly #sql: Sql;
+  readonly #sql: SqlEngine;
   readonly #authorization: string | undefined;
   readonly #facts: () => SessionFacts;
 
-  constructor(sql: Sql, authorization: string | undefined, facts: () => SessionFacts) {
+  constructor(sql: SqlEngine, authorization: string | undefined, facts: () => SessionFacts) {
     this.#sql = sql;
     this.#authorization = authorization;
     this.#facts = facts;

@@ -6,12 +6,12 @@
  */
 import { parseErrorKey } from '../../../lib/base/marks.js';
 import { assert } from '../../../lib/base/assert.js';
-import { attributesOf, parseSyslog } from '../../../lib/parsers/syslog/parser.js';
+import { syslogAttributesOf, parseSyslog } from '../../../lib/parsers/syslog/parser.js';
 import { absurdity } from '../../../lib/parsers/syslog/time.js';
 import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
 import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
 import type { Format } from '../../ingest/format.js';
-import type { LabelSet } from '../../ingest/label-sets.js';
+import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { MessageOutput } from '../common/fitting.js';
 import type { SyslogContext } from '../../../lib/parsers/syslog/time.js';
 import type { TimeZone } from '../../../lib/parsers/time/time-zone.js';
@@ -75,7 +75,7 @@ class MessageWriter {
   readonly #out: MessageOutput;
   readonly #context: SyslogContext;
   /** The key is the host and the app, joined by a space. An app's name contains no space. */
-  readonly #sources = new Map<string, LabelSet>();
+  readonly #sources = new Map<string, EncodedLabelSet>();
 
   constructor(out: MessageOutput, context: SyslogContext) {
     this.#out = out;
@@ -91,7 +91,7 @@ class MessageWriter {
     )
       return this.#writeWhole(entry, 'not syslog');
     const labels = this.#labels(parsed.host ?? entry.peer, parsed.app);
-    const attributes = attributesOf(parsed);
+    const attributes = syslogAttributesOf(parsed);
     const absurd = absurdity(parsed.timeNanos, this.#context.nowMs);
     const unparsed =
       parsed.header === 'none' ? 'no header' : parsed.isStructuredDataInvalid ? 'structured data' : undefined;
@@ -125,7 +125,7 @@ class MessageWriter {
     this.#out.end(labels);
   }
 
-  #labels(host: string, app: string | undefined): LabelSet {
+  #labels(host: string, app: string | undefined): EncodedLabelSet {
     const key = `${host} ${app ?? ''}`;
     let labels = this.#sources.get(key);
     if (labels === undefined) {

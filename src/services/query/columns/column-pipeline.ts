@@ -5,7 +5,7 @@
 import type { SeqRange } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
 import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
-import { errorLabel, isErrorLabel, type Compilation, type Place } from '../pipeline/stage.js';
+import { errorLabel, isErrorLabel, type Compilation, type StagePosition } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { passed, unsure, type BlockRows } from './block-rows.js';
 import {
@@ -113,7 +113,7 @@ export class ColumnPipeline {
     return names !== undefined;
   }
 
-  #placeOf({ position }: Pick<Place, 'position'>): Place {
+  #placeOf({ position }: Pick<StagePosition, 'position'>): StagePosition {
     return { ...this.#compilation, position };
   }
 }

@@ -1,5 +1,5 @@
 /** Adds the rows that have passed to the samples of a range aggregation, many at a time. */
-import type { Row } from '../metrics/sample-table.js';
+import type { SeriesRow } from '../metrics/sample-table.js';
 import type { SampleCollector } from '../metrics/samples.js';
 import { errorLabel } from '../pipeline/stage.js';
 import { groupRowsMax } from '../segment/directory.js';
@@ -15,7 +15,7 @@ import type { ColumnUnwrap } from './unwrap.js';
 interface Classes {
   /** The class of each row. */
   readonly ids: Uint16Array;
-  readonly seriesOf: (row: number) => Row;
+  readonly seriesOf: (row: number) => SeriesRow;
 }
 
 /** These arrays hold a class id for each row. */
@@ -87,8 +87,8 @@ export class ColumnSamples {
       leaveUnknown(rows, run, column);
       ids = ids === oneClass ? column.codes : combine(rows, run, ids, column);
     }
-    const known = new Map<number, Row>();
-    const seriesOf = (row: number): Row => {
+    const known = new Map<number, SeriesRow>();
+    const seriesOf = (row: number): SeriesRow => {
       let series = known.get(ids[row] as number);
       if (series !== undefined) return series;
       const values = columns.map((column) =>

@@ -1,7 +1,7 @@
 /** Label filters on columns. A comparison is made once for each entry of a dictionary, by the code that makes it for a record. */
 import type { LabelFilter } from '../common/syntax.js';
 import { comparisons, compileLabelFilter } from '../pipeline/label-filter.js';
-import type { Place } from '../pipeline/stage.js';
+import type { StagePosition } from '../pipeline/stage.js';
 import type { Run } from '../segment/group-reader.js';
 import { unknownCode, type ColumnValues } from '../segment/values.js';
 import { passed, rejected, unsure, type BlockRows } from './block-rows.js';
@@ -16,7 +16,7 @@ type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' }>;
 const verdicts = { open: 0, holds: 1, fails: 2, unsure: 3 } as const;
 type Verdict = (typeof verdicts)[keyof typeof verdicts];
 
-export function compileCondition(filter: LabelFilter, place: Place, names: ColumnResolver): ColumnStep {
+export function compileCondition(filter: LabelFilter, place: StagePosition, names: ColumnResolver): ColumnStep {
   let spareState = unsure;
   /** The step moves rows that fail the filter from state `open` to state `failed`. */
   const compile = (part: LabelFilter, open: number, failed: number): ColumnStep => {
@@ -44,7 +44,7 @@ export function leaveUnknown(rows: BlockRows, run: Run, column: ReturnType<Colum
 }
 
 /** Compiles a test of one value. The last result is cached, because consecutive runs mostly have the same value. */
-export function compileVerdict(filter: Comparison, place: Place): (text: string) => Verdict {
+export function compileVerdict(filter: Comparison, place: StagePosition): (text: string) => Verdict {
   const holds = compileLabelFilter(place.text, { type: 'label-filter', filter, position: place.position }, place);
   let last: string | undefined;
   let verdict: Verdict = verdicts.open;

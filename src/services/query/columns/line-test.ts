@@ -6,7 +6,7 @@ import type { Stage } from '../common/syntax.js';
 import { LiteralFinder } from '../filter/literal-finder.js';
 import { compileLineFilter } from '../pipeline/line-filter.js';
 import { StoredView } from '../pipeline/plain-entry.js';
-import type { CompiledStage, Place } from '../pipeline/stage.js';
+import type { CompiledStage, StagePosition } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { rejected, type BlockRows } from './block-rows.js';
 
@@ -27,7 +27,7 @@ export class BlockLineFilter {
   readonly #shapeMarks = new WeakMap<GroupReader, Uint8Array>();
   #marks: FieldMarks | undefined;
 
-  constructor(filter: Stage & { readonly type: 'line-filter' }, place: Place) {
+  constructor(filter: Stage & { readonly type: 'line-filter' }, place: StagePosition) {
     this.#isNegated = filter.isNegated;
     this.#looksAtFields = filter.scope === 'anywhere';
     this.#stage = compileLineFilter({ ...filter, isNegated: false }, place, this.#view);

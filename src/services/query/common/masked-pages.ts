@@ -6,7 +6,7 @@ import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { limitExceeded } from './errors.js';
 
 /** Lines of one shape and level. */
-export interface Kind {
+export interface LineKind {
   readonly shape: string;
   readonly level: string;
   /** The beginning of the oldest such line, and its time. */
@@ -17,7 +17,7 @@ export interface Kind {
 export type LabelSet = readonly (readonly [name: string, value: string])[];
 
 export interface MaskedPage {
-  readonly kinds: Kind[];
+  readonly kinds: LineKind[];
   readonly labelSets: LabelSet[];
   /** These four arrays have an item for each hit. The first two are indexes. */
   readonly kindOf: number[];

@@ -2,7 +2,7 @@
 import { ProtobufWriter } from '../../../lib/base/protobuf.js';
 
 /** The maximum bytes of hits or series in one message, well below the default limit of gRPC clients. */
-export const messageBytes = 2 ** 20;
+export const resultMessageBytes = 2 ** 20;
 
 /** The field number of the hits in every response that has them. */
 const hitsField = 2;
@@ -16,7 +16,7 @@ export function* inMessages<Item extends Encoded>(items: Iterable<Item>): Genera
   let run: Item[] = [];
   let bytes = 0;
   for (const item of items) {
-    if (run.length > 0 && bytes + item.bytes.length > messageBytes) {
+    if (run.length > 0 && bytes + item.bytes.length > resultMessageBytes) {
       yield run;
       [run, bytes] = [[], 0];
     }

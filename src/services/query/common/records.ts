@@ -28,7 +28,7 @@ export function rememberingLast<Result>(compute: (fields: Labels) => Result): (f
 }
 
 /** A stored batch on its way to a worker thread. */
-export interface Batch {
+export interface QueryBatch {
   readonly firstSeq: number;
   readonly recordCount: number;
   readonly appendTimeMs: number;
@@ -52,7 +52,7 @@ export interface RecordView {
 }
 
 /** A record that has passed a pipeline. The entry is valid until its RecordView moves on, or the pipeline runs again. */
-export interface Entry {
+export interface PipelineEntry {
   readonly record: RecordView;
   /** Returns the record's value, or the line that a stage has replaced it with. */
   line(): Uint8Array;
@@ -131,7 +131,7 @@ export interface QueryPipeline {
    * @param mayHaveAttribute whether one of the records may have an attribute of this name
    */
   judge(labels: Labels, mayHaveAttribute: (name: string) => boolean): 'none' | 'some' | 'all';
-  run(record: RecordView): Entry | undefined;
+  run(record: RecordView): PipelineEntry | undefined;
 }
 
 /** An encoded Hit message (query.proto), with its sort key within the shard. */

@@ -3,7 +3,7 @@
  * them.
  */
 import { parseErrorKey } from '../../../lib/base/marks.js';
-import { decodeEscapes, type Decoded } from '../../../lib/parsers/common/escapes.js';
+import { decodeEscapes, type UnescapedText } from '../../../lib/parsers/common/escapes.js';
 import type { RecordView } from './records.js';
 import { topicLabel } from './records.js';
 
@@ -29,9 +29,9 @@ const unsearched = {
   ]),
 };
 
-export type FieldKind = keyof typeof unsearched;
+export type SearchedFieldKind = keyof typeof unsearched;
 
-export const isSearched = (kind: FieldKind, name: string): boolean => !unsearched[kind].has(name);
+export const isSearched = (kind: SearchedFieldKind, name: string): boolean => !unsearched[kind].has(name);
 
 /**
  * Whether the pattern is compared with `name=value`. Other patterns see only values, or `host` would match every record
@@ -48,8 +48,8 @@ const decodingBuffers = Array.from({ length: decodingsMax }, makeScratch);
 const fieldBuffer = makeScratch();
 
 /** Whether `test` holds for a decoded form of the text. A form is valid only during the call of `test`. */
-export function someDecoded(text: Text, test: (form: Decoded) => boolean): boolean {
-  let form: Decoded | undefined;
+export function someDecoded(text: Text, test: (form: UnescapedText) => boolean): boolean {
+  let form: UnescapedText | undefined;
   for (const bufferFor of decodingBuffers) {
     form = decodeEscapes(form ?? text, bufferFor);
     if (form === undefined) return false;

@@ -32,7 +32,7 @@ export const usedRangeOf = (segment: SearchSegment): SeqRange => segment.used ??
 /** The weight of a whole segment is that of 32 blocks. Large blocks do not raise it further, because a build holds all of it in memory. */
 export const segmentWeightOf = (blockBytes: number): number => 32 * Math.min(blockBytes, 2 ** 20);
 
-export interface SegmentIndex {
+export interface SearchIndex {
   /**
    * Returns the sealed and derived segments in seq order. Their used ranges do not overlap, need not cover the stream,
    * and may begin below its `firstSeq` or end above its `nextSeq`. If a file is gone or damaged by the time it is read,

@@ -3,7 +3,7 @@ import type { ByteRange, ColdReadOptions, ColdUsage } from '../../../lib/base/po
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryStats } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Direction, StreamView } from '../../../core/streams/index.js';
-import type { Batch, EncodedHit, SeqRange, TimeRange } from './records.js';
+import type { QueryBatch, EncodedHit, SeqRange, TimeRange } from './records.js';
 
 /** A sealed segment that the repository has. The methods are those of `ColdSegments`. */
 export interface ArchivedFile extends SeqRange {
@@ -32,7 +32,7 @@ export interface LocalShard {
    *
    * @throws LogboomError RECORD_TRIMMED, STREAM_NOT_FOUND, DATA_CORRUPT, SEGMENT_UNAVAILABLE, REPOSITORY_UNAVAILABLE
    */
-  load(range: SeqRange, storedBytesMax: number, options?: LoadOptions): Promise<Batch[]>;
+  load(range: SeqRange, storedBytesMax: number, options?: LoadOptions): Promise<QueryBatch[]>;
   /** Returns the repository's file with this record, unless the replica's store still has its batches. */
   archivedAt(seq: number): ArchivedFile | undefined;
   /** Returns undefined for a retired segment. */
@@ -43,7 +43,7 @@ export interface LocalShard {
 export const isRemoteAt = (shard: LocalShard, seq: number): boolean => shard.archivedAt(seq)?.isLocal === false;
 
 /** A metric query is evaluated at `firstNanos`, `firstNanos + stepNanos` ...: `count` times. */
-export interface Steps {
+export interface EvaluationSteps {
   readonly firstNanos: bigint;
   readonly stepNanos: bigint;
   readonly count: number;
@@ -75,7 +75,7 @@ export interface SamplesSearch {
   readonly query: string;
   /** The index of the range aggregation in the query, counted from the left. */
   readonly leaf: number;
-  readonly steps: Steps;
+  readonly steps: EvaluationSteps;
 }
 
 /** The fields mean the same as in ListSourcesRequest. */

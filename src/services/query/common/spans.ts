@@ -1,6 +1,6 @@
 /** Operations on the seq ranges and time bounds of segments and blocks. */
 import type { RecordSpan } from './segments.js';
-import type { Batch, SeqRange, TimeRange } from './records.js';
+import type { QueryBatch, SeqRange, TimeRange } from './records.js';
 
 type Times = Pick<RecordSpan, 'minNanos' | 'maxNanos'>;
 
@@ -27,9 +27,9 @@ export const bothSpans = (a: RecordSpan, b: RecordSpan): RecordSpan => ({
 });
 
 /** Returns the range of one or more consecutive batches. */
-export function rangeOfBatches(batches: readonly Batch[]): SeqRange {
-  const last = batches.at(-1) as Batch;
-  return { fromSeq: (batches[0] as Batch).firstSeq, toSeq: last.firstSeq + last.recordCount };
+export function rangeOfBatches(batches: readonly QueryBatch[]): SeqRange {
+  const last = batches.at(-1) as QueryBatch;
+  return { fromSeq: (batches[0] as QueryBatch).firstSeq, toSeq: last.firstSeq + last.recordCount };
 }
 
 /** Sorts ranges that do not overlap, and joins those that have fewer than `gapMin` records between them. */

@@ -5,14 +5,14 @@
  */
 import { setMaxListeners } from 'node:events';
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
-import { Share } from '../../../lib/async/fair-queue.js';
+import { FairShare } from '../../../lib/async/fair-queue.js';
 import { Semaphore, type WaitingLimit } from '../../../lib/async/semaphore.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import { RemotePermit, type Attempt } from './remote-permit.js';
 
 /** The resources of an admitted query, or of a shard search for another node. */
 export interface QueryPermit {
-  readonly share: Share;
+  readonly share: FairShare;
   /** The pool, with its tasks charged to `share`. */
   readonly workers: Workers;
   /** Accounts for bytes that the query has received from sources other than `workers`. */
@@ -43,7 +43,7 @@ const aheadMax = 64;
 const negligibleBytes = 64 * 1024;
 
 interface Ahead {
-  readonly share: Share;
+  readonly share: FairShare;
   bytes: number;
   /** The controller is set during the first attempt. */
   stop: AbortController | undefined;
@@ -80,7 +80,7 @@ export class Admission {
   }
 
   async #runLocal<Result>(signal: AbortSignal, work: LocalWork<Result>): Promise<Result> {
-    const share = new Share();
+    const share = new FairShare();
     let release = this.#permits.tryAcquire(1);
     if (release === undefined) return this.#runAhead(share, signal, work);
     const leave = (): void => {
@@ -99,7 +99,7 @@ export class Admission {
     }
   }
 
-  async #runAhead<Result>(share: Share, signal: AbortSignal, work: LocalWork<Result>): Promise<Result> {
+  async #runAhead<Result>(share: FairShare, signal: AbortSignal, work: LocalWork<Result>): Promise<Result> {
     const refusal = this.#permits.refusal();
     if (refusal !== undefined) throw refusal;
     const ahead: Ahead = { share, bytes: 0, stop: undefined };

@@ -4,7 +4,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { ResultType, type QueryRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { limitExceeded } from '../common/errors.js';
 import type { QueryParts } from '../common/parts.js';
-import type { Steps } from '../common/shard-search.js';
+import type { EvaluationSteps } from '../common/shard-search.js';
 import type { MetricQuery } from '../common/syntax.js';
 import { pushedDown } from '../metrics/push-down.js';
 import type { SampleLimits } from '../metrics/sample-table.js';
@@ -60,7 +60,7 @@ export async function metricResult(
 }
 
 /** The samples behind a small result, such as that of `topk`, need not fit into memory at once: no step depends on another. */
-async function inPasses(run: QueryRun, pass: Pass, steps: Steps): Promise<QueryOutput> {
+async function inPasses(run: QueryRun, pass: Pass, steps: EvaluationSteps): Promise<QueryOutput> {
   let messages: Uint8Array[] = [];
   for (let done = 0, width = steps.count; done < steps.count;) {
     const count = Math.min(width, steps.count - done);
@@ -86,7 +86,7 @@ async function inPasses(run: QueryRun, pass: Pass, steps: Steps): Promise<QueryO
   return { type: ResultType.RESULT_TYPE_MATRIX, messages };
 }
 
-async function overSteps(run: QueryRun, pass: Pass, steps: Steps): Promise<QueryOutput> {
+async function overSteps(run: QueryRun, pass: Pass, steps: EvaluationSteps): Promise<QueryOutput> {
   const { query, isInstant, limits, byLeaf, largeEvaluations } = pass;
   const { workers } = run.permit;
   const { signal } = run.context;

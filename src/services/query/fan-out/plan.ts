@@ -6,7 +6,13 @@ import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
 import { leavesOf } from '../logql/leaves.js';
 import { planTask } from '../shard/pool-tasks.js';
-import { listShards, topicsOf, type ListingParts, type ListingRequest, type ShardListing } from './shard-listing.js';
+import {
+  listShards,
+  selectedTopicsOf,
+  type ListingParts,
+  type ListingRequest,
+  type ShardListing,
+} from './shard-listing.js';
 import type { PinnedShard } from './shards.js';
 
 type PlanParts = Pick<QueryParts, 'workers'>;
@@ -47,7 +53,7 @@ export async function matchingShards(
   const listed = [...new Set([...shards, ...gaps].map(({ topic }) => topic))];
   // A round trip to a worker takes about a millisecond, which is noticeable in a query that only needs the index.
   const topics =
-    topicsOf(query)?.map((topic) => [topic]) ??
+    selectedTopicsOf(query)?.map((topic) => [topic]) ??
     (await parts.workers.run(planTask, { query: text, topics: listed }, [], context.signal)).topics;
   const of = <Item extends PinnedShard | Gap>(items: readonly Item[], names: readonly string[]): Item[] => {
     const wanted = new Set(names);

@@ -14,7 +14,7 @@ import { shardsAtOnce } from './local-searches.js';
 import { Tally } from './progress.js';
 import type { RoutedSearches } from './routed-searches.js';
 import { readPermission } from './shard-listing.js';
-import { failureOf, gapOf, isUnreachable, type PinnedShard } from './shards.js';
+import { errorOfGap, gapOf, isUnreachable, type PinnedShard } from './shards.js';
 
 export interface ShardJob {
   readonly shard: PinnedShard;
@@ -99,7 +99,7 @@ export class QueryRun {
 
   /** Records a shard that cannot be searched. @throws LogboomError unless partial results are allowed */
   miss(gap: Gap, cause?: LogboomError): void {
-    if (!this.#allowsPartial) throw failureOf(gap, cause);
+    if (!this.#allowsPartial) throw errorOfGap(gap, cause);
     this.#note(gap);
   }
 

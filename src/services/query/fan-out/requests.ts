@@ -4,7 +4,7 @@ import type { ListSourcesRequest, QueryRequest } from '../../../lib/proto/genera
 import type { Direction } from '../../../core/streams/index.js';
 import { limitExceeded } from '../common/errors.js';
 import { allTime, type TimeRange } from '../common/records.js';
-import type { Steps } from '../common/shard-search.js';
+import type { EvaluationSteps } from '../common/shard-search.js';
 
 /** Prometheus and Loki have the same limit. */
 export const stepsMax = 11_000;
@@ -42,7 +42,7 @@ export function byOf({ by }: Pick<ListSourcesRequest, 'by'>): readonly string[] 
   return by;
 }
 
-export function stepsOf(request: Times & Pick<QueryRequest, 'stepMs'>, nowUnixMs: number): Steps {
+export function stepsOf(request: Times & Pick<QueryRequest, 'stepMs'>, nowUnixMs: number): EvaluationSteps {
   const { startUnixNanos, endUnixNanos = String(BigInt(Math.floor(nowUnixMs)) * nanosPerMs), stepMs } = request;
   if (stepMs === 0) return { firstNanos: BigInt(endUnixNanos), stepNanos: nanosPerMs, count: 1 };
   if (startUnixNanos === undefined) throw invalidField('start_unix_nanos', 'is required with a step');

@@ -2,7 +2,7 @@
 import { setImmediate } from 'node:timers/promises';
 import type { CallContext } from '../../../server/api/common/context.js';
 import { callLeaderOf } from '../../../server/api/topics/shard-calls.js';
-import { requireTopicName, topicNotFound } from '../../../server/api/topics/topic-catalog.js';
+import { refuseShardName, topicNotFound } from '../../../server/api/topics/topic-catalog.js';
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
@@ -61,10 +61,10 @@ export async function listShards(
   }
   const lister = new Lister(parts, context);
   for (const topic of topics) {
-    requireTopicName(topic);
+    refuseShardName(topic);
     context.caller.require(readPermission, topic);
   }
-  const named = topics.length > 0 ? topics : topicsOf(query);
+  const named = topics.length > 0 ? topics : selectedTopicsOf(query);
   if (named === undefined) await lister.list('');
   else await lister.get([...new Set(named)].filter((name) => topicOfStream(name) === name));
   const missing = topics.find((topic) => lister.isMissing(topic));
@@ -73,7 +73,7 @@ export async function listShards(
 }
 
 /** Returns the topic of each selector, or undefined unless every selector has an equality on `topic`. */
-export function topicsOf(query: Query): string[] | undefined {
+export function selectedTopicsOf(query: Query): string[] | undefined {
   const logs = query.type === 'log' ? [query] : leavesOf(query).map(({ log }) => log);
   const names = logs.map(({ selector }) => selector.find((each) => each.name === topicLabel && each.operator === '='));
   return names.every((each) => each !== undefined) ? names.map(({ value }) => value) : undefined;

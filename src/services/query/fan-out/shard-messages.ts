@@ -3,7 +3,7 @@ import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import type { SearchShardRequest, SearchShardResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { allTime, type EncodedHit, type SeqRange, type TimeRange } from '../common/records.js';
-import { inMessages, messageBytes } from '../common/messages.js';
+import { inMessages, resultMessageBytes } from '../common/messages.js';
 import { noSearchStats, type ShardResult, type ShardSearch, type SearchStats } from '../common/shard-search.js';
 import { byOf, directionOf, invalidField, nanosPerMs, stepsMax, timeOf } from './requests.js';
 import { shardOf, type PinnedShard } from './shards.js';
@@ -114,8 +114,8 @@ export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchSha
       hits: hits.map(({ timeNanos, seq, bytes }) => ({ timeUnixNanos: String(timeNanos), seq, hit: asBuffer(bytes) })),
     };
   }
-  for (let at = 0; at < partial.length; at += messageBytes)
-    yield { partial: asBuffer(partial.subarray(at, at + messageBytes)) };
+  for (let at = 0; at < partial.length; at += resultMessageBytes)
+    yield { partial: asBuffer(partial.subarray(at, at + resultMessageBytes)) };
   yield { done: true, hasMore, restFromSeq, trimmed, gaps, stats: work };
 }
 

@@ -67,7 +67,7 @@ export function gapOf({ topic, index }: ShardName, { reason, message }: Pick<Gap
 }
 
 /** The error has no leader hint, because a client would follow it and no other node would do better. */
-export function failureOf({ topic, shard, reason, message }: Gap, cause?: LogboomError): LogboomError {
+export function errorOfGap({ topic, shard, reason, message }: Gap, cause?: LogboomError): LogboomError {
   const what = topic === '' ? 'Some topics' : `Shard ${shard} of topic ${JSON.stringify(topic)}`;
   const advice = reason === 'DATA_CORRUPT' ? 'Search another time range, or allow' : 'Try again later, or allow';
   const seqs = Object.entries(cause?.facts ?? {}).filter(([name]) => name === 'from_seq' || name === 'to_seq');

@@ -1,5 +1,5 @@
 /** Gathers the keys of a block's filter from its values, labels and attributes. */
-import { escapeFinder, type Decoded } from '../../../lib/parsers/common/escapes.js';
+import { escapeFinder, type UnescapedText } from '../../../lib/parsers/common/escapes.js';
 import type { Labels } from '../common/records.js';
 import { someDecoded, textOfField, type Text } from '../common/searched-text.js';
 import { buildFilter, noFilter, type BloomFilter } from './bloom.js';
@@ -59,7 +59,7 @@ export class BlockKeys {
   }
 
   /** Only windows that touch a change have new keys. The callback returns false to receive the next form too. */
-  readonly #addDecoded = (form: Decoded): boolean => {
+  readonly #addDecoded = (form: UnescapedText): boolean => {
     const start = Math.max(form.start, form.changedStart - windowReachBytes);
     const end = Math.min(form.end, form.changedEnd + windowReachBytes);
     this.#keys.addGrams(form.bytes, start, end);

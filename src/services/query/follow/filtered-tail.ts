@@ -16,12 +16,12 @@ import type { Gap, TailQueryRequest } from '../../../lib/proto/generated/logboom
 import { methods } from '../../../lib/proto/methods.js';
 import { encodePageToken } from '../../../core/streams/index.js';
 import { limitExceeded } from '../common/errors.js';
-import { encodeHits, messageBytes } from '../common/messages.js';
+import { encodeHits, resultMessageBytes } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import type { EncodedHit } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import { matchingShards, parseInWorker, type MatchingShards } from '../fan-out/plan.js';
-import { failureOf, gapOf, shardOf } from '../fan-out/shards.js';
+import { errorOfGap, gapOf, shardOf } from '../fan-out/shards.js';
 import { decodeTailToken, encodeTailToken, type TailPosition } from '../fan-out/tail-token.js';
 import { filterTask } from '../shard/pool-tasks.js';
 import { acceptCodecs, onBehalfOf, sliceOf, type Slice } from './pages.js';
@@ -182,7 +182,7 @@ class FilteredTail {
     const toSeq = slices.at(-1)?.window.toSeq ?? 0;
     for (let fromSeq = slices[0]?.window.fromSeq ?? 0; fromSeq < toSeq;) {
       const batches = slices.filter(({ window }) => window.toSeq > fromSeq);
-      const input = { query, topic, shard, batches, range: { fromSeq, toSeq }, bytesMax: messageBytes };
+      const input = { query, topic, shard, batches, range: { fromSeq, toSeq }, bytesMax: resultMessageBytes };
       const filtering = this.#parts.workers.run(filterTask, input, [], this.#ended.signal);
       const { hits, nextSeq } = await filtering.catch((error: unknown) => {
         if (this.#ended.signal.aborted || !isLogboomError(error, 'DEADLINE_EXCEEDED')) throw error;
@@ -260,6 +260,6 @@ class FilteredTail {
 
 /** A tail that starts now needs to know where every shard ends. */
 function unknownEnd(gap: Gap): LogboomError {
-  const { reason, facts } = failureOf(gap);
+  const { reason, facts } = errorOfGap(gap);
   return new LogboomError(reason, `The tail cannot begin: ${gap.message}`, { facts });
 }

@@ -3,9 +3,9 @@ import type { RequestContext } from '../../../server/api/api.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { BatchSliceMessage } from '../../../lib/proto/hot-messages.js';
-import type { Batch, SeqRange } from '../common/records.js';
+import type { QueryBatch, SeqRange } from '../common/records.js';
 
-export interface Slice extends Batch {
+export interface Slice extends QueryBatch {
   /** The records of the batch that belong to the page. */
   readonly window: SeqRange;
   readonly producerId: string;

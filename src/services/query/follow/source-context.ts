@@ -1,7 +1,7 @@
 /** Implements GetSourceContext. Nearby records are searched as a group, so that their pages are read once. */
 import type { CallContext } from '../../../server/api/common/context.js';
 import type { ServiceMethods } from '../../../server/api/common/service-methods.js';
-import { requireTopicName } from '../../../server/api/topics/topic-catalog.js';
+import { refuseShardName } from '../../../server/api/topics/topic-catalog.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
@@ -12,7 +12,7 @@ import { PageEnd } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import { methods, type ResponseOf } from '../../../lib/proto/methods.js';
 import { readLimits, type Direction } from '../../../core/streams/index.js';
 import { limitExceeded } from '../common/errors.js';
-import { encodeHits, inMessages, messageBytes } from '../common/messages.js';
+import { encodeHits, inMessages, resultMessageBytes } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import { isInRepository } from '../fan-out/open-shard.js';
 import { withTimeLimit } from '../fan-out/time-limit.js';
@@ -72,7 +72,7 @@ export function sourceContexts(parts: QueryParts): ServiceMethods<'QueryService'
 }
 
 function requireValid({ topic, shard, seqs, before, after }: GetSourceContextRequest): void {
-  requireTopicName(topic);
+  refuseShardName(topic);
   const refuse = (message: string): never => {
     throw new LogboomError('INVALID_ARGUMENT', message);
   };
@@ -161,7 +161,7 @@ class GroupSearch {
         context.seqs[direction].push(...(found[index]?.seqs ?? []));
       }
       if (page.end === PageEnd.PAGE_END_STREAM) break;
-      start = { pageToken: page.nextPageToken, maxBytes: messageBytes };
+      start = { pageToken: page.nextPageToken, maxBytes: resultMessageBytes };
       // Bytes count toward the limit only after the search has passed all records of the group.
       const { fromSeq: low = 0 } = slices[0]?.window ?? {};
       const { toSeq: high = 0 } = slices.at(-1)?.window ?? {};

@@ -11,7 +11,7 @@ import { isDiskError, syncIfThere } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { LogFields } from '../../../lib/base/ports/logger.js';
 import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
-import { Rounds } from '../../../lib/async/rounds.js';
+import { PeriodicTask } from '../../../lib/async/periodic-task.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { StateReader } from '../../../lib/base/state-machine.js';
 import { appendsNeedBytes, type SpaceSettings } from '../../../server/cluster/common/partition-options.js';
@@ -21,7 +21,7 @@ import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { StreamView } from '../../../core/streams/index.js';
 import { LogRate } from '../../../lib/base/log-rate.js';
 import type { SeqRange } from '../common/records.js';
-import { segmentWeightOf, type SegmentIndex, type SearchSegment } from '../common/segments.js';
+import { segmentWeightOf, type SearchIndex, type SearchSegment } from '../common/segments.js';
 import { combined } from './combined-segments.js';
 import { TailThrottle, endWeightFactor, endShareMin } from './tail-throttle.js';
 import { IndexMetrics, noIndexTotals, indexTotalsOf, type IndexTotals } from './index-metrics.js';
@@ -92,7 +92,7 @@ const leftFreeShare = 1 / 8;
 const logEveryMs = 60_000;
 const folderPattern = /^(\d+)-(\d+)-(\d+)$/;
 
-export class Indexer implements SegmentIndex {
+export class Indexer implements SearchIndex {
   readonly #parts: IndexerParts;
   readonly #streamParts: StreamIndexParts;
   readonly #forecastParts: ForecastParts;
@@ -101,7 +101,7 @@ export class Indexer implements SegmentIndex {
   readonly #root: string;
   readonly #intervalMs: number;
   readonly #growthBytes: number;
-  readonly #rounds: Rounds;
+  readonly #rounds: PeriodicTask;
   readonly #metrics: IndexMetrics;
   readonly #logRates = new Map<string, LogRate>();
   /** The tracked replicas, by partition. */
@@ -152,7 +152,7 @@ export class Indexer implements SegmentIndex {
     const intervalMs = Math.max(indexIntervalMs, parts.sealing.options.intervalMs);
     this.#forecastParts = { ...parts.sealing, compressor: environment.compressor, intervalMs };
     this.#builds = new Semaphore(configuration.query.threads);
-    this.#rounds = new Rounds(environment.clock, indexIntervalMs, () => this.#runRound(false));
+    this.#rounds = new PeriodicTask(environment.clock, indexIntervalMs, () => this.#runRound(false));
   }
 
   run(): void {

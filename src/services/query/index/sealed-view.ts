@@ -3,7 +3,7 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
 import {
   firstIndexWhere,
   indexAbove,
-  isMarked,
+  isMarkedForErasure,
   isTiered,
   type SealedSegment,
   type StreamView,
@@ -101,7 +101,7 @@ function firstReplacedSeq(sealed: readonly SealedSegment[], view: SealedView): n
 export const markedRanges = (sealed: readonly SealedSegment[], stream: StreamView): SeqRange[] =>
   stream.erasures.marks.length === 0
     ? []
-    : sealed.filter(({ id, fromSeq, toSeq }) => isMarked(stream, fromSeq, toSeq, id));
+    : sealed.filter(({ id, fromSeq, toSeq }) => isMarkedForErasure(stream, fromSeq, toSeq, id));
 
 /** The oldest files leave the disk first, and come back last. */
 function localSeqOf(
@@ -159,7 +159,7 @@ function extended(view: SealedView, from: number, replica: Replica, stream: Stre
     const { minNanos, maxNanos, blockCount, weight } = search;
     const [path, ordinal] = [replica.segments.files.pathOf(sealed), view.ordinal + at];
     const file = { path, ordinal, fromSeq, toSeq, minNanos, maxNanos, blockCount, weight, hasText: true };
-    const segment = isMarked(stream, fromSeq, toSeq, sealed.id) ? { ...file, isMarked: true } : file;
+    const segment = isMarkedForErasure(stream, fromSeq, toSeq, sealed.id) ? { ...file, isMarked: true } : file;
     if (isReadable(replica, sealed)) {
       segments.push(segment);
       const before = covered.at(-1)?.toSeq === fromSeq ? covered.pop() : undefined;

@@ -5,7 +5,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { freeBytes, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { corruptBatch } from '../../../lib/records/reader.js';
-import { recordSetOf } from '../../../lib/zstd/sync.js';
+import { decompressRecordSet } from '../../../lib/zstd/sync.js';
 import { segmentWeightOf } from '../common/segments.js';
 import { unpackStored, type BatchFacts, type StoredBatch, type WholeBatch } from '../segment/batch-facts.js';
 import { decodeAllBatches } from '../segment/decode.js';
@@ -57,7 +57,7 @@ function decompress(stored: readonly StoredBatch[]): { whole: WholeBatch[]; dama
   const damaged: DamagedBatches[] = [];
   for (const { facts, payload } of stored) {
     try {
-      const content = recordSetOf(facts, payload, bufferFor);
+      const content = decompressRecordSet(facts, payload, bufferFor);
       if (crc32(content) !== facts.contentCrc) throw corruptBatch('it fails its checksum');
       whole.push({ facts, content });
     } catch (error) {

@@ -1,7 +1,7 @@
 /** Evaluates a metric query, step by step, from the partial results of its range aggregations. */
 import { assert } from '../../../lib/base/assert.js';
 import { isLokiMode } from '../common/loki-mode.js';
-import type { Steps } from '../common/shard-search.js';
+import type { EvaluationSteps } from '../common/shard-search.js';
 import type { MetricQuery } from '../common/syntax.js';
 import { compilationOf } from '../pipeline/stage.js';
 import { compileAggregation } from './aggregations.js';
@@ -16,7 +16,7 @@ import { intermediateFactor, SampleTable, tooManySamples, tooManySeries } from '
 import type { SampleLimits } from './sample-table.js';
 
 export interface MetricEvaluation {
-  readonly steps: Steps;
+  readonly steps: EvaluationSteps;
   readonly limits: SampleLimits;
   /** The partial result of each range aggregation, from left to right. */
   readonly partials: readonly Uint8Array[];

@@ -19,7 +19,7 @@ import { labelSetOf, labelSetOfKey } from './label-sets.js';
 import type { SeriesLabels, SeriesLabel } from './label-sets.js';
 import { ValueList } from './value-list.js';
 
-export interface Row {
+export interface SeriesRow {
   readonly labels: SeriesLabels;
   /** The state of each interval, indexed by `Interval.key`. */
   readonly states: Map<number, unknown>;
@@ -27,8 +27,8 @@ export interface Row {
 
 interface Table {
   readonly accumulator: Accumulator;
-  rowOf(labels: SeriesLabels): Row;
-  add(row: Row, interval: number, state: unknown): void;
+  rowOf(labels: SeriesLabels): SeriesRow;
+  add(row: SeriesRow, interval: number, state: unknown): void;
 }
 
 type SavedRow = [labels: readonly SeriesLabel[], intervals: number[], states: unknown[]];
@@ -76,7 +76,7 @@ function partsOf(
 }
 
 /** The result has a buffer of its own, and is empty if there are no rows. */
-export function encodePartial(rows: readonly Row[], accumulator: Accumulator): Uint8Array {
+export function encodePartial(rows: readonly SeriesRow[], accumulator: Accumulator): Uint8Array {
   if (rows.length === 0) return new Uint8Array(0);
   const saved: unknown[] = [];
   let [stateCount, valueCount] = [0, 0];
@@ -118,7 +118,7 @@ export function encodePartial(rows: readonly Row[], accumulator: Accumulator): U
   return frame;
 }
 
-export function encodeJsonPartial(rows: readonly Row[], accumulator: Accumulator): Uint8Array {
+export function encodeJsonPartial(rows: readonly SeriesRow[], accumulator: Accumulator): Uint8Array {
   const saved = rows.map(({ labels, states }): SavedRow => [
     labels.pairs,
     [...states.keys()],

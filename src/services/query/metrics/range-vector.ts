@@ -1,5 +1,5 @@
 /** The values of a range aggregation at each step, from its partial result. */
-import type { Steps } from '../common/shard-search.js';
+import type { EvaluationSteps } from '../common/shard-search.js';
 import type { RangeAggregation } from '../common/syntax.js';
 import type { WindowSlider } from './accumulators.js';
 import { compareLabelSets, labelSetOf } from './label-sets.js';
@@ -38,7 +38,7 @@ interface Cursor {
 export function rangeEvaluator(
   leaf: RangeAggregation,
   table: SampleTable,
-  steps: Steps,
+  steps: EvaluationSteps,
   limits: SampleLimits,
 ): Evaluator {
   /**
@@ -100,7 +100,7 @@ export function rangeEvaluator(
   return (step) => (evaluate(step).length === 0 ? absent : []);
 }
 
-function stepsWithValues(keys: readonly number[], steps: Steps): number {
+function stepsWithValues(keys: readonly number[], steps: EvaluationSteps): number {
   let count = 0;
   let next = 0;
   for (const key of keys) {

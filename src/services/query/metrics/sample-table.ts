@@ -4,10 +4,10 @@ import { limitExceeded } from '../common/errors.js';
 import { accumulatorOf } from './accumulators.js';
 import type { Accumulator } from './accumulators.js';
 import type { SeriesLabels } from './label-sets.js';
-import { addPartialTo, encodePartial, type Row } from './partial-format.js';
+import { addPartialTo, encodePartial, type SeriesRow } from './partial-format.js';
 import type { LeafRange } from './push-down.js';
 
-export type { Row };
+export type { SeriesRow };
 
 /** The settings query.series and query.resultBytes. */
 export interface SampleLimits {
@@ -43,7 +43,7 @@ export class SampleTable {
   readonly accumulator: Accumulator;
   readonly #leaf: LeafRange;
   readonly #limits: SampleLimits;
-  readonly #rows = new Map<string, Row>();
+  readonly #rows = new Map<string, SeriesRow>();
   /**
    * This size depends only on the samples, so the way that they were split into partial results cannot decide whether a
    * query is refused.
@@ -60,12 +60,12 @@ export class SampleTable {
     return this.#bytes;
   }
 
-  rows(): Row[] {
+  rows(): SeriesRow[] {
     return [...this.#rows.values()];
   }
 
   /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
-  rowOf(labels: SeriesLabels): Row {
+  rowOf(labels: SeriesLabels): SeriesRow {
     let row = this.#rows.get(labels.key);
     if (row === undefined) {
       const factor = this.#leaf.isReduced === true ? intermediateFactor : 1;
@@ -77,7 +77,7 @@ export class SampleTable {
   }
 
   /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
-  add(row: Row, interval: number, state: unknown): void {
+  add(row: SeriesRow, interval: number, state: unknown): void {
     const { accumulator } = this;
     const old = row.states.get(interval);
     const oldBytes = old === undefined ? 0 : accumulator.bytes(old);

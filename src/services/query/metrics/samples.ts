@@ -2,8 +2,8 @@
 import { LogboomError } from '../../../lib/base/errors.js';
 import { isLokiMode } from '../common/loki-mode.js';
 import { topicLabel } from '../common/records.js';
-import type { Entry, SourceCount, TimeRange } from '../common/records.js';
-import type { Steps } from '../common/shard-search.js';
+import type { PipelineEntry, SourceCount, TimeRange } from '../common/records.js';
+import type { EvaluationSteps } from '../common/shard-search.js';
 import type { Grouping, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
@@ -15,7 +15,7 @@ import { parseLogqlBytes, parseDurationSeconds, parseNumber } from '../pipeline/
 import { excerpt, labelSetOf } from './label-sets.js';
 import { leafAt } from './push-down.js';
 import { SampleTable } from './sample-table.js';
-import type { Row, SampleLimits } from './sample-table.js';
+import type { SeriesRow, SampleLimits } from './sample-table.js';
 import { intervalAt, timeOfLeaf } from './windows.js';
 import type { Interval } from './windows.js';
 
@@ -33,7 +33,7 @@ export const unwrapConversions: Record<
 
 /** A trie of a record's label values, which finds its row without sorting them or building a key. */
 interface RowCache {
-  row: Row | undefined;
+  row: SeriesRow | undefined;
   next: Map<string, RowCache> | undefined;
 }
 
@@ -46,7 +46,7 @@ export class SampleCollector {
   readonly time: TimeRange;
   readonly #leaf: RangeAggregation;
   readonly grouping: Grouping;
-  readonly #steps: Steps;
+  readonly #steps: EvaluationSteps;
   readonly #shard: number;
   readonly table: SampleTable;
   readonly countsBytes: boolean;
@@ -63,7 +63,7 @@ export class SampleCollector {
    * @param leaf the position among the query's range aggregations, counted from the left and from 0
    * @param shard the shard of the records, which breaks ties between records with the same time
    */
-  constructor(text: string, query: MetricQuery, leaf: number, steps: Steps, limits: SampleLimits, shard = 0) {
+  constructor(text: string, query: MetricQuery, leaf: number, steps: EvaluationSteps, limits: SampleLimits, shard = 0) {
     const { range, grouping } = leafAt(query, leaf);
     this.time = timeOfLeaf(range, steps);
     this.#leaf = range;
@@ -80,7 +80,7 @@ export class SampleCollector {
     this.#unwrapFilters = range.unwrap?.filters.map((stage) => compileLabelFilter(text, stage)) ?? [];
   }
 
-  add(entry: Entry): void {
+  add(entry: PipelineEntry): void {
     const { key } = this.intervalAt(entry.record.timeNanos());
     if (key === undefined) return;
     const { unwrap } = this.#leaf;
@@ -95,7 +95,7 @@ export class SampleCollector {
   }
 
   /** Returns the row of the series with these labels. If the grouping is `by`, `names` must be the grouping's names. */
-  seriesOf(names: readonly string[], values: readonly string[]): Row {
+  seriesOf(names: readonly string[], values: readonly string[]): SeriesRow {
     const isBy = this.grouping.mode === 'by';
     let node = this.#cacheRoot();
     values.forEach((value, at) => {
@@ -143,7 +143,7 @@ export class SampleCollector {
   }
 
   /** Returns undefined for a record that lacks the label, or that a filter after `unwrap` rejects. */
-  #unwrapped(entry: Entry, { name, conversion }: Unwrap): number | undefined {
+  #unwrapped(entry: PipelineEntry, { name, conversion }: Unwrap): number | undefined {
     const text = entry.label(name);
     if (text === '') return undefined;
     const { parse, noun } = unwrapConversions[conversion];
@@ -166,7 +166,7 @@ export class SampleCollector {
     return (value ?? NaN) + 0;
   }
 
-  #failure(entry: Entry, error: string, details: string, advice: string): LogboomError {
+  #failure(entry: PipelineEntry, error: string, details: string, advice: string): LogboomError {
     const { labels, seq } = entry.record;
     const line = JSON.stringify(excerpt(Buffer.from(entry.line().subarray(0, 512)).toString()));
     const cause = details === '' ? excerpt(error) : `${excerpt(error)} (${excerpt(details)})`;
@@ -176,7 +176,7 @@ export class SampleCollector {
     });
   }
 
-  #rowOf(entry: Entry): Row {
+  #rowOf(entry: PipelineEntry): SeriesRow {
     const { mode, names } = this.grouping;
     if (mode === 'by') return this.#rowBy(entry);
     const { labels, attributes, parsed } = entry.fields();
@@ -189,7 +189,7 @@ export class SampleCollector {
     ));
   }
 
-  #rowBy(entry: Entry): Row {
+  #rowBy(entry: PipelineEntry): SeriesRow {
     const { names } = this.grouping;
     let node = this.#cacheRoot();
     for (const name of names) node = this.#child(node, entry.label(name));

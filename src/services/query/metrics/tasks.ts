@@ -3,8 +3,8 @@ import { assert } from '../../../lib/base/assert.js';
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { QueryResponse, ResultType } from '../../../lib/proto/generated/logboom/v1/query.js';
-import { messageBytes } from '../common/messages.js';
-import type { Steps } from '../common/shard-search.js';
+import { resultMessageBytes } from '../common/messages.js';
+import type { EvaluationSteps } from '../common/shard-search.js';
 import type { MetricQuery } from '../common/syntax.js';
 import { parseQuery } from '../logql/parse.js';
 import { evaluate, sampleBytes, scalarOf } from './evaluate.js';
@@ -18,7 +18,7 @@ import type { SampleLimits } from './sample-table.js';
 interface MergeSamplesInput {
   readonly query: string;
   readonly leaf: number;
-  readonly steps: Steps;
+  readonly steps: EvaluationSteps;
   readonly limits: SampleLimits;
   readonly partials: readonly Uint8Array[];
   /** Selects the JSON format, which a node of release 0.2.0 expects. */
@@ -109,7 +109,7 @@ export const joinSeriesTask: Task<
   moved: (messages) => messages.map((message) => message.buffer as ArrayBuffer),
 };
 
-function timesMsOf({ firstNanos, stepNanos, count }: Steps): number[] {
+function timesMsOf({ firstNanos, stepNanos, count }: EvaluationSteps): number[] {
   return Array.from({ length: count }, (_, step) => {
     const nanos = firstNanos + BigInt(step) * stepNanos;
     return Number(nanos / 1_000_000n) - (nanos % 1_000_000n < 0n ? 1 : 0);
@@ -124,7 +124,7 @@ function encodeSeries(result: readonly TimedSeries[]): Uint8Array[] {
   for (const { labels, timesUnixMs, values } of result) {
     const series = { labels: labels.pairs.map(([key, value]) => ({ key, value })), timesUnixMs, values };
     const encoded = QueryResponse.encode({ ...empty, series: [series] }).finish();
-    if (bytes + encoded.length > messageBytes) {
+    if (bytes + encoded.length > resultMessageBytes) {
       messages.push([]);
       bytes = 0;
     }

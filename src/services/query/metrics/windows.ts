@@ -1,7 +1,7 @@
 /** The windows of a range aggregation, one for each step, and the intervals between their edges. */
 import { allTime } from '../common/records.js';
 import type { TimeRange } from '../common/records.js';
-import type { Steps } from '../common/shard-search.js';
+import type { EvaluationSteps } from '../common/shard-search.js';
 import type { RangeAggregation } from '../common/syntax.js';
 
 /** A range of times that all lie in the same windows. */
@@ -14,7 +14,7 @@ const least = (a: bigint, b: bigint): bigint => (a < b ? a : b);
 const greatest = (a: bigint, b: bigint): bigint => (a > b ? a : b);
 
 /** The window (T - range, T] is [T - range + 1, T + 1). */
-function firstStartOf(leaf: RangeAggregation, steps: Steps): bigint {
+function firstStartOf(leaf: RangeAggregation, steps: EvaluationSteps): bigint {
   return steps.firstNanos - leaf.offsetNanos - leaf.rangeNanos + 1n;
 }
 
@@ -22,13 +22,13 @@ function firstStartOf(leaf: RangeAggregation, steps: Steps): bigint {
  * Returns the range from the start of the first window to the end of the last, clamped to the times that a record can
  * have.
  */
-export function timeOfLeaf(leaf: RangeAggregation, steps: Steps): TimeRange {
+export function timeOfLeaf(leaf: RangeAggregation, steps: EvaluationSteps): TimeRange {
   const cut = (nanos: bigint): bigint => greatest(allTime.startNanos, least(allTime.endNanos, nanos));
   const start = firstStartOf(leaf, steps);
   return { startNanos: cut(start), endNanos: cut(start + BigInt(steps.count - 1) * steps.stepNanos + leaf.rangeNanos) };
 }
 
-export function intervalAt(leaf: RangeAggregation, steps: Steps, nanos: bigint): Interval {
+export function intervalAt(leaf: RangeAggregation, steps: EvaluationSteps, nanos: bigint): Interval {
   const origin = firstStartOf(leaf, steps);
   if (nanos < origin) return { startNanos: allTime.startNanos, endNanos: origin, key: undefined };
   // An instant query has no step, and any positive one gives the same result.
@@ -51,11 +51,11 @@ export function intervalAt(leaf: RangeAggregation, steps: Steps, nanos: bigint):
 }
 
 /** Returns the first step whose window holds the interval. */
-export function firstStepOf(key: number, steps: Steps): number {
+export function firstStepOf(key: number, steps: EvaluationSteps): number {
   return Math.floor(key / steps.count);
 }
 
 /** Returns the last step whose window holds the interval. */
-export function lastStepOf(key: number, steps: Steps): number {
+export function lastStepOf(key: number, steps: EvaluationSteps): number {
   return key % steps.count;
 }

@@ -1,6 +1,6 @@
 /** `<_>` stands for any text, so `job <_>` also finds the lines of `job <_> failed`. A filter has to rule such patterns out. */
 import { inLokiMode } from '../common/loki-mode.js';
-import type { Line } from '../pipeline/needle.js';
+import type { LineBytes } from '../pipeline/needle.js';
 import { compilePatternFilter } from '../pipeline/pattern.js';
 import { compilationOf } from '../pipeline/stage.js';
 import type { PatternRow } from './rows.js';
@@ -17,12 +17,12 @@ interface Known {
   readonly pattern: string;
   lines: number;
   /** For each shape, the two texts that represent its lines: the shape itself and an example. */
-  readonly texts: Map<string, readonly Line[]>;
+  readonly texts: Map<string, readonly LineBytes[]>;
 }
 
 const wordsOf = (text: string): string[] => text.match(/[a-zA-Z]{2,}/g) ?? [];
 
-function lineOf(text: string): Line {
+function lineOf(text: string): LineBytes {
   const bytes = Buffer.from(text);
   return { bytes, start: 0, end: bytes.length };
 }

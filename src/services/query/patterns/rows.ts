@@ -1,6 +1,6 @@
 /** Mines the hits that were read, and sorts them into the rows of a response. */
 import { OrderedMiner } from '../../../lib/patterns/ordered-miner.js';
-import { decodePages, type Kind, type LabelSet, type MaskedPage } from '../common/masked-pages.js';
+import { decodePages, type LineKind, type LabelSet, type MaskedPage } from '../common/masked-pages.js';
 import type { ReadCell } from './reading.js';
 
 /** A pattern, or its lines of one level. */
@@ -9,12 +9,12 @@ export interface PatternRow {
   readonly lines: SampledLine[];
   readonly linesBefore: SampledLine[];
   /** The kinds of `lines` and `linesBefore`. The list may have duplicates. */
-  readonly kinds: Kind[];
+  readonly kinds: LineKind[];
 }
 
 export interface SampledLine {
   readonly cell: ReadCell;
-  readonly kind: Kind;
+  readonly kind: LineKind;
   readonly labels: LabelSet;
   readonly seq: number;
   /** The time since the start of the range. It is negative for a line of the earlier period. */
@@ -67,7 +67,7 @@ export function patternRowsOf(
 function lineOf(cell: ReadCell, page: MaskedPage, hit: number): SampledLine {
   return {
     cell,
-    kind: page.kinds[page.kindOf[hit] as number] as Kind,
+    kind: page.kinds[page.kindOf[hit] as number] as LineKind,
     labels: page.labelSets[page.labelSetOf[hit] as number] as LabelSet,
     seq: page.seqs[hit] as number,
     offsetMs: page.offsetsMs[hit] as number,

@@ -1,6 +1,6 @@
 /** `| decolorize`: removes a terminal's control sequences, such as colours. */
 import { endOfControlSequence } from '../../../lib/parsers/common/escapes.js';
-import type { Line } from './needle.js';
+import type { LineBytes } from './needle.js';
 import { literalOf, Needle } from './needle.js';
 import type { CompiledStage, View } from './stage.js';
 import { Layer } from './stage.js';
@@ -8,9 +8,9 @@ import { Layer } from './stage.js';
 const introducer = new Needle(literalOf('\u001b['));
 
 class PlainLayer extends Layer {
-  plain: Line | undefined;
+  plain: LineBytes | undefined;
 
-  override line(): Line {
+  override line(): LineBytes {
     return (this.plain ??= withoutSequences(this.input.line()));
   }
 }
@@ -28,7 +28,7 @@ export function compileDecolorize(input: View): CompiledStage {
   };
 }
 
-function withoutSequences(line: Line): Line {
+function withoutSequences(line: LineBytes): LineBytes {
   const { bytes, start, end } = line;
   const first = introducer.find(bytes, start, end);
   if (first < 0) return line;

@@ -1,14 +1,14 @@
 /** Implements `| drop a, b="x"` and `| keep a, b="x"`. */
 import type { Stage } from '../common/syntax.js';
 import { compileMatcher } from './matcher.js';
-import type { CompiledStage, StageFields, Known, Place, View } from './stage.js';
+import type { CompiledStage, StageFields, Known, StagePosition, View } from './stage.js';
 import { errorDetailsLabel, errorLabel, isErrorLabel, Layer } from './stage.js';
 
 type Label = (name: string) => string;
 
 export function compileDropOrKeep(
   { type, labels }: Stage & { readonly type: 'drop' | 'keep' },
-  place: Place,
+  place: StagePosition,
   input: View,
 ): CompiledStage {
   const names = new Set(labels.filter((label) => typeof label === 'string'));

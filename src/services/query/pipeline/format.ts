@@ -7,20 +7,20 @@
  */
 import { invalidQuery } from '../common/errors.js';
 import type { LabelAssignment } from '../common/syntax.js';
-import type { Line } from './needle.js';
+import type { LineBytes } from './needle.js';
 import { lineOf } from './needle.js';
-import type { CompiledStage, StageFailure, StageFields, Known, Place, View } from './stage.js';
+import type { CompiledStage, StageFailure, StageFields, Known, StagePosition, View } from './stage.js';
 import { addFailure, errorDetailsLabel, errorLabel, failureLabel, isErrorLabel, Layer, removeField } from './stage.js';
 import { compileTemplate } from './templates/template.js';
 
 class FormatLayer extends Layer {
-  newLine: Line | undefined;
+  newLine: LineBytes | undefined;
   /** '' removes a label. */
   readonly changes = new Map<string, string>();
   failure: StageFailure | undefined;
   readonly #failure = (): StageFailure | undefined => this.failure;
 
-  override line(): Line {
+  override line(): LineBytes {
     return this.newLine ?? this.input.line();
   }
 
@@ -45,7 +45,7 @@ class FormatLayer extends Layer {
   }
 }
 
-export function compileLineFormat(source: string, place: Place, input: View): CompiledStage {
+export function compileLineFormat(source: string, place: StagePosition, input: View): CompiledStage {
   const template = compileTemplate(source, place);
   const output = new FormatLayer(input);
   return {
@@ -63,7 +63,11 @@ export function compileLineFormat(source: string, place: Place, input: View): Co
 }
 
 /** Assignments apply from the left, but all templates read the labels as they are before the first of them. */
-export function compileLabelFormat(assignments: readonly LabelAssignment[], place: Place, input: View): CompiledStage {
+export function compileLabelFormat(
+  assignments: readonly LabelAssignment[],
+  place: StagePosition,
+  input: View,
+): CompiledStage {
   const output = new FormatLayer(input);
   const forbidden = assignments.find(({ name }) => isErrorLabel(name))?.name;
   if (forbidden !== undefined) {

@@ -3,9 +3,9 @@ import { isIPv4, isIPv6 } from 'node:net';
 import { invalidQuery } from '../common/errors.js';
 import type { Literal } from '../common/records.js';
 import { quotedExcerpt } from '../logql/tokens.js';
-import type { Line } from './needle.js';
+import type { LineBytes } from './needle.js';
 import { literalOf } from './needle.js';
-import type { Place } from './stage.js';
+import type { StagePosition } from './stage.js';
 
 interface Address {
   readonly bits: 32 | 128;
@@ -31,8 +31,8 @@ const isOfIpv6 = (byte: number): boolean => isOfIpv4(byte) || byte === colon || 
 /** @param pattern an address, a network such as `10.0.0.0/8`, or a range such as `10.0.0.5-10.0.0.9` */
 export function compileIp(
   pattern: string,
-  { text, position }: Place,
-): { testLine(line: Line): boolean; required: Literal[][]; matchesEverything: boolean } {
+  { text, position }: StagePosition,
+): { testLine(line: LineBytes): boolean; required: Literal[][]; matchesEverything: boolean } {
   const range = rangeOf(pattern);
   if (range === undefined) {
     const forms = 'an address, a network such as 10.0.0.0/8, or a rising range such as 10.0.0.5-10.0.0.9';
@@ -92,7 +92,7 @@ function sharedPrefix(first: number, last: number): string {
   return shared.map((shift) => `${(first >>> shift) & 255}${shift === 0 ? '' : '.'}`).join('');
 }
 
-function hasIpv4({ bytes, start, end }: Line, first: number, last: number): boolean {
+function hasIpv4({ bytes, start, end }: LineBytes, first: number, last: number): boolean {
   for (let at = start; at < end; at += 1) {
     if (!isDigit(bytes[at] as number)) continue;
     const from = at;
@@ -105,7 +105,7 @@ function hasIpv4({ bytes, start, end }: Line, first: number, last: number): bool
   return false;
 }
 
-function hasIpv6({ bytes, start, end }: Line, { first, last }: AddressRange): boolean {
+function hasIpv6({ bytes, start, end }: LineBytes, { first, last }: AddressRange): boolean {
   for (let at = start; at < end; at += 1) {
     let from = at;
     let colons = 0;

@@ -8,10 +8,10 @@ import { invalidQuery } from '../common/errors.js';
 import { isLokiMode } from '../common/loki-mode.js';
 import { labelName } from '../common/records.js';
 import type { Extraction } from '../common/syntax.js';
-import type { Line } from './needle.js';
+import type { LineBytes } from './needle.js';
 import type { BytesParser, StageParser } from './parser.js';
 import { isKeyOf, nameOfKey, setLineRange, textStart } from './parser.js';
-import type { StageFailure, Place } from './stage.js';
+import type { StageFailure, StagePosition } from './stage.js';
 
 const nestingMax = 200;
 export const notAnObject: StageFailure = { error: 'JSONParserErr', details: 'the line is not a JSON object' };
@@ -27,7 +27,7 @@ interface Leniency {
 }
 
 /** Calls `read` with the scanner at the start of the line. */
-function scan(scanner: JsonScanner, line: Line, read: () => void, leniency?: Leniency): StageFailure | undefined {
+function scan(scanner: JsonScanner, line: LineBytes, read: () => void, leniency?: Leniency): StageFailure | undefined {
   const { bytes, end } = line;
   scanner.reset(bytes, textStart(line), end);
   // Plain text is recognized by its first character, because an exception costs more than parsing a line of JSON.
@@ -44,7 +44,7 @@ function scan(scanner: JsonScanner, line: Line, read: () => void, leniency?: Len
 }
 
 /** Extracts all strings, numbers and booleans outside arrays, under their keys joined by `_`. */
-export function jsonParser({ text }: Pick<Place, 'text'>): BytesParser {
+export function jsonParser({ text }: Pick<StagePosition, 'text'>): BytesParser {
   const leniency = { allowsRest: isLokiMode(text) };
   const fields = new JsonFields(nestingMax);
   const readFields = (): void => fields.read();
@@ -86,7 +86,7 @@ interface PathNode {
 }
 
 /** An extracted array or object keeps its original JSON text. */
-export function jsonExtractor(extractions: readonly Extraction[], place: Place): StageParser {
+export function jsonExtractor(extractions: readonly Extraction[], place: StagePosition): StageParser {
   const names = extractions.map(({ name }) => name);
   const root = pathTree(extractions.map(({ expression }) => parsePath(expression, place)));
   const scanner = new JsonScanner(nestingMax);
@@ -159,7 +159,7 @@ function pathTree(paths: readonly (readonly (string | number)[])[]): PathNode {
 }
 
 /** Parses a path such as `a.b[0]["c d"]`. */
-function parsePath(expression: string, { text, position }: Place): (string | number)[] {
+function parsePath(expression: string, { text, position }: StagePosition): (string | number)[] {
   const step = /(?:^|(?!^)\.)([^\s.[\]"]+)|\[ *(?:(\d+)|"((?:[^"\\]|\\.)*)") *\]/y;
   const path: (string | number)[] = [];
   do {
@@ -177,7 +177,7 @@ function parsePath(expression: string, { text, position }: Place): (string | num
 export function unpackParser(): StageParser {
   const scanner = new JsonScanner(nestingMax);
   let fields: (readonly [name: string, value: string])[] = [];
-  let entry: Line | undefined;
+  let entry: LineBytes | undefined;
 
   function readObject(): void {
     for (scanner.enterObject(); scanner.nextKey();) {

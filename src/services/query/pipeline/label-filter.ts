@@ -5,7 +5,7 @@ import type { Comparison, LabelFilter, Stage } from '../common/syntax.js';
 import { compileIp } from './ip.js';
 import { partlyRead } from './json.js';
 import { bothVerdicts, compileMatcher, equalitiesOf } from './matcher.js';
-import type { CompiledStage, StageFailure, StageFields, Known, Place, MatchVerdict, View } from './stage.js';
+import type { CompiledStage, StageFailure, StageFields, Known, StagePosition, MatchVerdict, View } from './stage.js';
 import { addFailure, compilationOf, errorDetailsLabel, failureLabel, isErrorLabel, Layer } from './stage.js';
 import { parseLogqlBytes, parseDurationSeconds, parseNumber } from './units.js';
 
@@ -53,7 +53,7 @@ class FilterLayer extends Layer implements Subject {
   }
 }
 
-export function compileLabelFilterStage(filter: LabelFilter, place: Place, input: View): CompiledStage {
+export function compileLabelFilterStage(filter: LabelFilter, place: StagePosition, input: View): CompiledStage {
   const condition = compileCondition(filter, place);
   const layer = new FilterLayer(input);
   const knownAfter = (known: Known): Known =>
@@ -84,7 +84,7 @@ function withUnknownFailure(known: Known): Known {
   return (name) => (isErrorLabel(name) ? undefined : known(name));
 }
 
-function compileCondition(filter: LabelFilter, place: Place): Condition {
+function compileCondition(filter: LabelFilter, place: StagePosition): Condition {
   switch (filter.type) {
     case 'text': {
       const matcher = compileMatcher(filter, place);
@@ -107,7 +107,7 @@ function compileCondition(filter: LabelFilter, place: Place): Condition {
 /** The value may have more than the address, such as a port. A record without the label passes neither operator. */
 function compileIpCondition(
   { name, isNegated, network }: LabelFilter & { readonly type: 'ip' },
-  place: Place,
+  place: StagePosition,
 ): Condition {
   const test = compileIp(network, place);
   const passes = (value: string): boolean => value !== '' && test.testLine(textOfField(value)) !== isNegated;

@@ -1,26 +1,26 @@
 /** Implements `|= "text"`, `|~ "regexp"`, `|> "pattern"`, `|= ip("network")` and their negations. */
 import type { Labels, Literal } from '../common/records.js';
 import { rememberingLast } from '../common/records.js';
-import type { FieldKind } from '../common/searched-text.js';
+import type { SearchedFieldKind } from '../common/searched-text.js';
 import { isSearched, namesField, someDecoded, textOfField } from '../common/searched-text.js';
 import type { Stage } from '../common/syntax.js';
 import { compileIp } from './ip.js';
-import type { Line } from './needle.js';
+import type { LineBytes } from './needle.js';
 import { literalOf, Needle } from './needle.js';
 import { compilePatternFilter } from './pattern.js';
 import { compileRegexp } from './regexp.js';
-import type { CompiledStage, Place, View } from './stage.js';
+import type { CompiledStage, StagePosition, View } from './stage.js';
 
 type LineFilter = Stage & { readonly type: 'line-filter' };
 
 export interface LineMatcher {
-  testLine(line: Line): boolean;
+  testLine(line: LineBytes): boolean;
   /** A line that passes contains one literal of each group. The most selective group is first. */
   readonly required: readonly (readonly Literal[])[];
   readonly matchesEverything: boolean;
 }
 
-export function compileLineFilter(filter: LineFilter, place: Place, input: View): CompiledStage {
+export function compileLineFilter(filter: LineFilter, place: StagePosition, input: View): CompiledStage {
   const { kind, values, networks = [], isNegated, scope } = filter;
   const tests = [
     ...values.map((value) => compileTest(kind, value, place)),
@@ -50,12 +50,12 @@ function compileWideFilter(
   input: View,
 ): CompiledStage {
   const reach: Literal['reach'] = scope === 'decoded' ? scope : values.some(namesField) ? 'pairs' : 'values';
-  const isInBytes = (text: Line): boolean => {
+  const isInBytes = (text: LineBytes): boolean => {
     for (const test of tests) if (test.testLine(text)) return true;
     return false;
   };
-  const isIn = (text: Line): boolean => isInBytes(text) || someDecoded(text, isInBytes);
-  const testOf = (kind: FieldKind): ((fields: Labels) => boolean) =>
+  const isIn = (text: LineBytes): boolean => isInBytes(text) || someDecoded(text, isInBytes);
+  const testOf = (kind: SearchedFieldKind): ((fields: Labels) => boolean) =>
     rememberingLast((fields) => {
       for (const [name, value] of fields)
         if (isSearched(kind, name) && isIn(textOfField(value, reach === 'pairs' ? name : undefined))) return true;
@@ -73,7 +73,7 @@ function compileWideFilter(
   };
 }
 
-function compileTest(kind: LineFilter['kind'], value: string, place: Place): LineMatcher {
+function compileTest(kind: LineFilter['kind'], value: string, place: StagePosition): LineMatcher {
   if (kind === 'regexp') return compileRegexp(value, place);
   if (kind === 'pattern') return compilePatternFilter(value, place);
   const literal = literalOf(value);

@@ -3,7 +3,7 @@ import type { Requirements } from '../common/records.js';
 import type { Matcher } from '../common/syntax.js';
 import { detectedLevelLabel } from './detected-level.js';
 import { compileRegexp } from './regexp.js';
-import type { Known, Place, MatchVerdict } from './stage.js';
+import type { Known, StagePosition, MatchVerdict } from './stage.js';
 import { isErrorLabel } from './stage.js';
 
 /** Results are cached, because labels have few values and a lookup is much cheaper than a match. */
@@ -16,7 +16,7 @@ export interface CompiledMatcher {
   judge(known: Known): MatchVerdict;
 }
 
-export function compileMatcher({ name, operator, value }: Matcher, place: Place): CompiledMatcher {
+export function compileMatcher({ name, operator, value }: Matcher, place: StagePosition): CompiledMatcher {
   const isRegexp = operator === '=~' || operator === '!~';
   const isPositive = operator === '=' || operator === '=~';
   const test = isRegexp ? wholeMatch(value, place) : (text: string): boolean => text === value;
@@ -32,7 +32,7 @@ export function compileMatcher({ name, operator, value }: Matcher, place: Place)
   };
 }
 
-function wholeMatch(source: string, place: Place): (value: string) => boolean {
+function wholeMatch(source: string, place: StagePosition): (value: string) => boolean {
   if (source === '.*') return () => true;
   if (source === '.+') return (value) => value !== '';
   const regexp = compileRegexp(source, place, 'whole');

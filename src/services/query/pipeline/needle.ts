@@ -2,19 +2,19 @@
 import type { Literal } from '../common/records.js';
 
 /** The range `bytes[start, end)`. */
-export interface Line {
+export interface LineBytes {
   readonly bytes: Buffer;
   readonly start: number;
   readonly end: number;
 }
 
-export function lineOf(text: string): Line {
+export function lineOf(text: string): LineBytes {
   const bytes = Buffer.from(text);
   return { bytes, start: 0, end: bytes.length };
 }
 
 /** Returns a plain view, which is cheaper than `Buffer.subarray`. */
-export function bytesOfLine({ bytes, start, end }: Line): Uint8Array {
+export function bytesOfLine({ bytes, start, end }: LineBytes): Uint8Array {
   return new Uint8Array(bytes.buffer, bytes.byteOffset + start, end - start);
 }
 

@@ -2,7 +2,7 @@
 import { labelName } from '../common/records.js';
 import { detectedLevelLabel } from './detected-level.js';
 import type { ImpliedNames } from './implied.js';
-import type { Line } from './needle.js';
+import type { LineBytes } from './needle.js';
 import type { CompiledStage, StageFailure, StageFields, View } from './stage.js';
 import { addFailure, extractedSuffix as suffix, failureLabel, isErrorLabel, Layer, removeField } from './stage.js';
 
@@ -11,18 +11,18 @@ export interface StageParser {
   /** All names that the parser can extract. The list is absent if they depend on the line. */
   readonly names?: readonly string[];
   readonly canFail: boolean;
-  read(line: Line): StageFailure | undefined;
+  read(line: LineBytes): StageFailure | undefined;
   count(): number;
   name(index: number): string;
   /** Returns `name(index) === name`, but is faster. */
   hasName?(index: number, name: string): boolean;
   value(index: number): string;
   /** Returns the line that replaces the parsed one, if any. */
-  newLine?(): Line | undefined;
+  newLine?(): LineBytes | undefined;
 }
 
 /** A reusable output parameter, which avoids an object for each field. */
-export type LineRoom = { -readonly [Field in keyof Line]: Line[Field] };
+export type MutableLine = { -readonly [Field in keyof LineBytes]: LineBytes[Field] };
 
 /**
  * A parser that also exposes its fields as bytes, from which a segment's columns are made. The bytes are valid until
@@ -30,19 +30,19 @@ export type LineRoom = { -readonly [Field in keyof Line]: Line[Field] };
  */
 export interface BytesParser extends StageParser {
   /** Points `into` at the raw key, which `nameOfKey` turns into the field's name. */
-  showKey(index: number, into: LineRoom): void;
+  showKey(index: number, into: MutableLine): void;
   /** Points `into` at the bytes of `value(index)`. */
-  showValue(index: number, into: LineRoom): void;
+  showValue(index: number, into: MutableLine): void;
 }
 
-export function setLineRange(into: LineRoom, bytes: Buffer, start: number, end: number): void {
+export function setLineRange(into: MutableLine, bytes: Buffer, start: number, end: number): void {
   into.bytes = bytes;
   into.start = start;
   into.end = end;
 }
 
 /** Returns the start of the text, after the byte order mark that the first line of a file may have. */
-export function textStart({ bytes, start, end }: Line): number {
+export function textStart({ bytes, start, end }: LineBytes): number {
   const isMarked = end - start >= 3 && bytes[start] === 0xef && bytes[start + 1] === 0xbb && bytes[start + 2] === 0xbf;
   return isMarked ? start + 3 : start;
 }
@@ -91,7 +91,7 @@ class ParserLayer extends Layer {
     return this.#failure;
   };
 
-  override line(): Line {
+  override line(): LineBytes {
     if (this.#parser.newLine === undefined) return this.input.line();
     this.#read();
     return this.#parser.newLine() ?? this.input.line();

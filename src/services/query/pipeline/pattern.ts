@@ -2,10 +2,10 @@
 import { invalidQuery } from '../common/errors.js';
 import { isLokiMode } from '../common/loki-mode.js';
 import type { Literal } from '../common/records.js';
-import type { Line } from './needle.js';
+import type { LineBytes } from './needle.js';
 import { literalOf, Needle } from './needle.js';
 import type { StageParser } from './parser.js';
-import type { Place } from './stage.js';
+import type { StagePosition } from './stage.js';
 
 const unnamed = '_';
 
@@ -15,11 +15,11 @@ interface Pattern {
   readonly captures: readonly string[];
 }
 
-function invalidPattern({ text, position }: Place, problem: string): Error {
+function invalidPattern({ text, position }: StagePosition, problem: string): Error {
   return invalidQuery(text, position, `The pattern ${problem}`);
 }
 
-function parsePattern(expression: string, place: Place): Pattern {
+function parsePattern(expression: string, place: StagePosition): Pattern {
   const parts = expression.split(/<([a-zA-Z_]\w*)>/);
   const literals = parts.filter((_, index) => index % 2 === 0);
   if (literals.slice(1, -1).includes(''))
@@ -31,7 +31,7 @@ function parsePattern(expression: string, place: Place): Pattern {
  * A capture ends where the next literal first occurs. If the literal is missing, the capture takes the rest of the line
  * and is the last.
  */
-export function patternParser(expression: string, place: Place): StageParser {
+export function patternParser(expression: string, place: StagePosition): StageParser {
   const { literals, captures } = parsePattern(expression, place);
   const names = captures.filter((name) => name !== unnamed);
   if (names.length === 0) throw invalidPattern(place, 'has no named capture. Add one, such as <status>.');
@@ -74,8 +74,8 @@ export function patternParser(expression: string, place: Place): StageParser {
 /** The pattern must match the whole line. `<_>` matches any text, which in Loki mode must have at least one byte. */
 export function compilePatternFilter(
   expression: string,
-  place: Place,
-): { testLine(line: Line): boolean; required: Literal[][]; matchesEverything: boolean } {
+  place: StagePosition,
+): { testLine(line: LineBytes): boolean; required: Literal[][]; matchesEverything: boolean } {
   const { literals, captures } = parsePattern(expression, place);
   const named = captures.find((name) => name !== unnamed);
   if (named !== undefined)

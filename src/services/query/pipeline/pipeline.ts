@@ -1,5 +1,12 @@
 /** Compiles the selector and the stages of a log query. */
-import type { Entry, IndexedRecords, Labels, QueryPipeline, RecordView, Requirements } from '../common/records.js';
+import type {
+  PipelineEntry,
+  IndexedRecords,
+  Labels,
+  QueryPipeline,
+  RecordView,
+  Requirements,
+} from '../common/records.js';
 import { topicLabel } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
 import { compileDecolorize } from './decolorize.js';
@@ -19,7 +26,7 @@ import { patternParser } from './pattern.js';
 import { StoredView, ViewEntry } from './plain-entry.js';
 import { regexpParser } from './regexp-parser.js';
 import { compileSelector } from './selector.js';
-import type { Compilation, CompiledStage, Known, Place, MatchVerdict, View } from './stage.js';
+import type { Compilation, CompiledStage, Known, StagePosition, MatchVerdict, View } from './stage.js';
 import { compilationOf, errorDetailsLabel, errorLabel, isErrorLabel } from './stage.js';
 
 export { compileLabelFilter } from './label-filter.js';
@@ -46,7 +53,7 @@ class CompiledPipeline implements QueryPipeline {
   readonly #hasParser: boolean;
   readonly #stored: StoredView;
   readonly #stages: CompiledStage[];
-  readonly #entry: Entry;
+  readonly #entry: PipelineEntry;
 
   constructor(query: Compilation, { selector, stages }: LogQuery, implied: ImpliedNames | undefined) {
     this.#implied = implied;
@@ -97,7 +104,7 @@ class CompiledPipeline implements QueryPipeline {
     return verdict;
   }
 
-  run(record: RecordView): Entry | undefined {
+  run(record: RecordView): PipelineEntry | undefined {
     this.#stored.show(record);
     for (const stage of this.#stages) if (!stage.enter()) return undefined;
     return this.#entry;
@@ -109,7 +116,12 @@ function before(stages: CompiledStage[], isEnd: (stage: CompiledStage) => boolea
   return end < 0 ? stages : stages.slice(0, end);
 }
 
-function compileStage(stage: Stage, place: Place, input: View, implied: ImpliedNames | undefined): CompiledStage {
+function compileStage(
+  stage: Stage,
+  place: StagePosition,
+  input: View,
+  implied: ImpliedNames | undefined,
+): CompiledStage {
   const parsing = (parser: StageParser): CompiledStage => parserStage(parser, input, implied);
   switch (stage.type) {
     case 'line-filter':

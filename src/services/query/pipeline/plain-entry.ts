@@ -1,17 +1,17 @@
 /** The view of a record as it is stored, and the adapter that presents a view to the pipeline's callers as an `Entry`. */
 import { assert } from '../../../lib/base/assert.js';
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { Entry, RecordView } from '../common/records.js';
+import type { PipelineEntry, RecordView } from '../common/records.js';
 import { detectedLevelLabel, detectLevel } from './detected-level.js';
 import type { ImpliedNames } from './implied.js';
-import type { Line } from './needle.js';
+import type { LineBytes } from './needle.js';
 import { bytesOfLine } from './needle.js';
 import type { StageFields, View } from './stage.js';
 import { errorDetailsLabel, errorLabel, isErrorLabel, removeField } from './stage.js';
 import { Budget } from './templates/values.js';
 
 /** Returns the entry of a record to which no stage is applied. */
-export function plainEntry(record: RecordView): Entry {
+export function plainEntry(record: RecordView): PipelineEntry {
   const view = new StoredView();
   view.show(record);
   return new ViewEntry(view);
@@ -39,7 +39,7 @@ export class StoredView implements View {
     return this.#record;
   }
 
-  line(): Line {
+  line(): LineBytes {
     return this.record();
   }
 
@@ -76,7 +76,7 @@ export class StoredView implements View {
   }
 }
 
-export class ViewEntry implements Entry {
+export class ViewEntry implements PipelineEntry {
   readonly #view: View;
 
   constructor(view: View) {

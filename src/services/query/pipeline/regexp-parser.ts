@@ -4,9 +4,9 @@ import { labelName } from '../common/records.js';
 import type { StageParser } from './parser.js';
 import type { CaptureGroups } from './regexp.js';
 import { compileRegexp } from './regexp.js';
-import type { Place } from './stage.js';
+import type { StagePosition } from './stage.js';
 
-export function regexpParser(expression: string, place: Place): StageParser {
+export function regexpParser(expression: string, place: StagePosition): StageParser {
   const regexp = compileRegexp(expression, place);
   const named = [...regexp.groupNumbers].sort(([, a], [, b]) => a - b);
   if (named.length === 0)

@@ -4,10 +4,10 @@ import type { RegexpNode } from '../../../lib/parsers/regexp-tree.js';
 import { parseRegexp } from '../../../lib/parsers/regexp-tree.js';
 import { invalidQuery } from '../common/errors.js';
 import type { Literal } from '../common/records.js';
-import type { Line } from './needle.js';
+import type { LineBytes } from './needle.js';
 import { bytesOfLine, Needle } from './needle.js';
 import { literalsOfRegexp } from './regexp-literals.js';
-import type { Place } from './stage.js';
+import type { StagePosition } from './stage.js';
 
 /**
  * The limit on the instructions of all regular expressions of a query, which is about 30 MB. One large allocation
@@ -41,7 +41,11 @@ export interface RegexpMatch {
 type Extent = 'part' | 'whole';
 
 /** @throws LogboomError QUERY_INVALID */
-export function compileRegexp(source: string, { text, position, regexps }: Place, extent: Extent = 'part'): Regexp {
+export function compileRegexp(
+  source: string,
+  { text, position, regexps }: StagePosition,
+  extent: Extent = 'part',
+): Regexp {
   const shown = source.length > 60 ? `${source.slice(0, 60)}...` : source;
   const invalid = (problem: string): Error =>
     invalidQuery(text, position, `The regular expression \`${shown}\` ${problem}`);
@@ -104,7 +108,7 @@ export class Regexp {
   }
 
   /** Each byte that is not UTF-8 counts as U+FFFD. */
-  testLine(line: Line): boolean {
+  testLine(line: LineBytes): boolean {
     if (this.#needles !== undefined) {
       const { bytes, start, end } = line;
       for (const needle of this.#needles) if (needle.find(bytes, start, end) >= 0) return true;

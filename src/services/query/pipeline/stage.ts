@@ -6,7 +6,7 @@
  * status = 500`.
  */
 import type { Literal, RecordView, Requirements } from '../common/records.js';
-import type { Line } from './needle.js';
+import type { LineBytes } from './needle.js';
 import type { Budget } from './templates/values.js';
 
 export const errorLabel = '__error__';
@@ -30,7 +30,7 @@ export type StageFields = Readonly<Record<'labels' | 'attributes' | 'parsed', Ma
 /** The current record as the stages so far have left it. */
 export interface View {
   record(): RecordView;
-  line(): Line;
+  line(): LineBytes;
   /** Returns '' if the label is missing. */
   label(name: string): string;
   /**
@@ -56,7 +56,7 @@ export abstract class Layer implements View {
     return this.input.record();
   }
 
-  line(): Line {
+  line(): LineBytes {
     return this.input.line();
   }
 
@@ -136,6 +136,6 @@ export function compilationOf(text: string): Compilation {
 }
 
 /** The position of a stage in its query, for error messages. */
-export interface Place extends Compilation {
+export interface StagePosition extends Compilation {
   readonly position: number;
 }

@@ -1,11 +1,11 @@
 /** Iterates over the records of stored batches in a worker, skipping erased ones. */
-import { reusedRoom } from '../../../lib/base/byte-buffer.js';
+import { scratchAllocator } from '../../../lib/base/byte-buffer.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { isErasedRecord } from '../../../lib/records/erased.js';
 import { RecordReader } from '../../../lib/records/reader.js';
-import { recordSetOf } from '../../../lib/zstd/sync.js';
-import type { Batch, Labels, RecordView } from '../common/records.js';
+import { decompressRecordSet } from '../../../lib/zstd/sync.js';
+import type { QueryBatch, Labels, RecordView } from '../common/records.js';
 import { KnownAttributes, readLabels } from './fields.js';
 
 const noFields: Labels = new Map();
@@ -36,7 +36,7 @@ export class BatchReader implements RecordView {
   readonly #knownAttributes = new KnownAttributes();
 
   /** @param bufferFor returns a Buffer of exactly the given size to decompress a batch into */
-  constructor(topic: string, bufferFor = reusedRoom()) {
+  constructor(topic: string, bufferFor = scratchAllocator()) {
     this.#topic = topic;
     this.#bufferFor = bufferFor;
     this.stored = new RecordReader(this.#corrupt);
@@ -48,10 +48,10 @@ export class BatchReader implements RecordView {
    * @param bytes the buffer of another reader that has this batch open
    * @throws LogboomError DATA_CORRUPT
    */
-  open(batch: Batch, bytes?: Buffer): void {
+  open(batch: QueryBatch, bytes?: Buffer): void {
     this.#firstSeq = batch.firstSeq;
     this.#appendTimeMs = batch.appendTimeMs;
-    this.bytes = bytes ?? recordSetOf(batch, batch.payload, this.#bufferFor, this.#corrupt);
+    this.bytes = bytes ?? decompressRecordSet(batch, batch.payload, this.#bufferFor, this.#corrupt);
     this.stored.open(this.bytes, batch.codec === Codec.zstdLabels, batch.recordCount);
     this.seq = batch.firstSeq - 1;
     this.#knownAttributes.clear();

@@ -2,7 +2,7 @@
 import { ByteBuffer, utf8Bytes } from '../../../lib/base/byte-buffer.js';
 import { writeAttributes } from '../../../lib/records/writer.js';
 import { topicLabel } from '../common/records.js';
-import type { EncodedHit, Entry } from '../common/records.js';
+import type { EncodedHit, PipelineEntry } from '../common/records.js';
 
 /** The tags, lengths and numbers of a Hit take less than this. */
 const hitFramingBytes = 48;
@@ -13,7 +13,7 @@ const time = Buffer.alloc(9, 0x21);
 const timeView = new DataView(time.buffer, time.byteOffset + 1);
 
 /** Small hits share Node's pool of buffers, which cannot be moved to another thread, only copied. */
-export function encodeHit(entry: Entry, shard: number): EncodedHit {
+export function encodeHit(entry: PipelineEntry, shard: number): EncodedHit {
   const { record } = entry;
   const topic = record.labels.get(topicLabel) ?? '';
   const timeNanos = record.timeNanos();

@@ -1,5 +1,5 @@
 /** Runs a pipeline on the records of stored batches. */
-import type { Batch, EncodedHit, Entry, SeqRange } from '../common/records.js';
+import type { QueryBatch, EncodedHit, PipelineEntry, SeqRange } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { isIn } from '../common/spans.js';
 import type { RecordPlace } from '../records/batch-reader.js';
@@ -82,7 +82,7 @@ function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: Comp
     for (const { place } of matches.sort(order)) {
       if (hits.length === limit || bytes >= bytesMax) break;
       reader.returnTo(place);
-      const hit = encodeHit(pipeline.run(reader) as Entry, input.shard);
+      const hit = encodeHit(pipeline.run(reader) as PipelineEntry, input.shard);
       hits.push(hit);
       bytes += hit.bytes.length;
     }
@@ -97,7 +97,7 @@ export interface FilterInput {
   readonly topic: string;
   readonly shard: number;
   /** The batches must be consecutive. */
-  readonly batches: readonly Batch[];
+  readonly batches: readonly QueryBatch[];
   readonly range: SeqRange;
   readonly bytesMax: number;
 }

@@ -1,5 +1,5 @@
 /** The records of a batch that are worth running a pipeline on. */
-import type { Batch, Requirements, SeqRange } from '../common/records.js';
+import type { QueryBatch, Requirements, SeqRange } from '../common/records.js';
 import { probeBuffer } from '../filter/byte-probe.js';
 import { LiteralFinder } from '../filter/literal-finder.js';
 import { BatchReader } from '../records/batch-reader.js';
@@ -36,7 +36,7 @@ export class Candidates {
   }
 
   /** @param opened as in `BatchReader.open` */
-  open(batch: Batch, opened?: Buffer): void {
+  open(batch: QueryBatch, opened?: Buffer): void {
     this.reader.open(batch, opened);
     const { bytes } = this.reader;
     this.#finder = undefined;

@@ -2,7 +2,7 @@
 import type { BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { ColumnSamples } from '../columns/column-samples.js';
-import type { Entry, QueryPipeline, SourceCount, TimeRange } from '../common/records.js';
+import type { PipelineEntry, QueryPipeline, SourceCount, TimeRange } from '../common/records.js';
 import type { ShardSearch } from '../common/shard-search.js';
 import type { SampleLimits } from '../metrics/sample-table.js';
 import { SampleCollector } from '../metrics/samples.js';
@@ -20,7 +20,7 @@ export interface SearchTaskInput {
 }
 
 export interface ScanCollector {
-  add(entry: Entry): void;
+  add(entry: PipelineEntry): void;
   /** Adds the rows that have passed, or makes them unsure. */
   addRun(rows: BlockRows, run: Run): void;
   canCount(source: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean;

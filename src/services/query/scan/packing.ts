@@ -1,6 +1,6 @@
 /** Packs batches and hits into a few buffers, which pass between threads at the same cost however many there are. */
 import type { Codec } from '../../../lib/base/ports/compressor.js';
-import type { Batch, EncodedHit } from '../common/records.js';
+import type { QueryBatch, EncodedHit } from '../common/records.js';
 
 export interface PackedBatches {
   readonly headers: Float64Array<ArrayBuffer>;
@@ -9,7 +9,7 @@ export interface PackedBatches {
 
 const headerLength = 6;
 
-export function packBatches(batches: readonly Batch[]): PackedBatches {
+export function packBatches(batches: readonly QueryBatch[]): PackedBatches {
   const headers = new Float64Array(headerLength * batches.length);
   const payloads = Buffer.allocUnsafeSlow(batches.reduce((sum, { payload }) => sum + payload.length, 0));
   let end = 0;
@@ -21,8 +21,8 @@ export function packBatches(batches: readonly Batch[]): PackedBatches {
   return { headers, payloads };
 }
 
-export function unpackBatches({ headers, payloads }: PackedBatches): Batch[] {
-  const batches: Batch[] = [];
+export function unpackBatches({ headers, payloads }: PackedBatches): QueryBatch[] {
+  const batches: QueryBatch[] = [];
   for (let at = 0, start = 0; at < headers.length;) {
     const next = (): number => headers[at++] ?? 0;
     batches.push({

@@ -2,8 +2,8 @@
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { shapeOf } from '../../../lib/patterns/mask.js';
 import { passed, unsure, type BlockRows } from '../columns/block-rows.js';
-import { encodePage, withinLimit, type Kind, type LabelSet, type MaskedPage } from '../common/masked-pages.js';
-import type { Entry, Labels } from '../common/records.js';
+import { encodePage, withinLimit, type LineKind, type LabelSet, type MaskedPage } from '../common/masked-pages.js';
+import type { PipelineEntry, Labels } from '../common/records.js';
 import type { ShapesSearch } from '../common/shard-search.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import type { Run } from '../segment/group-reader.js';
@@ -31,7 +31,7 @@ export class PageBuilder {
     const page = this.#page;
     const offsetMs = Number(timeNanos - this.#originNanos) / 1e6;
     const index = this.#kindOf(shapeOf(line, 0, line.length), level);
-    const kind = page.kinds[index] as Kind;
+    const kind = page.kinds[index] as LineKind;
     if (offsetMs < kind.exampleMs) {
       kind.example = asBuffer(line).toString('utf8', 0, exampleBytes);
       kind.exampleMs = offsetMs;
@@ -68,7 +68,7 @@ export class ShapeCollector {
     this.#bytesMax = bytesMax;
   }
 
-  add(entry: Entry): void {
+  add(entry: PipelineEntry): void {
     const { record } = entry;
     if ((record.seq * goldenRatio) % 1 < this.#leftOut) return;
     let labelSet = this.#labelSets.get(record.labels);

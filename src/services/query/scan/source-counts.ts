@@ -3,7 +3,7 @@ import { ListSourcesResponse } from '../../../lib/proto/generated/logboom/v1/que
 import type { Source } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { passed, unsure, type BlockRows } from '../columns/block-rows.js';
 import { isLokiMode } from '../common/loki-mode.js';
-import type { Entry, Labels, SourceCount } from '../common/records.js';
+import type { PipelineEntry, Labels, SourceCount } from '../common/records.js';
 import { serviceLabel, withService } from '../common/service-name.js';
 import type { SourcesSearch } from '../common/shard-search.js';
 import { isIn } from '../common/spans.js';
@@ -77,7 +77,7 @@ export class SourceCollector {
     this.#showsService = isLokiMode(search.selector) && (search.by.length === 0 || search.by.includes(serviceLabel));
   }
 
-  add({ record }: Entry): void {
+  add({ record }: PipelineEntry): void {
     const service = this.#needsAttribute(record.labels) ? record.attributes().get(serviceLabel) : undefined;
     const tally = this.#tallyOf(service === undefined ? record.labels : this.#withAttribute(record.labels, service));
     tally.records += 1;

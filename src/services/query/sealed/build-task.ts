@@ -3,7 +3,7 @@ import { ByteBuffer, fieldHeadBytesMax } from '../../../lib/base/byte-buffer.js'
 import type { BuiltSegment, SegmentLayout } from '../../../lib/base/ports/segment-codec.js';
 import { freeBytes, hasOwnMemory, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
-import { recordSetOf } from '../../../lib/zstd/sync.js';
+import { decompressRecordSet } from '../../../lib/zstd/sync.js';
 import { unpackStored } from '../segment/batch-facts.js';
 import { buildSealed, damagedBatch } from './build.js';
 
@@ -26,7 +26,7 @@ export const buildSealedTask: Task<BuildRequest, BuiltSegment> = {
       const batches = stored.map(({ facts, payload }) => ({
         facts,
         payload,
-        content: recordSetOf(facts, payload, bufferFor, (problem) => damagedBatch(facts, problem)),
+        content: decompressRecordSet(facts, payload, bufferFor, (problem) => damagedBatch(facts, problem)),
       }));
       return buildSealed(batches, layout, id, buffer);
     } finally {

@@ -1,5 +1,5 @@
 /** Makes the payloads of sealed batches, in the reading thread. */
-import { ByteBuffer, reusedRoom } from '../../../lib/base/byte-buffer.js';
+import { ByteBuffer, scratchAllocator } from '../../../lib/base/byte-buffer.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { BatchTable, PayloadsWanted } from '../../../lib/base/ports/segment-codec.js';
 import { writeStoredFrame, zstdBytesMax } from '../../../lib/zstd/frame.js';
@@ -47,7 +47,7 @@ const storedBytesOf = ({ bytesBefore }: BatchTable, index: number): number =>
   (bytesBefore[index + 1] as number) - (bytesBefore[index] as number);
 
 const out = new ByteBuffer(0);
-const framesBuffer = reusedRoom();
+const framesBuffer = scratchAllocator();
 
 /** @throws SegmentUnreadable */
 export function payloadsOf(

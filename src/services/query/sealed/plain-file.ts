@@ -1,5 +1,5 @@
 /** A plain file has the payloads of its batches as they were sent, and nothing to search by. */
-import { reusedRoom } from '../../../lib/base/byte-buffer.js';
+import { scratchAllocator } from '../../../lib/base/byte-buffer.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import type { StoredBatch } from '../segment/batch-facts.js';
 import { looksRandom } from '../filter/looks-random.js';
@@ -75,7 +75,7 @@ export class PlainDecoder {
 
   /** Whether the file has exactly these payloads. The check holds one pack at a time. */
   hasPayloadsOf(file: PartFile, batches: readonly StoredBatch[]): boolean {
-    const [places, bufferFor] = [this.#places, reusedRoom()];
+    const [places, bufferFor] = [this.#places, scratchAllocator()];
     let at = 0;
     return this.#packs.every(({ part, batchCount }) => {
       const bytes = file.readInto(part, bufferFor);

@@ -1,6 +1,6 @@
 /** Reconstructs the batches of a segment file with columns, byte for byte. All methods throw SegmentUnreadable. */
 import { crc32 } from '@node-rs/crc32';
-import { ByteBuffer, fieldHeadBytesMax, reusedRoom } from '../../../lib/base/byte-buffer.js';
+import { ByteBuffer, fieldHeadBytesMax, scratchAllocator } from '../../../lib/base/byte-buffer.js';
 import { headerAt, type BatchTable } from '../../../lib/base/ports/segment-codec.js';
 import { returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import { erasedShape, joinRecordSet, type RecordParts } from '../../../lib/records/parts.js';
@@ -27,7 +27,7 @@ export function decodeAllBatches(file: PartFile & { readonly directory: Contents
 /** Returns the text of a block, which need only be valid until the next call. */
 export type TextSource = (file: PartFile, block: StoredBlock) => Buffer;
 
-const textBuffer = reusedRoom();
+const textBuffer = scratchAllocator();
 export const readText: TextSource = (file, { text }) => file.readInto(text, textBuffer);
 
 const rowMask = 2 ** rowBits - 1;

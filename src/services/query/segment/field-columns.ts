@@ -4,8 +4,8 @@ import { textOfField } from '../common/searched-text.js';
 import { detectedLevelLabel, detectLevel } from '../pipeline/detected-level.js';
 import { jsonParser, notAnObject } from '../pipeline/json.js';
 import { logfmtPairsParser } from '../pipeline/logfmt.js';
-import type { Line } from '../pipeline/needle.js';
-import { nameOfKey, type BytesParser, type LineRoom } from '../pipeline/parser.js';
+import type { LineBytes } from '../pipeline/needle.js';
+import { nameOfKey, type BytesParser, type MutableLine } from '../pipeline/parser.js';
 import { errorLabel, isErrorLabel } from '../pipeline/stage.js';
 import { ColumnBuilder } from './column-builder.js';
 import { Dictionary } from './dictionary.js';
@@ -24,7 +24,7 @@ const keyBytesFactor = 8;
 const json = jsonParser({ text: '' });
 const logfmt = logfmtPairsParser(false);
 const notAnObjectError = Buffer.from(notAnObject.error);
-const field: LineRoom = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+const field: MutableLine = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 type Store = Parameters<ColumnBuilder['finish']>[0];
 
@@ -80,7 +80,7 @@ export class FieldColumns {
   }
 
   /** Any line can be read as logfmt, but most have no pair, and one search for `=` serves many of them. */
-  #hasEquals({ bytes, start, end }: Line): boolean {
+  #hasEquals({ bytes, start, end }: LineBytes): boolean {
     if (bytes !== this.#text || this.#equalsAt < start) {
       const at = bytes.indexOf(0x3d, start);
       this.#equalsAt = at < 0 ? bytes.length : at;
@@ -90,7 +90,7 @@ export class FieldColumns {
   }
 }
 
-function hasLongKeys(parser: BytesParser, { start, end }: Line): boolean {
+function hasLongKeys(parser: BytesParser, { start, end }: LineBytes): boolean {
   // A shorter line cannot yield many key bytes.
   if (end - start < 512) return false;
   let left = keyBytesFactor * (end - start);
@@ -150,7 +150,7 @@ class Columns {
     else column?.set(row, bytes, start, end);
   }
 
-  #columnOfKey({ bytes, start, end }: Line): ColumnBuilder | undefined {
+  #columnOfKey({ bytes, start, end }: LineBytes): ColumnBuilder | undefined {
     if (this.#keys.size === keysMax || end - start > nameLengthMax) return this.#columnOfNewKey(bytes, start, end);
     const key = this.#keys.add(bytes, start, end);
     if (key === this.#byKey.length) this.#byKey.push(this.#columnOfNewKey(bytes, start, end));

@@ -1,9 +1,9 @@
 /** The part of a segment file that holds the framing needed to reassemble each batch. */
-import type { Frame, FramedLabelSet } from '../../../lib/records/parts.js';
+import type { RecordSetFrame, FramedLabelSet } from '../../../lib/records/parts.js';
 import { PartWriter, unreadable, type Part, type PartReader } from './part.js';
 
 /** A batch that cannot be reassembled byte for byte is also stored as a verbatim copy. */
-export type StoredFrame = Frame | { readonly copy: Part };
+export type StoredFrame = RecordSetFrame | { readonly copy: Part };
 
 const one = new PartWriter(256);
 

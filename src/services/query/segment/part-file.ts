@@ -1,6 +1,6 @@
 /** Reads the parts of a segment file, wherever its bytes are. Each is checked when it is read. All methods throw SegmentUnreadable. */
 import { crc32 } from '@node-rs/crc32';
-import { asBuffer, reusedRoom } from '../../../lib/base/byte-buffer.js';
+import { asBuffer, scratchAllocator } from '../../../lib/base/byte-buffer.js';
 import { CompressionError } from '../../../lib/base/ports/compressor.js';
 import { decompressZstdInto } from '../../../lib/zstd/sync.js';
 import { formatVersion, magic, trailerBytes } from './directory.js';
@@ -19,7 +19,7 @@ export const bytesInMemory = (bytes: Uint8Array): FileBytes => ({
   read: (target, offset) => asBuffer(bytes).copy(target, 0, offset),
 });
 
-const storedBuffer = reusedRoom();
+const storedBuffer = scratchAllocator();
 
 export class PartFile {
   readonly directoryPart: Part;

@@ -4,7 +4,7 @@
  */
 import { Codec } from '../../../lib/base/ports/compressor.js';
 import { isErasedRecord } from '../../../lib/records/erased.js';
-import { RecordSetSplitter, type Frame } from '../../../lib/records/parts.js';
+import { RecordSetSplitter, type RecordSetFrame } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
 import { Dictionary } from './dictionary.js';
 
@@ -44,7 +44,7 @@ export class SegmentRows {
    *
    * @throws LogboomError DATA_CORRUPT
    */
-  add({ facts, content }: WholeBatch): Frame | undefined {
+  add({ facts, content }: WholeBatch): RecordSetFrame | undefined {
     const splitter = this.#splitter;
     const { reader, shape } = splitter;
     const batch = this.contents.push(content) - 1;

@@ -10,8 +10,8 @@ import type { ColdUsage, FetchedFile } from '../../../lib/base/ports/segment-cod
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
-import type { Batch, SeqRange, TimeRange } from '../common/records.js';
-import type { SearchSegment, SegmentIndex } from '../common/segments.js';
+import type { QueryBatch, SeqRange, TimeRange } from '../common/records.js';
+import type { SearchSegment, SearchIndex } from '../common/segments.js';
 import { isRemoteAt, noSearchStats, remoteWorkOf } from '../common/shard-search.js';
 import type {
   HitKey,
@@ -36,7 +36,7 @@ import { archivedFileOf, loadFirstBatches, readSegment, type ShardWalk } from '.
 
 export interface SearcherOptions {
   readonly workers: Workers;
-  readonly index: SegmentIndex;
+  readonly index: SearchIndex;
   readonly configuration: { readonly query: Pick<Configuration['query'], 'threads' | 'series' | 'resultBytes'> };
   readonly clock: Clock;
 }
@@ -377,7 +377,7 @@ export class SearchPass {
   }
 
   async #scan(part: BatchesPart, isRemote: boolean): Promise<void> {
-    let batches: Batch[];
+    let batches: QueryBatch[];
     try {
       if (isRemote) this.#caller.onRemote?.();
       batches = await loadFirstBatches(this.#walk, part);
@@ -412,7 +412,7 @@ export class SearchPass {
     this.#frontier.add([rest]);
   }
 
-  async #scanBatches(batches: readonly Batch[], part: BatchesPart): Promise<void> {
+  async #scanBatches(batches: readonly QueryBatch[], part: BatchesPart): Promise<void> {
     const range = overlap(part, rangeOfBatches(batches));
     const packed = packBatches(batches);
     const { hits, restFromSeq, partial, elapsedMs } = await this.#options.workers.run(
@@ -476,7 +476,7 @@ function leftParts(part: SegmentPart, left: readonly LeftBlocks[]): SegmentPart[
 }
 
 /** Removes batches from one end until their uncompressed size reaches `bytesMax`, and returns them. */
-function takeBatches(batches: Batch[], bytesMax: number, fromEnd: boolean): Batch[] {
+function takeBatches(batches: QueryBatch[], bytesMax: number, fromEnd: boolean): QueryBatch[] {
   let count = 0;
   for (let bytes = 0; count < batches.length && bytes < bytesMax; count++) {
     bytes += batches.at(fromEnd ? -1 - count : count)?.uncompressedBytes ?? 0;

@@ -6,15 +6,15 @@ import {
   type FetchedFile,
   type MissingRanges,
 } from '../../../lib/base/ports/segment-codec.js';
-import type { Batch, SeqRange, TimeRange } from '../common/records.js';
-import type { SearchSegment, SegmentIndex } from '../common/segments.js';
+import type { QueryBatch, SeqRange, TimeRange } from '../common/records.js';
+import type { SearchSegment, SearchIndex } from '../common/segments.js';
 import type { ArchivedFile, LocalShard } from '../common/shard-search.js';
 import type { ScanFailure } from '../scan/segment-blocks.js';
 import { partsAt, type ShardPart } from './parts.js';
 
 export interface ShardWalk {
   readonly shard: LocalShard;
-  readonly index: SegmentIndex;
+  readonly index: SearchIndex;
   readonly signal: AbortSignal;
   readonly usage?: ColdUsage | undefined;
   /** The walk calls this before it fetches ranges from the repository. */
@@ -33,7 +33,7 @@ export const partsInOrder = async (
 ): Promise<Iterable<ShardPart>> => partsAt(range, await orAborted(index.segmentsOf(shard.stream()), signal), time);
 
 /** Loads the first batches of a range that is not empty. @throws as `LocalShard.load` */
-export const loadFirstBatches = ({ shard, signal, usage }: ShardWalk, range: SeqRange): Promise<Batch[]> =>
+export const loadFirstBatches = ({ shard, signal, usage }: ShardWalk, range: SeqRange): Promise<QueryBatch[]> =>
   orAborted(shard.load(range, loadBytes, { signal, usage }), signal);
 
 /** Returns the repository's copy of the segment, or undefined if there is none or an erasure has replaced the file. */

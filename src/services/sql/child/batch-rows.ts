@@ -1,5 +1,5 @@
 /** Decodes the rows of a page of batches. */
-import type { Batch } from '../../query/common/records.js';
+import type { QueryBatch } from '../../query/common/records.js';
 import { Candidates } from '../../query/scan/candidates.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
 import type { WantedColumns } from '../../query/scan/row-columns.js';
@@ -16,7 +16,7 @@ export class BatchRows implements PageRows {
   readonly #range: { fromSeq: number; readonly toSeq: number };
   readonly #candidates: Candidates;
   /** The remaining batches, in reverse order. */
-  readonly #batches: Batch[];
+  readonly #batches: QueryBatch[];
 
   constructor({ fromSeq, toSeq, batches }: BatchesPage, query: string, wanted: WantedColumns) {
     this.#wanted = wanted;
@@ -43,7 +43,7 @@ export class BatchRows implements PageRows {
    * Adds rows from index `first` on, and returns the chunk's new row count. Rows are counted one by one, because a
    * batch header counts erased records too.
    */
-  #decode(batch: Batch, first: number): number {
+  #decode(batch: QueryBatch, first: number): number {
     const candidates = this.#candidates;
     const { reader } = candidates;
     if (bufferOwner !== candidates) candidates.open(batch);

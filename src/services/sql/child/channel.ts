@@ -3,7 +3,7 @@ import { readSync, writeSync } from 'node:fs';
 import { deserialize } from 'node:v8';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { channelDescriptor, frameOf, lengthBytes } from '../common/messages.js';
-import type { Answer, Job, Outcome, Question, ChildRequests } from '../common/messages.js';
+import type { NodeResponse, Job, JobOutcome, ChildRequest, ChildRequests } from '../common/messages.js';
 
 /** An ordinary exit would wait for DuckDB's threads, which may wait for this one. */
 function die(): never {
@@ -19,7 +19,7 @@ function read(size: number): Buffer {
 
 const receive = (): unknown => deserialize(read(read(lengthBytes).readUInt32LE()));
 
-export function send(message: Question | Outcome): void {
+export function send(message: ChildRequest | JobOutcome): void {
   for (const bytes of frameOf(message)) {
     for (let at = 0; at < bytes.length;) at += writeSync(channelDescriptor, bytes, at);
   }
@@ -32,8 +32,8 @@ export function ask<Type extends keyof ChildRequests>(
   type: Type,
   value: Parameters<ChildRequests[Type]>[0],
 ): ReturnType<ChildRequests[Type]> {
-  send({ type, value } as Question);
-  const response = receive() as Answer;
+  send({ type, value } as ChildRequest);
+  const response = receive() as NodeResponse;
   if ('isRefused' in response) throw new LogboomError('CANCELLED', 'the node has refused');
   return response.value as ReturnType<ChildRequests[Type]>;
 }

@@ -5,7 +5,7 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { oidType } from '../catalog/columns.js';
 import { tokenizeSql } from '../catalog/tokens.js';
 import { invalidStatement } from '../common/errors.js';
-import type { ChildOptions, Job, Outcome } from '../common/messages.js';
+import type { ChildOptions, Job, JobOutcome } from '../common/messages.js';
 import { tableColumns } from '../common/sql.js';
 import type { StatementDescription, Execution, Parameter, SessionFacts, Statement, TableName } from '../common/sql.js';
 import { respelled } from '../dialect/spelling.js';
@@ -28,7 +28,7 @@ import { scanFunction, scanFunctionName, type Pushdown } from './scan.js';
 const pieceBytesMax = 32 * 2 ** 20;
 
 /** Closes the database, unless the process is not to be used again. */
-export async function runJob(database: Database, job: Job, { memoryBytes }: ChildOptions): Promise<Outcome> {
+export async function runJob(database: Database, job: Job, { memoryBytes }: ChildOptions): Promise<JobOutcome> {
   const run = new Run(database, job);
   const finish = (): { isReusable: boolean } => {
     // While rows are outstanding, DuckDB's threads may wait for this one. Memory that the allocators keep counts

@@ -3,7 +3,7 @@ import { BIGINT, DuckDBTableFunction, DuckDBVarCharType, INTEGER, TIMESTAMPTZ, V
 import type { DuckDBDataChunk } from '@duckdb/node-api';
 import duckdb from '@duckdb/node-bindings';
 import type { WantedColumns } from '../../query/scan/row-columns.js';
-import type { Filter, ScanRequest } from '../common/messages.js';
+import type { ScanFilter, TableScanRequest } from '../common/messages.js';
 import { filterOf, unbounded } from '../syntax/bounds.js';
 import { BatchRows } from './batch-rows.js';
 import { ask } from './channel.js';
@@ -29,7 +29,7 @@ const shards = new Int32Array(chunkRows);
 
 /** An upper bound on the rows and attributes that a statement needs from a table. */
 export interface Pushdown extends Pick<WantedColumns, 'attributeNames'> {
-  readonly filter: Filter;
+  readonly filter: ScanFilter;
   readonly mayEndEarly: boolean;
 }
 
@@ -69,7 +69,7 @@ export function scanFunction(
 }
 
 class Scan {
-  readonly #request: ScanRequest;
+  readonly #request: TableScanRequest;
   readonly #wanted: WantedColumns;
   readonly #used: readonly ColumnName[];
   #id: number | undefined;

@@ -1,15 +1,15 @@
 /** Stored batches as one run of bytes: the size of their headers (32 bits, little-endian), the headers, and the payloads. */
-import type { Batch } from '../../query/common/records.js';
+import type { QueryBatch } from '../../query/common/records.js';
 import { packBatches, unpackBatches } from '../../query/scan/packing.js';
 
-export function encodeBatches(batches: readonly Batch[]): Buffer {
+export function encodeBatches(batches: readonly QueryBatch[]): Buffer {
   const { headers, payloads } = packBatches(batches);
   const size = Buffer.allocUnsafe(4);
   size.writeUInt32LE(headers.byteLength);
   return Buffer.concat([size, new Uint8Array(headers.buffer), payloads]);
 }
 
-export function decodeBatches(bytes: Uint8Array): Batch[] {
+export function decodeBatches(bytes: Uint8Array): QueryBatch[] {
   const end = 4 + new DataView(bytes.buffer, bytes.byteOffset).getUint32(0, true);
   // The headers are copied, because doubles must be aligned.
   const headers = new Float64Array(new Uint8Array(bytes.subarray(4, end)).buffer);

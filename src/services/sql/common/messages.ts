@@ -22,7 +22,7 @@ export interface ChildOptions extends WatchOptions {
 export type Job = ({ readonly type: 'describe' } & Statement) | ({ readonly type: 'execute' } & Execution);
 
 /** Every record that the statement needs from a table meets all of these conditions. */
-export interface Filter {
+export interface ScanFilter {
   /** A LogQL log query. */
   readonly query: string;
   readonly time: TimeRange;
@@ -44,11 +44,11 @@ export interface ColumnsPage extends SeqRange {
   readonly rows: readonly RowColumns[];
 }
 
-export type Page = BatchesPage | ColumnsPage;
+export type ScanPage = BatchesPage | ColumnsPage;
 
-export interface ScanRequest {
+export interface TableScanRequest {
   readonly table: number;
-  readonly filter: Filter;
+  readonly filter: ScanFilter;
   /** If this is undefined, the node sends batches and does not read the columns of segments. */
   readonly wanted: WantedColumns | undefined;
   /** The statement may need only the first rows. */
@@ -60,27 +60,27 @@ export interface ChildRequests {
   resolve(names: readonly TableName[]): number[];
   list(nothing: undefined): TableName[];
   /** Returns the number of the scan. */
-  open(scan: ScanRequest): number;
+  open(scan: TableScanRequest): number;
   /** Returns undefined at the end of the scan. */
-  next(scan: number): Page | undefined;
+  next(scan: number): ScanPage | undefined;
   columns(columns: readonly SqlColumn[]): void;
   rows(bytes: Uint8Array): void;
 }
 
-export type Question = {
+export type ChildRequest = {
   [Type in keyof ChildRequests]: { readonly type: Type; readonly value: Parameters<ChildRequests[Type]>[0] };
 }[keyof ChildRequests];
 
 /** The node keeps the cause of a refusal, and reports it when the child has given up. */
-export type Answer = { readonly value: unknown } | { readonly isRefused: true };
+export type NodeResponse = { readonly value: unknown } | { readonly isRefused: true };
 
-export type Outcome = { readonly isReusable: boolean } & (
+export type JobOutcome = { readonly isReusable: boolean } & (
   | { readonly type: 'described'; readonly description: StatementDescription }
   | { readonly type: 'executed'; readonly rows: number }
   | { readonly type: 'failed'; readonly reason: Reason; readonly message: string; readonly facts: ErrorFacts }
 );
 
-export function frameOf(message: Job | Question | Answer | Outcome): [length: Buffer, body: Buffer] {
+export function frameOf(message: Job | ChildRequest | NodeResponse | JobOutcome): [length: Buffer, body: Buffer] {
   const body = serialize(message);
   const length = Buffer.allocUnsafe(lengthBytes);
   length.writeUInt32LE(body.length);

@@ -90,7 +90,7 @@ export type SqlEvent =
  * DuckDB's class of error, such as `Parser`, `Binder`, `Catalog` or `Conversion`, as the fact `class`), SQL_NOT_ALLOWED,
  * SQL_UNAVAILABLE, STREAM_NOT_FOUND for an unknown table, QUERY_LIMIT_EXCEEDED (the fact `limit` names the setting) and QUEUE_FULL.
  */
-export interface Sql {
+export interface SqlEngine {
   /**
    * Describes a statement without reading records. Only the types of the parameters are used, and some parameters may
    * be missing.

@@ -10,7 +10,7 @@ import type {
 } from '../../../lib/proto/generated/logboom/v1/sql.js';
 import type { QueryParts } from '../../query/common/parts.js';
 import type { SeqRange } from '../../query/common/records.js';
-import type { SegmentIndex } from '../../query/common/segments.js';
+import type { SearchIndex } from '../../query/common/segments.js';
 import { openShard } from '../../query/fan-out/open-shard.js';
 import { timeOf } from '../../query/fan-out/requests.js';
 import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
@@ -26,9 +26,9 @@ const selectedSegmentsMax = 4;
 
 export class LocalShards {
   readonly #parts: QueryParts;
-  readonly #index: SegmentIndex;
+  readonly #index: SearchIndex;
 
-  constructor(parts: QueryParts, index: SegmentIndex) {
+  constructor(parts: QueryParts, index: SearchIndex) {
     this.#parts = parts;
     this.#index = index;
   }

@@ -1,9 +1,9 @@
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { Page } from '../common/messages.js';
+import type { ScanPage } from '../common/messages.js';
 
 interface Scan {
-  readonly pages: AsyncGenerator<Page, void, void>;
-  ahead: Promise<IteratorResult<Page, void>> | undefined;
+  readonly pages: AsyncGenerator<ScanPage, void, void>;
+  ahead: Promise<IteratorResult<ScanPage, void>> | undefined;
   /** The size of the scan's last page, which it keeps until the next one is requested. */
   keptBytes: number;
 }
@@ -30,7 +30,7 @@ export class Scans {
   }
 
   /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
-  async next(id: number): Promise<Page | undefined> {
+  async next(id: number): Promise<ScanPage | undefined> {
     const scan = this.#scans.get(id);
     if (scan === undefined) throw new Error(`there is no scan ${id}`);
     const result = await (scan.ahead ?? scan.pages.next());

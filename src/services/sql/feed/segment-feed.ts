@@ -1,10 +1,10 @@
 /** Reads the rows of one statement from the segments of this node's replicas, in the query pool. */
-import { Share } from '../../../lib/async/fair-queue.js';
+import { FairShare } from '../../../lib/async/fair-queue.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import type { QueryParts } from '../../query/common/parts.js';
 import type { SeqRange } from '../../query/common/records.js';
-import type { SearchSegment, SegmentIndex } from '../../query/common/segments.js';
+import type { SearchSegment, SearchIndex } from '../../query/common/segments.js';
 import { isRemoteAt, type LocalShard } from '../../query/common/shard-search.js';
 import { recordsIn, touches } from '../../query/common/spans.js';
 import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
@@ -13,7 +13,7 @@ import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js'
 import type { ShardPart } from '../../query/shard/parts.js';
 import { readRowsTask } from '../../query/shard/pool-tasks.js';
 import { partsInOrder, readSegment, type ShardWalk } from '../../query/shard/shard-walk.js';
-import type { Filter } from '../common/messages.js';
+import type { ScanFilter } from '../common/messages.js';
 
 export interface FeedChunk extends SeqRange {
   /** All rows that may match the filter, or undefined if batches must be read instead. */
@@ -27,7 +27,7 @@ interface Planned extends SeqRange {
 
 interface FeedRequest {
   readonly shard: PinnedShard;
-  readonly filter: Filter;
+  readonly filter: ScanFilter;
   readonly wanted: WantedColumns;
   readonly mayEndEarly: boolean;
 }
@@ -52,15 +52,15 @@ const aheadMax = 8;
 
 export class SegmentFeed {
   readonly #parts: QueryParts;
-  readonly #index: SegmentIndex;
+  readonly #index: SearchIndex;
   readonly #signal: AbortSignal;
-  readonly #share = new Share();
+  readonly #share = new FairShare();
   readonly #scans = new Semaphore(scansMax);
   readonly #usage: ColdUsage;
   /** The number of chunks that were prefetched and not yet consumed. */
   #ahead = 0;
 
-  constructor(parts: QueryParts, index: SegmentIndex, signal: AbortSignal, usage: ColdUsage) {
+  constructor(parts: QueryParts, index: SearchIndex, signal: AbortSignal, usage: ColdUsage) {
     this.#parts = parts;
     this.#index = index;
     this.#signal = signal;

@@ -14,7 +14,7 @@ import { boundsOf, streamFieldsOf } from '../../query/fan-out/shard-messages.js'
 import { gapOf, isUnreachable, shardOf, type PinnedShard, type ShardName } from '../../query/fan-out/shards.js';
 import { overlap, rangeOfBatches, recordsIn } from '../../query/common/spans.js';
 import { encodeBatches } from '../common/batches.js';
-import type { Filter, Page, ScanRequest } from '../common/messages.js';
+import type { ScanFilter, ScanPage, TableScanRequest } from '../common/messages.js';
 import type { TableName } from '../common/sql.js';
 import type { LocalShards } from './local-shards.js';
 import { rowBytesOf, countOf, type SegmentFeed, type FeedChunk } from './segment-feed.js';
@@ -78,7 +78,7 @@ export class Tables {
     }
   }
 
-  async *scan(request: ScanRequest): AsyncGenerator<Page, void, void> {
+  async *scan(request: TableScanRequest): AsyncGenerator<ScanPage, void, void> {
     const table = this.#tables[request.table];
     if (table === undefined) throw new Error(`there is no table ${request.table}`);
     const pages =
@@ -115,13 +115,13 @@ export class Tables {
   }
 
   /** Returns the part of a shard's range that the filter leaves. */
-  #narrow(shard: number, range: SeqRange, { shards, seqs }: Filter): SeqRange {
+  #narrow(shard: number, range: SeqRange, { shards, seqs }: ScanFilter): SeqRange {
     const left = overlap(range, shard >= shards.first && shard <= shards.last ? seqs : { fromSeq: 0, toSeq: 0 });
     this.work.recordsSkipped += recordsIn(range) - recordsIn(left);
     return left;
   }
 
-  async *#archivePages(archive: Archive, filter: Filter): AsyncGenerator<Page, void, void> {
+  async *#archivePages(archive: Archive, filter: ScanFilter): AsyncGenerator<ScanPage, void, void> {
     for (const shard of archive.shards) {
       const range = this.#narrow(shard.shard, shard, filter);
       if (recordsIn(range) === 0) continue;
@@ -137,7 +137,7 @@ export class Tables {
     }
   }
 
-  async *#topicPages(shards: readonly PinnedShard[], request: ScanRequest): AsyncGenerator<Page, void, void> {
+  async *#topicPages(shards: readonly PinnedShard[], request: TableScanRequest): AsyncGenerator<ScanPage, void, void> {
     for (const shard of shards) {
       // The remaining ranges form a stack.
       const left = [this.#narrow(shard.index, { fromSeq: shard.firstSeq, toSeq: shard.nextSeq }, request.filter)];
@@ -161,8 +161,8 @@ export class Tables {
   async *#rangePages(
     shard: PinnedShard,
     whole: SeqRange,
-    { filter, wanted, mayEndEarly }: ScanRequest,
-  ): AsyncGenerator<Page, void, void> {
+    { filter, wanted, mayEndEarly }: TableScanRequest,
+  ): AsyncGenerator<ScanPage, void, void> {
     if (recordsIn(whole) === 0) return;
     const chunks: Iterable<FeedChunk> | AsyncIterable<FeedChunk> =
       wanted === undefined ? [whole] : this.#segments.chunks(whole, { shard, filter, wanted, mayEndEarly });
@@ -177,7 +177,7 @@ export class Tables {
     }
   }
 
-  async *#batchPages(shard: PinnedShard, range: SeqRange, filter: Filter): AsyncGenerator<Page, void, void> {
+  async *#batchPages(shard: PinnedShard, range: SeqRange, filter: ScanFilter): AsyncGenerator<ScanPage, void, void> {
     for await (const { fromSeq, toSeq } of this.#select(shard, range, filter)) {
       for (let seq = fromSeq; seq < toSeq;) {
         const page = await this.#load(shard, { fromSeq: seq, toSeq });
@@ -188,7 +188,11 @@ export class Tables {
     }
   }
 
-  async *#select(shard: PinnedShard, whole: SeqRange, { query, time }: Filter): AsyncGenerator<SeqRange, void, void> {
+  async *#select(
+    shard: PinnedShard,
+    whole: SeqRange,
+    { query, time }: ScanFilter,
+  ): AsyncGenerator<SeqRange, void, void> {
     if (query === '{}' && time.startNanos === allTime.startNanos && time.endNanos === allTime.endNanos)
       return yield whole;
     for (let { fromSeq } = whole; fromSeq < whole.toSeq;) {

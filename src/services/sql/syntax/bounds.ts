@@ -5,7 +5,7 @@
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { allTime } from '../../query/common/records.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
-import type { Filter } from '../common/messages.js';
+import type { ScanFilter } from '../common/messages.js';
 
 /** Both ends are inclusive. */
 export type ClosedInterval = readonly [low: bigint, high: bigint];
@@ -131,7 +131,7 @@ function matchersOf({ name, values, patterns, other }: FieldBounds): string[] {
   return other === undefined ? [matcher] : [matcher, `${name}!=${stringOf(other)}`];
 }
 
-export function filterOf({ time, seq, shard, fields, lines }: Bounds): Filter {
+export function filterOf({ time, seq, shard, fields, lines }: Bounds): ScanFilter {
   const matchers = fields.flatMap(matchersOf);
   const stages = lines
     .filter((group) => group.length <= alternativesMax)

@@ -1,9 +1,9 @@
 import { readFile, rm, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { Configuration } from '../../../../src/collect/agent/config/configuration.js';
+import { AgentConfiguration } from '../../../../src/collect/agent/config/configuration.js';
 import { needingRestart, readSettings } from '../../../../src/collect/agent/config/settings.js';
-import { Field } from '../../../../src/server/pipelines/field.js';
+import { ConfigField } from '../../../../src/server/pipelines/field.js';
 import { savedForms } from '../../../support/saved-forms.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 
@@ -13,14 +13,14 @@ const defaults = { home: '/home/me', stateDir: '/default', nodeName: undefined }
 async function configurationOf(
   content: string | Buffer,
   flags: object = {},
-): Promise<Configuration & { file: string }> {
+): Promise<AgentConfiguration & { file: string }> {
   const file = path.join(await temporaryDirectory(), 'agent.yaml');
   await writeFile(file, content);
-  const given = readSettings(new Field(flags), { directory: '/cwd', home: defaults.home });
-  return new Configuration(file, given, defaults) as Configuration & { file: string };
+  const given = readSettings(new ConfigField(flags), { directory: '/cwd', home: defaults.home });
+  return new AgentConfiguration(file, given, defaults) as AgentConfiguration & { file: string };
 }
 
-const load = async (content: string | Buffer, flags?: object): ReturnType<Configuration['load']> =>
+const load = async (content: string | Buffer, flags?: object): ReturnType<AgentConfiguration['load']> =>
   (await configurationOf(content, flags)).loadRunnable();
 
 test('the example loads, however it was saved', async () => {

@@ -1,7 +1,7 @@
 /** A replica whose own disk hangs or is full gives up leadership, where others can go on, and comes back when it is well. */
 import { describe, expect, it, vi } from 'vitest';
 import { defaultReplicaOptions } from '../../../../src/core/partition/index.js';
-import type { Message } from '../../../../src/core/raft/types.js';
+import type { RaftMessage } from '../../../../src/core/raft/types.js';
 import { defaultStateStoreSizes } from '../../../../src/core/state-store/index.js';
 import type { WriteAheadLog } from '../../../../src/core/wal/types.js';
 import { partitionId, singleNode, TestGroup, type NodeOptions, type TestNode } from '../support/nodes.js';
@@ -34,7 +34,7 @@ function useUpWal(node: TestNode): () => void {
   const wal = node.running.walMemory as WriteAheadLog;
   const spies = [
     vi.spyOn(wal, 'space', 'get').mockReturnValue('low'),
-    vi.spyOn(wal, 'roomBytes', 'get').mockReturnValue(0),
+    vi.spyOn(wal, 'writableBytes', 'get').mockReturnValue(0),
   ];
   return () => {
     for (const spy of spies) spy.mockRestore();
@@ -284,7 +284,7 @@ describe('a leader whose disk is full', () => {
       const [full] = othersOf(group, leader) as [TestNode];
       full.disk.capacityBytes = full.disk.usedBytes;
       while (!full.running.walHealth.isOutOfSpace) await group.propose(leader, 'x'.repeat(2000));
-      const sent: Message[] = [];
+      const sent: RaftMessage[] = [];
       group.travel = (message, _from, to) => {
         if (to === full.id && message.type === 'append' && message.entries.length > 0) sent.push(message);
         return 1;

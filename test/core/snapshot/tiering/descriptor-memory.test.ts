@@ -52,7 +52,7 @@ test('a segment takes less than 1 KiB, and nothing once it is retired', async ()
 
   table.retire(model.streamId, Infinity);
   table.publish();
-  table.takeNews();
+  table.takeChanges();
   names.note('empty', { ...manifest, segments: [] });
   expect((heapBytes() - before) / count).toBeLessThan(200);
 });

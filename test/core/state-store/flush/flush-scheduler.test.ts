@@ -225,7 +225,7 @@ describe('the scheduler', () => {
     for (let step = 0; step < 4000; step += 1) {
       for (const [at, each] of stores.entries()) {
         each.dirty(1);
-        void schedulers[at]?.awaitRoom(asPartitionId(1));
+        void schedulers[at]?.awaitCapacity(asPartitionId(1));
       }
       await pass(clock, 10);
       const flushing = stores.filter(({ flushingBytes }) => flushingBytes > 0).length;
@@ -273,12 +273,12 @@ describe('the scheduler', () => {
     const { clock, scheduler, stores } = scheduled(3);
     scheduler.run();
     stores[0]?.dirty(90);
-    expect(scheduler.awaitRoom(asPartitionId(1))).toBeUndefined();
+    expect(scheduler.awaitCapacity(asPartitionId(1))).toBeUndefined();
     stores[1]?.dirty(90);
     stores[2]?.dirty(90);
     await pass(clock, 20);
     let room = false;
-    const waiting = scheduler.awaitRoom(asPartitionId(1))?.then(() => (room = true));
+    const waiting = scheduler.awaitCapacity(asPartitionId(1))?.then(() => (room = true));
     await pass(clock, 20);
     expect(room).toBe(false);
     await clock.run(waiting ?? Promise.resolve());
@@ -291,7 +291,7 @@ describe('the scheduler', () => {
     const { clock, scheduler, stores } = scheduled(1);
     scheduler.run();
     let writes = 0;
-    while (scheduler.awaitRoom(asPartitionId(1)) === undefined && writes < 100) {
+    while (scheduler.awaitCapacity(asPartitionId(1)) === undefined && writes < 100) {
       stores[0]?.dirty(30);
       writes += 1;
     }
@@ -331,7 +331,7 @@ describe('the scheduler', () => {
     const { clock, scheduler, stores } = scheduled(4);
     for (const each of stores) each.dirty(60);
     scheduler.run();
-    const waiting = scheduler.awaitRoom(asPartitionId(1));
+    const waiting = scheduler.awaitCapacity(asPartitionId(1));
     const stopped = scheduler.stop();
     await waiting;
     await clock.run(stopped);

@@ -169,9 +169,9 @@ describe('retention', () => {
   test('and the deletion of a stream leave no descriptor behind, also across a restart', async () => {
     const { partition } = await filled(12);
     for (let count = 0; count < 12; count += 1) await partition.seal('app', 1);
-    partition.machine.segments.takeNews();
+    partition.machine.segments.takeChanges();
     partition.run({ type: 'set-first-seq', streamId: 1, firstSeq: 10 });
-    expect(partition.machine.segments.takeNews().retired.map(({ toSeq }) => toSeq)).toEqual([2, 4, 6, 8, 10]);
+    expect(partition.machine.segments.takeChanges().retired.map(({ toSeq }) => toSeq)).toEqual([2, 4, 6, 8, 10]);
     await partition.release();
     expect(keysOf(partition, Keyspace.segment)).toBe(7);
     partition.run({ type: 'delete-stream', streamId: 1, expectedEpoch: undefined });

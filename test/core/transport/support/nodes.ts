@@ -3,7 +3,7 @@ import type { LogboomError } from '../../../../src/lib/base/errors.js';
 import { asLsn, asNodeId, asReplicaId, asTerm, type NodeId } from '../../../../src/lib/base/ids.js';
 import { noLogger, type Logger } from '../../../../src/lib/base/ports/logger.js';
 import type { Metrics } from '../../../../src/lib/base/ports/metrics.js';
-import type { Message } from '../../../../src/core/raft/index.js';
+import type { RaftMessage } from '../../../../src/core/raft/index.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
 import {
   Links,
@@ -124,12 +124,12 @@ export function statusOf(node: TestNode, peer: { readonly id: NodeId }): PeerSta
 
 export const isConnected = (node: TestNode, peer: TestNode): boolean => statusOf(node, peer).state === 'connected';
 
-export function heartbeat(round: number): Message {
+export function heartbeat(round: number): RaftMessage {
   const [from, to] = [asReplicaId(1), asReplicaId(2)];
   return { type: 'heartbeat', from, to, term: asTerm(1), commit: asLsn(0), round };
 }
 
-export function appendOf(data: Uint8Array, lsn = 1): Message {
+export function appendOf(data: Uint8Array, lsn = 1): RaftMessage {
   return {
     type: 'append',
     from: asReplicaId(1),

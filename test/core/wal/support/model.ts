@@ -5,7 +5,7 @@
  */
 import type { Lsn, PartitionId, ReplicaId, Term } from '../../../../src/lib/base/ids.js';
 import { asLsn } from '../../../../src/lib/base/ids.js';
-import type { ConfState, Entry, HardState } from '../../../../src/core/raft/types.js';
+import type { ConfState, RaftEntry, HardState } from '../../../../src/core/raft/types.js';
 import type { PartitionLog, WriteAheadLog } from '../../../../src/core/wal/types.js';
 import { hardState, readAll } from './simulated.js';
 
@@ -19,11 +19,11 @@ export interface ModelPartition {
   /** Of the last reset: there are no entries at or below it. */
   resetLsn: number;
   /** Also those at or below the trim point: they may be there or not. */
-  entries: Map<number, Entry>;
+  entries: Map<number, RaftEntry>;
 }
 
 export type ModelOperation = { readonly partition: PartitionId; durable: boolean } & (
-  | { readonly kind: 'persist'; readonly hardState: HardState | undefined; readonly entries: readonly Entry[] }
+  | { readonly kind: 'persist'; readonly hardState: HardState | undefined; readonly entries: readonly RaftEntry[] }
   | { readonly kind: 'trim'; readonly lsn: Lsn; readonly confState: ConfState }
   | { readonly kind: 'create'; readonly replicaId: ReplicaId; readonly confState: ConfState }
   | { readonly kind: 'remove' }
@@ -106,7 +106,7 @@ function applyPersist(
 
 export interface Observed {
   readonly log: PartitionLog;
-  readonly entries: ReadonlyMap<number, Entry>;
+  readonly entries: ReadonlyMap<number, RaftEntry>;
 }
 
 export async function observe(wal: WriteAheadLog): Promise<Map<PartitionId, Observed>> {

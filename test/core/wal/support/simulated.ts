@@ -9,7 +9,7 @@ import type { Disk } from '../../../../src/lib/base/ports/disk.js';
 import type { Environment } from '../../../../src/lib/base/ports/environment.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
-import type { ConfState, Entry, HardState, Persist } from '../../../../src/core/raft/types.js';
+import type { ConfState, RaftEntry, HardState, Persist } from '../../../../src/core/raft/types.js';
 import type { WalOptions } from '../../../../src/core/wal/options.js';
 import type { PartitionLog } from '../../../../src/core/wal/types.js';
 
@@ -86,31 +86,31 @@ export function hardState(term: number, vote: number, commit: number): HardState
   return { term: asTerm(term), vote: asReplicaId(vote), commit: asLsn(commit) };
 }
 
-export function entry(at: number, term: number, data: string | Uint8Array): Entry {
+export function entry(at: number, term: number, data: string | Uint8Array): RaftEntry {
   const bytes = typeof data === 'string' ? Uint8Array.from(Buffer.from(data)) : data;
   return { lsn: asLsn(at), term: asTerm(term), kind: 0, data: bytes };
 }
 
-export function entries(from: number, to: number, term: number, dataBytes = 20): Entry[] {
-  const list: Entry[] = [];
+export function entries(from: number, to: number, term: number, dataBytes = 20): RaftEntry[] {
+  const list: RaftEntry[] = [];
   for (let at = from; at <= to; at++)
     list.push(entry(at, term, Uint8Array.from(Buffer.alloc(dataBytes, `${at}/${term} `))));
   return list;
 }
 
 let nextToken = 1;
-export function persist(list: readonly Entry[], state?: HardState, mustSync = true): Persist {
+export function persist(list: readonly RaftEntry[], state?: HardState, mustSync = true): Persist {
   return { token: nextToken++, hardState: state, entries: list, mustSync };
 }
 
 /** Resolves when it is durable. */
-export function appended(log: PartitionLog, list: readonly Entry[], state?: HardState): Promise<void> {
+export function appended(log: PartitionLog, list: readonly RaftEntry[], state?: HardState): Promise<void> {
   return new Promise((resolve) => log.append(persist(list, state), resolve));
 }
 
 /** Everything that can be read, in as many calls as it takes. */
-export async function readAll(log: PartitionLog, from: Lsn = log.oldestLsn, maxBytes = 3000): Promise<Entry[]> {
-  const list: Entry[] = [];
+export async function readAll(log: PartitionLog, from: Lsn = log.oldestLsn, maxBytes = 3000): Promise<RaftEntry[]> {
+  const list: RaftEntry[] = [];
   for (let at = from; at <= log.lastLsn;) {
     const page = await log.read(at, asLsn(log.lastLsn + 1), maxBytes);
     if (page.length === 0) throw new Error(`nothing at ${at} of [${log.oldestLsn}, ${log.lastLsn}]`);

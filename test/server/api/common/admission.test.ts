@@ -48,7 +48,7 @@ describe('appends', () => {
     const admission = make();
     admission.setDiskFull({ freeBytes: 5, lowWaterMarkBytes: 10 });
     expect(reasonOf(() => admission.admit(1))).toBe('DISK_FULL');
-    expect(reasonOf(() => admission.assertDiskHasRoom())).toBe('DISK_FULL');
+    expect(reasonOf(() => admission.requireDiskSpace())).toBe('DISK_FULL');
     admission.setDiskFull({ freeBytes: 11, lowWaterMarkBytes: 10 });
     expect(() => admission.admit(1)).toThrow(/fell below .*\(10\) and is now 11 bytes.*a quarter above/);
     admission.setDiskFull(undefined);

@@ -8,10 +8,10 @@ import { encodeAppendSessionOk } from '../../../../src/server/api/wire/responses
 import { ManualClock } from '../../../support/manual-clock.js';
 import { streamCodecs } from '../../../support/proto-codecs.js';
 import type { LeaderRoute } from '../../../../src/server/cluster/leadership/leaders.js';
-import type { SessionAppends, SessionRequest } from '../../../../src/server/api/common/session-appends.js';
+import type { SessionAppends, SessionAppendRequest } from '../../../../src/server/api/common/session-appends.js';
 
 const varint = (number: number): Uint8Array => new ProtobufWriter().uint64(1, number).finish().subarray(1);
-const request = (number: number): SessionRequest => ({
+const request = (number: number): SessionAppendRequest => ({
   message: Buffer.from([number]),
   requestId: varint(number),
   append: new ProtobufWriter().string(1, 'web').finish(),

@@ -6,14 +6,18 @@ import { asNodeId, asPartitionId } from '../../../../src/lib/base/ids.js';
 import { ProtobufWriter } from '../../../../src/lib/base/protobuf.js';
 import { AppendAdmission } from '../../../../src/server/api/common/admission.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
-import { lateAnswerMs } from '../../../../src/server/cluster/leadership/leaders.js';
+import { lateResponseMs } from '../../../../src/server/cluster/leadership/leaders.js';
 import { RoutedAppends } from '../../../../src/server/api/forwarding/routed-appends.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import type { PartitionId } from '../../../../src/lib/base/ids.js';
 import type { Clock } from '../../../../src/lib/base/ports/clock.js';
 import type { RemoteCalls } from '../../../../src/server/api/forwarding/remote-calls.js';
 import type { Leaders, LeaderRoute } from '../../../../src/server/cluster/leadership/leaders.js';
-import type { AppendTurn, SessionAppends, SessionRequest } from '../../../../src/server/api/common/session-appends.js';
+import type {
+  AppendQueuePosition,
+  SessionAppends,
+  SessionAppendRequest,
+} from '../../../../src/server/api/common/session-appends.js';
 
 /** The session that the other node would see. */
 class FakeCall extends EventEmitter {
@@ -56,7 +60,7 @@ class Setup {
       failureOf: () => new LogboomError('LEADERSHIP_LOST', 'the connection was lost'),
     };
     const local: SessionAppends = {
-      answer: async (request: SessionRequest, _signal: AbortSignal, turn: AppendTurn) => {
+      answer: async (request: SessionAppendRequest, _signal: AbortSignal, turn: AppendQueuePosition) => {
         await turn.previous;
         turn.done();
         return Buffer.from(`local ${request.message.toString()}`);
@@ -140,9 +144,9 @@ test("a leader that has handed over had no time to answer when another partition
   const answer = setup.append(1, 'a');
   await settle();
   setup.lead(3, 3);
-  await clock.advance(lateAnswerMs - 1);
+  await clock.advance(lateResponseMs - 1);
   setup.lead(1, 3);
-  await clock.advance(lateAnswerMs - 1);
+  await clock.advance(lateResponseMs - 1);
   setup.calls.get(2)?.emit('data', Buffer.from('stored a'));
   expect(await answer).toBe('stored a');
 });
@@ -155,8 +159,8 @@ test('a silent leader is given up also when only the election was told of, not i
   await settle();
   setup.lead(1, 2);
   setup.routes.set(1, { type: 'local' });
-  await clock.advance(lateAnswerMs);
-  await clock.advance(lateAnswerMs);
+  await clock.advance(lateResponseMs);
+  await clock.advance(lateResponseMs);
   setup.calls.get(2)?.emit('data', Buffer.from('stored a'));
   expect(await answer).toBe('LEADERSHIP_LOST');
 });

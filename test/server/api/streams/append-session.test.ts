@@ -10,7 +10,7 @@ import { encodeAppendSessionError, encodeAppendSessionOk } from '../../../../src
 import { streamCodecs } from '../../../support/proto-codecs.js';
 import type { ServerDuplexStream } from '@grpc/grpc-js';
 import type { Caller } from '../../../../src/server/auth/authenticator.js';
-import type { AppendTurn, SessionRequest } from '../../../../src/server/api/common/session-appends.js';
+import type { AppendQueuePosition, SessionAppendRequest } from '../../../../src/server/api/common/session-appends.js';
 import type { Message } from '../../../support/proto-codecs.js';
 import type { CallContext } from '../../../../src/server/api/common/context.js';
 import { channelOf } from '../../../../src/services/protocols/grpc/handlers.js';
@@ -87,7 +87,7 @@ class Session {
     return settle();
   }
 
-  async #answer({ requestId, append }: SessionRequest, turn: AppendTurn): Promise<Buffer> {
+  async #answer({ requestId, append }: SessionAppendRequest, turn: AppendQueuePosition): Promise<Buffer> {
     const { stream } = decodeAppendRequest(append);
     this.taken.push(stream);
     if (stream === 'missing') {

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { AppendAdmission } from '../../../../src/server/api/common/admission.js';
 import type { Router } from '../../../../src/server/api/common/routing.js';
-import { Appender } from '../../../../src/server/api/streams/appends.js';
+import { AppendHandler } from '../../../../src/server/api/streams/appends.js';
 import type { Environment } from '../../../../src/lib/base/ports/environment.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
 import { defaultStreamsLimits } from '../../../../src/core/streams/index.js';
@@ -19,7 +19,7 @@ test('a burst of large changes is not verified in one turn, which cost the leade
     proposed += 1;
     return { result: partition.applyEntries([command])[0] };
   };
-  const appender = new Appender({
+  const appender = new AppendHandler({
     featureLevel: () => 2,
     environment: { clock, crc32: crc, metrics: noMetrics } as unknown as Environment,
     router: { replicaOfStream: () => ({ machine: partition.machine, propose }) } as unknown as Router,

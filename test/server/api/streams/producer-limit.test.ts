@@ -2,7 +2,7 @@
 import { expect, test } from 'vitest';
 import { AppendAdmission } from '../../../../src/server/api/common/admission.js';
 import type { Router } from '../../../../src/server/api/common/routing.js';
-import { Appender } from '../../../../src/server/api/streams/appends.js';
+import { AppendHandler } from '../../../../src/server/api/streams/appends.js';
 import type { Environment } from '../../../../src/lib/base/ports/environment.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
 import { defaultStreamsLimits } from '../../../../src/core/streams/index.js';
@@ -22,7 +22,7 @@ function streamWithLimit(producersPerStreamMax: number) {
     reader: partition.store,
     propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
   };
-  const appender = new Appender({
+  const appender = new AppendHandler({
     featureLevel: () => 1,
     environment: { clock, crc32: crc, compressor: testCompressor, metrics: noMetrics } as unknown as Environment,
     router: { replicaOfStream: () => replica } as unknown as Router,

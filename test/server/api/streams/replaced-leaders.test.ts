@@ -3,7 +3,7 @@ import { describe, expect, test } from 'vitest';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
 import { AppendAdmission } from '../../../../src/server/api/common/admission.js';
-import { Appender } from '../../../../src/server/api/streams/appends.js';
+import { AppendHandler } from '../../../../src/server/api/streams/appends.js';
 import { StreamMethods } from '../../../../src/server/api/streams/stream-service.js';
 import { defaultStreamsLimits } from '../../../../src/core/streams/index.js';
 import { TestPartition } from '../../../core/streams/support/partition.js';
@@ -34,7 +34,7 @@ function servicesOf(partition: TestPartition, confirm: () => void) {
   const router = { replicaOfStream: () => replica } as unknown as Router;
   const admission = new AppendAdmission({ inFlightBytesMax: 1 << 20, inFlightItemsMax: 10 });
   const shared = { environment, router, admission, featureLevel: () => 1, limits: defaultStreamsLimits };
-  const appender = new Appender(shared);
+  const appender = new AppendHandler(shared);
   const streams = new StreamMethods({
     ...shared,
     streamsMax: 10,

@@ -5,7 +5,7 @@ import { asSeq } from '../../../../src/lib/base/ids.js';
 import type { FeedOptions } from '../../../../src/services/export/archive/types.js';
 import { ObjectStoreError } from '../../../../src/core/object-store/index.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
-import type { Batch, SeqRange, TimeRange } from '../../../../src/services/query/common/records.js';
+import type { QueryBatch, SeqRange, TimeRange } from '../../../../src/services/query/common/records.js';
 import { encodePageToken } from '../../../../src/core/streams/index.js';
 import { pagesFrom, recordsOfPages, type PageRequest } from '../../../contracts/pagination.js';
 import { recordOf, recordsOfBatches, storedBatch } from '../../../support/records.js';
@@ -15,7 +15,7 @@ const timeMs = Date.UTC(2026, 2, 1);
 const range = (from: number, to: number): number[] => Array.from({ length: to - from }, (_, index) => from + index);
 
 /** Ten records a batch, and a batch a second. */
-const batchesOf = (from: number, to: number, lineOf = (seq: number): string => `line ${seq}`): Batch[] =>
+const batchesOf = (from: number, to: number, lineOf = (seq: number): string => `line ${seq}`): QueryBatch[] =>
   range(from / 10, to / 10).map((ten) =>
     storedBatch(
       10 * ten,

@@ -13,7 +13,7 @@ import { loadConfiguration } from '../../../../src/node/index.js';
 import { nodeEnvironmentParts } from '../../../../src/lib/platform/node-environment.js';
 import { compressZstd, decompressZstd } from '../../../../src/lib/zstd/sync.js';
 import { methods, type ResponseOf } from '../../../../src/lib/proto/methods.js';
-import type { Batch, SeqRange } from '../../../../src/services/query/common/records.js';
+import type { QueryBatch, SeqRange } from '../../../../src/services/query/common/records.js';
 import type { PageRequest } from '../../../contracts/pagination.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { MemoryObjectStore } from '../../../support/memory-object-store.js';
@@ -71,7 +71,7 @@ export class Bucket implements ExportedTopic {
   }
 
   /** One file, of all the batches unless a range is given. */
-  async encode(batches: readonly Batch[], options: WriteOptions = {}): Promise<FinishedFile> {
+  async encode(batches: readonly QueryBatch[], options: WriteOptions = {}): Promise<FinishedFile> {
     const { shard = 0, epoch = 7, forks, fromSeq = batches[0]!.firstSeq, toSeq, pieceBytes } = options;
     const history = { topic: this.topic, shard, epoch, forks };
     const writer = new PooledFileWriters(workers, pieceBytes).open(this.spec, history, fromSeq);
@@ -81,7 +81,7 @@ export class Bucket implements ExportedTopic {
   }
 
   /** Stores the file, and moves the shard's position behind it. */
-  async write(batches: readonly Batch[], options: WriteOptions = {}): Promise<FinishedFile> {
+  async write(batches: readonly QueryBatch[], options: WriteOptions = {}): Promise<FinishedFile> {
     const file = await this.encode(batches, options);
     for (const { name, parts } of file.objects) await this.objects.putIfAbsent(name, parts);
     this.shards[options.shard ?? 0] = { epoch: options.epoch ?? 7, nextSeq: file.toSeq };

@@ -8,7 +8,7 @@ import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { objectName, prefixEndMs } from '../../../../src/services/export/files/names.js';
 import { compressionsOf, type FileFormat, type FileSpec } from '../../../../src/services/export/files/types.js';
 import { PooledFileWriters } from '../../../../src/services/export/files/writer.js';
-import type { Batch } from '../../../../src/services/query/common/records.js';
+import type { QueryBatch } from '../../../../src/services/query/common/records.js';
 import { recordOf, recordsOfBatches, storedBatch, type ModelRecord } from '../../../support/records.js';
 import { rounds } from '../../../support/rounds.js';
 import { Bucket, contextOf, specOf, workers } from './bucket.js';
@@ -17,8 +17,8 @@ const timeMs = Date.UTC(2026, 2, 1, 7, 30, 0, 250);
 const pairs = (fields: Record<string, string>): ModelRecord['labels'] =>
   Object.entries(fields).map(([key, value]) => ({ key, value }));
 
-async function archived(bucket: Bucket): Promise<Batch[]> {
-  const all: Batch[] = [];
+async function archived(bucket: Bucket): Promise<QueryBatch[]> {
+  const all: QueryBatch[] = [];
   const [shard] = (await bucket.service.open(bucket.name, contextOf())).shards;
   for await (const batches of shard!.batches()) all.push(...batches);
   return all;

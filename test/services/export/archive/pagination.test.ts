@@ -9,7 +9,7 @@ import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { shardName, topicOfStream } from '../../../../src/lib/base/shards.js';
 import type { FileFormat } from '../../../../src/services/export/files/types.js';
 import { loadConfiguration, startNode, type RunningNode } from '../../../../src/node/index.js';
-import type { Batch } from '../../../../src/services/query/common/records.js';
+import type { QueryBatch } from '../../../../src/services/query/common/records.js';
 import { pagesFrom, paginationContract, recordsOfPages, type ReadPage } from '../../../contracts/pagination.js';
 import { messageOfBatch, recordOf, recordsOfBatches, storedBatch } from '../../../support/records.js';
 import type { ModelRecord, PlacedRecord } from '../../../support/records.js';
@@ -35,10 +35,10 @@ function recordAt(shard: number, seq: number, hasLabels: boolean): ModelRecord {
 }
 
 /** Batches of all codecs and of many sizes; the shards get theirs at the same time, so that append times tie. */
-async function fill(topic: string, shardCount: number): Promise<{ epoch: number; batches: Batch[] }[]> {
+async function fill(topic: string, shardCount: number): Promise<{ epoch: number; batches: QueryBatch[] }[]> {
   const context = { signal: new AbortController().signal };
   await node.api.call('CreateTopic', { name: topic, shards: shardCount }, context);
-  const shards = Array.from({ length: shardCount }, () => ({ epoch: 0, nextSeq: 0, batches: [] as Batch[] }));
+  const shards = Array.from({ length: shardCount }, () => ({ epoch: 0, nextSeq: 0, batches: [] as QueryBatch[] }));
   for (let round = 0; round < 12; round++) {
     const appends = shards.map(async (state, shard) => {
       const length = [1, 30, 2, 17][(round + shard) % 4]!;

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
-import { parseTime } from '../../../../src/cli/common/time.js';
+import { parseLocalTime } from '../../../../src/cli/common/time.js';
 import { readStartOf } from '../../../../src/services/protocols/http/records/read-query.js';
 import { requestedTimeOf } from '../../../../src/services/protocols/http/search/time-range.js';
 import { UrlParameters } from '../../../../src/services/protocols/http/server/query.js';
@@ -38,7 +38,7 @@ test.each([
   vi.stubEnv('TZ', 'Asia/Tokyo');
   onTestFinished(() => void vi.unstubAllEnvs());
   expect({
-    command: outcome(() => parseTime(text, nowMs)),
+    command: outcome(() => parseLocalTime(text, nowMs)),
     search: outcome(() => Number(requestedTimeOf(queryOf(text), nowMs).fields.startUnixNanos?.slice(0, -6))),
     read: outcome(() => readStartOf(queryOf(text), nowMs).sinceUnixMs),
   }).toEqual({ command, search, read });

@@ -8,19 +8,19 @@ import { openAuthenticator } from '../../../../src/server/auth/authenticator.js'
 import { errorRegistry, LogboomError, type Reason } from '../../../../src/lib/base/errors.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { Semaphore } from '../../../../src/lib/async/semaphore.js';
-import type { Route } from '../../../../src/services/protocols/http/server/exchange.js';
+import type { HttpRoute } from '../../../../src/services/protocols/http/server/exchange.js';
 import { HttpServer, type HttpServerParts } from '../../../../src/services/protocols/http/server/http-server.js';
 import { seededRandom } from '../../../core/state-store/support.js';
 import { TestAuthority } from '../../../support/certificates.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 
-const echo: Route = {
+const echo: HttpRoute = {
   method: 'POST',
   path: '/echo',
   protocol: 'echo',
   handle: async (exchange) => exchange.json(200, { topic: exchange.topic, body: String(await exchange.readBody()) }),
 };
-const routes: Route[] = [
+const routes: HttpRoute[] = [
   echo,
   { ...echo, path: '/echo/:topic' },
   { ...echo, path: '/own', errorBody: ({ reason }) => ({ type: 'text/plain', content: `own ${reason}` }) },
@@ -152,7 +152,7 @@ describe('bodies', () => {
 
   it('share the signal of their connection, and leave no listener on it', async () => {
     const signals: AbortSignal[] = [];
-    const handle: Route['handle'] = (exchange) => {
+    const handle: HttpRoute['handle'] = (exchange) => {
       signals.push(exchange.signal);
       return echo.handle(exchange);
     };

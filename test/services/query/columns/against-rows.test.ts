@@ -4,7 +4,7 @@ import { beforeEach, describe, expect, it } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { storedNames } from '../../../../src/services/query/columns/names.js';
 import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
-import { allTime, type Batch } from '../../../../src/services/query/common/records.js';
+import { allTime, type QueryBatch } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { ShardSearch, SearchStats } from '../../../../src/services/query/common/shard-search.js';
 import { impliedNamesOf } from '../../../../src/services/query/pipeline/implied.js';
@@ -186,7 +186,7 @@ const samplesOf = (query: string): ShardSearch => ({ type: 'samples', query, lea
 /** Answers the work on the segment, unless the query fails on both. */
 async function compare(
   segment: SearchSegment,
-  batches: readonly Batch[],
+  batches: readonly QueryBatch[],
   search: ShardSearch,
   fromSeq = 0,
 ): Promise<SearchStats | undefined> {

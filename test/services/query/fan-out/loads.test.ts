@@ -1,6 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
-import { Share } from '../../../../src/lib/async/fair-queue.js';
+import { FairShare } from '../../../../src/lib/async/fair-queue.js';
 import type { LocalShard } from '../../../../src/services/query/common/shard-search.js';
 import { Loads } from '../../../../src/services/query/fan-out/loads.js';
 
@@ -20,7 +20,7 @@ test('all searches together load a few runs of batches at a time, and a newcomer
   } as LocalShard;
   const load = (fromSeq: number): Promise<unknown> =>
     loads
-      .queued(shard, { share: new Share(), hold: (bytes) => (held += bytes) }, new AbortController().signal)
+      .queued(shard, { share: new FairShare(), hold: (bytes) => (held += bytes) }, new AbortController().signal)
       .load({ fromSeq, toSeq: fromSeq + 1 }, 1);
   await Promise.all(Array.from({ length: 10 }, (_, seq) => load(seq)));
   expect([most, held, begun.slice(0, 4)]).toEqual([3, 10_000, [0, 1, 2, 9]]);

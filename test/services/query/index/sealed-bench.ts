@@ -6,7 +6,7 @@ import { SegmentFiles } from '../../../../src/core/partition/segments/segment-fi
 import { SegmentCache, SegmentReads } from '../../../../src/core/partition/segments/segment-reads.js';
 import {
   expectResult,
-  isMarked,
+  isMarkedForErasure,
   nextPhysicalDeletion,
   type SealedSegment,
 } from '../../../../src/core/streams/index.js';
@@ -202,7 +202,7 @@ export class SealedBench {
   }
 
   get marked(): SealedSegment[] {
-    return this.sealed.filter(({ id, fromSeq, toSeq }) => isMarked(this.stream, fromSeq, toSeq, id));
+    return this.sealed.filter(({ id, fromSeq, toSeq }) => isMarkedForErasure(this.stream, fromSeq, toSeq, id));
   }
 
   /** Replaces the segment, and deletes its file at once. */

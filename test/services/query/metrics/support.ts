@@ -1,8 +1,8 @@
 /** Metric queries over records in memory, through the parser, the reader of batches and the pipeline. */
 import { QueryResponse } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
 import type { Series } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
-import type { Entry } from '../../../../src/services/query/common/records.js';
-import type { Steps } from '../../../../src/services/query/common/shard-search.js';
+import type { PipelineEntry } from '../../../../src/services/query/common/records.js';
+import type { EvaluationSteps } from '../../../../src/services/query/common/shard-search.js';
 import type { MetricQuery } from '../../../../src/services/query/common/syntax.js';
 import { leavesOf } from '../../../../src/services/query/logql/leaves.js';
 import { parseQuery } from '../../../../src/services/query/logql/parse.js';
@@ -18,7 +18,7 @@ export const limits: SampleLimits = { series: 10_000, resultBytes: 32 << 20 };
 
 export const nanos = (seconds: number): bigint => BigInt(seconds) * 1_000_000_000n;
 
-export function stepsOf(firstSeconds: number, stepSeconds = 0, count = 1): Steps {
+export function stepsOf(firstSeconds: number, stepSeconds = 0, count = 1): EvaluationSteps {
   return { firstNanos: nanos(firstSeconds), stepNanos: nanos(stepSeconds), count };
 }
 
@@ -29,7 +29,7 @@ export function eachEntry(
   text: string,
   leaf: number,
   records: readonly TestRecord[],
-  use: (entry: Entry) => void,
+  use: (entry: PipelineEntry) => void,
 ): void {
   const log = leavesOf(metricQuery(text))[leaf]?.log;
   if (log === undefined) throw new Error(`no leaf ${leaf}`);
@@ -43,7 +43,12 @@ export function eachEntry(
   }
 }
 
-export function partialsOf(text: string, records: readonly TestRecord[], steps: Steps, bounds = limits): Uint8Array[] {
+export function partialsOf(
+  text: string,
+  records: readonly TestRecord[],
+  steps: EvaluationSteps,
+  bounds = limits,
+): Uint8Array[] {
   return leavesOf(metricQuery(text)).map((_, leaf) => {
     const collector = new SampleCollector(text, metricQuery(text), leaf, steps, bounds);
     eachEntry(text, leaf, records, (entry) => collector.add(entry));
@@ -54,7 +59,7 @@ export function partialsOf(text: string, records: readonly TestRecord[], steps: 
 export async function seriesOf(
   query: string,
   partials: readonly Uint8Array[],
-  steps: Steps,
+  steps: EvaluationSteps,
   bounds = limits,
 ): Promise<Series[]> {
   const { messages } = await evaluateTask.run({ query, steps, isInstant: steps.count === 1, limits: bounds, partials });
@@ -65,7 +70,7 @@ export async function seriesOf(
 export async function run(
   text: string,
   records: readonly TestRecord[],
-  steps: Steps,
+  steps: EvaluationSteps,
   bounds = limits,
 ): Promise<string[]> {
   const series = await seriesOf(text, partialsOf(text, records, steps, bounds), steps, bounds);

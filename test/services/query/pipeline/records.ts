@@ -1,5 +1,5 @@
 /** Runs pipelines over records that are written out in a test. */
-import type { Entry, QueryPipeline, RecordView } from '../../../../src/services/query/common/records.js';
+import type { PipelineEntry, QueryPipeline, RecordView } from '../../../../src/services/query/common/records.js';
 import { parseQuery } from '../../../../src/services/query/logql/parse.js';
 import { compilePipeline } from '../../../../src/services/query/pipeline/pipeline.js';
 
@@ -32,16 +32,16 @@ export function pipelineOf(query: string): QueryPipeline {
   return compilePipeline(text, log);
 }
 
-export function run(query: string, ...record: Parameters<typeof recordOf>): Entry | undefined {
+export function run(query: string, ...record: Parameters<typeof recordOf>): PipelineEntry | undefined {
   return pipelineOf(query).run(recordOf(...record));
 }
 
-export function lineOf(entry: Entry | undefined): string | undefined {
+export function lineOf(entry: PipelineEntry | undefined): string | undefined {
   return entry && Buffer.from(entry.line()).toString();
 }
 
 /** Of all kinds, but for `detected_level`. */
-export function labelsOf(entry: Entry | undefined): Values | undefined {
+export function labelsOf(entry: PipelineEntry | undefined): Values | undefined {
   if (entry === undefined) return undefined;
   const { labels, attributes, parsed } = entry.fields();
   return Object.fromEntries([...labels, ...attributes, ...parsed].filter(([name]) => name !== 'detected_level'));

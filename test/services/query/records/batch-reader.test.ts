@@ -1,14 +1,14 @@
 import { describe, expect, test } from 'vitest';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { Hit } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
-import type { Batch } from '../../../../src/services/query/common/records.js';
+import type { QueryBatch } from '../../../../src/services/query/common/records.js';
 import { BatchReader } from '../../../../src/services/query/records/batch-reader.js';
 import { encodeHit } from '../../../../src/services/query/records/hit.js';
 import { appendTimeMs, batchOf, batchOfBytes } from './batches.js';
 
 const appendNanos = BigInt(appendTimeMs) * 1_000_000n;
 
-function read(batch: Batch, reader = new BatchReader('app')): unknown[] {
+function read(batch: QueryBatch, reader = new BatchReader('app')): unknown[] {
   const records = [];
   for (reader.open(batch); reader.next();) {
     records.push([

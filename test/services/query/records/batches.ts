@@ -2,7 +2,7 @@
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { compressZstd } from '../../../../src/lib/zstd/sync.js';
 import { RecordSet } from '../../../../src/lib/proto/generated/logboom/v1/streams.js';
-import type { Batch } from '../../../../src/services/query/common/records.js';
+import type { QueryBatch } from '../../../../src/services/query/common/records.js';
 
 export interface TestRecord {
   readonly line: string | Uint8Array;
@@ -17,7 +17,7 @@ const pairs = (fields = {}): { key: string; value: string }[] =>
   Object.entries<string>(fields).map(([key, value]) => ({ key, value }));
 
 /** Labels need the codec `zstdLabels`. */
-export function batchOf(firstSeq: number, records: readonly TestRecord[], codec: Codec = Codec.zstdLabels): Batch {
+export function batchOf(firstSeq: number, records: readonly TestRecord[], codec: Codec = Codec.zstdLabels): QueryBatch {
   const sets: string[] = ['[]'];
   const parts = records.flatMap(({ line, timeNanos, labels, attributes }) => {
     const key = JSON.stringify(pairs(labels));
@@ -38,7 +38,7 @@ export function batchOf(firstSeq: number, records: readonly TestRecord[], codec:
   return batchOfBytes(firstSeq, records.length, Buffer.concat(parts), codec);
 }
 
-export function batchOfBytes(firstSeq: number, recordCount: number, content: Uint8Array, codec: Codec): Batch {
+export function batchOfBytes(firstSeq: number, recordCount: number, content: Uint8Array, codec: Codec): QueryBatch {
   const payload = codec === Codec.none ? new Uint8Array(content) : compressZstd(content);
   return { firstSeq, recordCount, appendTimeMs, codec, uncompressedBytes: content.length, payload };
 }

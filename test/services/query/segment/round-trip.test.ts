@@ -4,7 +4,7 @@ import fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { RecordSetSplitter } from '../../../../src/lib/records/parts.js';
-import type { Batch } from '../../../../src/services/query/common/records.js';
+import type { QueryBatch } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
 import { decodeAllBatches } from '../../../../src/services/query/segment/decode.js';
@@ -72,7 +72,7 @@ it('does not decode and sort megabytes of labels at once', () => {
 });
 
 it('holds more records, sources and shapes than a group does', () => {
-  const lines = (from: number): Batch =>
+  const lines = (from: number): QueryBatch =>
     batchOf(
       from,
       Array.from({ length: 9000 }, (_, at) => ({

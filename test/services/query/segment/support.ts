@@ -1,8 +1,8 @@
 import { crc32 } from '@node-rs/crc32';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { writeBigVarint, writeVarint } from '../../../../src/lib/base/varint.js';
-import { compressZstd, recordSetOf } from '../../../../src/lib/zstd/sync.js';
-import type { Batch, Requirements } from '../../../../src/services/query/common/records.js';
+import { compressZstd, decompressRecordSet } from '../../../../src/lib/zstd/sync.js';
+import type { QueryBatch, Requirements } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { SegmentBuildRequest } from '../../../../src/services/query/index/build-messages.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
@@ -33,7 +33,7 @@ const attributesOf = (pairs: Line['labels'] = {}): Buffer[] =>
   );
 
 /** With label sets, compressed. */
-export function batchOf(firstSeq: number, lines: readonly Line[]): Batch {
+export function batchOf(firstSeq: number, lines: readonly Line[]): QueryBatch {
   const numbers = new Map<string, number>();
   const parts: Buffer[] = [];
   for (const { value, timeNanos, labels, attributes } of lines) {
@@ -54,9 +54,10 @@ export function batchOf(firstSeq: number, lines: readonly Line[]): Batch {
   return { firstSeq, recordCount: lines.length, appendTimeMs: 1_800_000_000_000, ...stored };
 }
 
-export const contentOf = (batch: Batch): Buffer => recordSetOf(batch, batch.payload, (bytes) => Buffer.alloc(bytes));
+export const contentOf = (batch: QueryBatch): Buffer =>
+  decompressRecordSet(batch, batch.payload, (bytes) => Buffer.alloc(bytes));
 
-export function storedOf(batch: Batch, given: Partial<BatchFacts> = {}): StoredBatch {
+export function storedOf(batch: QueryBatch, given: Partial<BatchFacts> = {}): StoredBatch {
   const { payload, ...head } = batch;
   const contentCrc = given.contentCrc ?? crc32(contentOf(batch));
   return {
@@ -92,7 +93,11 @@ export function writeStored(
   return outcome;
 }
 
-export const writeBatches = (folder: string, batches: readonly Batch[], rest?: Partial<SegmentBuildRequest>): Written =>
+export const writeBatches = (
+  folder: string,
+  batches: readonly QueryBatch[],
+  rest?: Partial<SegmentBuildRequest>,
+): Written =>
   writeStored(
     folder,
     batches.map((batch) => storedOf(batch)),

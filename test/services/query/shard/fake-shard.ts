@@ -2,8 +2,8 @@
 import { readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
 import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
-import type { Batch, SeqRange } from '../../../../src/services/query/common/records.js';
-import type { SearchSegment, SegmentIndex } from '../../../../src/services/query/common/segments.js';
+import type { QueryBatch, SeqRange } from '../../../../src/services/query/common/records.js';
+import type { SearchSegment, SearchIndex } from '../../../../src/services/query/common/segments.js';
 import type { LocalShard } from '../../../../src/services/query/common/shard-search.js';
 import { mergeSamplesTask } from '../../../../src/services/query/metrics/tasks.js';
 import type { SegmentsInput } from '../../../../src/services/query/scan/segment-search.js';
@@ -39,7 +39,7 @@ export interface Layout {
 
 export const limits = { series: 1000, resultBytes: 2 ** 20 };
 
-export class FakeShard implements LocalShard, SegmentIndex {
+export class FakeShard implements LocalShard, SearchIndex {
   firstSeq = 0;
   loads = 0;
   beforeLoad: () => Promise<void> | void = () => undefined;
@@ -57,7 +57,7 @@ export class FakeShard implements LocalShard, SegmentIndex {
   ]);
   readonly #lines: readonly Line[];
   readonly #layout: Layout;
-  readonly #batches: Batch[];
+  readonly #batches: QueryBatch[];
 
   constructor(folder: string, lines: readonly Line[], layout: Layout) {
     this.#lines = lines;
@@ -87,7 +87,7 @@ export class FakeShard implements LocalShard, SegmentIndex {
     return { name: 'app#3', firstSeq: this.firstSeq, nextSeq: this.#lines.length } as StreamView;
   }
 
-  async load({ fromSeq, toSeq }: SeqRange): Promise<Batch[]> {
+  async load({ fromSeq, toSeq }: SeqRange): Promise<QueryBatch[]> {
     this.loads += 1;
     await this.beforeLoad();
     if (fromSeq < this.firstSeq) throw new LogboomError('RECORD_TRIMMED', 'trimmed');

@@ -9,7 +9,7 @@ import type { BodyStart } from '../server/body.js';
 import { compressionOf, headBytes, isSupported } from '../../../../lib/content/compression.js';
 import { encodingNamed } from '../../../../lib/content/encoding.js';
 import { errorJson, HttpError } from '../server/errors.js';
-import type { Exchange, Route } from '../server/exchange.js';
+import type { Exchange, HttpRoute } from '../server/exchange.js';
 import { badParameter, UrlParameters } from '../server/query.js';
 import { jsonFormat } from './json-format.js';
 import type { JsonOptions } from './json-records.js';
@@ -46,7 +46,7 @@ const chunkedBuffering = { waitMs: Infinity, mayExceedLimit: false };
 /** The body of a pipe cannot be sent again, so it is streamed early. curl reveals a pipe by sending `Expect`. */
 const pipeBuffering = { waitMs: 1000, mayExceedLimit: true };
 
-export function appendRoutes(parts: ListenerParts): Route[] {
+export function appendRoutes(parts: ListenerParts): HttpRoute[] {
   let slots: StreamSlots | undefined;
   const handle = async (exchange: Exchange): Promise<void> => {
     const { sink, configuration } = parts;

@@ -1,5 +1,5 @@
 /** Turns one JSON object into one record, by the names of its fields. */
-import type { LabelPair, LabelSet } from '../../../ingest/label-sets.js';
+import type { LabelPair, EncodedLabelSet } from '../../../ingest/label-sets.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
 import { JsonFields } from '../../../../lib/parsers/json-fields.js';
 import type { JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
@@ -21,7 +21,7 @@ export interface JsonOptions extends TextOptions {
 interface KnownLabels {
   /** The value of each label field, or undefined if the record lacked that field. */
   readonly values: readonly (Buffer | undefined)[];
-  readonly set: LabelSet;
+  readonly set: EncodedLabelSet;
 }
 
 const knownLabelsMax = 4096;
@@ -42,7 +42,7 @@ export class JsonRecordMapper {
   readonly #found: Int32Array;
   /** A cache of label sets, indexed by a hash of their values. */
   readonly #knownLabels = new Map<number, KnownLabels>();
-  readonly #fixedLabels: LabelSet;
+  readonly #fixedLabels: EncodedLabelSet;
   readonly #fixedKey: Buffer | undefined;
   #lastLabels: KnownLabels | undefined;
   #start = 0;
@@ -186,7 +186,7 @@ export class JsonRecordMapper {
   }
 
   /** Sources repeat, so a set is looked up by the bytes of its values; strings are made only for a new one. */
-  #labels(): LabelSet {
+  #labels(): EncodedLabelSet {
     if (this.#firstLabelSlot === this.#found.length) return this.#fixedLabels;
     if (this.#lastLabels === undefined || !this.#hasLabels(this.#lastLabels.values))
       this.#lastLabels = this.#findLabels();

@@ -4,7 +4,7 @@ import { PageEnd } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import type { BatchSliceMessage } from '../../../../lib/proto/hot-messages.js';
 import type { ResponseOf } from '../../../../lib/proto/methods.js';
 import type { ListenerParts } from '../../common/listener.js';
-import type { Exchange, Route } from '../server/exchange.js';
+import type { Exchange, HttpRoute } from '../server/exchange.js';
 import { badParameter, UrlParameters } from '../server/query.js';
 import { headersOfLines, SendBudget, write } from '../server/sending.js';
 import { followRecords } from './follow.js';
@@ -36,7 +36,7 @@ const factsOf = ({ nextPageToken, end }: Pick<ResponseOf<'Read'>, 'nextPageToken
   more: end !== PageEnd.PAGE_END_STREAM,
 });
 
-export function readRoutes(parts: ListenerParts): Route[] {
+export function readRoutes(parts: ListenerParts): HttpRoute[] {
   const reads = new HttpReads(parts);
   return [
     { method: 'GET', path: '/v1/topics/:topic/records', handle: (exchange) => reads.records(exchange) },

@@ -2,7 +2,7 @@
 import { isUtf8 } from 'node:buffer';
 import { BatchRecords, type LogRecord, type RecordAttribute } from '../../../../client/wire/records.js';
 import type { Task } from '../../../../lib/platform/worker-pool.js';
-import { recordSetOf } from '../../../../lib/zstd/sync.js';
+import { decompressRecordSet } from '../../../../lib/zstd/sync.js';
 import { asBuffer } from '../../../../lib/base/byte-buffer.js';
 import type { RenderedChunk, RecordsRenderJob, RenderTask } from './rendered-records.js';
 
@@ -29,7 +29,7 @@ export const renderTask: Task<RecordsRenderJob, RenderedChunk> & RenderTask = {
 function* recordsOf({ slices, isBackward }: RecordsRenderJob): Generator<LogRecord> {
   for (const { slice, payload } of slices) {
     const bytes = slice.batch
-      ? recordSetOf(slice.batch, payload, (size) => Buffer.allocUnsafe(size))
+      ? decompressRecordSet(slice.batch, payload, (size) => Buffer.allocUnsafe(size))
       : asBuffer(payload);
     yield* new BatchRecords(slice, bytes).records(isBackward);
   }

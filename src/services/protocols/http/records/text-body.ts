@@ -1,7 +1,7 @@
 /** The code that the formats for lines and for JSON share. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { ContentError } from '../../../../lib/content/content-error.js';
-import { encodingOf } from '../../../../lib/content/encoding.js';
+import { textEncodingOf } from '../../../../lib/content/encoding.js';
 import type { LineEnds } from '../../../../lib/content/line-ends.js';
 import { describeNotText } from '../../../../lib/content/not-text.js';
 import type { EventTimeFinder } from '../../../../lib/parsers/event-time/finder.js';
@@ -66,7 +66,7 @@ function utf16WithoutMark(body: Buffer): string | undefined {
 /** @throws LogboomError CODEC_NOT_SUPPORTED for a body that is not text, INVALID_ARGUMENT */
 export function encodingOfBody(body: Buffer, declared: string | undefined): string {
   try {
-    const { name } = encodingOf(body, declared ?? utf16WithoutMark(body));
+    const { name } = textEncodingOf(body, declared ?? utf16WithoutMark(body));
     const kind = describeNotText(body, name);
     if (kind === undefined) return name;
     throw new LogboomError('CODEC_NOT_SUPPORTED', `the body ${kind}; binary=true stores its bytes as they are`);

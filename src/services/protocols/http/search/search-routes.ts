@@ -4,7 +4,7 @@ import { topicShardsMax } from '../../../../lib/base/shards.js';
 import { ResultType } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { ListenerParts } from '../../common/listener.js';
 import { formatOf, isSet } from '../records/read-query.js';
-import type { Exchange, Route } from '../server/exchange.js';
+import type { Exchange, HttpRoute } from '../server/exchange.js';
 import { follow } from '../server/following.js';
 import { parametersOf } from '../server/form.js';
 import { withProtoNames } from '../server/proto-names.js';
@@ -32,9 +32,9 @@ const typeNames: Readonly<Record<number, string>> = {
   [ResultType.RESULT_TYPE_SCALAR]: 'scalar',
 };
 
-export function searchRoutes(parts: ListenerParts): Route[] {
+export function searchRoutes(parts: ListenerParts): HttpRoute[] {
   const searches = new Searches(parts);
-  const route = (method: Route['method'], path: string, serve: typeof sources): Route => ({
+  const route = (method: HttpRoute['method'], path: string, serve: typeof sources): HttpRoute => ({
     method,
     path,
     handle: async (exchange) => serve(searches, exchange, await parametersOf(exchange)),

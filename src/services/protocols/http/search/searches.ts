@@ -1,6 +1,6 @@
 /** Calls QueryService for a route. Hits, series and sources stay bytes on this thread: the query pool renders them. */
 import { ProtobufReader } from '../../../../lib/base/protobuf.js';
-import { Share } from '../../../../lib/async/fair-queue.js';
+import { FairShare } from '../../../../lib/async/fair-queue.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
 import type { Task } from '../../../../lib/platform/worker-pool.js';
 import {
@@ -105,7 +105,7 @@ export class Searches {
     // The messages are copied, because a view would send its whole buffer to the thread.
     const messages = given.messages?.map((message) => new Uint8Array(message));
     const moved = messages?.map(({ buffer }) => buffer);
-    return this.parts.queryWorkers.run({ name }, { ...given, messages }, moved, signal, new Share());
+    return this.parts.queryWorkers.run({ name }, { ...given, messages }, moved, signal, new FairShare());
   }
 
   /**

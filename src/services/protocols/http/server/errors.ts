@@ -12,7 +12,7 @@ export class HttpError extends LogboomError {
   }
 }
 
-export interface Body {
+export interface ResponseBody {
   /** The value of `Content-Type`. */
   readonly type: string;
   readonly content: string | Uint8Array;
@@ -55,7 +55,7 @@ export function retryAfterSeconds({ retryAfterMs = 0 }: LogboomError): number {
   return Math.max(1, Math.ceil(retryAfterMs / 1000));
 }
 
-export function jsonBody(value: unknown): Body {
+export function jsonBody(value: unknown): ResponseBody {
   return { type: 'application/json', content: `${JSON.stringify(value)}\n` };
 }
 

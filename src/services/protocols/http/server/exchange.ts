@@ -7,9 +7,9 @@ import type { LogboomError } from '../../../../lib/base/errors.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
 import { asBearer } from '../../common/basic-authentication.js';
 import { restOfBody, type BodyReader, type BodyRequest, type BodyStart, type BufferingLimit } from './body.js';
-import { jsonBody, type Body } from './errors.js';
+import { jsonBody, type ResponseBody } from './errors.js';
 
-export interface Route {
+export interface HttpRoute {
   readonly method: 'GET' | 'POST' | 'PUT' | 'PATCH' | 'DELETE';
   /** The path may have parameters, as in `/v1/topics/:topic`, or end in `*`. */
   readonly path: string;
@@ -29,7 +29,7 @@ export interface Route {
    */
   handle(exchange: Exchange): Promise<void> | void;
   /** Formats an error in place of the API's JSON format. */
-  errorBody?(error: LogboomError, exchange: Exchange): Body;
+  errorBody?(error: LogboomError, exchange: Exchange): ResponseBody;
 }
 
 export interface ExchangeParts {
@@ -84,7 +84,7 @@ export class Exchange {
   #isBodyAsked = false;
   #isStreamed = false;
 
-  constructor(request: IncomingMessage, response: ServerResponse, parts: ExchangeParts, route?: Route) {
+  constructor(request: IncomingMessage, response: ServerResponse, parts: ExchangeParts, route?: HttpRoute) {
     this.request = request;
     this.response = response;
     this.#parts = parts;
@@ -175,7 +175,7 @@ export class Exchange {
     this.send(status, jsonBody(value));
   }
 
-  send(status: number, body?: Body, headers?: OutgoingHttpHeaders): void {
+  send(status: number, body?: ResponseBody, headers?: OutgoingHttpHeaders): void {
     const { request, response } = this;
     const hasBody = request.headers['transfer-encoding'] !== undefined || Number(request.headers['content-length']) > 0;
     const isEarly = hasBody && !request.complete;

@@ -15,7 +15,7 @@ import { formatAddress, listenError } from '../../../../lib/platform/listen.js';
 import { BodyReader, type BodyReaderParts } from './body.js';
 import { refuseForeignLinks, refuseForeignPages, type BrowserPolicy } from './browser-guard.js';
 import { errorJson, HttpError, jsonBody, retryAfterSeconds, httpStatusOf } from './errors.js';
-import { Exchange, pathOf, type ExchangeParts, type Route } from './exchange.js';
+import { Exchange, pathOf, type ExchangeParts, type HttpRoute } from './exchange.js';
 import { requestClass, responseToUpgrade } from './upgrades.js';
 
 export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
@@ -29,7 +29,7 @@ export interface HttpServerParts extends Omit<BodyReaderParts, 'clock'> {
   /** The server uses plain HTTP if this is undefined. */
   readonly tls: TlsOptions | undefined;
   readonly authenticator: Pick<Authenticator, 'isOpen' | 'refusalOf'>;
-  readonly routes: readonly Route[];
+  readonly routes: readonly HttpRoute[];
   /** Counts a failed request of a route that takes records. */
   readonly onRefused: (protocol: string, error: LogboomError) => void;
 }
@@ -42,7 +42,7 @@ const headerBytesMax = 64 * 1024;
  */
 const surplusConnectionsMax = 256;
 const pipelinedRequestsMax = 128;
-const methods: readonly Route['method'][] = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
+const methods: readonly HttpRoute['method'][] = ['GET', 'POST', 'PUT', 'PATCH', 'DELETE'];
 
 export class HttpServer {
   readonly #parts: HttpServerParts;
@@ -156,7 +156,7 @@ export class HttpServer {
 
   #isForWebSocket({ method, url = '', headers }: http.IncomingMessage): boolean {
     if (method !== 'GET' || headers.upgrade?.toLowerCase() !== 'websocket') return false;
-    return (this.#router.find(method, url)?.store as Route | undefined)?.isWebSocket ?? false;
+    return (this.#router.find(method, url)?.store as HttpRoute | undefined)?.isWebSocket ?? false;
   }
 
   readonly #accept = (request: http.IncomingMessage, response: http.ServerResponse): void => {
@@ -179,8 +179,8 @@ export class HttpServer {
     if (request.socket.destroyed) return;
     // This clears the timeout that was set for sending the previous response.
     if (request.socket.timeout) request.socket.setTimeout(0);
-    const found = this.#router.find(request.method as Route['method'], pathOf(request));
-    const route = found?.store as Route | undefined;
+    const found = this.#router.find(request.method as HttpRoute['method'], pathOf(request));
+    const route = found?.store as HttpRoute | undefined;
     const exchange = new Exchange(request, response, this.#exchangeParts, route);
     const isTaken = !this.#draining.signal.aborted;
     if (isTaken) this.#countUntilAnswered(response);
@@ -207,7 +207,7 @@ export class HttpServer {
     if (this.#unanswered === 0) this.#onAnswered?.();
   };
 
-  #check({ request, response, context }: Exchange, route: Route | undefined): void {
+  #check({ request, response, context }: Exchange, route: HttpRoute | undefined): void {
     const { authenticator, connectionsMax } = this.#parts;
     if (!this.#admit(request.socket)) {
       response.setHeader('connection', 'close');
@@ -242,7 +242,7 @@ export class HttpServer {
     return new HttpError(405, 'INVALID_ARGUMENT', `${shown} takes ${allowed}, not ${request.method}`);
   }
 
-  #fail(exchange: Exchange, route: Route | undefined, error: LogboomError): void {
+  #fail(exchange: Exchange, route: HttpRoute | undefined, error: LogboomError): void {
     if (route?.protocol !== undefined && !exchange.isBodyRead) this.#parts.onRefused(route.protocol, error);
     const { response } = exchange;
     // A response that has begun is aborted, so that the caller cannot mistake it for a complete one.

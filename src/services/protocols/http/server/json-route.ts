@@ -1,7 +1,7 @@
 /** Routes that take a small JSON object and respond with a message of the API. */
 import type { z } from 'zod';
 import { LogboomError } from '../../../../lib/base/errors.js';
-import type { Exchange, Route } from './exchange.js';
+import type { Exchange, HttpRoute } from './exchange.js';
 import { withProtoNames } from './proto-names.js';
 import { UrlParameters } from './query.js';
 
@@ -9,11 +9,11 @@ import { UrlParameters } from './query.js';
 const bodyBytesMax = 16 * 1024;
 
 export function route<Name extends string>(
-  method: Route['method'],
+  method: HttpRoute['method'],
   path: string,
   parameters: readonly Name[],
   serve: (exchange: Exchange, query: UrlParameters<Name>) => Promise<readonly [status: number, message: unknown]>,
-): Route {
+): HttpRoute {
   return {
     method,
     path,

@@ -1,5 +1,5 @@
 /** Serves DescribeConfigs, AlterConfigs and IncrementalAlterConfigs. */
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { alterConfigs, describeConfigs, incrementalAlterConfigs } from './messages.js';
 import { requireRepository } from './tier-configs.js';
@@ -8,7 +8,7 @@ import { eachTopic, topicErrorOf, findTopic, requireAdmin } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
 import type { KafkaConfigChange, ConfigEntry, KafkaSettings } from './topic-configs.js';
-import type { ClusterParts } from './topics.js';
+import type { KafkaClusterParts } from './topics.js';
 
 const resourceTypes = { topic: 2, broker: 4 };
 
@@ -22,7 +22,7 @@ interface Alteration {
   readonly validateOnly: boolean;
 }
 
-export function configHandlers(parts: ClusterParts): Handler[] {
+export function configHandlers(parts: KafkaClusterParts): Handler[] {
   return [
     handler(describeConfigs, async ({ resources, includeSynonyms }, call) => ({
       results: await eachResource(resources, call, async (resource) => {
@@ -56,7 +56,7 @@ function withSynonym(config: ConfigEntry): object {
 }
 
 async function describe(
-  parts: ClusterParts,
+  parts: KafkaClusterParts,
   { resourceType, resourceName }: Resource,
   context: RequestContext,
 ): Promise<ConfigEntry[]> {
@@ -64,13 +64,13 @@ async function describe(
   // here.
   if (resourceType === resourceTypes.broker) return resourceName === '' ? [] : brokerConfigsOf(parts.configuration);
   if (resourceType !== resourceTypes.topic) {
-    throw new Refusal(ErrorCode.invalidRequest, 'only topics and brokers have configs');
+    throw new KafkaRefusal(ErrorCode.invalidRequest, 'only topics and brokers have configs');
   }
   return configsOf(parts.configuration, (await findTopic(parts, resourceName, context)).config);
 }
 
 async function alter(
-  parts: ClusterParts,
+  parts: KafkaClusterParts,
   { resources, validateOnly }: Alteration,
   call: KafkaCall,
   changeOf: (configs: readonly KafkaConfigChange[], present: KafkaSettings) => KafkaSettings,
@@ -80,13 +80,14 @@ async function alter(
   const responses = await eachResource(resources, call, async (resource) => {
     const { resourceType, resourceName: name, configs } = resource;
     if (resourceType !== resourceTypes.topic) {
-      throw new Refusal(
+      throw new KafkaRefusal(
         ErrorCode.invalidRequest,
         "only a topic's configs can be changed; a node reads its settings when it starts",
       );
     }
     requireAdmin(parts, 'UpdateTopic', name, call.context);
-    if (counts.get(keyOf(resource)) !== 1) throw new Refusal(ErrorCode.invalidRequest, 'name each topic only once');
+    if (counts.get(keyOf(resource)) !== 1)
+      throw new KafkaRefusal(ErrorCode.invalidRequest, 'name each topic only once');
     const change = changeOf(configs, (await findTopic(parts, name, call.context)).config ?? {});
     requireRepository(parts.configuration, change);
     if (!validateOnly) await parts.api.call('UpdateTopic', { name, ...change }, call.context);

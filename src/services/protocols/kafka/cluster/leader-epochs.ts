@@ -5,7 +5,7 @@
  * Clients ignore an epoch that is lower than one they know. A count of restores would not do: it is the same after two
  * restores from one snapshot, and restarts with the topic. So an epoch is the second at which it began.
  */
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import type { StreamEpoch } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 
 export interface LeaderEpoch {
@@ -43,10 +43,10 @@ export const isOwnEpoch = (leaderEpoch: number): boolean => leaderEpoch > electi
  * A later epoch passes. `stream reset-time` lowers the epoch of a shard that was created under a fast clock, and a client that
  * knows the higher one would send it for ever.
  *
- * @throws Refusal, on which the client asks for metadata and checks its position
+ * @throws KafkaRefusal, on which the client asks for metadata and checks its position
  */
 export function requireCurrentEpoch(epochs: readonly LeaderEpoch[], ofClient: number): void {
-  if (isEpoch(ofClient) && ofClient < currentEpoch(epochs)) throw new Refusal(ErrorCode.fencedLeaderEpoch);
+  if (isEpoch(ofClient) && ofClient < currentEpoch(epochs)) throw new KafkaRefusal(ErrorCode.fencedLeaderEpoch);
 }
 
 /**

@@ -6,7 +6,7 @@ import { describeLogDirs } from './messages.js';
 import { listTopics } from './topics.js';
 import type { Stream } from '../../../../lib/proto/generated/logboom/v1/streams.js';
 import type { Handler } from '../wire/handler.js';
-import type { ClusterParts } from './topics.js';
+import type { KafkaClusterParts } from './topics.js';
 
 /** This name replaces the path of the data directory, which a token for topics must not learn. */
 const logDir = 'logboom';
@@ -14,7 +14,7 @@ const logDir = 'logboom';
 /** As in Kafka, data that is only in remote storage does not count. */
 const sizeOf = ({ storedBytes, diskBytes, remoteBytes }: Stream): number => (remoteBytes > 0 ? diskBytes : storedBytes);
 
-export function logDirsHandler(parts: ClusterParts): Handler {
+export function logDirsHandler(parts: KafkaClusterParts): Handler {
   const { cluster, configuration } = parts;
   return handler(describeLogDirs, async (request, { context }) => {
     const asked =

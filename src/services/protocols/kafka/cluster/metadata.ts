@@ -15,7 +15,7 @@ import { byName, eachTopic, findTopic, listTopics, requireKafkaName, shardCountO
 import type { Broker, Handler, KafkaCall } from '../wire/handler.js';
 import type { ResponseInit } from '../wire/schema.js';
 import type { KafkaCluster } from './brokers.js';
-import type { ClusterParts } from './topics.js';
+import type { KafkaClusterParts } from './topics.js';
 
 type TopicResponse = NonNullable<ResponseInit<typeof metadata>['topics']>[number];
 
@@ -37,7 +37,7 @@ const concurrentLookups = 128;
 
 const brokerEndpoints = 1;
 
-export function metadataHandlers(parts: ClusterParts): Handler[] {
+export function metadataHandlers(parts: KafkaClusterParts): Handler[] {
   const { brokers, cluster, configuration } = parts;
   const clusterOf = (live: readonly Broker[]): object => ({
     brokers: live.map(({ id, host, port }) => ({ nodeId: id, host, port })),
@@ -68,7 +68,7 @@ export function metadataHandlers(parts: ClusterParts): Handler[] {
 }
 
 function namedTopics(
-  parts: ClusterParts,
+  parts: KafkaClusterParts,
   topics: readonly { readonly name: string }[],
   mayCreate: boolean,
   call: KafkaCall,
@@ -115,7 +115,7 @@ function namedTopics(
  * replica runs.
  */
 async function addLeaderEpochs(
-  { api, environment }: ClusterParts,
+  { api, environment }: KafkaClusterParts,
   topics: readonly Found[],
   context: KafkaCall['context'],
 ): Promise<void> {

@@ -5,7 +5,7 @@ import {
   mapSettings,
   type LocalLimitSettings,
 } from '../../../../lib/base/topic-settings.js';
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import type { Configuration } from '../../../../server/config/index.js';
 
 export const switchName = 'remote.storage.enable';
@@ -28,7 +28,7 @@ export function shownLimit(limits: LocalLimitSettings, field: keyof LocalLimitSe
  *
  * @param value the switch's value; null if the request deletes it, and undefined if it does not name it
  * @param present the limits that hold where the request names none
- * @throws Refusal
+ * @throws KafkaRefusal
  */
 export function switched(
   value: string | null | undefined,
@@ -38,13 +38,13 @@ export function switched(
   if (value === undefined) return named;
   const word = value?.trim().toLowerCase() ?? 'false';
   if (word === 'false') return noLimits;
-  if (word !== 'true') throw new Refusal(ErrorCode.invalidConfig, `${switchName} is true or false`);
+  if (word !== 'true') throw new KafkaRefusal(ErrorCode.invalidConfig, `${switchName} is true or false`);
   return isTiered({ ...present, ...named }) ? named : { ...named, localAgeMs: centuryMs };
 }
 
-/** The API checks it too, but is not called if the request is only to be validated. @throws Refusal */
+/** The API checks it too, but is not called if the request is only to be validated. @throws KafkaRefusal */
 export function requireRepository({ snapshots }: Configuration, change: LocalLimitSettings): void {
   if (!isTiered(change) || snapshots.repository !== '') return;
   const problem = `${switchName} and local.retention.* need a snapshot repository: set snapshots.repository on every node`;
-  throw new Refusal(ErrorCode.invalidConfig, problem);
+  throw new KafkaRefusal(ErrorCode.invalidConfig, problem);
 }

@@ -2,7 +2,7 @@
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { topicShardsMax } from '../../../../lib/base/shards.js';
 import { localLimitNames, pickSettings } from '../../../../lib/base/topic-settings.js';
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { createPartitions, createTopics, deleteTopics } from './messages.js';
 import { requireRepository } from './tier-configs.js';
@@ -19,10 +19,10 @@ import {
 } from './topics.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
-import type { RequestOf } from '../wire/schema.js';
-import type { ClusterParts } from './topics.js';
+import type { KafkaRequestOf } from '../wire/schema.js';
+import type { KafkaClusterParts } from './topics.js';
 
-export function topicAdminHandlers(parts: ClusterParts): Handler[] {
+export function topicAdminHandlers(parts: KafkaClusterParts): Handler[] {
   return [
     handler(createTopics, async ({ topics, validateOnly }, call) => ({
       topics: await outcomes(topics, call, (topic) => create(parts, topic, validateOnly, call.context)),
@@ -54,8 +54,14 @@ function outcomes<Topic extends { readonly name: string }>(
 
 /** Any replication factor is accepted: that of the cluster holds for all topics. */
 async function create(
-  parts: ClusterParts,
-  { name, numPartitions, replicationFactor, assignments, configs }: RequestOf<typeof createTopics>['topics'][number],
+  parts: KafkaClusterParts,
+  {
+    name,
+    numPartitions,
+    replicationFactor,
+    assignments,
+    configs,
+  }: KafkaRequestOf<typeof createTopics>['topics'][number],
   validateOnly: boolean,
   context: RequestContext,
 ): Promise<object> {
@@ -65,14 +71,14 @@ async function create(
   const shards = numPartitions === -1 ? parts.configuration.newTopics.shards : numPartitions;
   requireShardCount(shards, 1);
   if (replicationFactor < 1 && replicationFactor !== -1) {
-    throw new Refusal(ErrorCode.invalidReplicationFactor, 'the replication factor is at least 1, or -1');
+    throw new KafkaRefusal(ErrorCode.invalidReplicationFactor, 'the replication factor is at least 1, or -1');
   }
   const defaults = pickSettings(parts.configuration.newTopics, localLimitNames);
   const config = newTopicSettingsOf(configs, defaults);
   requireRepository(parts.configuration, config);
   const answer = validateOnly ? undefined : await parts.api.call('CreateTopic', { name, shards, config }, context);
   const isNew = answer?.created ?? (await isMissing(parts, name, context));
-  if (!isNew) throw new Refusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
+  if (!isNew) throw new KafkaRefusal(ErrorCode.topicAlreadyExists, `topic ${name} already exists`);
   const replicas = parts.cluster.placementOf(name).replicas.length;
   return {
     topicId: topicIdOf(name),
@@ -83,8 +89,8 @@ async function create(
 }
 
 async function grow(
-  parts: ClusterParts,
-  { name, count, assignments }: RequestOf<typeof createPartitions>['topics'][number],
+  parts: KafkaClusterParts,
+  { name, count, assignments }: KafkaRequestOf<typeof createPartitions>['topics'][number],
   validateOnly: boolean,
   context: RequestContext,
 ): Promise<object> {
@@ -95,7 +101,7 @@ async function grow(
   return {};
 }
 
-async function isMissing(parts: ClusterParts, name: string, context: RequestContext): Promise<boolean> {
+async function isMissing(parts: KafkaClusterParts, name: string, context: RequestContext): Promise<boolean> {
   try {
     await findTopic(parts, name, context);
     return false;
@@ -107,11 +113,14 @@ async function isMissing(parts: ClusterParts, name: string, context: RequestCont
 
 function requireNoAssignments(assignments: readonly unknown[]): void {
   if (assignments.length === 0) return;
-  throw new Refusal(ErrorCode.invalidReplicaAssignment, 'the cluster places replicas itself; leave the assignment out');
+  throw new KafkaRefusal(
+    ErrorCode.invalidReplicaAssignment,
+    'the cluster places replicas itself; leave the assignment out',
+  );
 }
 
 function requireShardCount(count: number, min: number): void {
   if (count >= min && count <= topicShardsMax) return;
   const problem = count < min ? `must be at least ${min}` : `is limited to ${topicShardsMax}`;
-  throw new Refusal(ErrorCode.invalidPartitions, `the number of partitions ${problem}; ${count} were asked for`);
+  throw new KafkaRefusal(ErrorCode.invalidPartitions, `the number of partitions ${problem}; ${count} were asked for`);
 }

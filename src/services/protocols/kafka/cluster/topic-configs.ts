@@ -7,7 +7,7 @@ import {
   topicSettings,
 } from '../../../../lib/base/topic-settings.js';
 import type { LocalLimitSettings, TopicSettings, TopicSettingsWith } from '../../../../lib/base/topic-settings.js';
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { asRetention, noLimits, shownLimit, switched, switchName } from './tier-configs.js';
 import type { Configuration } from '../../../../server/config/index.js';
 
@@ -57,18 +57,18 @@ export interface KafkaConfigChange {
   readonly configOperation?: number;
 }
 
-/** Returns all settings, for AlterConfigs. A setting that the configs omit has no limit. @throws Refusal */
+/** Returns all settings, for AlterConfigs. A setting that the configs omit has no limit. @throws KafkaRefusal */
 export function allSettingsOf(configs: readonly KafkaConfigChange[]): KafkaSettings {
   return { ...noLimits, ...newTopicSettingsOf(configs, noLimits) };
 }
 
-/** Returns the settings of a new topic, whose local limits are left to the server's `defaults`. @throws Refusal */
+/** Returns the settings of a new topic, whose local limits are left to the server's `defaults`. @throws KafkaRefusal */
 export function newTopicSettingsOf(configs: readonly KafkaConfigChange[], defaults: LocalLimitSettings): KafkaSettings {
   const others = kafkaSettingNames.filter((name) => !isLocalLimit(name));
   return { ...mapSettings(others, () => 0), ...changedSettingsOf(configs, defaults) };
 }
 
-/** Returns only the settings that the configs name. @throws Refusal */
+/** Returns only the settings that the configs name. @throws KafkaRefusal */
 export function changedSettingsOf(configs: readonly KafkaConfigChange[], present: LocalLimitSettings): KafkaSettings {
   const change: Partial<Record<KafkaSettingName, number>> = {};
   let switchValue: string | null | undefined;
@@ -89,28 +89,32 @@ function valueAfter({ name, value, configOperation = operations.set }: KafkaConf
   if (configOperation === operations.set) return value;
   if (configOperation === operations.delete) return null;
   if (configOperation !== operations.append && configOperation !== operations.subtract) {
-    throw new Refusal(ErrorCode.invalidRequest, `there is no operation ${configOperation} on a config`);
+    throw new KafkaRefusal(ErrorCode.invalidRequest, `there is no operation ${configOperation} on a config`);
   }
   if (name !== 'cleanup.policy') {
-    throw new Refusal(ErrorCode.invalidConfig, `${JSON.stringify(name.slice(0, 100))} is not a list; set or delete it`);
+    throw new KafkaRefusal(
+      ErrorCode.invalidConfig,
+      `${JSON.stringify(name.slice(0, 100))} is not a list; set or delete it`,
+    );
   }
   if (configOperation === operations.append) return value;
   return value?.includes('delete') ? '' : null;
 }
 
-function unsupported(name: string): Refusal {
+function unsupported(name: string): KafkaRefusal {
   const only = fixed.get(name);
   const problem =
     only === undefined
       ? `the config ${JSON.stringify(name.slice(0, 100))} is not supported; leave it out`
       : `${name} can only be ${only}`;
-  return new Refusal(ErrorCode.invalidConfig, problem);
+  return new KafkaRefusal(ErrorCode.invalidConfig, problem);
 }
 
 /** No limit is -1 or Long.MAX_VALUE in Kafka, and 0 here. */
 function limitOf(name: string, value: string | null): number {
   if (value === null) return 0;
-  if (!/^(-1|\d{1,19})$/.test(value)) throw new Refusal(ErrorCode.invalidConfig, `${name} is a whole number, or -1`);
+  if (!/^(-1|\d{1,19})$/.test(value))
+    throw new KafkaRefusal(ErrorCode.invalidConfig, `${name} is a whole number, or -1`);
   const limit = Number(value);
   return limit < 0 || !Number.isSafeInteger(limit) ? 0 : Math.max(1, limit);
 }

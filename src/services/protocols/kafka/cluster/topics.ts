@@ -10,7 +10,7 @@ import type { Topic } from '../../../../lib/proto/generated/logboom/v1/topics.js
 import type { KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { BrokerDirectory, KafkaCluster } from './brokers.js';
 
-export interface ClusterParts extends KafkaParts {
+export interface KafkaClusterParts extends KafkaParts {
   readonly brokers: BrokerDirectory;
   readonly cluster: KafkaCluster;
 }
@@ -113,7 +113,7 @@ export function topicErrorOf(error: unknown): { readonly errorCode: ErrorCode; r
 
 /** The API checks it too, but is not called if the request is only to be validated. */
 export function requireAdmin(
-  { authenticator }: ClusterParts,
+  { authenticator }: KafkaClusterParts,
   method: string,
   name: string,
   context: RequestContext,

@@ -3,10 +3,10 @@ import type { RequestContext } from '../../../../server/api/api.js';
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { GroupProtocol } from '../../../../lib/proto/generated/logboom/v1/groups.js';
 import type { GroupSummary } from '../../../../lib/proto/generated/logboom/v1/groups.js';
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
-import type { RequestOf, ResponseInit } from '../wire/schema.js';
+import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import type { ClassicGroup } from './classic-group.js';
 import { consumerProtocolType, encodeAssignment, encodeSubscription } from './consumer-protocol.js';
 import type { ClassicCoordinator } from './coordinator.js';
@@ -52,7 +52,7 @@ const deletionCodes = {
 
 async function deleteOffsets(
   { groups }: KafkaParts,
-  { groupId, topics }: RequestOf<typeof offsetDelete>,
+  { groupId, topics }: KafkaRequestOf<typeof offsetDelete>,
   context: RequestContext,
 ): Promise<ResponseInit<typeof offsetDelete>> {
   const asked = topics.map(({ name, partitions }) => ({
@@ -117,13 +117,13 @@ function describeClassic({ state, protocolName, members }: ClassicGroup): Descri
 async function list(
   parts: KafkaParts,
   coordinator: ClassicCoordinator,
-  { statesFilter, typesFilter }: RequestOf<typeof listGroups>,
+  { statesFilter, typesFilter }: KafkaRequestOf<typeof listGroups>,
   context: RequestContext & { readonly signal: AbortSignal },
 ): Promise<ResponseInit<typeof listGroups>> {
   if (!coordinator.isActive) {
     // An empty list is true only if another broker gives the whole one.
     const [other, self] = await Promise.all([findBroker(parts, context.signal), parts.brokers.self()]);
-    if (other.id === self.id) throw new Refusal(ErrorCode.coordinatorLoadInProgress);
+    if (other.id === self.id) throw new KafkaRefusal(ErrorCode.coordinatorLoadInProgress);
     return {};
   }
   const summaries: GroupSummary[] = [];

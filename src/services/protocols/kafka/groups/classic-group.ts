@@ -10,7 +10,7 @@
  */
 import { assert } from '../../../../lib/base/assert.js';
 import type { Clock, Timer } from '../../../../lib/base/ports/clock.js';
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import type { GroupLimits, Usage } from './limits.js';
 import {
   haveSameProtocols,
@@ -141,7 +141,7 @@ export class ClassicGroup {
 
     this.#prepareRebalance();
     member.isAwaited = false;
-    member.joining?.reject(new Refusal(ErrorCode.rebalanceInProgress));
+    member.joining?.reject(new KafkaRefusal(ErrorCode.rebalanceInProgress));
     const joined = this.#wait<Joined>(member, closed, (waiter) => (member.joining = waiter));
     this.#storeGenerationIfAllJoined();
     return await joined;
@@ -150,24 +150,24 @@ export class ClassicGroup {
   /** Resolves with the member's assignment. */
   async sync(sync: Sync, closed: AbortSignal): Promise<Buffer> {
     const member = this.#identifyInGeneration(sync);
-    if (this.#state === 'PreparingRebalance') throw new Refusal(ErrorCode.rebalanceInProgress);
+    if (this.#state === 'PreparingRebalance') throw new KafkaRefusal(ErrorCode.rebalanceInProgress);
     if (this.#state === 'CompletingRebalance' && member === this.#leader) this.#assign(sync.assignments);
     member.isAwaited = false;
     if (this.#state === 'Stable') return member.assignment;
-    member.syncing?.reject(new Refusal(ErrorCode.rebalanceInProgress));
+    member.syncing?.reject(new KafkaRefusal(ErrorCode.rebalanceInProgress));
     return await this.#wait<Buffer>(member, closed, (waiter) => (member.syncing = waiter));
   }
 
   heartbeat(sender: GenerationIdentity): void {
     this.#identifyInGeneration(sender);
-    if (this.#state === 'PreparingRebalance') throw new Refusal(ErrorCode.rebalanceInProgress);
+    if (this.#state === 'PreparingRebalance') throw new KafkaRefusal(ErrorCode.rebalanceInProgress);
   }
 
   /** Members commit while a rebalance is prepared, before they give up their shards. From then until Stable, no owner is known. */
   admitCommit(sender: GenerationIdentity): void {
     this.#identifyInGeneration(sender);
     if (this.#state === 'CompletingRebalance' || this.#storing !== undefined) {
-      throw new Refusal(ErrorCode.rebalanceInProgress);
+      throw new KafkaRefusal(ErrorCode.rebalanceInProgress);
     }
   }
 
@@ -175,12 +175,12 @@ export class ClassicGroup {
   leave(identity: Identity): void {
     if (this.#promisedIds.has(identity.memberId)) return this.#withdrawId(identity.memberId);
     const member = identity.memberId === '' ? this.#staticMember(identity.instanceId) : this.#identify(identity);
-    if (member === undefined) throw new Refusal(ErrorCode.unknownMemberId);
+    if (member === undefined) throw new KafkaRefusal(ErrorCode.unknownMemberId);
     this.#expel([member]);
   }
 
   /** Forgets all members, and fails their waiting requests with `error`. */
-  dissolve(error: Refusal): void {
+  dissolve(error: KafkaRefusal): void {
     for (const member of this.#members.values()) this.#remove(member, error);
     for (const memberId of this.#promisedIds.keys()) this.#withdrawId(memberId);
     this.#becomeEmpty();
@@ -193,7 +193,7 @@ export class ClassicGroup {
   #identify({ memberId, instanceId }: Identity): ClassicMember {
     const member = this.#members.get(memberId);
     if (member !== undefined && (instanceId === null || instanceId === member.instanceId)) return member;
-    throw new Refusal(
+    throw new KafkaRefusal(
       this.#staticMember(instanceId) === undefined ? ErrorCode.unknownMemberId : ErrorCode.fencedInstanceId,
     );
   }
@@ -201,7 +201,7 @@ export class ClassicGroup {
   /** Any request in the present generation renews the session. */
   #identifyInGeneration(sender: GenerationIdentity): ClassicMember {
     const member = this.#identify(sender);
-    if (member.isNew || sender.generation !== this.#generation) throw new Refusal(ErrorCode.illegalGeneration);
+    if (member.isNew || sender.generation !== this.#generation) throw new KafkaRefusal(ErrorCode.illegalGeneration);
     this.#renewSession(member);
     return member;
   }
@@ -212,10 +212,10 @@ export class ClassicGroup {
 
   #requireFit(profile: Profile, replaced: ClassicMember | undefined): void {
     const others = this.members.filter((member) => member !== replaced).map((member) => member.profile);
-    if (selectProtocol([profile, ...others]) === undefined) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
+    if (selectProtocol([profile, ...others]) === undefined) throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
     const added = profile.topics.filter((topic) => !this.#topics.has(topic));
     if (this.#topics.size + added.length > this.#parts.limits.topicsPerGroup)
-      throw new Refusal(ErrorCode.groupMaxSizeReached);
+      throw new KafkaRefusal(ErrorCode.groupMaxSizeReached);
   }
 
   #countTopics({ topics }: Profile, change: 1 | -1): void {
@@ -228,7 +228,7 @@ export class ClassicGroup {
 
   #reserveMember(bytes: number): void {
     if (this.#members.size + this.#promisedIds.size >= this.#parts.limits.membersPerGroup) {
-      throw new Refusal(ErrorCode.groupMaxSizeReached);
+      throw new KafkaRefusal(ErrorCode.groupMaxSizeReached);
     }
     this.#parts.usage.add(1, bytes);
   }
@@ -262,7 +262,7 @@ export class ClassicGroup {
 
   /** The new id fences the process that had the instance id before. */
   #replaceStaticMember(member: ClassicMember): void {
-    this.#refuseWaiting(member, new Refusal(ErrorCode.fencedInstanceId));
+    this.#refuseWaiting(member, new KafkaRefusal(ErrorCode.fencedInstanceId));
     this.#members.delete(member.memberId);
     member.memberId = this.#parts.newMemberId(member.instanceId ?? '');
     this.#members.set(member.memberId, member);
@@ -282,7 +282,7 @@ export class ClassicGroup {
   }
 
   #expel(members: readonly ClassicMember[]): void {
-    for (const member of members) this.#remove(member, new Refusal(ErrorCode.unknownMemberId));
+    for (const member of members) this.#remove(member, new KafkaRefusal(ErrorCode.unknownMemberId));
     if (this.#members.size === 0) return this.#becomeEmpty();
     this.#prepareRebalance();
     this.#storeGenerationIfAllJoined();
@@ -321,7 +321,7 @@ export class ClassicGroup {
         },
       };
       const onClosed = (): void => {
-        waiter.reject(new Refusal(ErrorCode.coordinatorNotAvailable));
+        waiter.reject(new KafkaRefusal(ErrorCode.coordinatorNotAvailable));
         if (member.isNew) this.#expel([member]);
       };
       set(waiter);
@@ -349,7 +349,8 @@ export class ClassicGroup {
       });
     }
     this.#state = 'PreparingRebalance';
-    for (const member of this.#members.values()) member.syncing?.reject(new Refusal(ErrorCode.rebalanceInProgress));
+    for (const member of this.#members.values())
+      member.syncing?.reject(new KafkaRefusal(ErrorCode.rebalanceInProgress));
     this.#awaitAll();
   }
 
@@ -448,7 +449,7 @@ export class ClassicGroup {
 
   #assign(assignments: Sync['assignments']): void {
     const sizes = this.members.map(({ memberId }) => assignments.get(memberId)?.length ?? 0);
-    if (Math.max(...sizes) > this.#parts.limits.memberBytes) throw new Refusal(ErrorCode.invalidRequest);
+    if (Math.max(...sizes) > this.#parts.limits.memberBytes) throw new KafkaRefusal(ErrorCode.invalidRequest);
     const bytes = sizes.reduce((sum, size) => sum + size);
     this.#parts.usage.add(0, bytes);
     this.#state = 'Stable';

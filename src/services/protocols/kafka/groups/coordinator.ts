@@ -3,7 +3,7 @@ import type { RequestContext } from '../../../../server/api/api.js';
 import { GrpcStatus, isLogboomError } from '../../../../lib/base/errors.js';
 import type { Clock } from '../../../../lib/base/ports/clock.js';
 import type { ExternalGroups, ExternalMember, ExternalMembership } from '../../../groups/external-groups.js';
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { ClassicGroup } from './classic-group.js';
 import { decodeAssignment } from './consumer-protocol.js';
 import { Usage } from './limits.js';
@@ -81,12 +81,12 @@ export class ClassicCoordinator implements ExternalMembership {
     try {
       return await this.#parts.groups.beginGeneration(name, this.bounded({ authorization }));
     } catch (error) {
-      if (isLogboomError(error, 'GROUP_IN_USE')) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
+      if (isLogboomError(error, 'GROUP_IN_USE')) throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
       // The other members must not fail because of that token. All members join again, and the token's owner is refused
       // then.
       const status = isLogboomError(error) ? error.status : undefined;
       const isDenied = status === GrpcStatus.unauthenticated || status === GrpcStatus.permissionDenied;
-      throw isDenied ? new Refusal(ErrorCode.coordinatorNotAvailable) : error;
+      throw isDenied ? new KafkaRefusal(ErrorCode.coordinatorNotAvailable) : error;
     }
   }
 
@@ -104,7 +104,7 @@ export class ClassicCoordinator implements ExternalMembership {
   }
 
   forgetAll(): void {
-    for (const group of this.#groups.values()) group.dissolve(new Refusal(ErrorCode.notCoordinator));
+    for (const group of this.#groups.values()) group.dissolve(new KafkaRefusal(ErrorCode.notCoordinator));
   }
 
   /** Fails all waiting and future requests with NOT_COORDINATOR, so that members look for the next coordinator. */
@@ -114,7 +114,7 @@ export class ClassicCoordinator implements ExternalMembership {
   }
 
   #requireActive(): void {
-    if (!this.isActive) throw new Refusal(ErrorCode.notCoordinator);
+    if (!this.isActive) throw new KafkaRefusal(ErrorCode.notCoordinator);
   }
 
   #topicsOf(name: string): Iterable<string> {

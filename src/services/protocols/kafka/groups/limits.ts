@@ -1,5 +1,5 @@
 /** Limits of classic groups, whose members are kept in the coordinator's memory. */
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 
 export interface GroupLimits {
   readonly sessionTimeoutMsMin: number;
@@ -53,7 +53,7 @@ export class Usage {
    */
   add(members: number, bytes: number): void {
     if (this.members + members > this.#limits.members || this.bytes + bytes > this.#limits.bytes) {
-      throw new Refusal(ErrorCode.groupMaxSizeReached);
+      throw new KafkaRefusal(ErrorCode.groupMaxSizeReached);
     }
     this.members += members;
     this.bytes += bytes;

@@ -1,8 +1,8 @@
 /** Handles JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import type { Handler, KafkaCall } from '../wire/handler.js';
-import type { RequestOf, ResponseInit } from '../wire/schema.js';
+import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import type { ClassicGroup, GenerationIdentity } from './classic-group.js';
 import { consumerProtocolType, decodeSubscription } from './consumer-protocol.js';
 import type { ClassicCoordinator } from './coordinator.js';
@@ -34,32 +34,36 @@ export function membershipHandlers(coordinator: ClassicCoordinator): Handler[] {
   ];
 }
 
-export function senderOf({ memberId, groupInstanceId, generationId }: RequestOf<typeof heartbeat>): GenerationIdentity {
+export function senderOf({
+  memberId,
+  groupInstanceId,
+  generationId,
+}: KafkaRequestOf<typeof heartbeat>): GenerationIdentity {
   return { memberId, instanceId: groupInstanceId, generation: generationId };
 }
 
 /** @throws KafkaRefusal if the request exceeds a limit, or is not from a consumer */
-function profileOf(request: RequestOf<typeof joinGroup>, call: KafkaCall): Profile {
+function profileOf(request: KafkaRequestOf<typeof joinGroup>, call: KafkaCall): Profile {
   const { sessionTimeoutMs, rebalanceTimeoutMs, protocols } = request;
   const limits = classicGroupLimits;
   if (sessionTimeoutMs < limits.sessionTimeoutMsMin || sessionTimeoutMs > limits.sessionTimeoutMsMax) {
-    throw new Refusal(ErrorCode.invalidSessionTimeout);
+    throw new KafkaRefusal(ErrorCode.invalidSessionTimeout);
   }
   const names = [request.groupInstanceId ?? '', ...protocols.map(({ name }) => name)];
   const isTooLarge =
     protocols.length > limits.protocolsPerMember ||
     metadataBytes(request) > limits.memberBytes ||
     names.some((name) => name.length > limits.nameLength);
-  if (isTooLarge) throw new Refusal(ErrorCode.invalidRequest);
+  if (isTooLarge) throw new KafkaRefusal(ErrorCode.invalidRequest);
   // Permissions on a group derive from its topics, so a member must name them in the consumer protocol.
-  if (request.protocolType !== consumerProtocolType) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
+  if (request.protocolType !== consumerProtocolType) throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
   const topics = new Set<string>();
   for (const { metadata } of protocols) {
     const subscribed = decodeSubscription(metadata);
-    if (subscribed === undefined) throw new Refusal(ErrorCode.inconsistentGroupProtocol);
+    if (subscribed === undefined) throw new KafkaRefusal(ErrorCode.inconsistentGroupProtocol);
     for (const topic of subscribed) topics.add(topic);
   }
-  if (topics.size > limits.topicsPerGroup) throw new Refusal(ErrorCode.groupMaxSizeReached);
+  if (topics.size > limits.topicsPerGroup) throw new KafkaRefusal(ErrorCode.groupMaxSizeReached);
   return {
     clientId: call.clientId.slice(0, limits.nameLength),
     clientHost: call.host,
@@ -75,7 +79,7 @@ function profileOf(request: RequestOf<typeof joinGroup>, call: KafkaCall): Profi
 
 async function join(
   coordinator: ClassicCoordinator,
-  request: RequestOf<typeof joinGroup>,
+  request: KafkaRequestOf<typeof joinGroup>,
   call: KafkaCall,
 ): Promise<ResponseInit<typeof joinGroup>> {
   const { groupId, memberId, groupInstanceId: instanceId } = request;
@@ -105,7 +109,7 @@ async function join(
 
 async function sync(
   group: ClassicGroup,
-  request: RequestOf<typeof syncGroup>,
+  request: KafkaRequestOf<typeof syncGroup>,
   closed: AbortSignal,
 ): Promise<ResponseInit<typeof syncGroup>> {
   const { protocolName } = group;
@@ -116,14 +120,14 @@ async function sync(
 
 function leave(
   group: ClassicGroup,
-  request: RequestOf<typeof leaveGroup>,
+  request: KafkaRequestOf<typeof leaveGroup>,
   version: number,
 ): ResponseInit<typeof leaveGroup> {
   if (version < 3) {
     group.leave({ memberId: request.memberId, instanceId: null });
     return {};
   }
-  if (request.members.length > classicGroupLimits.membersPerGroup) throw new Refusal(ErrorCode.invalidRequest);
+  if (request.members.length > classicGroupLimits.membersPerGroup) throw new KafkaRefusal(ErrorCode.invalidRequest);
   const members = request.members.map(({ memberId, groupInstanceId }) => {
     try {
       group.leave({ memberId, instanceId: groupInstanceId });

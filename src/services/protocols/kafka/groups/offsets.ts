@@ -13,7 +13,7 @@ import { currentState, streamOf } from '../records/shards.js';
 import { ErrorCode } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import type { Handler, KafkaParts } from '../wire/handler.js';
-import type { RequestOf, ResponseInit } from '../wire/schema.js';
+import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import { byTopic } from './consumer-protocol.js';
 import type { ClassicCoordinator } from './coordinator.js';
 import { forEachGroup } from './each-group.js';
@@ -21,7 +21,7 @@ import { senderOf } from './membership.js';
 import { offsetCommit, offsetFetch } from './messages.js';
 import { groupErrorCode } from './refusal.js';
 
-type CommitRequest = RequestOf<typeof offsetCommit>;
+type CommitRequest = KafkaRequestOf<typeof offsetCommit>;
 type PartitionCommit = CommitRequest['topics'][number]['partitions'][number];
 
 interface ShardCommit {
@@ -194,7 +194,7 @@ async function store(
  */
 async function fetchOffsets(
   parts: KafkaParts,
-  request: Pick<RequestOf<typeof offsetFetch>, 'groupId' | 'topics'>,
+  request: Pick<KafkaRequestOf<typeof offsetFetch>, 'groupId' | 'topics'>,
   context: RequestContext,
 ): Promise<ResponseInit<typeof offsetFetch>> {
   const asked = request.topics === null ? undefined : distinctShards(request.topics);
@@ -252,7 +252,7 @@ function withLeaderEpochs(
 }
 
 /** Removes duplicates, so that a shard that is requested many times does not repeat its metadata in the response. */
-function distinctShards(topics: NonNullable<RequestOf<typeof offsetFetch>['topics']>): Map<string, Set<number>> {
+function distinctShards(topics: NonNullable<KafkaRequestOf<typeof offsetFetch>['topics']>): Map<string, Set<number>> {
   const shards = new Map<string, Set<number>>();
   for (const { name, partitionIndexes } of topics) {
     const own = shards.get(name) ?? new Set();

@@ -1,6 +1,6 @@
 /** The header of Kafka's RecordBatch, version 2. Integers are big-endian and signed, except the checksum. */
 import { crc32c } from '@node-rs/crc32';
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { invalidBatch, noTransactions } from './refusal.js';
 
 const at = {
@@ -48,7 +48,7 @@ export interface KafkaBatchHeader {
 export function readKafkaHeader(batch: Buffer): KafkaBatchHeader {
   if (batch.length > at.magic && batch.readUInt8(at.magic) < magic) {
     const message = `Message format ${batch.readUInt8(at.magic)} is not supported; configure the client for Kafka 0.11 or newer.`;
-    throw new Refusal(ErrorCode.unsupportedForMessageFormat, message, 'BATCH_MALFORMED');
+    throw new KafkaRefusal(ErrorCode.unsupportedForMessageFormat, message, 'BATCH_MALFORMED');
   }
   if (batch.length < kafkaHeaderBytes) throw invalidBatch(`its ${batch.length} bytes are less than a header`);
   if (batch.readUInt8(at.magic) !== magic) throw invalidBatch(`its format ${batch.readUInt8(at.magic)} is unknown`);
@@ -57,14 +57,18 @@ export function readKafkaHeader(batch: Buffer): KafkaBatchHeader {
     throw invalidBatch(`it declares ${declared} of the partition's ${batch.length} bytes; send exactly one batch`);
   }
   if (batch.readUInt32BE(at.crc) !== crc32c(batch.subarray(at.attributes))) {
-    throw new Refusal(ErrorCode.corruptMessage, 'The record batch fails its CRC; send it again.', 'BATCH_MALFORMED');
+    throw new KafkaRefusal(
+      ErrorCode.corruptMessage,
+      'The record batch fails its CRC; send it again.',
+      'BATCH_MALFORMED',
+    );
   }
   const attributes = batch.readInt16BE(at.attributes);
   if (attributes & bits.control) throw invalidBatch('clients may not write control records');
   if (attributes & bits.transactional) throw noTransactions(ErrorCode.invalidTxnState);
   if (attributes & bits.logAppendTime) {
     const message = 'A producer may not set the timestamp type LogAppendTime; use CreateTime.';
-    throw new Refusal(ErrorCode.invalidTimestamp, message, 'BATCH_MALFORMED');
+    throw new KafkaRefusal(ErrorCode.invalidTimestamp, message, 'BATCH_MALFORMED');
   }
   const recordCount = batch.readInt32BE(at.recordCount);
   const lastOffsetDelta = batch.readInt32BE(at.lastOffsetDelta);

@@ -3,7 +3,7 @@ import { gunzipSync } from 'node:zlib';
 import { decompressZstd } from '../../../../lib/zstd/sync.js';
 import { asBuffer } from '../../../../lib/base/byte-buffer.js';
 import { loadCodec, unlz4, unsnappy } from '../../../ingest/block-codecs.js';
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { batchTooLarge, invalidBatch } from './refusal.js';
 
 /** Returns undefined when the content exceeds `bytesMax`. */
@@ -24,7 +24,7 @@ export function decompress(codec: number, bytes: Buffer, bytesMax: number): Buff
   const [name, run] = codecs[codec] ?? [];
   if (run === undefined) {
     const message = `Compression type ${codec} is unknown; use gzip, snappy, lz4, zstd or none.`;
-    throw new Refusal(ErrorCode.unsupportedCompressionType, message, 'CODEC_NOT_SUPPORTED');
+    throw new KafkaRefusal(ErrorCode.unsupportedCompressionType, message, 'CODEC_NOT_SUPPORTED');
   }
   // This is outside the `try`, because a library that cannot be loaded is not the batch's fault.
   loadCodec(name);

@@ -19,7 +19,7 @@ import {
   writeTimestampWords,
 } from '../../../../lib/records/writer.js';
 import { compressZstd } from '../../../../lib/zstd/sync.js';
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { kafkaHeaderBytes, readKafkaHeader } from './batch-header.js';
 import { decompress, zstdCodec } from './codecs.js';
 import { batchTooLarge, invalidBatch } from './refusal.js';
@@ -41,7 +41,7 @@ export function fromKafka(batch: Buffer, limits: Limits, { allowsZstd }: { allow
   const { recordCount, sequence } = header;
   if (header.codec === zstdCodec && !allowsZstd) {
     const message = 'zstd needs version 7 of Produce; configure the client for Kafka 2.1 or newer.';
-    throw new Refusal(ErrorCode.unsupportedCompressionType, message, 'CODEC_NOT_SUPPORTED');
+    throw new KafkaRefusal(ErrorCode.unsupportedCompressionType, message, 'CODEC_NOT_SUPPORTED');
   }
   if (recordCount > limits.batchRecordsMax) {
     const message = `The batch has ${recordCount} records, and kafka.batchRecords is ${limits.batchRecordsMax}; send smaller batches.`;
@@ -233,7 +233,7 @@ class Transcoder {
     return (zigzag >> 1n) ^ -(zigzag & 1n);
   }
 
-  #malformed(problem: string): Refusal {
+  #malformed(problem: string): KafkaRefusal {
     return invalidBatch(`record ${this.#index} ${problem}`);
   }
 }

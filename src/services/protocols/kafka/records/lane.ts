@@ -3,7 +3,7 @@ import { isLogboomError } from '../../../../lib/base/errors.js';
 import { secondFeatureLevel } from '../../../../lib/base/feature-level.js';
 import { asBuffer } from '../../../../lib/base/byte-buffer.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { isBefore, kafkaEpochOf, nextSequenceOf, outOfOrder, numberingPositionOf, producerIdOf } from './numbering.js';
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { Reason } from '../../../../lib/base/errors.js';
@@ -160,7 +160,7 @@ export class ProduceLane {
     this.#failedSequence = sequence.first;
     this.awaitsRetry = true;
     const message = `The shard does not know producer ${sequence.producerId}; send its oldest batch again.`;
-    throw new Refusal(ErrorCode.notLeaderOrFollower, message, 'PRODUCER_GAP');
+    throw new KafkaRefusal(ErrorCode.notLeaderOrFollower, message, 'PRODUCER_GAP');
   }
 
   /**
@@ -204,5 +204,5 @@ function inKafkaTerms(error: unknown, sequence: Sequence, producer: NumberingPos
     return outOfOrder(sequence, `sequence ${(sequence.first + stored) & 0x7fff_ffff} is next`);
   // Clients take this for a success without an offset.
   const message = 'The records are stored already, in other batches, or were stored and deleted by retention.';
-  return new Refusal(ErrorCode.duplicateSequenceNumber, message, 'PRODUCER_OVERLAP');
+  return new KafkaRefusal(ErrorCode.duplicateSequenceNumber, message, 'PRODUCER_OVERLAP');
 }

@@ -6,7 +6,7 @@
  *
  * The replicated state of the producer therefore has all that any node needs, and a higher Kafka epoch fences the lower ones.
  */
-import { ErrorCode, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import type { Sequence } from './batch-header.js';
 
 const sequences = 2 ** 31;
@@ -50,7 +50,7 @@ export function numberingPositionOf(
   const knownEpoch = known ? kafkaEpochOf(epoch) : -1;
   if (sequence.epoch < knownEpoch) {
     const message = `Producer ${sequence.producerId} has written with epoch ${knownEpoch}, which fences epoch ${sequence.epoch}.`;
-    throw new Refusal(ErrorCode.invalidProducerEpoch, message, 'PRODUCER_FENCED');
+    throw new KafkaRefusal(ErrorCode.invalidProducerEpoch, message, 'PRODUCER_FENCED');
   }
   if (sequence.epoch > knownEpoch) {
     if (known && sequence.first !== 0) throw outOfOrder(sequence, 'a new epoch begins with sequence 0');
@@ -63,7 +63,7 @@ export function numberingPositionOf(
   return { id, epoch, firstRecordNumber };
 }
 
-export function outOfOrder({ producerId, first }: Sequence, why: string): Refusal {
+export function outOfOrder({ producerId, first }: Sequence, why: string): KafkaRefusal {
   const message = `Producer ${producerId} sent sequence ${first}, but ${why}.`;
-  return new Refusal(ErrorCode.outOfOrderSequenceNumber, message, 'PRODUCER_GAP');
+  return new KafkaRefusal(ErrorCode.outOfOrderSequenceNumber, message, 'PRODUCER_GAP');
 }

@@ -3,7 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { linkAbort, orAborted } from '../../../../lib/async/abort.js';
 import { nextIdentity } from '../../../../lib/base/ports/random.js';
-import { ErrorCode, errorMessageOf, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, errorMessageOf, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { ProduceLane } from './lane.js';
 import { initProducerIdApi, produceApi } from './messages.js';
@@ -12,11 +12,11 @@ import { Throttling } from './throttling.js';
 import { codeOf, noTransactions } from './refusal.js';
 import { streamOf } from './shards.js';
 import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
-import type { RequestOf, ResponseInit } from '../wire/schema.js';
+import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import type { ProducedBatch } from './from-kafka.js';
 import type { ProduceJob, Transcoded } from './tasks.js';
 
-type Request = RequestOf<typeof produceApi>;
+type Request = KafkaRequestOf<typeof produceApi>;
 type Response = ResponseInit<typeof produceApi>;
 type TopicResponse = NonNullable<Response['responses']>[number];
 type PartitionResponse = NonNullable<TopicResponse['partitionResponses']>[number];
@@ -165,7 +165,7 @@ class Transcoding {
       const result = (await this.#results)[index] as Transcoded;
       if (!('refusal' in result)) return result;
       const { code, reason, message } = result.refusal;
-      throw new Refusal(code, message, reason);
+      throw new KafkaRefusal(code, message, reason);
     };
   }
 }
@@ -188,15 +188,15 @@ function copied(batches: readonly Buffer[]): Buffer[] {
 function check({ acks, transactionalId }: Request, version: number): void {
   if (version < versions.recordBatches) {
     const message = `Produce version ${version} has an old message format; configure the client for Kafka 0.11 or newer.`;
-    throw new Refusal(ErrorCode.unsupportedVersion, message, 'UNIMPLEMENTED');
+    throw new KafkaRefusal(ErrorCode.unsupportedVersion, message, 'UNIMPLEMENTED');
   }
   if (acks < -1 || acks > 1) {
-    throw new Refusal(ErrorCode.invalidRequiredAcks, `acks is ${acks}; use 0, 1 or all.`);
+    throw new KafkaRefusal(ErrorCode.invalidRequiredAcks, `acks is ${acks}; use 0, 1 or all.`);
   }
   if (transactionalId !== null) throw noTransactions(ErrorCode.transactionalIdAuthorizationFailed);
 }
 
-function timedOut(timeoutMs: number): Refusal {
+function timedOut(timeoutMs: number): KafkaRefusal {
   const message = `The cluster did not confirm the batch within ${timeoutMs} ms. It may be stored; see \`logboom status\`, and send it again.`;
-  return new Refusal(ErrorCode.requestTimedOut, message, 'DEADLINE_EXCEEDED');
+  return new KafkaRefusal(ErrorCode.requestTimedOut, message, 'DEADLINE_EXCEEDED');
 }

@@ -1,6 +1,6 @@
 /** Maps the failures of record requests to Kafka's error codes. */
 import { isLogboomError, LogboomError } from '../../../../lib/base/errors.js';
-import { ErrorCode, errorCodeOf, Refusal } from '../wire/error-codes.js';
+import { ErrorCode, errorCodeOf, KafkaRefusal } from '../wire/error-codes.js';
 import type { Reason } from '../../../../lib/base/errors.js';
 
 /**
@@ -14,8 +14,8 @@ export function codeOf(error: unknown): ErrorCode {
   return errorCodeOf(error, 'partition');
 }
 
-export function invalidBatch(problem: string): Refusal {
-  return new Refusal(ErrorCode.invalidRecord, `The record batch is malformed: ${problem}.`, 'BATCH_MALFORMED');
+export function invalidBatch(problem: string): KafkaRefusal {
+  return new KafkaRefusal(ErrorCode.invalidRecord, `The record batch is malformed: ${problem}.`, 'BATCH_MALFORMED');
 }
 
 export function batchTooLarge(bytesMax: number): LogboomError {
@@ -23,6 +23,10 @@ export function batchTooLarge(bytesMax: number): LogboomError {
   return new LogboomError('BATCH_TOO_LARGE', message);
 }
 
-export function noTransactions(code: ErrorCode): Refusal {
-  return new Refusal(code, 'Logboom has no transactions; remove transactional.id from the producer.', 'UNIMPLEMENTED');
+export function noTransactions(code: ErrorCode): KafkaRefusal {
+  return new KafkaRefusal(
+    code,
+    'Logboom has no transactions; remove transactional.id from the producer.',
+    'UNIMPLEMENTED',
+  );
 }

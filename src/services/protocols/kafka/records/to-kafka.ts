@@ -1,11 +1,11 @@
 /** Turns stored batches into one uncompressed Kafka batch for each partition, in a worker thread. from-kafka.ts has the layout. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { bigVarintBytes, varintBytes, writeBigVarint, writeVarint } from '../../../../lib/base/varint.js';
-import { ByteBuffer, reusedRoom } from '../../../../lib/base/byte-buffer.js';
+import { ByteBuffer, scratchAllocator } from '../../../../lib/base/byte-buffer.js';
 import { Codec } from '../../../../lib/base/ports/compressor.js';
 import { isErasedRecord } from '../../../../lib/records/erased.js';
 import { RecordReader, visitAttributes, type AttributeVisitor } from '../../../../lib/records/reader.js';
-import { recordSetOf } from '../../../../lib/zstd/sync.js';
+import { decompressRecordSet } from '../../../../lib/zstd/sync.js';
 import { kafkaHeaderBytes, writeKafkaHeader } from './batch-header.js';
 import { isSame, reserved, reservedOf, trueText } from './reserved-names.js';
 
@@ -77,7 +77,7 @@ function writePartition(
     for (const batch of batches) {
       const isFirst = writer.start === 0 && writer.recordCount === 0;
       if (!isFirst && out.length >= endMax) break;
-      const recordSet = recordSetOf(batch, payloads.subarray(start, batch.end), decompressionBuffer);
+      const recordSet = decompressRecordSet(batch, payloads.subarray(start, batch.end), decompressionBuffer);
       if (!writer.addAll(batch, recordSet, isFirst ? job.firstBatchBytesMax : endMax)) break;
       start = batch.end;
     }
@@ -91,7 +91,7 @@ function writePartition(
 }
 
 // These buffers can be shared, because a thread has one batch open at a time.
-const decompressionBuffer = reusedRoom();
+const decompressionBuffer = scratchAllocator();
 const records = new RecordReader();
 
 // The key and the headers of the current record, in Kafka's encoding.

@@ -17,7 +17,7 @@ import { requestMemory } from './request-memory.js';
 import { KafkaSession } from './session.js';
 import type { Listener, ListenerParts } from '../../common/listener.js';
 import type { KafkaCluster } from '../cluster/brokers.js';
-import type { ClusterParts } from '../cluster/topics.js';
+import type { KafkaClusterParts } from '../cluster/topics.js';
 import type { Handler } from '../wire/handler.js';
 
 /** The dependencies that this listener has in addition to `ListenerParts`. */
@@ -27,7 +27,7 @@ export interface KafkaNode {
 }
 
 /** The listener advertises the APIs of these handlers, along with ApiVersions and SASL. */
-function allHandlers(parts: ClusterParts): Handler[] {
+function allHandlers(parts: KafkaClusterParts): Handler[] {
   return [
     ...metadataHandlers(parts),
     ...topicAdminHandlers(parts),

@@ -70,7 +70,7 @@ export type ErrorCode = (typeof ErrorCode)[keyof typeof ErrorCode];
 const codeNames = new Map(Object.entries(ErrorCode).map(([name, code]) => [code, name]));
 
 /** A failure for which Kafka has a more exact code than any reason gives. */
-export class Refusal extends LogboomError {
+export class KafkaRefusal extends LogboomError {
   readonly kafkaCode: ErrorCode;
 
   /**
@@ -116,7 +116,7 @@ const byReason: Readonly<Record<string, ErrorCode>> = {
  * coordinator.
  */
 export function errorCodeOf(error: unknown, scope: ErrorScope): ErrorCode {
-  if (error instanceof Refusal) return error.kafkaCode;
+  if (error instanceof KafkaRefusal) return error.kafkaCode;
   if (isTransient(error) || !isLogboomError(error)) {
     if (scope === 'topic') return ErrorCode.requestTimedOut;
     if (scope === 'partition') return ErrorCode.notLeaderOrFollower;

@@ -7,7 +7,7 @@
 import { KafkaReader, KafkaWriter } from './bytes.js';
 import { wireEncodingOf, int16, int32, string, struct } from './schema.js';
 import type { ReadLimits } from './bytes.js';
-import type { AnyApi, RequestOf, ResponseInit } from './schema.js';
+import type { AnyApi, KafkaRequestOf, ResponseInit } from './schema.js';
 
 /** These limits keep the decoding of a request, which runs on the main thread, to some tens of milliseconds at worst. */
 export const requestLimits: ReadLimits = { elementsMax: 32_768, textBytesMax: 2 ** 20 };
@@ -30,7 +30,7 @@ export interface RequestFrame {
   readonly correlationId: number;
   readonly clientId: string | null;
   /** Bytes after the last field are ignored, as Kafka ignores them. */
-  body<Api extends AnyApi>(api: Api): RequestOf<Api>;
+  body<Api extends AnyApi>(api: Api): KafkaRequestOf<Api>;
 }
 
 /**

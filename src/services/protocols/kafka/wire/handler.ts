@@ -1,7 +1,7 @@
 /** The contract between the listener and the handler of a Kafka API. */
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { ListenerParts } from '../../common/listener.js';
-import type { AnyApi, RequestOf, ResponseInit } from './schema.js';
+import type { AnyApi, KafkaRequestOf, ResponseInit } from './schema.js';
 
 /** A node, as Kafka's clients know it. */
 export interface Broker {
@@ -69,7 +69,7 @@ export interface Handler {
 export function handler<Api extends AnyApi>(
   api: Api,
   serve: (
-    request: RequestOf<Api>,
+    request: KafkaRequestOf<Api>,
     call: KafkaCall,
   ) => Promise<ResponseInit<Api> | undefined> | ResponseInit<Api> | undefined,
 ): Handler {

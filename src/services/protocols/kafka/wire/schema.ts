@@ -307,7 +307,7 @@ export interface AnyApi extends ApiHead {
   readonly response: KafkaField;
 }
 
-export type RequestOf<Api extends AnyApi> = TypesOf<Api['request']>['value'];
+export type KafkaRequestOf<Api extends AnyApi> = TypesOf<Api['request']>['value'];
 export type ResponseInit<Api extends AnyApi> = TypesOf<Api['response']>['init'];
 
 export function defineApi<Request extends Table, Response extends Table>(

@@ -4,7 +4,7 @@ import type { TaskName } from '../../../../lib/platform/worker-pool.js';
 import type * as tasks from '../../../alerts/rules/tasks.js';
 import { writtenGroups } from '../../../alerts/rules/written.js';
 import type { ListenerParts } from '../../common/listener.js';
-import type { Exchange, Route } from '../../http/server/exchange.js';
+import type { Exchange, HttpRoute } from '../../http/server/exchange.js';
 import { alertsState, rulesState } from './state.js';
 import { Tenant } from './tenant.js';
 
@@ -16,8 +16,8 @@ const prefixes = ['/loki/api/v1/rules', '/api/prom/rules'];
 const bodyBytesMax = 1024 * 1024;
 const accepted = { status: 'success', data: null, errorType: '', error: '' };
 
-export function rulerRoutes(parts: ListenerParts): Route[] {
-  const route = (method: Route['method'], path: string, handler: typeof read): Route => ({
+export function rulerRoutes(parts: ListenerParts): HttpRoute[] {
+  const route = (method: HttpRoute['method'], path: string, handler: typeof read): HttpRoute => ({
     method,
     path,
     handle: (exchange) => handler(parts, exchange),

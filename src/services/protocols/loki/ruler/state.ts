@@ -1,6 +1,6 @@
 /** The state of rules and alerts, as Prometheus' API has it. */
 import type { Alert, RuleGroupStatus, RuleStatus } from '../../../../lib/proto/generated/logboom/v1/alerts.js';
-import { exponential, textOf } from '../../../query/pipeline/templates/values.js';
+import { exponential, templateTextOf } from '../../../query/pipeline/templates/values.js';
 import type { ListenerParts } from '../../common/listener.js';
 import type { Exchange } from '../../http/server/exchange.js';
 import { badParameter } from '../../http/server/query.js';
@@ -66,7 +66,7 @@ function ruleState({ rule, state, health, lastError, alerts, ...status }: RuleSt
 }
 
 function alertState({ labels, annotations, state, activeUnixMs, value }: Alert): object {
-  const text = Number.isFinite(value) ? exponential(value) : textOf(value);
+  const text = Number.isFinite(value) ? exponential(value) : templateTextOf(value);
   return { labels, annotations, state, activeAt: timeOf(activeUnixMs), value: text };
 }
 

@@ -1,7 +1,7 @@
 /** The routes of Loki that Grafana and logcli read with. `buildinfo` is 404. */
 import type { ListenerParts } from '../../common/listener.js';
 import { Searches } from '../../http/search/searches.js';
-import type { Route } from '../../http/server/exchange.js';
+import type { HttpRoute } from '../../http/server/exchange.js';
 import { parametersOf } from '../../http/server/form.js';
 import * as metadata from './metadata.js';
 import { instantQuery, rangeQuery } from './queries.js';
@@ -29,9 +29,9 @@ const handlers: Readonly<Record<string, Handler>> = {
   'drilldown-limits': drilldownLimits,
 };
 
-export function lokiSearchRoutes(parts: ListenerParts): Route[] {
+export function lokiSearchRoutes(parts: ListenerParts): HttpRoute[] {
   const searches = new Searches(parts);
-  const route = (method: Route['method'], name: string, handler: Handler): Route => ({
+  const route = (method: HttpRoute['method'], name: string, handler: Handler): HttpRoute => ({
     method,
     path: `/loki/api/v1/${name}`,
     async handle(exchange) {

@@ -1,8 +1,8 @@
 /** The helpers with which template functions are declared. */
 import type { Regexp } from '../regexp.js';
 import type { View } from '../stage.js';
-import type { Budget, Value } from './values.js';
-import { floatOf, integerOf, TemplateError, textOf, Time } from './values.js';
+import type { Budget, TemplateValue } from './values.js';
+import { floatOf, integerOf, TemplateError, templateTextOf, Time } from './values.js';
 
 /** The context of one evaluation, for a record or for an alert. An alert has no view. */
 export interface Context {
@@ -12,14 +12,14 @@ export interface Context {
 }
 
 const conversions = {
-  value: (value: Value): Value => value,
-  text: (value: Value): string => (value === null ? '' : textOf(value)),
+  value: (value: TemplateValue): TemplateValue => value,
+  text: (value: TemplateValue): string => (value === null ? '' : templateTextOf(value)),
   integer: integerOf,
   float: floatOf,
-  count: (value: Value): number => Number(integerOf(value)),
-  regexp: (value: Value, context: Context): Regexp => context.regexp(textOf(value)),
+  count: (value: TemplateValue): number => Number(integerOf(value)),
+  regexp: (value: TemplateValue, context: Context): Regexp => context.regexp(templateTextOf(value)),
   /** Returns nanoseconds. An integer argument is read as seconds. */
-  time(value: Value): bigint {
+  time(value: TemplateValue): bigint {
     if (value instanceof Time) return value.nanos;
     if (typeof value === 'bigint' && value > -1e12 && value < 1e12) return value * 1_000_000_000n;
     throw new TemplateError('a time is needed: make one with toDate or unixToTime');
@@ -33,7 +33,7 @@ type Arguments<Kinds extends readonly Kind[]> = { [Index in keyof Kinds]: Conver
 export interface TemplateFunction {
   readonly parameters: readonly Kind[];
   readonly takesMore: boolean;
-  call(context: Context, values: readonly Value[]): Value;
+  call(context: Context, values: readonly TemplateValue[]): TemplateValue;
 }
 
 export type Functions = Readonly<Record<string, TemplateFunction>>;
@@ -41,14 +41,14 @@ export type Functions = Readonly<Record<string, TemplateFunction>>;
 /** `body` gets its arguments converted, and then the context. */
 export function fixed<const Kinds extends readonly Kind[]>(
   parameters: Kinds,
-  body: (...values: [...Arguments<Kinds>, Context]) => Value,
+  body: (...values: [...Arguments<Kinds>, Context]) => TemplateValue,
 ): TemplateFunction {
   return {
     parameters,
     takesMore: false,
     call(context, values) {
-      const converted = parameters.map((kind, index) => conversions[kind](values[index] as Value, context));
-      return (body as (...values: unknown[]) => Value)(...converted, context);
+      const converted = parameters.map((kind, index) => conversions[kind](values[index] as TemplateValue, context));
+      return (body as (...values: unknown[]) => TemplateValue)(...converted, context);
     },
   };
 }
@@ -57,7 +57,7 @@ export function fixed<const Kinds extends readonly Kind[]>(
 export function variadic<K extends Kind>(
   kind: K,
   least: number,
-  body: (values: Converted<K>[], context: Context) => Value,
+  body: (values: Converted<K>[], context: Context) => TemplateValue,
 ): TemplateFunction {
   return {
     parameters: Array.from({ length: least }, () => kind),

@@ -1,6 +1,6 @@
 /** Go's `printf`, with the verbs `v s q d b o x X c f F e E g t`. A verb that does not fit its value is marked in the text. */
-import type { Budget, Value } from './values.js';
-import { charactersOf, exponential, sliceCharacters, textOf, typeOf } from './values.js';
+import type { Budget, TemplateValue } from './values.js';
+import { charactersOf, exponential, sliceCharacters, templateTextOf, typeOf } from './values.js';
 
 const bases: ReadonlyMap<string, number> = new Map(Object.entries({ v: 10, d: 10, b: 2, o: 8, x: 16, X: 16 }));
 const prefixes: ReadonlyMap<string, string> = new Map(Object.entries({ b: '0b', o: '0', x: '0x', X: '0X' }));
@@ -17,8 +17,8 @@ interface Directive {
   readonly verb: string;
 }
 
-export function printf(budget: Budget, format: string, values: readonly Value[]): string {
-  const described = (value: Value): string => `${typeOf(value)}=${textOf(value)}`;
+export function printf(budget: Budget, format: string, values: readonly TemplateValue[]): string {
+  const described = (value: TemplateValue): string => `${typeOf(value)}=${templateTextOf(value)}`;
   let used = 0;
   let length = 0;
   const amountOf = (digits: string): number => (digits === '*' ? Number(values[used++] ?? 0) || 0 : Number(digits));
@@ -39,7 +39,7 @@ export function printf(budget: Budget, format: string, values: readonly Value[])
   return used < values.length ? `${text}%!(EXTRA ${values.slice(used).map(described).join(', ')})` : text;
 }
 
-function formatted(value: Value, directive: Directive): string | undefined {
+function formatted(value: TemplateValue, directive: Directive): string | undefined {
   const { flags, precision, verb } = directive;
   if (typeof value === 'bigint' && verb === 'c')
     return padded('', String.fromCodePoint(value >= 0 && value <= 0x10ffff ? Number(value) : 0xfffd), directive);
@@ -54,7 +54,7 @@ function formatted(value: Value, directive: Directive): string | undefined {
     return padded(sign, digits, hasZeros ? { ...directive, flags: flags.replaceAll('0', '') } : directive);
   }
   if (typeof value === 'boolean') return 'tv'.includes(verb) ? padded('', String(value), directive) : undefined;
-  const text = precision === undefined ? textOf(value) : sliceCharacters(textOf(value), 0, precision);
+  const text = precision === undefined ? templateTextOf(value) : sliceCharacters(templateTextOf(value), 0, precision);
   if (verb === 's' || verb === 'v') return padded('', text, directive);
   if (verb === 'q') return padded('', quoted(text), directive);
   if (verb !== 'x' && verb !== 'X') return undefined;
@@ -85,7 +85,7 @@ function floatDigits(size: number, { precision, verb }: Directive): string | und
   const digits = Math.min(precision ?? 6, digitsMax);
   if (verb === 'f' || verb === 'F') return fixed(size, digits);
   if (verb === 'e' || verb === 'E') return inCaseOf(verb, exponential(significant(size, digits + 1), digits));
-  if (precision === undefined) return textOf(size);
+  if (precision === undefined) return templateTextOf(size);
   const rounded = Number(significant(size, Math.max(digits, 1)).toPrecision(Math.max(digits, 1)));
   const isPlain = rounded === 0 || (rounded >= 1e-4 && rounded < 10 ** Math.max(digits, 1));
   return isPlain ? String(rounded) : exponential(rounded);

@@ -3,7 +3,7 @@ import { LogboomError } from '../../../../lib/base/errors.js';
 import { invalidQuery } from '../../common/errors.js';
 import type { Regexp } from '../regexp.js';
 import { compileRegexp } from '../regexp.js';
-import type { StageFailure, Place, View } from '../stage.js';
+import type { StageFailure, StagePosition, View } from '../stage.js';
 import { compilationOf } from '../stage.js';
 import type { Context, Functions, TemplateFunction } from './function.js';
 import { numberFunctions } from './number-functions.js';
@@ -12,13 +12,13 @@ import { textFunctions } from './text-functions.js';
 import type { TemplateToken } from './tokens.js';
 import { tokensOf } from './tokens.js';
 import { itemOf, valueFunctions } from './value-functions.js';
-import type { Budget, Value } from './values.js';
-import { isTrue, sortedEntries, TemplateError, textOf, typeOf } from './values.js';
+import type { Budget, TemplateValue } from './values.js';
+import { isTrue, sortedEntries, TemplateError, templateTextOf, typeOf } from './values.js';
 
 /** The functions that need no record. */
 export const commonFunctions: Functions = { ...textFunctions, ...numberFunctions, ...valueFunctions };
 const functions = new Map(Object.entries({ ...commonFunctions, ...recordFunctions }));
-const constants = new Map<string, Value>(Object.entries({ true: true, false: false, nil: null }));
+const constants = new Map<string, TemplateValue>(Object.entries({ true: true, false: false, nil: null }));
 const unsupportedActions = new Set(['define', 'template', 'block', 'break', 'continue']);
 /** This limit on the nesting of actions, parentheses and pipes prevents a stack overflow. */
 const depthMax = 100;
@@ -37,7 +37,7 @@ export interface Dialect {
   /** The predefined variables. `.` and `$` are the view's labels unless they are listed here. */
   readonly variables: readonly string[];
   /** Returns the position that errors report for a regular expression at this offset. */
-  placeOf(offset: number): Place;
+  placeOf(offset: number): StagePosition;
   invalid(offset: number, problem: string): Error;
   unsupported(offset: number, what: Construct, name: string): Error;
 }
@@ -46,7 +46,7 @@ export interface Dialect {
  * @param values the values of the dialect's variables; the template may modify the array
  * @throws TemplateError
  */
-export type Fill = (budget: Budget, values: Value[], view?: View) => string;
+export type Fill = (budget: Budget, values: TemplateValue[], view?: View) => string;
 
 /** @throws the dialect's errors; LogboomError QUERY_INVALID for a regular expression */
 export function compileInDialect(source: string, dialect: Dialect): Fill {
@@ -64,7 +64,7 @@ export function compileInDialect(source: string, dialect: Dialect): Fill {
 export type Template = (view: View) => string | StageFailure;
 
 /** @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED */
-export function compileTemplate(source: string, place: Place): Template {
+export function compileTemplate(source: string, place: StagePosition): Template {
   const fill = compileInDialect(source, queryDialect(source, place));
   return (view) => {
     try {
@@ -76,7 +76,7 @@ export function compileTemplate(source: string, place: Place): Template {
   };
 }
 
-function queryDialect(source: string, place: Place): Dialect {
+function queryDialect(source: string, place: StagePosition): Dialect {
   const { text, position } = place;
   /** Falls back to the stage's position if the template is written with unusual escapes. */
   const positionOf = (offset: number): number => {
@@ -100,18 +100,18 @@ function queryDialect(source: string, place: Place): Dialect {
 
 interface Run extends Context {
   /** The values of variables, and of `.` within `with` and `range`. */
-  readonly slots: Value[];
+  readonly slots: TemplateValue[];
   output: string;
 }
 
-type Expression = ((run: Run) => Value) & { readonly constant?: Value };
+type Expression = ((run: Run) => TemplateValue) & { readonly constant?: TemplateValue };
 type Statement = (run: Run) => void;
 
-const constant = (value: Value): Expression => Object.assign(() => value, { constant: value });
+const constant = (value: TemplateValue): Expression => Object.assign(() => value, { constant: value });
 
 const allLabels: Expression = (run) => {
   const { labels, attributes, parsed } = requireView(run).fields();
-  const all = new Map<string, Value>([...labels, ...attributes, ...parsed]);
+  const all = new Map<string, TemplateValue>([...labels, ...attributes, ...parsed]);
   run.budget.spend(64 * all.size + sizeOf(all));
   return all;
 };
@@ -186,7 +186,7 @@ class Compiler {
     const value = this.#pipeline();
     this.#expect('}}');
     const slot = assigned ?? names.map((name) => this.#declare(name))[0];
-    if (slot === undefined) return (run) => print(run, textOf(value(run) ?? ''));
+    if (slot === undefined) return (run) => print(run, templateTextOf(value(run) ?? ''));
     return (run) => void (run.slots[slot] = value(run));
   }
 
@@ -339,7 +339,7 @@ class Compiler {
     return fields.length === 0 ? first : (run) => fields.reduce(itemOf, first(run));
   }
 
-  #number(token: TemplateToken): Value {
+  #number(token: TemplateToken): TemplateValue {
     const digits = token.text.replace(/^[+-]/, '');
     if (!/^(?:\d+|0x.*)$/i.test(digits)) return Number(token.text);
     const integer = BigInt(digits.replace(/^0(?=[0-7]+$)/, '0o')) * (token.text.startsWith('-') ? -1n : 1n);
@@ -395,12 +395,12 @@ class Compiler {
 }
 
 /** Charges a value by its size as text, so that many copies of one large map cannot fill the heap. */
-function charged(run: Run, value: Value): Value {
+function charged(run: Run, value: TemplateValue): TemplateValue {
   run.budget.spend(sizeOf(value));
   return value;
 }
 
-function sizeOf(value: Value): number {
+function sizeOf(value: TemplateValue): number {
   if (typeof value === 'string') return value.length;
   let size = 1;
   if (Array.isArray(value)) for (const item of value) size += 1 + sizeOf(item);
@@ -411,7 +411,7 @@ function sizeOf(value: Value): number {
 /** Evaluates to the first operand whose truth value is `stopsAt`, or else to the last operand. */
 function shortCircuit(operands: readonly Expression[], stopsAt: boolean): Expression {
   return (run) => {
-    let value: Value = null;
+    let value: TemplateValue = null;
     for (const operand of operands) {
       value = operand(run);
       if (isTrue(value) === stopsAt) break;
@@ -420,7 +420,7 @@ function shortCircuit(operands: readonly Expression[], stopsAt: boolean): Expres
   };
 }
 
-function entriesOf(value: Value): (readonly [Value, Value])[] {
+function entriesOf(value: TemplateValue): (readonly [TemplateValue, TemplateValue])[] {
   if (value instanceof Map) return sortedEntries(value);
   if (Array.isArray(value)) return value.map((item, index) => [BigInt(index), item]);
   throw new TemplateError(`range needs a list or a map, not ${typeOf(value)}`);

@@ -3,8 +3,8 @@ import type { CaptureGroups, RegexpMatch, Regexp } from '../regexp.js';
 import type { Context, Functions } from './function.js';
 import { fixed, variadic } from './function.js';
 import { printf } from './printf.js';
-import type { Value } from './values.js';
-import { charactersOf, sliceCharacters, TemplateError, textOf } from './values.js';
+import type { TemplateValue } from './values.js';
+import { charactersOf, sliceCharacters, TemplateError, templateTextOf } from './values.js';
 
 const lower = fixed(['text'], (text) => text.toLowerCase());
 const upper = fixed(['text'], (text) => text.toUpperCase());
@@ -60,10 +60,12 @@ export const textFunctions: Functions = {
     return text.replaceAll('+', ' ').replaceAll(/(?:%..)+/g, decode);
   }),
   print: variadic('value', 0, (values) =>
-    values.map((value, index) => (needsSpace(values[index - 1], value) ? ' ' : '') + textOf(value)).join(''),
+    values.map((value, index) => (needsSpace(values[index - 1], value) ? ' ' : '') + templateTextOf(value)).join(''),
   ),
-  println: variadic('value', 0, (values) => `${values.map(textOf).join(' ')}\n`),
-  printf: variadic('value', 1, ([format = '', ...values], { budget }) => printf(budget, textOf(format), values)),
+  println: variadic('value', 0, (values) => `${values.map(templateTextOf).join(' ')}\n`),
+  printf: variadic('value', 1, ([format = '', ...values], { budget }) =>
+    printf(budget, templateTextOf(format), values),
+  ),
   count: fixed(['regexp', 'text'], (regexp, text, context) => BigInt([...matchesOf(regexp, text, context)].length)),
   regexReplaceAll: fixed(['regexp', 'text', 'text'], (regexp, text, by, context) =>
     replaceMatches(regexp, text, context, (groups) => {
@@ -120,7 +122,7 @@ function urlEncode(text: string): string {
   return text.replaceAll(/[^\w.~ -]+/g, encode).replaceAll(' ', '+');
 }
 
-function needsSpace(before: Value | undefined, value: Value): boolean {
+function needsSpace(before: TemplateValue | undefined, value: TemplateValue): boolean {
   return before !== undefined && typeof before !== 'string' && typeof value !== 'string';
 }
 

@@ -2,8 +2,8 @@
 import { JsonError, JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
 import type { Functions, TemplateFunction } from './function.js';
 import { fixed, variadic } from './function.js';
-import type { Budget, Value } from './values.js';
-import { compareTexts, isTrue, TemplateError, textOf, typeOf } from './values.js';
+import type { Budget, TemplateValue } from './values.js';
+import { compareTexts, isTrue, TemplateError, templateTextOf, typeOf } from './values.js';
 
 const ordering = (holds: (order: number) => boolean): TemplateFunction =>
   fixed(['value', 'value'], (a, b) => holds(compare(a, b)));
@@ -28,30 +28,30 @@ export const valueFunctions: Functions = {
 };
 
 /** Returns '' for a missing key or index. */
-export function itemOf(container: Value, key: Value): Value {
-  if (container instanceof Map) return container.get(textOf(key)) ?? '';
+export function itemOf(container: TemplateValue, key: TemplateValue): TemplateValue {
+  if (container instanceof Map) return container.get(templateTextOf(key)) ?? '';
   if (Array.isArray(container) && typeof key === 'bigint') return container[Number(key)] ?? '';
   if (container === '' || container === null) return '';
   throw new TemplateError(`${typeOf(container)} has no such field or item`);
 }
 
-function isEqual(a: Value, b: Value): boolean {
+function isEqual(a: TemplateValue, b: TemplateValue): boolean {
   if (a === null || b === null || (typeof a === typeof b && typeof a !== 'object')) return a === b;
   return compare(a, b) === 0;
 }
 
-function compare(a: Value, b: Value): number {
+function compare(a: TemplateValue, b: TemplateValue): number {
   if (typeof a === 'string' && typeof b === 'string') return compareTexts(a, b);
   if (isNumber(a) && isNumber(b)) return a < b ? -1 : a > b ? 1 : a >= b ? 0 : NaN;
   throw new TemplateError(`${typeOf(a)} and ${typeOf(b)} cannot be compared: convert a label with int or float64`);
 }
 
-function isNumber(value: Value): value is number | bigint {
+function isNumber(value: TemplateValue): value is number | bigint {
   return typeof value === 'number' || typeof value === 'bigint';
 }
 
 /** Returns '' if the text is not JSON. A whole number stays an integer, so that an id keeps its digits. */
-function fromJson(text: string, budget: Budget): Value {
+function fromJson(text: string, budget: Budget): TemplateValue {
   const scanner = new JsonScanner(200);
   scanner.reset(Buffer.from(text));
   try {
@@ -64,17 +64,17 @@ function fromJson(text: string, budget: Budget): Value {
   }
 }
 
-function readValue(scanner: JsonScanner, budget: Budget): Value {
+function readValue(scanner: JsonScanner, budget: Budget): TemplateValue {
   const kind = scanner.peek();
   // An empty map takes far more memory than its text.
   budget.spend(kind === 'object' ? 96 : 0);
   if (kind === 'object') {
-    const map = new Map<string, Value>();
+    const map = new Map<string, TemplateValue>();
     for (scanner.enterObject(); scanner.nextKey();) map.set(scanner.text(), readValue(scanner, budget));
     return map;
   }
   if (kind === 'array') {
-    const list: Value[] = [];
+    const list: TemplateValue[] = [];
     for (scanner.enterArray(); scanner.nextItem();) list.push(readValue(scanner, budget));
     return list;
   }

@@ -3,7 +3,8 @@ import { parseNumber } from '../units.js';
 import { formatGoTime } from './time-layout.js';
 
 /** An integer is a bigint of 64 bits, a float a number. Lists and maps come from `fromJson`; `.` is a map too. */
-export type Value = string | bigint | number | boolean | null | Time | Value[] | Map<string, Value>;
+export type TemplateValue =
+  string | bigint | number | boolean | null | Time | TemplateValue[] | Map<string, TemplateValue>;
 
 export class Time {
   readonly nanos: bigint;
@@ -50,24 +51,24 @@ export class Budget {
   }
 }
 
-export function isTrue(value: Value): boolean {
+export function isTrue(value: TemplateValue): boolean {
   if (Array.isArray(value)) return value.length > 0;
   return value instanceof Map ? value.size > 0 : Boolean(value) || Number.isNaN(value);
 }
 
 /** Formats a value as Go's `%v` does. */
-export function textOf(value: Value): string {
+export function templateTextOf(value: TemplateValue): string {
   if (typeof value === 'string') return value;
   if (typeof value === 'number') return floatText(value);
   if (value === null) return '<nil>';
   if (value instanceof Time) return formatGoTime('2006-01-02 15:04:05.999999999 -0700 MST', value.nanos);
-  if (Array.isArray(value)) return `[${value.map(textOf).join(' ')}]`;
+  if (Array.isArray(value)) return `[${value.map(templateTextOf).join(' ')}]`;
   if (!(value instanceof Map)) return String(value);
-  const pairs = sortedEntries(value).map(([key, item]) => `${key}:${textOf(item)}`);
+  const pairs = sortedEntries(value).map(([key, item]) => `${key}:${templateTextOf(item)}`);
   return `map[${pairs.join(' ')}]`;
 }
 
-export function sortedEntries(map: Map<string, Value>): [string, Value][] {
+export function sortedEntries(map: Map<string, TemplateValue>): [string, TemplateValue][] {
   return [...map].sort(([a], [b]) => compareTexts(a, b));
 }
 
@@ -87,13 +88,13 @@ export function exponential(value: number, digits?: number): string {
 }
 
 /** Returns 0 for a value that is not a number. */
-export function floatOf(value: Value): number {
+export function floatOf(value: TemplateValue): number {
   if (typeof value === 'string') return parseNumber(value) ?? 0;
   return typeof value === 'object' ? 0 : Number(value);
 }
 
 /** Returns 0 for a value that is not a number, and truncates a fraction. */
-export function integerOf(value: Value): bigint {
+export function integerOf(value: TemplateValue): bigint {
   if (typeof value === 'bigint') return value;
   const isWhole = typeof value === 'string' && /^[+-]?\d{1,19}$/.test(value);
   const number = isWhole ? 0 : floatOf(value);
@@ -102,7 +103,7 @@ export function integerOf(value: Value): bigint {
 }
 
 /** Returns the type's name for messages, in Go's style. */
-export function typeOf(value: Value): string {
+export function typeOf(value: TemplateValue): string {
   if (typeof value === 'string') return 'string';
   if (typeof value === 'bigint') return 'int';
   if (typeof value === 'number') return 'float64';

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { selectProtocol } from '../../../../../src/services/protocols/kafka/groups/member.js';
 import type { Joined } from '../../../../../src/services/protocols/kafka/groups/member.js';
-import { ErrorCode, Refusal } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
 import {
   GroupRig,
   neverClosed,
@@ -180,7 +180,7 @@ describe('while a generation is stored', () => {
     const rig = new GroupRig();
     const members = await rig.stable();
     const joins = [rig.join(), ...members.map(({ memberId }) => rig.join({ memberId }))];
-    await rig.store(new Refusal(ErrorCode.coordinatorNotAvailable));
+    await rig.store(new KafkaRefusal(ErrorCode.coordinatorNotAvailable));
     expect(joins.map(({ outcome }) => outcome)).toEqual(Array(3).fill('coordinatorNotAvailable'));
     const again = members.map(({ memberId }) => rig.join({ memberId }));
     await rig.store();
@@ -191,7 +191,7 @@ describe('while a generation is stored', () => {
     const rig = new GroupRig();
     const first = rig.join();
     await rig.clock.advance(1000);
-    rig.group.dissolve(new Refusal(ErrorCode.notCoordinator));
+    rig.group.dissolve(new KafkaRefusal(ErrorCode.notCoordinator));
     const second = rig.join();
     await rig.store();
     expect([first.outcome, second.outcome, rig.timesUnused]).toEqual(['notCoordinator', 'waiting', 0]);

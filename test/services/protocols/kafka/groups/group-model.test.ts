@@ -1,7 +1,7 @@
 /** Consumers that behave as Kafka's do, with faults at random, against one classic group. */
 import { expect, test } from 'vitest';
 import type { Joined } from '../../../../../src/services/protocols/kafka/groups/member.js';
-import { ErrorCode, Refusal } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
+import { ErrorCode, KafkaRefusal } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { SeededRandom, testSeed } from '../../../../integration/support/random.js';
 import { rounds } from '../../../../support/rounds.js';
 import { GroupRig, profile, rebalanceTimeoutMs, refusalOf, senderOf, sessionTimeoutMs } from './group-rig.js';
@@ -147,8 +147,8 @@ test.each(seeds)('a generation has one assignment, and the group settles after t
     (consumer) => consumer.stop(random.below(2) === 0),
     (consumer) => consumer.giveUp(random.below(2) === 0),
     (consumer) => consumer.changeMetadata(),
-    () => rig.stores.shift()?.(new Refusal(ErrorCode.coordinatorNotAvailable)),
-    () => random.below(4) === 0 && rig.group.dissolve(new Refusal(ErrorCode.notCoordinator)),
+    () => rig.stores.shift()?.(new KafkaRefusal(ErrorCode.coordinatorNotAvailable)),
+    () => random.below(4) === 0 && rig.group.dissolve(new KafkaRefusal(ErrorCode.notCoordinator)),
   ];
   const calm = random.between(2, 15);
   for (let step = 0; step < 600; step++) {

@@ -4,7 +4,7 @@ import type { GenerationIdentity } from '../../../../../src/services/protocols/k
 import { classicGroupLimits, Usage } from '../../../../../src/services/protocols/kafka/groups/limits.js';
 import type { GroupLimits } from '../../../../../src/services/protocols/kafka/groups/limits.js';
 import type { Joined, Profile } from '../../../../../src/services/protocols/kafka/groups/member.js';
-import { Refusal } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
+import { KafkaRefusal } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 
 export const sessionTimeoutMs = 10_000;
@@ -43,7 +43,7 @@ export function refusalOf(act: () => unknown): string {
     act();
     return 'none';
   } catch (error) {
-    if (error instanceof Refusal) return error.message;
+    if (error instanceof KafkaRefusal) return error.message;
     throw error;
   }
 }

@@ -1,18 +1,18 @@
 import type { Command } from 'commander';
-import { isLogboomError, type Reason } from '../../lib/base/errors.js';
-import { topicShardsMax } from '../../lib/base/shards.js';
-import { hasAnySetting } from '../../lib/base/topic-settings.js';
-import type { LogboomClient, StreamInfo, TopicInfo } from '../../client/index.js';
-import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
-import { setHint } from '../common/failure.js';
-import { formatBytes, formatCount, formatFields, formatTable, plural } from '../common/format.js';
-import type { CommandIo } from '../common/io.js';
-import { suggestName } from '../common/stream-names.js';
-import { NameArgument } from '../common/name-arguments.js';
+import { isLogboomError, type Reason } from '../../../lib/base/errors.js';
+import { topicShardsMax } from '../../../lib/base/shards.js';
+import { hasAnySetting } from '../../../lib/base/topic-settings.js';
+import type { LogboomClient, StreamInfo, TopicInfo } from '../../../client/index.js';
+import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
+import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { setHint } from '../../common/failure.js';
+import { formatBytes, formatCount, formatFields, formatTable, plural } from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
+import { suggestName } from '../../common/stream-names.js';
+import { NameArgument } from '../../common/name-arguments.js';
 import { changesRetention, forecastTopicRetention, orUnknown } from './stream-retention.js';
 import { changeNotes, changesLocalLimits, creationNotes } from './stream-tiers.js';
-import { lastAppendText, noneText, print, sealedRows, streamTable } from './stream.js';
+import { lastAppendText, noneText, printResult, sealedRows, streamTable } from './stream.js';
 import {
   nothingToChange,
   settingFlagOf,
@@ -125,7 +125,7 @@ const create: Action<string> = async (client, context, name, options) => {
   const settings = settingsFromFlags(options, shownSettingNames);
   const info = await client.topics.create(name, { shards, ...settings, ifNotExists, signal: context.signal });
   const shardsText = plural(info.shardCount, 'shard');
-  await print(
+  await printResult(
     context,
     info,
     info.created ? `created topic ${name} with ${shardsText}` : `topic ${name} exists, with ${shardsText}`,
@@ -174,7 +174,7 @@ Examples:
 
 const describe: Action<string> = async (client, context, name) => {
   const info = await client.topics.get(name, { signal: context.signal });
-  await print(context, info, description(info, context.columns));
+  await printResult(context, info, description(info, context.columns));
 };
 
 function description(info: TopicInfo, columns: number | undefined): string {
@@ -223,7 +223,7 @@ const update: Action<string> = async (client, context, name, options) => {
   if (options.dryRun) {
     const { topic, deletes, text } = await forecastTopicRetention(client, name, change, signal);
     const value = { ...topic, dryRun: true, retentionDeletes: deletes };
-    await print(context, value, `nothing was changed; retention would delete ${text}`);
+    await printResult(context, value, `nothing was changed; retention would delete ${text}`);
     for (const note of notes) context.note(`with this change, ${note}`);
     return;
   }
@@ -231,7 +231,7 @@ const update: Action<string> = async (client, context, name, options) => {
     ? await orUnknown(forecastTopicRetention(client, name, change, signal))
     : undefined;
   const info = await client.topics.update(name, change);
-  await print(context, { ...info, retentionDeletes: forecast?.deletes }, description(info, context.columns));
+  await printResult(context, { ...info, retentionDeletes: forecast?.deletes }, description(info, context.columns));
   if (forecast) context.note(`retention will delete ${forecast.text}`);
   for (const note of notes) context.note(note);
 };
@@ -258,5 +258,5 @@ const remove: Action<string> = async (client, context, name) => {
   await client.topics.delete(name, { signal });
   const records = info && recordsOf(info);
   const contents = info && ` with ${plural(info.shardCount, 'shard')} and ${plural(recordsOf(info), 'record')}`;
-  await print(context, { name, shardCount: info?.shardCount, records }, `deleted topic ${name}${contents ?? ''}`);
+  await printResult(context, { name, shardCount: info?.shardCount, records }, `deleted topic ${name}${contents ?? ''}`);
 };

@@ -1,14 +1,14 @@
 /** These commands act on single nodes of a local cluster that runs in another terminal. */
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { makeContext, toJsonLine } from '../common/context.js';
-import type { CommandContext, OutputFormat } from '../common/context.js';
-import { CommandError, UsageError } from '../common/failure.js';
-import { formatTable } from '../common/format.js';
-import type { CommandIo } from '../common/io.js';
-import type * as nodeProcess from '../local-cluster/node-process.js';
-import { NodeListFile } from '../local-cluster/node-list.js';
-import type { NodeEntry, NodeList } from '../local-cluster/node-list.js';
+import { makeContext, toJsonLine } from '../../common/context.js';
+import type { CommandContext, OutputFormat } from '../../common/context.js';
+import { CommandError, UsageError } from '../../common/failure.js';
+import { formatTable } from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
+import type * as nodeProcess from '../../local-cluster/node-process.js';
+import { NodeListFile } from '../../local-cluster/node-list.js';
+import type { NodeEntry, NodeList } from '../../local-cluster/node-list.js';
 
 export const defaultDirectory = 'data-cluster';
 const startMs = 60_000;
@@ -134,7 +134,7 @@ export function addNodeActions(local: Command, io: CommandIo): void {
     .allowUnknownOption()
     .allowExcessArguments()
     .action(async (_options: object, command: Command) => {
-      const { runLocalNode } = await import('../local-cluster/run-node.js');
+      const { runLocalNode } = await import('../../local-cluster/run-node.js');
       await runLocalNode(io, command.args);
     });
   for (const action of actions) {
@@ -186,7 +186,7 @@ async function act(io: CommandIo, action: Action, names: readonly string[], opti
   if ((names.length === 0) === (options.all !== true)) throw new UsageError('give the names of nodes, or --all');
   const context = makeContext(io, options.output);
   const { file, list } = await openList(options);
-  const processes = await import('../local-cluster/node-process.js');
+  const processes = await import('../../local-cluster/node-process.js');
   const entries = options.all ? list.nodes : [...new Set(names.map((name) => findNode(list, name, file.directory)))];
   const actOn = async (entry: NodeEntry, before?: Promise<unknown>): Promise<void> => {
     const isThere = processes.processOf(entry) !== undefined;
@@ -197,7 +197,7 @@ async function act(io: CommandIo, action: Action, names: readonly string[], opti
     const changed = await action.run({ file, list, entry, io, note: (text) => context.note(text), processes });
     const tookMs = performance.now() - startedMs;
     await before;
-    await tell(context, changed, tookMs);
+    await reportState(context, changed, tookMs);
   };
   if (action.name !== 'start') {
     for (const entry of entries) await actOn(entry);
@@ -209,7 +209,7 @@ async function act(io: CommandIo, action: Action, names: readonly string[], opti
   for (const outcome of await Promise.allSettled(starts)) if (outcome.status === 'rejected') throw outcome.reason;
 }
 
-async function tell(context: CommandContext, entry: NodeEntry, tookMs: number): Promise<void> {
+async function reportState(context: CommandContext, entry: NodeEntry, tookMs: number): Promise<void> {
   const pid = entry.pid === null ? '' : ` (pid ${entry.pid})`;
   const text = `${entry.name} ${entry.state}${pid}, after ${(tookMs / 1000).toFixed(2)} s\n`;
   await context.output.write(context.format === 'json' ? toJsonLine(entry) : text);
@@ -256,7 +256,7 @@ async function openList(options: NodeOptions): Promise<{ readonly file: NodeList
 async function showNodes(io: CommandIo, options: NodeOptions): Promise<void> {
   const context = makeContext(io, options.output);
   const { list } = await openList(options);
-  const { processOf } = await import('../local-cluster/node-process.js');
+  const { processOf } = await import('../../local-cluster/node-process.js');
   const nodes = list.nodes.map((entry) =>
     entry.pid !== null && !processOf(entry) ? { ...entry, ...noProcess, state: 'exited' } : entry,
   );

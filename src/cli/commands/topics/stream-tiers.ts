@@ -1,8 +1,8 @@
 /** The notes in which `logboom stream` and `logboom topic` explain how local limits affect the history. */
-import { formatDurationMs } from '../../lib/base/units.js';
-import { hasAnySetting, isTiered, localLimitNames, type TopicSettings } from '../../lib/base/topic-settings.js';
-import type { LocalLimits, StreamInfo } from '../../client/index.js';
-import { formatBytes } from '../common/format.js';
+import { formatDurationMs } from '../../../lib/base/units.js';
+import { hasAnySetting, isTiered, localLimitNames, type TopicSettings } from '../../../lib/base/topic-settings.js';
+import type { LocalLimits, StreamInfo } from '../../../client/index.js';
+import { formatBytes } from '../../common/format.js';
 
 type Config = LocalLimits & Pick<StreamInfo, 'name' | 'retentionAgeMs' | 'retentionBytes'>;
 

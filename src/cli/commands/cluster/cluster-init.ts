@@ -2,13 +2,13 @@
 import { setTimeout as sleep } from 'node:timers/promises';
 import { InvalidArgumentError, Option } from 'commander';
 import type { Command } from 'commander';
-import type { FormationAnswer, FormationOperator, FormationRecord } from '../../node/index.js';
-import { makeContext, positiveArgument, toJsonLine } from '../common/context.js';
-import type { CommandContext, OutputFormat } from '../common/context.js';
-import { CommandError, UsageError } from '../common/failure.js';
-import { formatTable } from '../common/format.js';
-import type { CommandIo } from '../common/io.js';
-import { readServerConfiguration } from '../common/server-configuration.js';
+import type { FormationResponse, FormationOperator, FormationRecord } from '../../../node/index.js';
+import { makeContext, positiveArgument, toJsonLine } from '../../common/context.js';
+import type { CommandContext, OutputFormat } from '../../common/context.js';
+import { CommandError, UsageError } from '../../common/failure.js';
+import { formatTable } from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
+import { readServerConfiguration } from '../../common/server-configuration.js';
 
 /** How long a transient failure is retried, such as that of a node that is still starting. */
 const retryForMs = 10_000;
@@ -74,7 +74,7 @@ async function init(io: CommandIo, options: InitOptions, flags: readonly string[
       'no list of nodes: give --cluster-nodes, or the --config of a node that has cluster.nodes. A node without that list runs as a single node and needs no init',
     );
   }
-  const { choiceProblem, misnumberedNodes, FormationOperator: Operator } = await import('../../node/index.js');
+  const { choiceProblem, misnumberedNodes, FormationOperator: Operator } = await import('../../../node/index.js');
   const operator = await Operator.open(configuration);
   try {
     const seen = await operator.poll();
@@ -98,10 +98,10 @@ async function init(io: CommandIo, options: InitOptions, flags: readonly string[
   }
 }
 
-const recordIn = (answers: readonly FormationAnswer[]): FormationRecord | undefined =>
+const recordIn = (answers: readonly FormationResponse[]): FormationRecord | undefined =>
   answers.flatMap((answer) => ('state' in answer ? [answer.state.record] : [])).find((record) => record !== undefined);
 
-function unconfirmed(seen: readonly FormationAnswer[], there: readonly number[]): CommandError {
+function unconfirmed(seen: readonly FormationResponse[], there: readonly number[]): CommandError {
   const absent = seen.filter((answer) => 'failure' in answer).map(({ node }) => node.id);
   const message = 'nothing was done: this only shows which nodes would form the cluster';
   if (absent.length === 0)
@@ -116,7 +116,7 @@ function unconfirmed(seen: readonly FormationAnswer[], there: readonly number[])
 /** @throws CommandError with the reason why the founding node cannot form the cluster */
 async function form(
   operator: FormationOperator,
-  seen: readonly FormationAnswer[],
+  seen: readonly FormationResponse[],
   chosen: readonly number[],
   signal: AbortSignal,
 ): Promise<FormationRecord> {
@@ -141,7 +141,7 @@ async function form(
 
 const nodesText = (ids: readonly number[]): string => `${ids.length === 1 ? 'node' : 'nodes'} ${ids.join(', ')}`;
 
-function listing(seen: readonly FormationAnswer[]): string {
+function listing(seen: readonly FormationResponse[]): string {
   const rows = seen.map((answer) => [
     answer.node.id,
     answer.node.linkAddress,
@@ -153,7 +153,7 @@ function listing(seen: readonly FormationAnswer[]): string {
 async function writeRecord(
   context: CommandContext,
   { clusterId, members, replicationFactor }: FormationRecord,
-  seen: readonly FormationAnswer[],
+  seen: readonly FormationResponse[],
   what: string,
 ): Promise<void> {
   const ids = members.map(({ id }) => id);

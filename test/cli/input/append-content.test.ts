@@ -4,8 +4,8 @@ import { appendFile, rename, utimes } from 'node:fs/promises';
 import path from 'node:path';
 import { gzipSync } from 'node:zlib';
 import { beforeEach, describe, expect, test, vi } from 'vitest';
-import { eventually } from '../support/patience.js';
-import { lines, ServedCommands } from './served-commands.js';
+import { eventually } from '../../support/patience.js';
+import { lines, ServedCommands } from '../served-commands.js';
 
 const server = new ServedCommands([
   '--partitions=1',

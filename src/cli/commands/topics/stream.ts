@@ -1,8 +1,8 @@
 import type { Command } from 'commander';
-import { hasAnySetting, streamSettingNames } from '../../lib/base/topic-settings.js';
-import type { LogboomClient, StreamInfo } from '../../client/index.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
+import { hasAnySetting, streamSettingNames } from '../../../lib/base/topic-settings.js';
+import type { LogboomClient, StreamInfo } from '../../../client/index.js';
+import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
+import type { CommandContext, CommonOptions } from '../../common/context.js';
 import {
   formatBytes,
   formatCount,
@@ -11,9 +11,9 @@ import {
   formatTable,
   formatTime,
   plural,
-} from '../common/format.js';
-import type { CommandIo } from '../common/io.js';
-import { NameArgument } from '../common/name-arguments.js';
+} from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
+import { NameArgument } from '../../common/name-arguments.js';
 import { addResetTime } from './stream-reset-time.js';
 import { changesRetention, forecastRetention, orUnknown } from './stream-retention.js';
 import { changeNotes, changesLocalLimits, creationNotes } from './stream-tiers.js';
@@ -87,7 +87,7 @@ Examples:
         const { signal } = context;
         const made = { ...settingsFromFlags(options, streamSettingNames), fencingToken, ifNotExists, signal };
         const info = await client.streams.create(name, made);
-        await print(
+        await printResult(
           context,
           info,
           info.created ? `created stream ${name} in partition ${info.partition}` : `stream ${name} exists`,
@@ -177,7 +177,7 @@ Examples:
       withClient(options, async (client) => {
         const context = makeContext(io, options.output);
         const info = await client.streams.get(name, { signal: context.signal });
-        await print(context, info, description(info));
+        await printResult(context, info, description(info));
       }),
     );
   withCommonOptions(command, io, ['text', 'json']);
@@ -256,7 +256,7 @@ async function update(
   if (options.dryRun) {
     const { stream, deletes, text } = await forecastRetention(client, name, change, signal);
     const value = { ...stream, dryRun: true, retentionDeletes: deletes };
-    await print(context, value, `nothing was changed; retention would delete ${text}`);
+    await printResult(context, value, `nothing was changed; retention would delete ${text}`);
     for (const note of notes) context.note(`with this change, ${note}`);
     return;
   }
@@ -264,7 +264,7 @@ async function update(
     ? await orUnknown(forecastRetention(client, name, change, signal))
     : undefined;
   const info = await client.streams.update(name, change);
-  await print(context, { ...info, retentionDeletes: forecast?.deletes }, description(info));
+  await printResult(context, { ...info, retentionDeletes: forecast?.deletes }, description(info));
   if (forecast) context.note(`retention will delete ${forecast.text}`);
   for (const note of notes) context.note(note);
 }
@@ -288,12 +288,12 @@ Examples:
         const context = makeContext(io, options.output);
         const { firstSeq, nextSeq } = await client.streams.delete(name, { signal: context.signal });
         const text = `deleted stream ${name} with ${plural(nextSeq - firstSeq, 'record')}`;
-        await print(context, { name, firstSeq, nextSeq }, text);
+        await printResult(context, { name, firstSeq, nextSeq }, text);
       }),
     );
   withCommonOptions(command, io, ['text', 'json']);
 }
 
-export async function print(context: CommandContext, value: object, text: string): Promise<void> {
+export async function printResult(context: CommandContext, value: object, text: string): Promise<void> {
   await context.output.write(context.format === 'json' ? toJsonLine(value) : `${text}\n`);
 }

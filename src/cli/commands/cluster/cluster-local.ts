@@ -3,14 +3,14 @@ import path from 'node:path';
 import { isatty } from 'node:tty';
 import { Option } from 'commander';
 import type { Command } from 'commander';
-import { countArgument, makeContext, positiveArgument, toJsonLine } from '../common/context.js';
-import type { CommandContext, OutputFormat } from '../common/context.js';
-import { CommandError, UsageError } from '../common/failure.js';
-import { formatDuration, formatTable, plural } from '../common/format.js';
-import type { CommandIo } from '../common/io.js';
-import { curlToTry } from '../common/trial-listeners.js';
-import { NodeListFile } from '../local-cluster/node-list.js';
-import type { NodeEntry } from '../local-cluster/node-list.js';
+import { countArgument, makeContext, positiveArgument, toJsonLine } from '../../common/context.js';
+import type { CommandContext, OutputFormat } from '../../common/context.js';
+import { CommandError, UsageError } from '../../common/failure.js';
+import { formatDuration, formatTable, plural } from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
+import { curlToTry } from '../../common/trial-listeners.js';
+import { NodeListFile } from '../../local-cluster/node-list.js';
+import type { NodeEntry } from '../../local-cluster/node-list.js';
 import { addNodeActions, defaultDirectory, withLocalOptions } from './cluster-local-nodes.js';
 
 const nodesMax = 9;
@@ -75,7 +75,7 @@ async function runLocal(io: CommandIo, options: LocalOptions, settings: readonly
   const context = makeContext(io, options.output);
   const signal = hangUpAlso(io.interrupted);
   // The import is lazy, because the help does not need the supervisor.
-  const { LocalCluster } = await import('../local-cluster/supervisor.js');
+  const { LocalCluster } = await import('../../local-cluster/supervisor.js');
   const file = new NodeListFile(options.dataDir);
   const cluster = new LocalCluster(file, {
     nodeCount: options.nodes,

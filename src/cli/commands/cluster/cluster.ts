@@ -1,11 +1,11 @@
 import type { Command } from 'commander';
-import { isMetadata, leaderOf, nameOf, problemOf, replicaLag } from '../../server/api/diagnosis/reports.js';
-import type { Diagnosis, Membership, NodeInfo, PartitionInfo } from '../../client/index.js';
-import { diagnoseCluster, findingsText, verdictText } from '../output/cluster-status.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
-import { formatDuration, formatTable, plural } from '../common/format.js';
-import type { CommandIo } from '../common/io.js';
+import { isMetadata, leaderOf, nodeNameOf, nodeProblemOf, replicaLag } from '../../../server/api/diagnosis/reports.js';
+import type { Diagnosis, Membership, NodeInfo, PartitionInfo } from '../../../client/index.js';
+import { diagnoseCluster, findingsText, verdictText } from '../../output/cluster-status.js';
+import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
+import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { formatDuration, formatTable, plural } from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
 import { addClusterLocal } from './cluster-local.js';
 import { addInitCommand } from './cluster-init.js';
 import { addMemberCommands } from './cluster-members.js';
@@ -48,9 +48,9 @@ Examples:
 async function showStatus(io: CommandIo, options: CommonOptions): Promise<void> {
   const context = makeContext(io, options.output);
   await withClient(options, async (client) => {
-    const look = await diagnoseCluster(client, context.signal);
-    if (options.output === 'text') return context.output.write(statusText(context, look));
-    const { cluster, ...more } = look;
+    const diagnosis = await diagnoseCluster(client, context.signal);
+    if (options.output === 'text') return context.output.write(statusText(context, diagnosis));
+    const { cluster, ...more } = diagnosis;
     const { limits: _limits, ...shown } = cluster;
     await context.output.write(toJsonLine({ ...shown, ...more }));
   });
@@ -82,7 +82,7 @@ const stateWords: ReadonlyMap<string, string> = new Map([
 
 /** Returns only a word or two, because the findings explain the state. */
 function stateText(node: NodeInfo): string {
-  const code = problemOf(node)?.code ?? 'OK';
+  const code = nodeProblemOf(node)?.code ?? 'OK';
   return stateWords.get(code) ?? code.toLowerCase().replaceAll('_', ' ');
 }
 
@@ -129,11 +129,11 @@ function replicaTable(
     const known = lags.filter((lag) => lag !== undefined);
     return [
       partition.id,
-      leader ? nameOf(nodes, leader.nodeId) : 'none',
+      leader ? nodeNameOf(nodes, leader.nodeId) : 'none',
       leader?.term ?? '-',
       leader?.commitLsn ?? '-',
       replicas
-        .map((replica, index) => `${nameOf(nodes, replica.nodeId)}${lags[index] === undefined ? '?' : ''}`)
+        .map((replica, index) => `${nodeNameOf(nodes, replica.nodeId)}${lags[index] === undefined ? '?' : ''}`)
         .join(' '),
       known.length === 0 ? '-' : Math.max(...known),
       isMetadata(partition) ? 'metadata' : partition.streamCount,

@@ -1,10 +1,10 @@
 import { Readable } from 'node:stream';
 import { expect, onTestFinished, test } from 'vitest';
-import { appendLines } from '../../src/cli/input/append-lines.js';
-import { AppendTotals } from '../../src/cli/input/totals.js';
-import { streamSource } from '../../src/cli/input/sources.js';
-import { LogboomClient } from '../../src/client/index.js';
-import { FakeServer } from '../client/fake-server.js';
+import { appendLines } from '../../../src/cli/input/append-lines.js';
+import { AppendCommandTotals } from '../../../src/cli/input/totals.js';
+import { streamSource } from '../../../src/cli/input/sources.js';
+import { LogboomClient } from '../../../src/client/index.js';
+import { FakeServer } from '../../client/fake-server.js';
 
 test('sources wait for room when more is pending than may be', async () => {
   const server = await new FakeServer().start();
@@ -31,6 +31,6 @@ test('sources wait for room when more is pending than may be', async () => {
     onInterruption: () => {},
     onResumption: () => {},
   } as const;
-  await appendLines(client, 's', sources, options, new AppendTotals());
+  await appendLines(client, 's', sources, options, new AppendCommandTotals());
   expect(server.values('s')).toEqual(names.flatMap((name) => [`${name}1`, `${name}2`]));
 });

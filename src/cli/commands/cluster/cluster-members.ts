@@ -1,13 +1,13 @@
 /** These commands change the membership and the settings of a cluster. */
 import { setTimeout as sleep } from 'node:timers/promises';
 import type { Command } from 'commander';
-import type { ClusterSetting, LogboomClient, MemberInfo, Membership } from '../../client/index.js';
-import { positiveArgument, makeContext, toJsonLine, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
-import { UsageError } from '../common/failure.js';
-import { formatTable, plural } from '../common/format.js';
-import type { CommandIo } from '../common/io.js';
-import { withMetadata } from '../common/metadata-client.js';
+import type { ClusterSetting, LogboomClient, MemberInfo, Membership } from '../../../client/index.js';
+import { positiveArgument, makeContext, toJsonLine, withCommonOptions } from '../../common/context.js';
+import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { UsageError } from '../../common/failure.js';
+import { formatTable, plural } from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
+import { withMetadata } from '../../common/metadata-client.js';
 
 const waitPollMs = 500;
 

@@ -1,18 +1,18 @@
 /** A topic's settings in `logboom topic` and `logboom stream`: their flags, and their rows in `describe`. */
 import { Option, type Command } from 'commander';
-import { isTiered, mapSettings, topicSettings } from '../../lib/base/topic-settings.js';
+import { isTiered, mapSettings, topicSettings } from '../../../lib/base/topic-settings.js';
 import type {
   TopicSettingKind,
   TopicSettingName,
   TopicSettings,
   TopicSettingValue,
-} from '../../lib/base/topic-settings.js';
-import { formatRate } from '../../lib/base/units.js';
-import { timeChoices } from '../../lib/parsers/event-time/finder.js';
-import type { StreamInfo, TopicInfo } from '../../client/index.js';
-import { durationArgument, rateArgument, sizeArgument } from '../common/context.js';
-import { UsageError } from '../common/failure.js';
-import { formatBytes, formatDuration } from '../common/format.js';
+} from '../../../lib/base/topic-settings.js';
+import { formatRate } from '../../../lib/base/units.js';
+import { timeChoices } from '../../../lib/parsers/event-time/finder.js';
+import type { StreamInfo, TopicInfo } from '../../../client/index.js';
+import { durationArgument, rateArgument, sizeArgument } from '../../common/context.js';
+import { UsageError } from '../../common/failure.js';
+import { formatBytes, formatDuration } from '../../common/format.js';
 
 type Row = [label: string, value: string];
 

@@ -1,7 +1,7 @@
 /** Forecasts how many records a change of retention will delete, for `logboom stream` and `logboom topic`. */
-import { hasAnySetting, type TopicSettings } from '../../lib/base/topic-settings.js';
-import type { LogboomClient, StreamInfo, TopicInfo } from '../../client/index.js';
-import { formatBytes, formatCount, formatTime, plural } from '../common/format.js';
+import { hasAnySetting, type TopicSettings } from '../../../lib/base/topic-settings.js';
+import type { LogboomClient, StreamInfo, TopicInfo } from '../../../client/index.js';
+import { formatBytes, formatCount, formatTime, plural } from '../../common/format.js';
 
 export const changesRetention = (change: TopicSettings): boolean =>
   hasAnySetting(change, ['retentionAgeMs', 'retentionBytes']);

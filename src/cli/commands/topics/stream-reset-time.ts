@@ -1,11 +1,11 @@
 /** `logboom stream reset-time` repairs the append times of streams that were written while a clock was ahead. */
 import type { Command } from 'commander';
-import type { LogboomClient, StreamInfo } from '../../client/index.js';
-import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
-import type { CommandContext, CommonOptions } from '../common/context.js';
-import { CommandError, UsageError } from '../common/failure.js';
-import { formatTime } from '../common/format.js';
-import type { CommandIo } from '../common/io.js';
+import type { LogboomClient, StreamInfo } from '../../../client/index.js';
+import { makeContext, toJsonLine, withClient, withCommonOptions } from '../../common/context.js';
+import type { CommandContext, CommonOptions } from '../../common/context.js';
+import { CommandError, UsageError } from '../../common/failure.js';
+import { formatTime } from '../../common/format.js';
+import type { CommandIo } from '../../common/io.js';
 
 interface ResetOptions extends CommonOptions {
   readonly all?: boolean;

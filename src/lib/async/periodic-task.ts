@@ -1,7 +1,7 @@
 /** Runs a task periodically in the background, from `run` until `stop`. Rounds never overlap. */
 import { sleep, untilNextRoundMs, type Clock } from '../base/ports/clock.js';
 
-export class Rounds {
+export class PeriodicTask {
   readonly #clock: Clock;
   readonly #pauseMs: () => number;
   readonly #round: (signal: AbortSignal) => Promise<void> | void;
