@@ -1,5 +1,5 @@
 /** The contract between a node and the services that are built on its API. See "Adding a service" in CONTRIBUTING.md. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { ifInTime } from '../../lib/async/if-in-time.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { SystemStream } from '../../lib/base/shards.js';

@@ -17,7 +17,7 @@
  * ```
  */
 import { parseDocument, stringify } from 'yaml';
-import { z } from 'zod';
+import * as z from 'zod';
 import { parseCalendarTime } from '../../lib/base/calendar-time.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { nearestName } from '../../lib/base/suggest.js';

@@ -1,5 +1,5 @@
 /** The definition of a setting, and a constructor for each kind of value. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { formatExactBytes, formatDurationMs, parseBoolean, parseBytes, parseDurationMs } from '../../lib/base/units.js';
 import type { Quantity } from '../../lib/base/units.js';
 

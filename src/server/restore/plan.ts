@@ -7,7 +7,7 @@
  * would lack the votes of the first.
  */
 import { createHash } from 'node:crypto';
-import { z } from 'zod';
+import * as z from 'zod';
 import { LogboomError } from '../../lib/base/errors.js';
 import { asLsn, asNodeId, asPartitionId, asTerm, type NodeId } from '../../lib/base/ids.js';
 import { supportedFeatureLevel } from '../../core/metadata/index.js';

@@ -22,7 +22,7 @@
  */
 import { hostname } from 'node:os';
 import path from 'node:path';
-import { z } from 'zod';
+import * as z from 'zod';
 import { assert } from '../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { asNodeId, asReplicaId, type NodeId, type PartitionId } from '../../lib/base/ids.js';

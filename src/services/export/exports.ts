@@ -1,6 +1,6 @@
 /** Assembles exports on one node. See docs/decisions/0039-exports.md. */
 import { setMaxListeners } from 'node:events';
-import { z } from 'zod';
+import * as z from 'zod';
 import { shuttingDown } from '../../server/api/common/admission.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
 import { orAborted } from '../../lib/async/abort.js';

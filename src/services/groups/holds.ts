@@ -3,7 +3,7 @@
  * not respond, the cached holds apply. Their checkpoints are older, so retention keeps more, but never more than the
  * holds' sizes.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { secondFeatureLevel } from '../../lib/base/feature-level.js';
 import type { PartitionId } from '../../lib/base/ids.js';

@@ -2,7 +2,7 @@
  * Appends to the topics that only nodes write. The appends use the peer connections, so no API call can write to these
  * topics.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { appendCommand, createStreamCommand, encodeCommand, expectResult } from '../../../core/streams/index.js';
 import type { StreamsCommand, StreamsLimits, StreamsResult } from '../../../core/streams/index.js';
 import { Codec } from '../../../lib/base/ports/compressor.js';

@@ -6,7 +6,7 @@
  * A node that joined later, or whose metadata replica was rebuilt, also stores its metadata replica assignment
  * (`seat`).
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { asNodeId, asReplicaId } from '../../../lib/base/ids.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../../lib/platform/checksummed-json.js';
 import type { NodeId, ReplicaId } from '../../../lib/base/ids.js';

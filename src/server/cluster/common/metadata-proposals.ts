@@ -1,5 +1,5 @@
 /** Reports about replicas. Any node can send them, and the metadata leader proposes them. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { encodeCommand, expectApplied } from '../../../core/metadata/index.js';
 import type { NodeId } from '../../../lib/base/ids.js';

@@ -1,5 +1,5 @@
 /** The peer calls of cluster formation: get a node's state, ask for its promise, and `logboom cluster init`. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { formationRecordSchema, nodeDescriptionSchema, type FormationRecord } from '../common/formation-record.js';
 import { asNodeId } from '../../../lib/base/ids.js';

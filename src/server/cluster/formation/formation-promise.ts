@@ -6,7 +6,7 @@
  * can never form a cluster. Promises therefore only move to lower ids, and a founder that is forming a cluster keeps
  * all of its promises. formation.ts builds on this.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { asNodeId } from '../../../lib/base/ids.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../../lib/platform/checksummed-json.js';

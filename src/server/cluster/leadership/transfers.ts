@@ -2,7 +2,7 @@
  * Leadership transfers, requested by the metadata leader or made by a node that is stopping. A transfer takes a few
  * round trips, whereas an election takes many.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { asPartitionId, asReplicaId, type ReplicaId } from '../../../lib/base/ids.js';
 import { LogboomError, isLogboomError } from '../../../lib/base/errors.js';
 import type { CallMethod } from '../../../core/transport/index.js';

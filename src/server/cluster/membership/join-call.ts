@@ -1,5 +1,5 @@
 /** The call with which a node that belongs to no cluster asks to join. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { formationRecordSchema, nodeDescriptionSchema } from '../common/formation-record.js';
 import type { NodeDescription } from '../../../core/metadata/index.js';

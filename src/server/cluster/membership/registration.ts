@@ -1,7 +1,7 @@
 /**
  * Keeps a node's description in the metadata up to date. Addresses, name, zone and version may change with a restart.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { nodeDescriptionSchema } from '../common/formation-record.js';

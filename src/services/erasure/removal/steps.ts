@@ -1,6 +1,6 @@
 /** The steps that the coordinator requests from partition leaders and from nodes. Each step is safe to repeat. */
 import { InvariantViolation } from '../../../lib/base/assert.js';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Sealing } from '../../../core/sealing/sealing.js';
 import { encodeCommand, expectResult, forkSeqOf, isRewritten } from '../../../core/streams/index.js';
 import type { StreamsCommand, StreamsResult } from '../../../core/streams/index.js';

@@ -1,5 +1,5 @@
 /** The messages between the coordinator of exports and the leaders of shards. docs/formats/links.md */
-import { z } from 'zod';
+import * as z from 'zod';
 import { asSeq } from '../../../lib/base/ids.js';
 import { positionSchema } from '../../groups/shards/shard-probe.js';
 import { definitionSchema, shardStateSchema } from './state.js';

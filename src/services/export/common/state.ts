@@ -1,6 +1,6 @@
 /** The replicated state of an export. It is stored in `@groups`, and travels between nodes, as JSON. */
 import { isDeepStrictEqual } from 'node:util';
-import { z } from 'zod';
+import * as z from 'zod';
 import { positionSchema } from '../../groups/shards/shard-probe.js';
 
 export const specSchema = z.object({

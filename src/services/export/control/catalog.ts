@@ -1,5 +1,5 @@
 /** Lets archive readers on any node look up the exports and their progress. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { CallContext } from '../../../server/api/common/context.js';
 import { secondFeatureLevel } from '../../../lib/base/feature-level.js';
 import { asSeq, type PartitionId } from '../../../lib/base/ids.js';

@@ -2,7 +2,7 @@
  * Creates an export: validates it, has the other nodes check its location, claims the location, and stores the
  * definition.
  */
-import { z } from 'zod';
+import * as z from 'zod';
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';

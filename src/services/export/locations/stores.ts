@@ -3,7 +3,7 @@
  * before every step, so a directory that is not shared, or no longer mounted, gets no object.
  */
 import { isDeepStrictEqual } from 'node:util';
-import { z } from 'zod';
+import * as z from 'zod';
 import { orAborted } from '../../../lib/async/abort.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';

@@ -3,7 +3,7 @@
  * docs/formats/links.md.
  */
 import { setMaxListeners } from 'node:events';
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Router } from '../../../server/api/common/routing.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asPartitionId, asSeq, type PartitionId } from '../../../lib/base/ids.js';

@@ -1,5 +1,5 @@
 /** These routes expose the gRPC methods for topics and cluster status, with the field names of proto/. */
-import { z } from 'zod';
+import * as z from 'zod';
 import {
   mapSettings,
   protoFieldOf,

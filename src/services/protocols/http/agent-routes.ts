@@ -1,5 +1,5 @@
 /** Agents and their central pipelines: the methods of AgentService, with the field names of proto/, and a preview of parsing. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { NewPipeline, PipelineChange, PipelineVersion } from '../../../lib/proto/generated/logboom/v1/agents.js';
 import type { ListenerParts } from '../common/listener.js';

@@ -1,5 +1,5 @@
 /** `/v1/rules` and `/v1/alerts`: the methods of AlertService, with the field names of proto/. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Init } from '../../../lib/proto/codec.js';
 import type { RuleGroup } from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { Api } from '../../../server/api/api.js';

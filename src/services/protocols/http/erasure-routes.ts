@@ -1,5 +1,5 @@
 /** `/v1/erasures`: the methods of ErasureService. The query comes in the body, because proxies log URLs. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { ListenerParts } from '../common/listener.js';
 import { requestedTimeOf, timeParameters } from './search/time-range.js';
 import type { HttpRoute } from './server/exchange.js';

@@ -1,5 +1,5 @@
 /** `/v1/exports`: the methods of ExportService, with the field names of proto/. */
-import { z } from 'zod';
+import * as z from 'zod';
 import type { Api } from '../../../server/api/api.js';
 import type { Exchange, HttpRoute } from './server/exchange.js';
 import { bodyOf, route } from './server/json-route.js';

@@ -1,5 +1,5 @@
 /** `POST /v1/sql`. The process that runs the statement writes the rows; this thread passes their bytes on. */
-import { z } from 'zod';
+import * as z from 'zod';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import { SqlFormat, type ExecuteSqlResponse, type SqlValue } from '../../../lib/proto/generated/logboom/v1/sql.js';
