@@ -15,7 +15,10 @@ if (!isAgent && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE 
 // collection for every 20 MB of them, ten a second at 50 MB/s, which took a third of the main thread. At four times the
 // live heap it takes 64 MB (docs/internals/performance.md).
 // An agent is to stay small instead: it reuses its buffers, and keeps the young generation, which would grow to 32 MB, as it starts.
-require('node:v8').setFlagsFromString(isAgent ? '--semi-space-growth-factor=1' : '--heap-growing-percent=300');
+var v8 = require('node:v8');
+if (isAgent) v8.setFlagsFromString('--semi-space-growth-factor=1');
+// The flag waits for a second, because after any change of flags Node must compile its own modules instead of using their cache.
+else setTimeout(v8.setFlagsFromString, 1000, '--heap-growing-percent=300').unref();
 
 var version = process.versions.node.split('.').map(Number);
 if (version[0] < 20 || (version[0] === 20 && version[1] < 15)) {
@@ -33,7 +36,7 @@ if (/^(server|dev)$/.test(process.argv[2]) && require('node:fs').existsSync('/et
 
 // These flags, often set in NODE_OPTIONS, have sized the main thread's heap by now. V8 would also apply them to every worker
 // thread, in place of `workers.heapBytes` and `query.heapBytes`.
-require('node:v8').setFlagsFromString('--max-old-space-size=0 --max-semi-space-size=0 --max-heap-size=0');
+v8.setFlagsFromString('--max-old-space-size=0 --max-semi-space-size=0 --max-heap-size=0');
 
 var path = require('node:path');
 var main = path.join(__dirname, '..', 'dist', 'bundles', 'cli', 'main.js');

@@ -42,6 +42,16 @@ const installedLocations = {
   },
 };
 
+/** grpc-js needs the loader only for channelz and ORCA, which Logboom does not use. Every client command would parse it. */
+const withoutChannelzLoader = {
+  name: 'without-channelz-loader',
+  setup(bundler) {
+    bundler.onResolve({ filter: /^@grpc\/proto-loader$/ }, ({ importer }) =>
+      packageOf(importer)?.name === '@grpc/grpc-js' ? { external: true } : undefined,
+    );
+  },
+};
+
 /** In a bundle, `import()` of a CommonJS package has no named exports. Neither the compiler nor a test of src/ would notice. */
 function refuseLazyCommonJs(inputs) {
   for (const [file, { imports }] of Object.entries(inputs)) {
@@ -77,7 +87,10 @@ export async function buildBundles(root) {
       target: 'node20.15',
       external,
       banner: { js: banner },
-      plugins: [installedLocations],
+      plugins: [installedLocations, withoutChannelzLoader],
+      minifyWhitespace: true,
+      // Node prints the whole line in which an uncaught error was thrown.
+      lineLimit: 160,
       sourcemap: true,
       sourcesContent: false,
       metafile: true,

@@ -1,22 +1,29 @@
 /** The messages of proto/logboom/v1, as protobufjs describes them. */
-import { readdirSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
+import { readdirSync, readFileSync } from 'node:fs';
 import protobuf from 'protobufjs';
 import { assert } from '../../../lib/base/assert.js';
 import { packageFile } from '../../../lib/platform/package-files.js';
 import type { Method } from '../../../lib/proto/methods.js';
 
-const folder = 'logboom/v1';
-const files = readdirSync(packageFile(`proto/${folder}`)).filter((name) => /^\w+\.proto$/.test(name));
+/** The files are read at the start, so that they match the running code, and parsed at the first call, to shorten the start. */
+const texts = readdirSync(packageFile('proto/logboom/v1'))
+  .filter((name) => /^\w+\.proto$/.test(name))
+  .map((name) => readFileSync(packageFile(`proto/logboom/v1/${name}`), 'utf8'));
 
-const root = new protobuf.Root();
-root.resolvePath = (_importer, file) => fileURLToPath(packageFile(`proto/${file}`));
-root.loadSync(files.map((name) => `${folder}/${name}`));
+let parsed: protobuf.Root | undefined;
+
+function parseFiles(): protobuf.Root {
+  const root = new protobuf.Root();
+  for (const text of texts) protobuf.parse(text, root);
+  root.resolveAll();
+  return root;
+}
 
 /** The fields of both types have their names in camel case. */
 export function messageTypesOf(method: Method<unknown, unknown>): Record<'request' | 'response', protobuf.Type> {
+  parsed ??= parseFiles();
   const { resolvedRequestType: request, resolvedResponseType: response } =
-    root.lookupService(method.service).methods[method.name] ?? {};
+    parsed.lookupService(method.service).methods[method.name] ?? {};
   assert(!!request && !!response, () => `the proto files have no method ${method.path}`);
   return { request, response };
 }
