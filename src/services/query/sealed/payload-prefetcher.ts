@@ -66,7 +66,7 @@ export class PayloadPrefetcher {
   bytes = 0;
   readonly #load: LoadPayloads;
   readonly #bounds: PrefetchLimits;
-  readonly #readers = new SequentialReaders<Prefetch>(1);
+  readonly #readers = new SequentialReaders<Prefetch>({ visitsMax: 1 });
   #sweep: NodeJS.Timeout | undefined;
 
   constructor(load: LoadPayloads, bounds: PrefetchLimits) {

@@ -1,7 +1,7 @@
 /** What readers of batches fetch of real segments in the repository. */
 import { createHash, randomBytes } from 'node:crypto';
 import { rm, writeFile } from 'node:fs/promises';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import { SegmentFiles } from '../../../../src/core/partition/segments/segment-files.js';
 import { SegmentCache, SegmentReads } from '../../../../src/core/partition/segments/segment-reads.js';
 import { Codec, type Compressor } from '../../../../src/lib/base/ports/compressor.js';
@@ -62,6 +62,23 @@ test.each([1, -1])('a reader that goes on with step %i finds each next object as
   expect(late).toEqual(step === 1 ? [0] : [19, 18]);
   expect(bench.requests).toHaveLength(20);
   expect(bench.inFlightMax).toBeGreaterThan(2);
+});
+
+// A negative window goes backward.
+test.each([
+  { order: [1, 2, 3, 5, 4, 6, 7, 8], windows: [0, 2, 4, 0, 8, 2, 4, 8] },
+  { order: [2, 1, 4, 3, 6, 5], windows: [0, -2, 0, 2, 0, 2] },
+  { order: [8, 7, 8, 6, 7, 9, 5], windows: [0, -2, 0, -4, 0, 2, -8] },
+])('segments that are read in the order $order prefetch $windows', async ({ order, windows }) => {
+  const { bench, segments, read } = await open(20, 100);
+  const prefetch = vi.spyOn(bench.cold, 'prefetch');
+  const seen: number[] = [];
+  for (const at of order.map((each) => each + 3)) {
+    prefetch.mockClear();
+    await read(at);
+    seen.push((prefetch.mock.lastCall?.[0] ?? segments[at]!).id - segments[at]!.id);
+  }
+  expect(seen).toEqual(windows);
 });
 
 test('a reader that returns to its last segments fetches nothing behind its start', async () => {

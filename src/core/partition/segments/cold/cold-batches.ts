@@ -29,7 +29,7 @@ export class ColdBatches {
   readonly #cold: ColdReads;
   readonly #isRemote: (segment: PlacedSegment) => boolean;
   /** Positions are the seqs of whole segments. A page or a search may span several segments, and return to an earlier one. */
-  readonly #readers = new SequentialReaders(prefetchMax);
+  readonly #readers = new SequentialReaders({ visitsMax: prefetchMax, prefersForward: true });
 
   constructor(cold: ColdReads, isRemote: (segment: PlacedSegment) => boolean) {
     this.#cold = cold;
