@@ -13,7 +13,7 @@ import { leaseOf, type GroupsState } from './table/draft.js';
 import { topicsOfGroup } from './table/group-entries.js';
 import { requireGroupName } from './table/limits.js';
 
-export type CoordinationParts = NodeServiceParts & NativeCoordinatorParts;
+export type CoordinationParts = NodeServiceParts & Omit<NativeCoordinatorParts, 'stopIfBroken'>;
 
 /** A group as the coordinator knows it at one moment. */
 export interface GroupView {
@@ -34,7 +34,7 @@ export class Coordination {
   constructor(parts: CoordinationParts) {
     this.#parts = parts;
     this.term = new LeaderTerm(systemStreams.groups, parts, {
-      begin: () => new NativeCoordinator(parts),
+      begin: () => new NativeCoordinator({ ...parts, stopIfBroken: (error) => this.term.stopIfBroken(error) }),
       onEnded: () => this.#external?.forgetAll(),
       outlastsDrain: true,
     });

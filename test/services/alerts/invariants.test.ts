@@ -1,10 +1,14 @@
-import { expect, test } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { InvariantViolation } from '../../../src/lib/base/assert.js';
+import { Presenter } from '../../../src/services/alerts/evaluation/presenter.js';
 import { AlertDraft } from '../../../src/services/alerts/state/draft.js';
 import { AlertWorld } from './world.js';
 
 const logRule = { alert: 'L', expr: '{topic="t"} |= "boom"' };
 const metricRule = { alert: 'M', expr: 'count_over_time({topic="t"}[1m])' };
+const broken = (): never => {
+  throw new InvariantViolation('broken');
+};
 
 async function worldWithMatch(): Promise<AlertWorld> {
   const world = new AlertWorld();
@@ -36,6 +40,25 @@ test.each([
   world.queries.scan = async () => ({ position: { epoch: 1, seq }, missed: 0, results });
   await world.pass(2);
   expect(world.brokenInvariants.splice(0)).toEqual([message]);
+});
+
+test.each([
+  ['applied', (world: AlertWorld) => world.apply([logRule])],
+  ['deleted', (world: AlertWorld) => world.deleteRules()],
+])('an invariant that breaks while rules are %s is reported', async (_how, request) => {
+  const world = await worldWithMatch();
+  const retire = vi.spyOn(AlertDraft.prototype, 'retire').mockImplementation(broken);
+  onTestFinished(() => retire.mockRestore());
+  await expect(request(world)).rejects.toThrow('broken');
+  expect(world.brokenInvariants.splice(0)).toEqual(['broken']);
+});
+
+test('an invariant that breaks while matches are labelled is reported', async () => {
+  const world = await worldWithMatch();
+  const remember = vi.spyOn(Presenter.prototype, 'remember').mockImplementation(broken);
+  onTestFinished(() => remember.mockRestore());
+  await world.pass(2);
+  expect(world.brokenInvariants.splice(0)).toEqual(['broken']);
 });
 
 test('an alert only moves forward, ends once, and belongs to one rule', async () => {

@@ -18,7 +18,7 @@ import type { AlertQueries, RuleMatches, ScannedRule } from '../../../src/servic
 import { alertMetrics } from '../../../src/services/alerts/evaluation/metrics.js';
 import type { EngineParts } from '../../../src/services/alerts/evaluation/parts.js';
 import { AlertEngine } from '../../../src/services/alerts/evaluation/engine.js';
-import { applyRuleGroups } from '../../../src/services/alerts/methods/changes.js';
+import { applyRuleGroups, deleteRuleGroups } from '../../../src/services/alerts/methods/changes.js';
 import { alertFindings } from '../../../src/services/alerts/methods/findings.js';
 import { listAlerts, listRuleGroups } from '../../../src/services/alerts/methods/listing.js';
 import { checkRulesTask, expandTask } from '../../../src/services/alerts/rules/tasks.js';
@@ -157,6 +157,10 @@ export class AlertWorld {
     const caller = Object.create(context.caller, { name: { value: this.author } }) as CallContext['caller'];
     const message = request.decode(request.encode({ namespace: 'ops', groups }));
     await applyRuleGroups(this.#parts, message, { ...context, caller });
+  }
+
+  async deleteRules(): Promise<void> {
+    await deleteRuleGroups(this.#parts, { namespace: 'ops', group: 'g' }, context);
   }
 
   /** Each as its name, its other labels, its state and its value. */

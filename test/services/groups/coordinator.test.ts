@@ -42,7 +42,12 @@ class Rig {
       metrics: { counter: () => ({}) },
     } as unknown as Environment;
     const probe = { ask, partitionOf: () => 1 } as unknown as ShardProbe;
-    this.coordinator = new NativeCoordinator({ environment, table: memoryTable(entries), probe });
+    this.coordinator = new NativeCoordinator({
+      environment,
+      table: memoryTable(entries),
+      probe,
+      stopIfBroken: () => {},
+    });
     onTestFinished(() => this.coordinator.end(new LogboomError('NOT_LEADER', 'the test is over', { retryAfterMs: 1 })));
   }
 

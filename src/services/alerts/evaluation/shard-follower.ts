@@ -203,7 +203,7 @@ export class ShardFollower {
     const advances: Advance[] = [];
     for (const [index, rule] of rules.entries()) {
       const result = scan.results[index] ?? [];
-      const counted = 'problem' in result ? result.problem : await this.#label(rule, result).catch(problemOf);
+      const counted = 'problem' in result ? result.problem : await this.#label(rule, result).catch(ruleProblemOf);
       if (typeof counted === 'string') this.#fail(rule, counted);
       else advances.push({ rule, counted });
     }
@@ -297,6 +297,12 @@ export class ShardFollower {
     this.#positions = positions;
     this.#unstoredSinceMs = Infinity;
   }
+}
+
+/** A broken invariant is no problem of one rule, so it is thrown on to `step`. */
+function ruleProblemOf(error: unknown): string {
+  if (error instanceof InvariantViolation) throw error;
+  return problemOf(error);
 }
 
 /** A rule without a result would miss matches, and a position that moved back would count them twice. */

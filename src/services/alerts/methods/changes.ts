@@ -36,7 +36,7 @@ export async function applyRuleGroups(
       texts.map((text) => `${group.rules[index]?.alert}: ${text}`),
     ),
   );
-  const changes = await store(parts, application, dryRun, signal);
+  const changes = await stoppingIfBroken(parts, store(parts, application, dryRun, signal));
   return { changes: changes.map((each, index) => ({ ...each, warnings: warnings[index] ?? [] })) };
 }
 
@@ -91,5 +91,13 @@ export async function deleteRuleGroups(
   { signal }: CallContext,
 ): Promise<messages.DeleteRuleGroupsResponse> {
   requireNamespace(namespace);
-  return { groups: await change({ ...parts, signal }, (draft) => removeRuleGroups(draft, namespace, group)) };
+  const deleted = change({ ...parts, signal }, (draft) => removeRuleGroups(draft, namespace, group));
+  return { groups: await stoppingIfBroken(parts, deleted) };
 }
+
+/** Without this, a broken invariant would fail only the request, and the engine would go on with the same state. */
+const stoppingIfBroken = <Result>({ stopIfBroken }: EngineParts, work: Promise<Result>): Promise<Result> =>
+  work.catch((error: unknown) => {
+    stopIfBroken(error);
+    throw error;
+  });

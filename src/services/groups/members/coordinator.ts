@@ -1,7 +1,6 @@
 /** Manages the native members of all groups, for one term in which this node leads `@groups`. */
 import { setMaxListeners } from 'node:events';
 import { isDeepStrictEqual } from 'node:util';
-import { InvariantViolation } from '../../../lib/base/assert.js';
 import { withAnySignal } from '../../../lib/async/abort.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
@@ -19,6 +18,8 @@ export interface NativeCoordinatorParts {
   readonly environment: Environment;
   readonly table: GroupTable;
   readonly probe: ShardProbe;
+  /** See `LeaderTerm.stopIfBroken`. */
+  readonly stopIfBroken: (error: unknown) => void;
 }
 
 export interface MemberHeartbeat extends Pick<
@@ -106,7 +107,7 @@ export class NativeCoordinator {
         return { result: plan(draft), edits: draft.edits };
       } catch (error) {
         // The next tick would only try again. Another node takes over instead, and starts from what is stored.
-        if (error instanceof InvariantViolation) table.replica.fail(error);
+        this.#parts.stopIfBroken(error);
         throw error;
       }
     });
