@@ -8,6 +8,7 @@ import { secondFeatureLevel } from '../../lib/base/feature-level.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { systemStreams } from '../../lib/base/shards.js';
 import { serveLeaderCall, type LeaderCall } from '../../server/api/common/leader-call.js';
+import { LeaderTerm } from '../../server/api/leader-term.js';
 import {
   serveLeaderFindings,
   type FetchFindings,
@@ -20,7 +21,7 @@ import { pollRequestSchema, reportSchema, stepSchema, type StepRequest } from '.
 import type { ExportPorts } from './common/ports.js';
 import { Catalog } from './control/catalog.js';
 import { Creation } from './control/creation.js';
-import { Driver } from './control/driver.js';
+import { DrivenExports, Driver } from './control/driver.js';
 import { stepEdits } from './control/export-table.js';
 import { exportFindings } from './control/findings.js';
 import { ExportMethods } from './control/methods.js';
@@ -41,15 +42,21 @@ export class ExportService implements NodeService<'ExportService'> {
   readonly #stores: ExportStores;
   readonly #exporter: Exporter;
   readonly #rounds: PeriodicTask;
+  readonly #term: LeaderTerm<DrivenExports>;
 
   constructor(given: ExportServiceParts) {
     const parts = { ...given, ...given.cluster, router: given.services.router };
     this.#parts = parts;
-    const { environment, configuration, router, term } = parts;
+    const { environment, configuration, router } = parts;
     const { clock } = environment;
     const { signal } = this.#stopping;
     // Every shard that waits for a slot listens to this signal.
     setMaxListeners(0, signal);
+    const term = new LeaderTerm(systemStreams.groups, given, {
+      begin: () => new DrivenExports(environment.metrics),
+      outlastsDrain: true,
+    });
+    this.#term = term;
     const stores = new ExportStores(parts, signal);
     const step = this.#serveSteps();
     const save = (request: StepRequest): Promise<boolean> => orAborted(step(term.partitionId, request, signal), signal);
@@ -65,11 +72,10 @@ export class ExportService implements NodeService<'ExportService'> {
       stores,
       signal,
       poller: new ShardPoller(router, pollLeader),
-      isCoordinator: () => term.isLeader,
       requireCoordinator: () => this.#requireCoordinator(),
       partitionId: () => term.partitionId,
     };
-    const driver = new Driver(shared);
+    const driver = new Driver({ ...shared, term });
     this.#stores = stores;
     this.#exporter = exporter;
     this.methods = new ExportMethods({ ...shared, clock, creation: new Creation(shared) });
@@ -94,14 +100,14 @@ export class ExportService implements NodeService<'ExportService'> {
 
   async stop(): Promise<void> {
     this.#stopping.abort(shuttingDown());
+    this.#term.stop();
     await this.#rounds.stop();
     await this.#exporter.stop();
     await this.#stores.close();
   }
 
   #requireCoordinator(): void {
-    const { term } = this.#parts;
-    if (!term.isLeader) throw term.notLeader();
+    if (!this.#term.isLeader) throw this.#term.notLeader();
   }
 
   #serveSteps(): LeaderCall<StepRequest, boolean> {

@@ -28,7 +28,6 @@ import { groupLimits, requireGroupName } from './table/limits.js';
 export interface SharedGroupParts {
   readonly table: GroupTable;
   readonly probe: ShardProbe;
-  readonly term: Pick<Coordination['term'], 'partitionId' | 'isLeader' | 'notLeader'>;
 }
 
 const tickMs = 1000;
@@ -64,7 +63,7 @@ export class GroupService implements NodeService<'GroupService'> {
     const lag = new LagMetrics(coordination, probe, environment.metrics);
     this.#coordination = coordination;
     this.holds = new Holds({ ...parts, ...cluster, table, partitionId, hasReplica, signal });
-    this.shared = { table, probe, term: coordination.term };
+    this.shared = { table, probe };
     this.methods = methodsOf(consumers, operators);
     this.external = this.#externalGroups(consumers, operators, table, partitionId);
     const reportLag = async (): Promise<void> => {

@@ -2,8 +2,9 @@
 import { renameSync, rmSync } from 'node:fs';
 import path from 'node:path';
 import { pathToFileURL } from 'node:url';
-import { expect, test, vi } from 'vitest';
+import { expect, onTestFinished, test, vi } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
+import { LeaderTerm } from '../../../src/server/api/leader-term.js';
 import { PooledFileWriters } from '../../../src/services/export/files/writer.js';
 import { ShardStep } from '../../../src/services/export/shard/steps.js';
 import { loadConfiguration, restoreNode, withRepository } from '../../../src/node/index.js';
@@ -232,3 +233,15 @@ test.skipIf(isTieredRun)(
     }
   },
 );
+
+test('the gauges of an export end with the term, and the next term reports them again', async () => {
+  const { root, call, metrics } = await start();
+  await call('CreateTopic', { name: 't' });
+  await call('CreateExport', { definition: definitionIn(root) });
+  await expect.poll(metrics).toContain('logboom_export_paused{');
+  const deposed = vi.spyOn(LeaderTerm.prototype, 'isLeader', 'get').mockReturnValue(false);
+  onTestFinished(() => deposed.mockRestore());
+  await expect.poll(metrics).not.toContain('logboom_export_paused{');
+  deposed.mockRestore();
+  await expect.poll(metrics).toContain('logboom_export_paused{');
+});

@@ -4,7 +4,8 @@
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import type { Gauge, MetricLabels } from '../../../lib/base/ports/metrics.js';
+import type { Gauge, MetricLabels, Metrics } from '../../../lib/base/ports/metrics.js';
+import type { LeaderTerm } from '../../../server/api/leader-term.js';
 import type { GroupsState, GroupTable } from '../../groups/table/draft.js';
 import type { Definition } from '../common/state.js';
 import { exportDefinitionsOf } from './export-table.js';
@@ -14,7 +15,7 @@ export interface DriverParts {
   readonly environment: Environment;
   readonly table: GroupTable;
   readonly poller: ShardPoller;
-  readonly isCoordinator: () => boolean;
+  readonly term: Pick<LeaderTerm<DrivenExports>, 'current'>;
   readonly signal: AbortSignal;
 }
 
@@ -24,10 +25,31 @@ interface Driven {
   newest?: DescribedExport;
 }
 
+/** The exports that this node drives during one term in which it leads `@groups`. */
+export class DrivenExports {
+  readonly byId = new Map<number, Driven>();
+  readonly #metrics: Metrics;
+
+  constructor(metrics: Metrics) {
+    this.#metrics = metrics;
+  }
+
+  /** Drops all other exports, together with their metrics. */
+  retain(definitions: readonly Definition[]): void {
+    for (const [id, { labels }] of this.byId) {
+      if (definitions.some((definition) => definition.id === id)) continue;
+      this.byId.delete(id);
+      this.#metrics.forget(labels);
+    }
+  }
+
+  end(): void {
+    this.retain([]);
+  }
+}
+
 export class Driver {
   readonly #parts: DriverParts;
-  /** The key is the export's id. */
-  readonly #driven = new Map<number, Driven>();
   readonly #gauges: Readonly<Record<'records' | 'seconds' | 'lost' | 'failing' | 'paused', Gauge>>;
 
   constructor(parts: DriverParts) {
@@ -56,36 +78,36 @@ export class Driver {
 
   /** The descriptions from the last round. */
   get descriptions(): DescribedExport[] {
-    return [...this.#driven.values()].flatMap(({ newest }) => newest ?? []);
+    return [...(this.#parts.term.current()?.byId.values() ?? [])].flatMap(({ newest }) => newest ?? []);
   }
 
   /** A round confirms no leader, and without exports it sends nothing. So it keeps no partition from quiescing. */
   async round(): Promise<void> {
-    const { table, isCoordinator, environment } = this.#parts;
+    const { table, term } = this.#parts;
     try {
-      const state = isCoordinator() ? await table.readApplied() : undefined;
-      const definitions = state === undefined ? [] : exportDefinitionsOf(state);
-      for (const [id, { labels }] of this.#driven) {
-        if (definitions.some((definition) => definition.id === id)) continue;
-        this.#driven.delete(id);
-        environment.metrics.forget(labels);
-      }
-      if (state !== undefined) for (const definition of definitions) void this.#drive(state, definition);
+      const work = term.current();
+      if (work === undefined) return;
+      const state = await table.readApplied();
+      // Nothing would remove the gauges of a term that has ended during the read.
+      if (term.current() !== work) return;
+      const definitions = exportDefinitionsOf(state);
+      work.retain(definitions);
+      for (const definition of definitions) void this.#drive(work, state, definition);
     } catch (error) {
       this.#onFailure(error);
     }
   }
 
   /** No round awaits this method, so a partition without a leader holds up only the exports that have a shard there. */
-  async #drive(state: GroupsState, { id, name, topic }: Definition): Promise<void> {
+  async #drive({ byId }: DrivenExports, state: GroupsState, { id, name, topic }: Definition): Promise<void> {
     const { poller, environment, signal } = this.#parts;
-    const driven: Driven = this.#driven.get(id) ?? { labels: { export: name, topic }, isBusy: false };
-    this.#driven.set(id, driven);
+    const driven: Driven = byId.get(id) ?? { labels: { export: name, topic }, isBusy: false };
+    byId.set(id, driven);
     if (driven.isBusy) return;
     driven.isBusy = true;
     try {
       const polled = await poller.poll(state, name, { signal });
-      if (polled === undefined || this.#driven.get(id) !== driven) return;
+      if (polled === undefined || byId.get(id) !== driven) return;
       driven.newest = describe(polled, environment.clock.wallMs());
       this.#report(driven.newest, driven.labels);
     } catch (error) {
