@@ -1,6 +1,12 @@
 /** Helpers for the stream configuration in the commands that create and update streams and shards. */
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
-import { mapSettings, requireSettingLevel, topicSettingNames, withoutUnset } from '../../../lib/base/topic-settings.js';
+import {
+  mapSettings,
+  requireSettingLevel,
+  topicSettingNames,
+  withoutUnset,
+  type TopicSettingName,
+} from '../../../lib/base/topic-settings.js';
 import type { LaterConfigFields, StreamConfig } from '../common/types.js';
 import type { ConfigChange, StreamsCommand } from './commands.js';
 
@@ -19,41 +25,36 @@ export function isSameConfig(left: StreamConfig, right: StreamConfig): boolean {
 }
 
 /**
- * Encodes the last fields of a header: the index switch, the time setting, the local limits and the rate limit. A
- * command ends after the last group that it uses, so that it has the encoding of the lowest feature level that can hold
- * it.
+ * The optional fields of a header, in their stored order, each with the first setting of its group. A group is written whole, and
+ * needs the feature level of that setting. A new field goes at the end, in a new group.
+ */
+const groupOfField: Readonly<Record<keyof LaterConfigFields, TopicSettingName>> = {
+  indexDisabled: 'indexDisabled',
+  time: 'time',
+  timeZone: 'time',
+  localAgeMs: 'localAgeMs',
+  localBytes: 'localAgeMs',
+  rateLimit: 'rateLimit',
+  rateShares: 'rateLimit',
+};
+const optionalFields = Object.keys(groupOfField) as readonly (keyof LaterConfigFields)[];
+
+/**
+ * Encodes the optional fields of a header. A command ends after the last group that it uses, so that it has the encoding of the
+ * lowest feature level that can hold it.
  *
  * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED
  */
 export function encodeOptionalConfig(command: StreamsCommand, level: number): readonly HeaderField[] {
   if (!('config' in command) && command.type !== 'update-stream' && command.type !== 'update-shard') return [];
   const change = 'config' in command ? changedConfig(command.config, {}) : command;
-  const { indexDisabled, time, timeZone, localAgeMs, localBytes, rateLimit, rateShares } = change;
-  const inStoredOrder: LaterConfigFields = {
-    indexDisabled,
-    time,
-    timeZone,
-    localAgeMs,
-    localBytes,
-    rateLimit,
-    rateShares,
-  };
-  const fields = Object.values(inStoredOrder).map((field) => field ?? null);
-  if (rateLimit !== undefined) {
-    requireSettingLevel('rateLimit', level);
-    return fields.slice(0, 7);
-  }
-  if ((localAgeMs ?? localBytes) !== undefined) {
-    requireSettingLevel('localAgeMs', level);
-    return fields.slice(0, 5);
-  }
-  if ((time ?? timeZone) !== undefined) {
-    requireSettingLevel('time', level);
-    return fields.slice(0, 3);
-  }
-  if (indexDisabled === undefined) return [];
-  requireSettingLevel('indexDisabled', level);
-  return [indexDisabled];
+  // The shares are written only together with a rate limit.
+  const lastUsed = optionalFields.findLast((name) => name !== 'rateShares' && change[name] !== undefined);
+  if (lastUsed === undefined) return [];
+  const group = groupOfField[lastUsed];
+  requireSettingLevel(group, level);
+  const count = optionalFields.findLastIndex((name) => groupOfField[name] === group) + 1;
+  return optionalFields.slice(0, count).map((name) => change[name] ?? null);
 }
 
 /** @param command as decoded from the fields before the optional ones */

@@ -1,0 +1,21 @@
+import { expect, test } from 'vitest';
+import type { ConfigChange, StreamsCommand } from '../../../../src/core/streams/commands/commands.js';
+import { encodeOptionalConfig } from '../../../../src/core/streams/commands/stream-config.js';
+
+test.each<[Partial<ConfigChange>, unknown[]]>([
+  [{}, []],
+  [{ indexDisabled: false }, [false]],
+  [{ time: '' }, [null, '', null]],
+  [{ timeZone: 'UTC' }, [null, null, 'UTC']],
+  [{ localAgeMs: 0 }, [null, null, null, 0, null]],
+  [{ indexDisabled: true, localBytes: 5 }, [true, null, null, null, 5]],
+  [{ rateLimit: 0 }, [null, null, null, null, null, 0, null]],
+  [{ rateLimit: 9, rateShares: 2 }, [null, null, null, null, null, 9, 2]],
+  [{ rateShares: 2 }, []],
+  [{ indexDisabled: true, rateShares: 2 }, [true]],
+])('an update of %j ends with the fields %j', (change, fields) => {
+  const command = { type: 'update-stream', ...change } as StreamsCommand;
+  expect(encodeOptionalConfig(command, 3)).toEqual(fields);
+  if (fields.length === 0) expect(encodeOptionalConfig(command, 1)).toEqual([]);
+  else expect(() => encodeOptionalConfig(command, 1)).toThrow('feature level');
+});
