@@ -1,8 +1,8 @@
 /** Cuts a range of a shard into the parts that are searched: segments, and batches where there is none. */
 import { firstIndexWhere } from '../../../core/streams/index.js';
-import { allTime, type SeqRange, type TimeRange } from '../common/records.js';
+import { allTime, type SeqRange } from '../common/records.js';
 import { usedRangeOf, type SearchSegment, type RecordSpan } from '../common/segments.js';
-import { bothSpans, overlap, recordsIn, touches } from '../common/spans.js';
+import { bothSpans, overlap, recordsIn } from '../common/spans.js';
 import type { SegmentWork } from '../scan/segment-search.js';
 
 interface Counted extends RecordSpan {
@@ -61,16 +61,6 @@ export function* shardPartsOf(range: SeqRange, segments: readonly SearchSegment[
     at += bundle === undefined ? 1 : bundleSegments;
   }
   if (seq < range.toSeq) yield batchesPart({ fromSeq: seq, toSeq: range.toSeq });
-}
-
-/** Yields the parts of `shardPartsOf`, but expands the bundles that overlap the time range. */
-export function* partsAt(
-  range: SeqRange,
-  segments: readonly SearchSegment[],
-  time: TimeRange,
-): Generator<ShardPart, void, void> {
-  for (const part of shardPartsOf(range, segments))
-    yield* part.type === 'bundle' && touches(part, time) ? part.open() : [part];
 }
 
 function segmentPart(segment: SearchSegment, range: SeqRange): SegmentPart | BatchesPart {

@@ -21,7 +21,7 @@ import type {
   ShardSearchOptions,
   SearchStats,
 } from '../common/shard-search.js';
-import { joinSeqRanges, overlap, overlaps, rangeOfBatches, recordsIn, touches } from '../common/spans.js';
+import { joinSeqRanges, overlap, overlaps, rangeOfBatches, recordsIn } from '../common/spans.js';
 import type { ScanOutput } from '../scan/batch-scan.js';
 import type { SearchTaskInput } from '../scan/compiled-search.js';
 import { firstKey, TopHits, isBehind, keyOrder } from '../scan/top-hits.js';
@@ -32,7 +32,15 @@ import { Frontier } from './frontier.js';
 import { partialsOf, type Partials } from './partials.js';
 import { batchesPart, shardPartsOf, type BatchesPart, type ShardPart, type SegmentPart } from './parts.js';
 import { scanTask, searchSegmentsTask } from './pool-tasks.js';
-import { archivedFileOf, loadFirstBatches, readSegment, type ShardWalk } from './shard-walk.js';
+import {
+  fallBackFromLocal,
+  isRuledOut,
+  loadFirstBatches,
+  partToRead,
+  readSegment,
+  remoteFileOf,
+  type ShardWalk,
+} from './shard-walk.js';
 
 export interface SearcherOptions {
   readonly workers: Workers;
@@ -148,7 +156,7 @@ export class SearchPass {
     const page = this.#page;
     for (const { fromSeq } of [...this.#skip(() => true), ...this.#failures.parts]) page?.leaveOut(fromSeq);
     const hits = page?.settle() ?? [];
-    const gaps = this.#failures.gaps((part) => this.#mayImprovePage(part) && this.#isOfTime(part));
+    const gaps = this.#failures.gaps((part) => this.#mayImprovePage(part) && !isRuledOut(part, { time: this.#time }));
     const restFromSeq = Math.min(range.toSeq, page?.restFromSeq ?? Infinity);
     const partial = await this.#partials.finish();
     return {
@@ -166,18 +174,15 @@ export class SearchPass {
     return { ...this.#work, ...remoteWorkOf(this.#usage) };
   }
 
-  #isOfTime(part: ShardPart): boolean {
-    return this.#time === undefined || touches(part, this.#time);
-  }
-
   /** Parts are filtered before they are sorted, because most of a long history is outside the time range. */
   #addWanted(parts: Iterable<ShardPart>): void {
     const { search } = this.#subject;
     const wanted: ShardPart[] = [];
-    for (const part of parts) {
-      const isTextMissing = part.type === 'segment' && this.#needsText && !part.segment.hasText;
-      if (!this.#isOfTime(part) || (search.type === 'hits' && isBehind(part, search))) this.#countSkipped(part);
-      else wanted.push(isTextMissing ? batchesPart(part, part) : part);
+    const filter = { time: this.#time, needsText: this.#needsText };
+    for (const listed of parts) {
+      const part = partToRead(listed, filter);
+      if (part === undefined || (search.type === 'hits' && isBehind(part, search))) this.#countSkipped(listed);
+      else wanted.push(part);
     }
     this.#frontier.add(wanted);
   }
@@ -245,8 +250,7 @@ export class SearchPass {
   /** Whether the part begins in the repository. */
   #isRemote(part: ShardPart): boolean {
     if (part.type !== 'segment') return isRemoteAt(this.#shard, part.fromSeq);
-    const file = archivedFileOf(this.#shard, part.segment);
-    return file !== undefined && (!file.isLocal || this.#failedFiles.has(part.segment));
+    return remoteFileOf(this.#shard, part.segment, this.#failedFiles.has(part.segment)) !== undefined;
   }
 
   #mayImprovePage(part: ShardPart): boolean {
@@ -347,7 +351,7 @@ export class SearchPass {
     for (const { records } of begun) this.#work.recordsDone += records;
     for (const { records } of left) this.#work.recordsDone -= records;
     this.#addHits(output);
-    if (this.#time === undefined) this.#skip((part) => !touches(part, output.time));
+    if (this.#time === undefined) this.#skip((part) => isRuledOut(part, { time: output.time }));
     this.#time ??= output.time;
     await this.#partials.add(begun[0]?.fromSeq ?? 0, output.partial);
   }
@@ -355,9 +359,8 @@ export class SearchPass {
   /** One of the parts has failed its task. The repository's copy takes its place, or else its batches. */
   #replace(parts: readonly SegmentPart[], at: number, why: SegmentFailed['why']): void {
     const failed = parts[at] as SegmentPart;
-    if (why === 'unreadable') this.#options.index.discard(failed.segment);
     this.#frontier.add(parts.filter((part) => part !== failed));
-    if (archivedFileOf(this.#shard, failed.segment) === undefined) return this.#scanInstead(failed, why);
+    if (fallBackFromLocal(this.#walk, failed.segment, why) === undefined) return this.#scanInstead(failed, why);
     this.#failedFiles.add(failed.segment);
     this.#frontier.add([failed]);
   }

@@ -1,6 +1,6 @@
 /** Searches a range of one local shard, and restarts if a segment fails halfway through. */
 import { setMaxListeners } from 'node:events';
-import { linkAbort, orAborted } from '../../../lib/async/abort.js';
+import { linkAbort } from '../../../lib/async/abort.js';
 import type { SeqRange } from '../common/records.js';
 import type {
   LocalShard,
@@ -10,6 +10,7 @@ import type {
   ShardSearchOptions,
 } from '../common/shard-search.js';
 import { SearchPass, SegmentFailed, type SearcherOptions } from './search.js';
+import { listSegments } from './shard-walk.js';
 
 /** After this many restarts, the search ignores segments and scans all batches. */
 const restartsMax = 3;
@@ -32,7 +33,7 @@ export class Searcher implements ShardSearcher {
     let needsText = search.type === 'hits' || search.type === 'shapes';
     for (let restarts = 0; ; restarts += 1) {
       signal.throwIfAborted();
-      const all = restarts > restartsMax ? [] : await orAborted(this.#options.index.segmentsOf(shard.stream()), signal);
+      const all = restarts > restartsMax ? [] : await listSegments({ shard, index: this.#options.index, signal });
       const segments = unreadable.size === 0 ? all : all.filter(({ path }) => !unreadable.has(path));
       const stop = new AbortController();
       // Each job adds a listener, and a search of the repository has many jobs.

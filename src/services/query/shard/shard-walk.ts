@@ -1,4 +1,7 @@
-/** Walks a local shard for search and SQL: lists the parts of a range, runs tasks on segments wherever they are, and loads batches. */
+/**
+ * Walks a local shard for search and SQL: lists its segments, decides how each part is read, runs tasks on segments wherever they
+ * are, and loads batches. The order is the caller's: SQL reads in seq order, and a search reads the most promising part first.
+ */
 import { orAborted } from '../../../lib/async/abort.js';
 import {
   withRanges,
@@ -9,8 +12,9 @@ import {
 import type { QueryBatch, SeqRange, TimeRange } from '../common/records.js';
 import type { SearchSegment, SearchIndex } from '../common/segments.js';
 import type { ArchivedFile, LocalShard } from '../common/shard-search.js';
+import { touches } from '../common/spans.js';
 import type { ScanFailure } from '../scan/segment-blocks.js';
-import { partsAt, type ShardPart } from './parts.js';
+import { batchesPart, shardPartsOf, type BatchesPart, type SegmentPart, type ShardPart } from './parts.js';
 
 export interface ShardWalk {
   readonly shard: LocalShard;
@@ -21,25 +25,75 @@ export interface ShardWalk {
   readonly onRemote?: (() => void) | undefined;
 }
 
+export interface PartFilter {
+  /** An undefined time range rules nothing out. */
+  readonly time: TimeRange | undefined;
+  /** If set, batches are read in place of the segments that have no text. */
+  readonly needsText?: boolean;
+}
+
+/** A skipped part has no records in the time range. */
+export type PlannedPart = SegmentPart | BatchesPart | (SeqRange & { readonly type: 'skipped' });
+
 /** The stored bytes of the batches that are loaded at once. */
 export const loadBytes = 2 ** 20;
 const reservedBytesMin = 2 ** 20;
 
-/** Returns parts that cover the range in seq order. */
-export const partsInOrder = async (
-  { shard, index, signal }: ShardWalk,
+export const listSegments = ({ shard, index, signal }: ShardWalk): Promise<readonly SearchSegment[]> =>
+  orAborted(index.segmentsOf(shard.stream()), signal);
+
+export const isRuledOut = (part: ShardPart, { time }: PartFilter): boolean =>
+  time !== undefined && !touches(part, time);
+
+/** Returns the part in the form in which it must be read, or undefined if the filter rules it out. */
+export function partToRead(part: ShardPart, filter: PartFilter): ShardPart | undefined {
+  if (isRuledOut(part, filter)) return undefined;
+  return part.type === 'segment' && filter.needsText === true && !part.segment.hasText ? batchesPart(part, part) : part;
+}
+
+/** Returns parts that cover the range in seq order. A bundle is opened only when the iteration reaches it. */
+export async function partsInOrder(
+  walk: ShardWalk,
   range: SeqRange,
-  time: TimeRange,
-): Promise<Iterable<ShardPart>> => partsAt(range, await orAborted(index.segmentsOf(shard.stream()), signal), time);
+  filter: PartFilter,
+): Promise<Iterable<PlannedPart>> {
+  function* planned(parts: Iterable<ShardPart>): Generator<PlannedPart, void, void> {
+    for (const listed of parts) {
+      const part = partToRead(listed, filter);
+      if (part?.type === 'bundle') yield* planned(part.open());
+      else yield part ?? { type: 'skipped', fromSeq: listed.fromSeq, toSeq: listed.toSeq };
+    }
+  }
+  return planned(shardPartsOf(range, await listSegments(walk)));
+}
 
 /** Loads the first batches of a range that is not empty. @throws as `LocalShard.load` */
 export const loadFirstBatches = ({ shard, signal, usage }: ShardWalk, range: SeqRange): Promise<QueryBatch[]> =>
   orAborted(shard.load(range, loadBytes, { signal, usage }), signal);
 
 /** Returns the repository's copy of the segment, or undefined if there is none or an erasure has replaced the file. */
-export function archivedFileOf(shard: LocalShard, segment: SearchSegment): ArchivedFile | undefined {
+function archivedFileOf(shard: LocalShard, segment: SearchSegment): ArchivedFile | undefined {
   const file = segment.ordinal === undefined ? undefined : shard.archivedAt(segment.toSeq - 1);
   return file?.path === segment.path ? file : undefined;
+}
+
+/** Returns the repository's copy if the segment is to be read from there: it has no local file, or the caller skips that file. */
+export function remoteFileOf(shard: LocalShard, segment: SearchSegment, skipsLocal: boolean): ArchivedFile | undefined {
+  const file = archivedFileOf(shard, segment);
+  return skipsLocal || file?.isLocal === false ? file : undefined;
+}
+
+/**
+ * Handles a local file that has failed a task, and discards it if it is unreadable. Returns the repository's copy, or undefined if
+ * the caller must read batches instead.
+ */
+export function fallBackFromLocal(
+  { shard, index }: ShardWalk,
+  segment: SearchSegment,
+  why: 'unreadable' | 'textless',
+): ArchivedFile | undefined {
+  if (why === 'unreadable') index.discard(segment);
+  return archivedFileOf(shard, segment);
 }
 
 /**
@@ -53,13 +107,13 @@ export function archivedFileOf(shard: LocalShard, segment: SearchSegment): Archi
 export async function* readSegment<
   Result extends { readonly type: 'searched' | 'read'; readonly missing?: MissingRanges | undefined },
 >(
-  { shard, index, signal, usage, onRemote }: ShardWalk,
+  walk: ShardWalk,
   segment: SearchSegment,
   task: (fetched: FetchedFile | undefined) => Promise<Result | ScanFailure>,
   skipsLocal = false,
 ): AsyncGenerator<Result, void, void> {
-  const archived = archivedFileOf(shard, segment);
-  let remote = skipsLocal || archived?.isLocal === false ? archived : undefined;
+  const { shard, signal, usage, onRemote } = walk;
+  let remote = remoteFileOf(shard, segment, skipsLocal);
   let ranges: FetchedFile['ranges'] = [];
   let release: (() => void) | undefined;
   try {
@@ -76,8 +130,7 @@ export async function* readSegment<
         release ??= await remote.reserve(Math.max(reservedBytesMin, remote.fileBytes), signal);
         ranges = withRanges(ranges, missing, await remote.ranges(missing, { isIndex, signal, usage }));
       } else if (remote === undefined) {
-        index.discard(segment);
-        remote = archivedFileOf(shard, segment);
+        remote = fallBackFromLocal(walk, segment, output.type);
         if (remote === undefined) return;
       } else {
         if (isRepaired) return;

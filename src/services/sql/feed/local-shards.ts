@@ -14,7 +14,7 @@ import type { SearchIndex } from '../../query/common/segments.js';
 import { openShard } from '../../query/fan-out/open-shard.js';
 import { timeOf } from '../../query/fan-out/requests.js';
 import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
-import { joinSeqRanges, overlap, rangeOfBatches, recordsIn, touches } from '../../query/common/spans.js';
+import { joinSeqRanges, overlap, rangeOfBatches, recordsIn } from '../../query/common/spans.js';
 import type { SegmentPart } from '../../query/shard/parts.js';
 import { selectSeqsTask } from '../../query/shard/pool-tasks.js';
 import { loadFirstBatches, partsInOrder, readSegment } from '../../query/shard/shard-walk.js';
@@ -49,10 +49,9 @@ export class LocalShards {
     const ranges: SeqRange[] = [];
     let nextSeq = request.fromSeq;
     const selected: SegmentPart[] = [];
-    for (const part of await partsInOrder(walk, request, time)) {
+    for (const part of await partsInOrder(walk, request, { time })) {
       if (selected.length === selectedSegmentsMax) break;
       const range = { fromSeq: part.fromSeq, toSeq: (nextSeq = part.toSeq) };
-      if (!touches(part, time)) continue;
       if (part.type === 'batches') ranges.push(range);
       else if (part.type === 'segment') selected.push(part);
     }

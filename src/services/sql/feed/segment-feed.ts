@@ -4,25 +4,20 @@ import { Semaphore } from '../../../lib/async/semaphore.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import type { QueryParts } from '../../query/common/parts.js';
 import type { SeqRange } from '../../query/common/records.js';
-import type { SearchSegment, SearchIndex } from '../../query/common/segments.js';
+import type { SearchIndex } from '../../query/common/segments.js';
 import { isRemoteAt, type LocalShard } from '../../query/common/shard-search.js';
-import { recordsIn, touches } from '../../query/common/spans.js';
+import { recordsIn } from '../../query/common/spans.js';
 import { holdsShard, openShard } from '../../query/fan-out/open-shard.js';
 import type { PinnedShard } from '../../query/fan-out/shards.js';
 import type { RowColumns, WantedColumns } from '../../query/scan/row-columns.js';
-import type { ShardPart } from '../../query/shard/parts.js';
+import { batchesPart } from '../../query/shard/parts.js';
 import { readRowsTask } from '../../query/shard/pool-tasks.js';
-import { partsInOrder, readSegment, type ShardWalk } from '../../query/shard/shard-walk.js';
+import { partsInOrder, readSegment, type PlannedPart, type ShardWalk } from '../../query/shard/shard-walk.js';
 import type { ScanFilter } from '../common/messages.js';
 
 export interface FeedChunk extends SeqRange {
   /** All rows that may match the filter, or undefined if batches must be read instead. */
   readonly rows?: readonly RowColumns[] | undefined;
-}
-
-interface Planned extends SeqRange {
-  readonly segment?: SearchSegment | undefined;
-  readonly isOfOtherTime?: boolean;
 }
 
 interface FeedRequest {
@@ -78,7 +73,8 @@ export class SegmentFeed {
     try {
       const local = await openShard(this.#parts, request.shard, this.#signal);
       const walk = { shard: local, index: this.#index, signal: this.#signal, usage: this.#usage };
-      const plan = planOf(await partsInOrder(walk, range, request.filter.time), request);
+      const parts = await partsInOrder(walk, range, { time: request.filter.time, needsText: request.wanted.line });
+      const plan = chunkPartsOf(parts, request);
       let next = plan.next();
       for (let taken = 0; ahead.length > 0 || next.done !== true; taken += 1) {
         // A LIMIT may need only the first chunks, so the prefetch depth grows with the number consumed.
@@ -99,19 +95,16 @@ export class SegmentFeed {
     }
   }
 
-  #aheadMaxFor({ fromSeq }: Planned, local: LocalShard): number {
+  #aheadMaxFor({ fromSeq }: SeqRange, local: LocalShard): number {
     return isRemoteAt(local, fromSeq) ? aheadMax : Math.min(aheadMax, this.#parts.configuration.query.threads);
   }
 
-  async #read(
-    { segment, isOfOtherTime, ...range }: Planned,
-    walk: ShardWalk,
-    { shard, filter, wanted }: FeedRequest,
-  ): Promise<FeedChunk> {
-    if (isOfOtherTime === true) return { ...range, rows: [] };
-    if (segment === undefined) return range;
+  async #read(part: PlannedPart, walk: ShardWalk, { shard, filter, wanted }: FeedRequest): Promise<FeedChunk> {
+    const range = { fromSeq: part.fromSeq, toSeq: part.toSeq };
+    if (part.type === 'skipped') return { ...range, rows: [] };
     // Only reading batches reports the records that retention has deleted.
-    if ((wanted.line && !segment.hasText) || !(await this.#isRetained(shard, range))) return range;
+    if (part.type === 'batches' || !(await this.#isRetained(shard, range))) return range;
+    const { segment } = part;
     const { query, time } = filter;
     const input = { query, time, wanted, topic: shard.topic, segment, range, budgetMs: taskMs };
     let rows: RowColumns[] = [];
@@ -135,23 +128,22 @@ export class SegmentFeed {
   }
 }
 
-function* planOf(
-  parts: Iterable<ShardPart>,
+/** Yields one part for each chunk. */
+function* chunkPartsOf(
+  parts: Iterable<PlannedPart>,
   { filter, wanted, mayEndEarly }: FeedRequest,
-): Generator<Planned, void, void> {
+): Generator<PlannedPart, void, void> {
   // The first lines of a segment are spread over all of its blocks, but they are in few batches.
   let needsFirstLines = mayEndEarly && wanted.line && filter.query === '{}';
   for (const part of parts) {
-    const { fromSeq, toSeq } = part;
-    const isOfTime = touches(part, filter.time);
-    if (!isOfTime) yield { fromSeq, toSeq, isOfOtherTime: true };
-    else if (part.type !== 'segment' || needsFirstLines) yield { fromSeq, toSeq };
+    if (part.type !== 'segment') yield part;
+    else if (needsFirstLines) yield batchesPart(part);
     else {
       const length = Math.ceil(recordsIn(part) / chunkRecordsMax);
-      const seqAt = (index: number): number => fromSeq + Math.floor((index * recordsIn(part)) / length);
-      for (let at = 0; at < length; at += 1) yield { segment: part.segment, fromSeq: seqAt(at), toSeq: seqAt(at + 1) };
+      const seqAt = (index: number): number => part.fromSeq + Math.floor((index * recordsIn(part)) / length);
+      for (let at = 0; at < length; at += 1) yield { ...part, fromSeq: seqAt(at), toSeq: seqAt(at + 1) };
     }
-    needsFirstLines &&= !isOfTime;
+    needsFirstLines &&= part.type === 'skipped';
   }
 }
 
