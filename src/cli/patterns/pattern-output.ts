@@ -60,10 +60,10 @@ function textOf(
   const template = escapeControls(pattern.pattern).replaceAll('<_>', palette.dim('<_>'));
   const indent = ' '.repeat(count.length + 2);
   const example = escapeControls(pattern.example);
-  const room = Math.max(40, (columns ?? Infinity) - indent.length - 'e.g. …'.length);
+  const widthMax = Math.max(40, (columns ?? Infinity) - indent.length - 'e.g. …'.length);
   const details = [
     ...(change === '' ? [] : [palette.bold(changeText(pattern))]),
-    palette.dim(`e.g. ${example.length > room ? `${example.slice(0, room)}…` : example}`),
+    palette.dim(`e.g. ${example.length > widthMax ? `${example.slice(0, widthMax)}…` : example}`),
     ...(query === undefined ? [] : [query]),
   ];
   return `${count}  ${trend}  ${coloured} ${template}\n${details.map((line) => `${indent}${line}\n`).join('')}`;

@@ -175,9 +175,9 @@ export class RunningPipelines {
     for (const entry of this.#entries.filter(({ origin }) => origin === 'local')) {
       const { name: pipeline, topic, source } = entry.pipeline;
       const problem = this.#failureOf(entry)?.message;
-      const news = `${entry.key} ${problem}`;
-      logged.add(news);
-      if (this.#logged.has(news)) continue;
+      const problemKey = `${entry.key} ${problem}`;
+      logged.add(problemKey);
+      if (this.#logged.has(problemKey)) continue;
       const fields = { pipeline, source: source.type, topic };
       if (problem !== undefined) {
         this.#logger.error('pipeline cannot run', { ...fields, problem });

@@ -190,13 +190,13 @@ class ReplicaSealing {
     const backlog = { backlogBytes, backlogSegments, growthBytes, slowsAppends, problem: this.#sealer.problem };
     try {
       const { count: segments, fileBytes } = this.#replica.machine.segments;
-      const { missing, downloads, downloadProblem: returnProblem } = this.#reconciler;
+      const { missing, downloads, downloadProblem } = this.#reconciler;
       const remoteBytes = Math.min(fileBytes, this.#tiers.remoteBytes + downloads.bytes);
       const tiers = {
         localBytes: fileBytes - remoteBytes,
         remoteBytes,
         returningBytes: downloads.bytes,
-        returnProblem,
+        returnProblem: downloadProblem,
       };
       return { ...backlog, ...tiers, segments, fileBytes, missing, lost: this.#lost };
     } catch (error) {
