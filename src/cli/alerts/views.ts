@@ -1,6 +1,6 @@
 /**
- * Formats rules and alerts. Lines, labels and annotations come from logs, so all output must go through `print` or
- * `ruleTable`, which escape it.
+ * Formats rules and alerts. Lines, labels and annotations come from logs, so all output must go through `printEscaped`
+ * or `ruleTable`, which escape it.
  */
 import type { Alert, RuleStatus, RuleTest } from '../../client/index.js';
 import { durationText } from '../../services/alerts/rules/written.js';

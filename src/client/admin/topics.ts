@@ -49,10 +49,10 @@ export interface UpdateTopicOptions extends CallOptions, LocalLimits {
   readonly retentionBytes?: number | undefined;
   /** Switches the search index off, which needs feature level 2, or on again. */
   readonly indexDisabled?: boolean | undefined;
-  /** As in TopicInfo. Both need feature level 3, and an empty text removes either. */
+  /** See TopicInfo. `time` and `timeZone` need feature level 3, and an empty text removes either. */
   readonly time?: string | undefined;
   readonly timeZone?: string | undefined;
-  /** As in TopicInfo. It needs feature level 3, and 0 removes it. */
+  /** See TopicInfo. A rate limit needs feature level 3, and 0 removes it. */
   readonly rateLimit?: number | undefined;
 }
 

@@ -64,7 +64,7 @@ export function encodeMessage(message: WireMessage): Uint8Array {
   return writer.bytes;
 }
 
-/** Writes exactly `messageBytes(message)` bytes to `sink`; entry and proposal data goes through `sink.blob`. */
+/** Writes exactly `raftMessageBytes(message)` bytes to `sink`; entry and proposal data goes through `sink.blob`. */
 export function writeMessage(sink: ByteSink, message: WireMessage): void {
   sink.byte(formatVersion);
   sink.byte(types.indexOf(message.type));

@@ -4,7 +4,7 @@ import type { StreamView } from '../streams/index.js';
 import { isWorthSealing, segmentsIn, type DueTail, type SizedTail } from './seal-choice.js';
 import type { ReplicaSealingParts } from './types.js';
 
-/** A backlog of up to this many segments is the normal lag behind the appends. */
+/** A backlog of up to this many segments is normal, because sealing always lags behind the appends. */
 const ordinarySegmentsMax = 4;
 /** Sealing counts as stuck if it has finished no segment for this long. Appends then do not wait for it. */
 const stuckAfterMs = 60_000;

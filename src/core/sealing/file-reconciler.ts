@@ -106,7 +106,8 @@ export class FileReconciler {
         this.downloads.delete(segment);
         if (problem === undefined) continue;
         if (isDelayed) {
-          // An outage is not damage. The segment goes to the back of the queue, because a peer may have the others.
+          // An outage of the repository does not mean that the segment is lost. The segment goes to the back of the
+          // queue, because a peer may have the other queued segments.
           this.downloads.add(this.#isNeeded(segment) ? [segment] : []);
           this.downloadProblem = problem;
         } else this.#noteFailure(segment, 0, problem);

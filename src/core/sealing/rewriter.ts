@@ -36,7 +36,7 @@ export class Rewriter {
     { readonly count: number; readonly retryAtMs: number; readonly problem: string }
   >();
   readonly #logRate = new LogRate(logEveryMs);
-  /** The applied LSN at which no marked segment was found. The search is skipped until more is applied. */
+  /** The applied LSN at which no segment had records marked for erasure. The search is skipped until more is applied. */
   #settledLsn: number | undefined;
   /** The new files of segments that had been evicted. These files stay on the disks until a snapshot includes them. */
   #unarchived: { readonly sealLsn: Lsn; readonly fileBytes: number }[] = [];

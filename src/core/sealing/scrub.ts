@@ -8,8 +8,8 @@ import type { Tiers } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 
 /**
- * These are fractions of the scrub interval: the time between two scans for new and lost files, and the time for
- * checking all files. Their sum is below 1, to leave a margin.
+ * These are fractions of the scrub interval. `scan` is the time between two scans for new and lost files, and `checks`
+ * is the time for checking all files. Their sum is below 1, to leave a margin.
  */
 const shares = { scan: 1 / 16, checks: 7 / 8 };
 

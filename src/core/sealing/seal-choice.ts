@@ -1,6 +1,6 @@
 /**
- * Decides which streams of a partition are due to be sealed. Age is no criterion, because it would produce many tiny
- * files.
+ * Decides which streams of a partition are due to be sealed. Sealing is not triggered by age, because that would
+ * produce many tiny files.
  */
 import { isSystemStream, isUnlisted } from '../../lib/base/shards.js';
 import { weightOf } from '../../lib/base/ports/segment-codec.js';
@@ -57,8 +57,8 @@ export function tailOf(
 }
 
 /**
- * Returns the tails that may be due, largest first, without reading the store. The record count serves as an upper
- * bound of the batch count.
+ * Returns the tails that may be due, with the most records first, without reading the store. The record count serves as
+ * an upper bound of the batch count.
  */
 export function worthMeasuring(tails: readonly UnsealedTail[], options: SealingOptions): UnsealedTail[] {
   const mayBeForced = tails.reduce((sum, { records }) => sum + records, 0) > options.tailBatches;

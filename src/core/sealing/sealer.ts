@@ -66,7 +66,7 @@ export class Sealer {
     { readonly count: number; readonly retryAtMs: number; readonly problem: string }
   >();
   readonly #logRate = new LogRate(logEveryMs);
-  /** Aborts when this replica stops leading. */
+  /** `stop` is aborted when this replica stops leading. */
   #leading: { readonly stop: AbortController; readonly unlink: () => void } | undefined;
   /** The applied LSN at which a scan found nothing to do. Scans are skipped until more is applied. */
   #settledLsn: number | undefined;

@@ -1,5 +1,6 @@
 /**
- * Sealing for all replicas of a node: the oldest batches of a stream move from the state store into immutable files.
+ * Sealing for all replicas of a node: the oldest batches of a stream move from the state store into immutable files,
+ * called segments. The batches that are not sealed yet are the stream's tail.
  *
  * 1. The leader commits `begin-segment`, whose LSN names the file, and builds it (sealer.ts, seal.ts).
  * 2. The other replicas copy the file, and compare it with their own batches (file-reconciler.ts).

@@ -66,7 +66,7 @@ export class TailSizes {
     this.#measures.set(streamId, { ...size, fromSeq, records });
   }
 
-  /** Returns undefined if its batches were deleted meanwhile. @throws LogboomError DATA_CORRUPT */
+  /** Returns undefined if the tail's batches were deleted meanwhile. @throws LogboomError DATA_CORRUPT */
   async measure(reader: StateReader, tail: UnsealedTail): Promise<TailSize | undefined> {
     const { streamId, fromSeq, records } = tail;
     const count = Math.min(samplesMax, records);

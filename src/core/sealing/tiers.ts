@@ -10,7 +10,10 @@ import type { ReplicaSealingParts } from './types.js';
 interface Boundary {
   /** The segments that end at or below this seq are beyond the limits. */
   readonly coldSeq: number;
-  /** The segments that end at or below this seq did not fit into `localBytes`, the size limit when it was computed. */
+  /**
+   * The segments that end at or below this seq did not fit into the size limit. `localBytes` is the limit for which
+   * this seq was computed.
+   */
   readonly fullSeq: number;
   readonly localBytes: number;
 }
@@ -168,7 +171,10 @@ export class Tiers {
   }
 }
 
-/** The end of the newest segment that no longer fits beside the newer ones and the tail; 0 if there is none. */
+/**
+ * Returns the `toSeq` of the newest segment that does not fit into `localBytes` together with the newer segments and
+ * the tail; 0 if there is none.
+ */
 function fullSeqOf(stream: StreamView, segments: readonly SealedSegment[]): number {
   const { localBytes = 0 } = stream.config;
   if (localBytes === 0) return 0;
@@ -176,7 +182,7 @@ function fullSeqOf(stream: StreamView, segments: readonly SealedSegment[]): numb
   return segments.findLast(({ fileBytes }) => (bytes += fileBytes) > localBytes)?.toSeq ?? 0;
 }
 
-/** The end of the newest segment that is too old or does not fit; 0 if there is none. */
+/** Returns the `toSeq` of the newest segment that is beyond the local age or size limit; 0 if there is none. */
 function coldSeqOf(stream: StreamView, segments: readonly SealedSegment[], fullSeq: number, nowMs: number): number {
   if (!isTiered(stream.config)) return 0;
   const { localAgeMs = 0 } = stream.config;

@@ -9,8 +9,8 @@ import type { SealingThrottle } from './throttle.js';
 
 export interface SealingOptions extends SpaceOptions {
   /**
-   * If false, the node seals nothing as a leader, except for erasures. It still copies, reads and repairs what others
-   * seal.
+   * If false, the node seals nothing as a leader, except for erasures. It still copies, reads and repairs the segments
+   * that other nodes seal.
    */
   readonly isEnabled: boolean;
   /** A stream is sealed when its tail has this weight (`weightOf`), or `segmentBatches` batches. */

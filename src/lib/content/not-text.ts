@@ -35,7 +35,7 @@ const kinds: ReadonlyArray<readonly [pattern: RegExp, name: string, advice?: str
 
 /** Text may contain holes, white space, the codes of terminals, and separators such as that of FIX. */
 const controlsOfText = new Set([0, 1, 7, 8, 9, 10, 11, 12, 13, 14, 15, 27, 28, 29, 30, 31]);
-/** Of random bytes, 6% are other control characters. */
+/** About 6% of random bytes are control characters that are not in `controlsOfText`. */
 const binary = { controlShareMin: 0.03, distinctControlsMin: 6 };
 
 /**

@@ -12,7 +12,7 @@ export class OrderedMiner {
   readonly #numbers = new Map<string, number>();
   readonly #counts: number[] = [];
   #characters = 0;
-  /** For each shape that was held, the miner's number. */
+  /** The number that the miner has given to each shape that was held. */
   #given: Uint32Array | undefined;
 
   /** Returns the number of the shape. */

@@ -89,7 +89,7 @@ function someItems(list: ConfigField): ConfigField[] {
   return list.items().length > 0 ? list.items() : list.refuse('is empty; leave it out');
 }
 
-/** As for systemctl, `nginx` means `nginx.service`. */
+/** The name `nginx` means `nginx.service`, as it does to systemctl. */
 function readUnit(field: ConfigField): string {
   const unit = field.line();
   if (!/^[\w:.@\\*-]+$/.test(unit))

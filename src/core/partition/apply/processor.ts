@@ -106,7 +106,10 @@ export class ApplyProcessor<Result> {
   /** The store is being closed, or is not open yet. */
   #closed = false;
   #heldUp: LogboomError | undefined;
-  /** Readers have seen the state of this LSN. */
+  /**
+   * The highest LSN whose state readers may have seen before the store was reopened. The reopened store serves no reads
+   * below it.
+   */
   #shownLsn = asLsn(0);
   /** The number of read failures while applying the entries after this LSN. */
   #unreadable = { afterLsn: asLsn(0), failures: 0 };

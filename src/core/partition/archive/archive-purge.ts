@@ -83,12 +83,13 @@ export class ArchivePurge {
 
   async #replaceSnapshots(report: (waitsFor: string) => void): Promise<Lsn> {
     const { partitionId, replica, committed, archiver, pressure, trims, signal } = this.#parts;
-    // Snapshots that begin from now on upload nothing that is hidden by now.
+    // A snapshot that begins from now on contains no data that was logically deleted up to this LSN.
     const purgedLsn = replica.raftStatus.applied;
     await archiver.ended().catch(() => {});
     const archive = this.#repository.archive(partitionId);
     const inventory = await takeInventory(archive, { signal });
-    // A node that trims without snapshots, and has never taken one, is not given a second copy of its records.
+    // If the node trims without snapshots and has never taken one, avoid taking one now: it would only make a second
+    // copy of the records.
     const isUnused = !trims && committed.state.archivedLsn === 0;
     if (isUnused && !(await needsSweep(archive, inventory, { keptLsn: asLsn(Number.MAX_SAFE_INTEGER), signal })))
       return purgedLsn;

@@ -16,7 +16,10 @@ export interface ArchivedSegmentsParts extends ArchivingContext {
   readonly segments: Pick<ReplicaSegments, 'load'>;
 }
 
-/** A pass begins this soon after a start, so that a node which is often restarted checks something too. */
+/**
+ * The first scrub begins about this long after a start at the latest, so that a node which is often restarted still
+ * checks some segments.
+ */
 const firstScrubMs = 3_600_000;
 
 export class ArchivedSegments {
@@ -45,7 +48,7 @@ export class ArchivedSegments {
     return this.#lost;
   }
 
-  /** The object is checked soon, and repaired if any replica has the file. */
+  /** Schedules a check of the segment's object. A damaged object is repaired if any replica has the file. */
   suspect(id: number): void {
     this.#suspects.add(id);
   }
@@ -137,8 +140,8 @@ export class ArchivedSegments {
   }
 
   /**
-   * Only a leader reads each new manifest anyway. A replica with lost segments must read it too, to learn that an
-   * object is back.
+   * Whether there is anything to check. Followers do not normally read new manifests, but one with lost segments must,
+   * to learn that an object is back.
    */
   get #hasDoubts(): boolean {
     return this.#suspects.size > 0 || (this.#lost.size > 0 && !this.names.isCurrent);
@@ -157,7 +160,10 @@ export class ArchivedSegments {
     if (segment !== undefined && !(await this.archive.isSound(segment, signal))) this.#suspects.add(segment.id);
   }
 
-  /** A suspect that the archived snapshot does not name has been retired, or will be stored by the next snapshot. */
+  /**
+   * A suspect segment that the archived snapshot does not reference is skipped: it has been retired, or the next
+   * snapshot will store it.
+   */
   async #repairSuspects(): Promise<void> {
     if (!this.#hasDoubts) return;
     const archived = await this.names.current(this.archive, this.#parts.signal);

@@ -127,7 +127,8 @@ export class Archiver {
       } else {
         if (this.#job !== older) return this.#job.done;
         await older.done;
-        // Snapshots that follow each other without a pause would keep the collection from ever deleting.
+        // Start garbage collection now if it is due. It deletes nothing during a snapshot, so back-to-back snapshots
+        // would starve it.
         if (repository !== undefined && !signal.aborted) collection.tick(repository, this.isBusy);
       }
     }

@@ -61,7 +61,8 @@ export class RemoteReads implements RemoteSegments {
     read: (archive: PartitionArchive, object: ManifestSegment) => Promise<Uint8Array>,
   ): Promise<Uint8Array | undefined> {
     const { archived, repository } = this.#parts;
-    // A node serves before it has reached the repository, and many readers do not retry.
+    // Wait for the first check of the repository: a node serves reads before that check has finished, and many readers
+    // do not retry.
     if (repository !== undefined && repository.problem !== '') await orAborted(repository.firstCheck, signal);
     try {
       const { archive, names } = archived;
@@ -113,7 +114,7 @@ export class RemoteReads implements RemoteSegments {
   }
 }
 
-/** A store's own message names the object already, and the reader's error names the repository. */
+/** Strips the repository's name from the object store's message, because the reader's error includes that name already. */
 function problemOf({ message, cause, facts }: LogboomError): string {
   const prefix = `${facts['repository']}: `;
   return cause instanceof Error && cause.message.startsWith(prefix) ? cause.message.slice(prefix.length) : message;

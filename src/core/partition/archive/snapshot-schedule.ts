@@ -21,7 +21,10 @@ export interface SnapshotScheduleParts extends ArchivingContext {
 const dueShareOf = (jitter: number): number => 0.75 + (jitter - 0.8) * 0.375;
 /** The share of the usual wait that remains when it is not known how long the partition has waited already. */
 const unknownAgeShare = 0.1;
-/** Only a snapshot of another hour displaces one that is kept as the first of its hour. */
+/**
+ * The first snapshot of each hour may be kept (`hoursKept`), so only a snapshot in a later hour can push an old one
+ * out.
+ */
 const displaceEveryMs = 3_600_000;
 
 export class SnapshotSchedule {

@@ -25,7 +25,7 @@ export interface TrimFacts {
 export interface TrimDecision {
   /** The trim point that is safe now; never below the present one, and equal to it when trimming is held. */
   readonly trimPoint: Lsn;
-  /** The reason why the log is not trimmed further; empty when only the safe point itself holds it. */
+  /** The reasons why the log is not trimmed further; empty if it is trimmed as far as the trim mode allows. */
   readonly holds: readonly TrimHold[];
 }
 

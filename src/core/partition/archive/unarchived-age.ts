@@ -35,7 +35,10 @@ export class UnarchivedAge {
   #awaitsFirst = true;
   /** A reopened store applies the entries up to this LSN again. */
   #seenLsn = asLsn(0);
-  /** The state that this process began with. The entries up to its LSN are looked up in the log. */
+  /**
+   * The applied LSN and the time at which the state was opened or installed. Commands up to that LSN are looked up in
+   * the log.
+   */
   #start: Proposed = { lsn: asLsn(0), atMs: 0 };
   /** When the oldest unarchived command up to `#start` was proposed; undefined if there is none. */
   #earlierMs: number | undefined;

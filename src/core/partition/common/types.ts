@@ -33,7 +33,7 @@ export interface BootstrapStatus {
   readonly fromReplica: ReplicaId | undefined;
   /** The sending replica is still scanning its state to build the manifest. `progress` then refers to that scan. */
   readonly isPreparing: boolean;
-  /** The replica waits until other imports of its node have ended. */
+  /** Whether the replica is waiting for one of its node's import permits. */
   readonly isWaiting: boolean;
   /** The reason why the last attempt failed; empty if none has failed. */
   readonly problem: string;
@@ -180,7 +180,10 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
    * SHUTTING_DOWN
    */
   propose(command: Uint8Array, options?: ProposalOptions): Promise<Applied<Result>>;
-  /** Calls back after every publish that names the topic. Returns a function that unsubscribes. */
+  /**
+   * Calls back whenever the state machine publishes a change to `topic` (see `Watchers`). Returns a function that
+   * unsubscribes.
+   */
   watch(topic: number, onChange: () => void): () => void;
   /** Calls back when role, leader or term change, and when the replica stops. Returns a function that unsubscribes. */
   watchLeadership(onChange: () => void): () => void;

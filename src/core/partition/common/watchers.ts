@@ -1,4 +1,7 @@
-/** Subscribers to a partition's changes, by topic. */
+/**
+ * Subscribers to a partition's changes. A `topic` here is a number that the state machine chooses, such as a stream id,
+ * and not a user's topic.
+ */
 
 export class Watchers {
   readonly #byTopic = new Map<number, Set<() => void>>();

@@ -187,12 +187,13 @@ export class ReplicaGroup {
   }
 
   deliver(message: RaftMessage): void {
-    // The leader sends the entries again, as it does after any lost message.
+    // Drop an append for which the WAL has no space. The leader sends the entries again, as it does after any lost
+    // message.
     if (message.type === 'append' && !this.#hasSpaceFor(message.entries)) return;
     this.#driver.report(() => this.#core.step(message));
   }
 
-  /** Entries that are sent a second time need no space. */
+  /** Entries that the log already holds need no space. */
   #hasSpaceFor(entries: readonly RaftEntry[]): boolean {
     const { host, log } = this.#parts.dependencies;
     if (!host.isShortOfSpace()) return true;

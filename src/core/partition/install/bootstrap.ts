@@ -1,8 +1,8 @@
 /**
- * Catches up a replica that needs trimmed entries. It resumes an interrupted import, or fetches the newest confirmed
- * snapshot that is recent enough. If that is unusable it tries older ones, and finally the leader's own state. It
- * builds a new store beside the current one, and hands it to the replica to install. It retries for as long as the
- * snapshot is needed, and never falls back to an empty state.
+ * Catches up a replica that needs trimmed entries. This is called a bootstrap. It resumes an interrupted import, or
+ * fetches the newest confirmed snapshot that is recent enough. If that is unusable it tries older ones, and finally the
+ * leader's own state. It builds a new store beside the current one, and hands it to the replica to install. It retries
+ * for as long as the snapshot is needed, and never falls back to an empty state.
  */
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
@@ -152,7 +152,8 @@ export class Bootstrap {
       .finally(() => {
         this.#running = undefined;
         this.#status = undefined;
-        // This is right even for a stopped replica. Its partial import is soon removed, or the process exits.
+        // The import counts as ended even if the replica has stopped, because its partial data is soon removed, or the
+        // process exits.
         this.#parts.permits.ended(this.#parts.partitionId);
         const next = this.#next;
         this.#next = undefined;
@@ -327,7 +328,8 @@ export class Bootstrap {
     // Take the permit only once the offer is ready, so that it is not held while the sender serves other nodes.
     const release = await this.#permitFor(peer, signal);
     const ended = new AbortController();
-    // Requests for segments do not keep the offer alive. If it is lost all the same, the first chunk fails.
+    // Requests for segments do not keep the offer alive, so send keepalives. Their errors are ignored: if the offer is
+    // lost, the first chunk request fails.
     if (peer.manifest.segments.length > 0) peer.keepAlive(AbortSignal.any([signal, ended.signal])).catch(() => {});
     try {
       this.#show({ ...status, snapshotLsn: lsn });

@@ -2,9 +2,10 @@
  * Sends a replica's state to members of its group that find no usable snapshot in the repository. The other side is
  * snapshot-receiver.ts.
  *
- * The leader pins its state at one LSN and has the other replicas check it, as for a snapshot in the repository. The
- * replica keeps serving that state even if it loses leadership, and releases it after a period without requests. The
- * receiver pulls every part, so a receiver that dies leaves nothing here but the pinned state, until that period ends.
+ * The leader pins its state at one LSN (the offer) and has the other replicas check it, as for a snapshot in the
+ * repository. The replica keeps serving that state even if it loses leadership, and releases it after a period without
+ * requests. The receiver pulls every part, so a receiver that dies leaves nothing here but the pinned state, until that
+ * period ends.
  */
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { asLsn, type Lsn, type NodeId, type PartitionId } from '../../../lib/base/ids.js';

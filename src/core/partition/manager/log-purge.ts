@@ -59,7 +59,7 @@ export class LogPurge<Result, Machine extends StateMachine<Result>> {
     return waits(this.#waitsFor);
   }
 
-  /** A new replica may be sent entries that the others have dropped. */
+  /** Resets the purge, because a new replica may be sent old entries, which would put purged data back into the WAL. */
   onReplicaAdded(): void {
     this.#inProgress = undefined;
     this.#purged = undefined;

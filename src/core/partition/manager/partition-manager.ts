@@ -216,7 +216,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
   }
 
   /**
-   * Answers a snapshot request from the partition's replica on node `from`.
+   * Responds to a snapshot or segment request from the partition's replica on node `from`.
    *
    * @throws LogboomError PARTITION_NOT_FOUND, PARTITION_STOPPED, NOT_LEADER, SNAPSHOT_NOT_FOUND, DATA_CORRUPT, ...
    */

@@ -19,7 +19,7 @@ export type ReplicaRows = readonly Readonly<Record<string, unknown>>[];
 const format = 1;
 
 /**
- * The rows are durable when it resolves.
+ * Reads the rows, and makes sure that the file is durable. A missing file has no rows.
  *
  * @param field the name that the rows have in the file
  * @throws LogboomError DATA_CORRUPT

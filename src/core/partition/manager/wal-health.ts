@@ -57,7 +57,10 @@ export class WalHealth {
     return freeBytes - lowWaterMarkBytes < Math.max(walBytes, lowWaterMarkBytes);
   }
 
-  /** Whether most of the low-water mark is gone, and a new measurement shows no further loss since the last call. */
+  /**
+   * Returns whether free space is below a quarter of the low-water mark, and a new measurement shows that it has not
+   * fallen since the last call.
+   */
   checkReserveTaken(): boolean {
     const { disk } = this;
     const former = this.#formerDisk;
@@ -80,7 +83,10 @@ export class WalHealth {
     return true;
   }
 
-  /** A WAL that only lacks its next segment is not full yet, because a deletion must be able to reach it. */
+  /**
+   * A WAL that only lacks its next segment does not count as full yet, because it must still accept the commands that
+   * free space.
+   */
   get #isFull(): boolean {
     const { writableBytes, segmentBytes } = this.#wal;
     return this.#isOutgrown || writableBytes < segmentBytes / 4;

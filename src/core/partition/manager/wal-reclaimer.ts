@@ -31,8 +31,9 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   const { bytes, oldestSegmentHeldBy } = wal.stats;
   const isLong = bytes > targetBytes;
   flushScheduler.rationsSmallFlushes = !isLong && !walHealth.isOutOfSpace;
-  // Something else has taken the reserve, and the state stores need a little space to carry out a deletion.
-  // A program that is still filling the disk would take the space of the spares too.
+  // Something else has used up the disk's reserve. Delete the spare WAL segments, because the state stores need a
+  // little space to carry out a deletion. This waits until free space stops falling, because a program that is still
+  // filling the disk would take that space too.
   if (walHealth.checkReserveTaken()) wal.deleteSpares();
   if (oldestSegmentHeldBy === undefined) return;
   const replica = replicas.get(oldestSegmentHeldBy);

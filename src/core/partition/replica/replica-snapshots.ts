@@ -309,7 +309,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     if (demandedLsn > (this.#committed.isLost ? 0 : this.archive.archivedLsn)) this.#archiver.demand();
     // The archived snapshot, or the one in progress, may free enough.
     if (!this.#archiver.isBusy && this.#pressure.neededLsn > this.archive.archivedLsn) this.#schedule.request();
-    // A quiesced replica is rarely ticked.
+    // Tick now, because a quiesced replica is rarely ticked.
     this.#tickArchiving();
   }
 
@@ -349,7 +349,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     if (!this.isBootstrapping) this.#archivedSegments.tick();
   }
 
-  /** Answers another replica's snapshot request. @throws LogboomError as `SnapshotSender.answer` does */
+  /** Responds to another replica's snapshot request. @throws LogboomError as `SnapshotSender.answer` does */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     return this.#sender.answer(from, request, signal);
   }

@@ -15,7 +15,10 @@ export interface VerifiedParts {
 }
 
 interface FoundSegment extends NamedSegment {
-  /** A segment is sealed once a quorum has it, so this replica's file may still be on its way. Until then it keeps the batches. */
+  /**
+   * Whether the state store still has the segment's batches. A segment is sealed once a quorum has its file, and a
+   * replica keeps the batches until it has the file too.
+   */
   readonly isInStore: boolean;
 }
 

@@ -259,7 +259,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     const isRemote = (sealLsn: number): boolean => remote.holds({ sealLsn });
     const stored = { store: processor.store, machine: parts.machine, files, isRemote };
     const verification = await verifyReplica(stored, onProgress, signal);
-    // The files of a replica that was removed meanwhile are gone, which is no damage.
+    // If the replica was removed meanwhile, its missing files must not be reported as damage.
     if (isLogboomError(lifecycle.fault, 'SHUTTING_DOWN')) lifecycle.throwIfStopped();
     return verification;
   }

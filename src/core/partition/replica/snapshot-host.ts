@@ -98,7 +98,7 @@ export class SnapshotHost {
     return this.#parts.awaitLinearizable(signal);
   }
 
-  /** The store reports a failed flush by itself. */
+  /** A failed flush is ignored here, because the store reports it through `onFailed`. */
   flushAndTrim(): void {
     this.store.flush().catch(() => {});
     this.#parts.group.report(this.#parts.trim);
@@ -119,7 +119,7 @@ export class SnapshotHost {
     return this.#parts.group.beginSnapshot(start);
   }
 
-  /** Tells the core that the state and the log now begin at `start`. @throws LogboomError PARTITION_STOPPED */
+  /** Notifies the core that the state and the log now begin at `start`. */
   installed(start: LogStart): void {
     this.#parts.installed(start);
   }

@@ -91,7 +91,7 @@ function ofGrowingTopics(streams: readonly TopicGrowth[]): TopicGrowth[] {
   return streams.filter(({ topic }) => growing.has(topicOfStream(topic)));
 }
 
-/** Of a stream's replicas, that on the node which has watched for longest counts: a node that has just started is catching up. */
+/** Uses each stream's report with the longest window, because a node that has just started is still catching up. */
 function fastestTopics(reports: readonly Report[]): TopicGrowth[] {
   const longestLast = reports.toSorted((left, right) => left.windowMs - right.windowMs);
   const streams = new Map(longestLast.flatMap(({ topics }) => topics.map((stream) => [stream.topic, stream] as const)));

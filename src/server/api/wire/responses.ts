@@ -56,7 +56,7 @@ function withRequestId(requestId: Uint8Array, rest: ProtobufWriter): Buffer {
   return Buffer.concat([tag, requestId, rest.finish()]);
 }
 
-/** @param answers AppendSessionResponses, which are encoded as SessionAnswers are */
+/** @param answers encoded AppendSessionResponse messages, which have the same wire format as SessionAnswer */
 export function encodeAppendSessionAnswers(answers: readonly Uint8Array[]): Buffer {
   const writer = new ProtobufWriter();
   for (const answer of answers) writer.bytes(4, answer);

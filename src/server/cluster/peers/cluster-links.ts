@@ -158,7 +158,7 @@ export class ClusterLinks implements LinkHost, ReplicaTransport {
     return this.#directory;
   }
 
-  /** Also works for a node that is not a member yet. @throws LogboomError see `Links.callAt` */
+  /** The node need not be a member yet. @throws LogboomError see `Links.callAt` */
   async askFormation({ linkAddress }: ListedNode): Promise<FormationState> {
     const options = { timeoutMs: askTimeoutMs };
     return decodeFormationState(
