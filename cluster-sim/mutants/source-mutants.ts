@@ -242,7 +242,7 @@ export const sourceMutants = {
     patches: [
       after(
         'src/core/streams/commands/stream-config.ts',
-        'change[name] ?? ',
+        'topicSettingNames, (name) => change[name] ?? ',
         "(name === 'indexDisabled' ? false : undefined) ?? ",
       ),
     ],
