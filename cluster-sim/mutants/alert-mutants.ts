@@ -20,7 +20,11 @@ export const alertMutants = {
     description: 'an alert is not sent again after a receiver has failed to take it',
     provenBy: 'matching-records-raise-alerts',
     patches: [
-      replace('src/services/alerts/evaluation/sender.ts', '(await this.#send(told))', '(await this.#send(told), true)'),
+      replace(
+        'src/services/alerts/evaluation/sender.ts',
+        '(await this.#send(notified))',
+        '(await this.#send(notified), true)',
+      ),
     ],
   },
   'failover-resolves-alerts': {

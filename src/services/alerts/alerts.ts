@@ -49,7 +49,7 @@ export class AlertService implements NodeService<'AlertService'> {
   readonly findings: FetchFindings;
   readonly #parts: AlertServiceParts;
   readonly #table: SystemTable<AlertTableValue, AlertEntries>;
-  readonly #engine: EngineParts;
+  readonly #engineParts: EngineParts;
   readonly #rounds: PeriodicTask;
   readonly #stopping = new AbortController();
   readonly #term: LeaderTerm<AlertEngine>;
@@ -62,7 +62,7 @@ export class AlertService implements NodeService<'AlertService'> {
       newEntries: () => new AlertEntries(),
       waitingMax: 1000,
     });
-    this.#engine = {
+    this.#engineParts = {
       ...{ environment, table: this.#table, language: ports.language, receivers: ports.receivers },
       metrics: alertMetrics(environment.metrics),
       queries: ports.queries({ ...parts, authorization: () => pass.authorization }),
@@ -73,7 +73,7 @@ export class AlertService implements NodeService<'AlertService'> {
     this.methods = this.#methods();
     this.#rounds = new PeriodicTask(environment.clock, roundMs, () => this.#round());
     this.#term = new LeaderTerm(systemStreams.alerts, parts, {
-      begin: () => new AlertEngine(this.#engine),
+      begin: () => new AlertEngine(this.#engineParts),
       onEnded: () => (this.#evaluating = undefined),
     });
     this.findings = serveLeaderFindings(parts, {
@@ -96,26 +96,26 @@ export class AlertService implements NodeService<'AlertService'> {
   }
 
   async #ownFindings(): Promise<Finding[]> {
-    const term = this.#term.current();
-    return term === undefined ? [] : alertFindings(term, (await this.#table.readApplied()).entries);
+    const engine = this.#term.current();
+    return engine === undefined ? [] : alertFindings(engine, (await this.#table.readApplied()).entries);
   }
 
   #methods(): ServiceMethods<'AlertService'> {
     const toChange = (): EngineParts => {
       requireFeatureLevel('an alerting rule', thirdFeatureLevel, this.#parts.cluster.featureLevel());
       this.#term.require();
-      return this.#engine;
+      return this.#engineParts;
     };
     return {
       applyRuleGroups: async (request, context) => {
-        const engine = toChange();
+        const engineParts = toChange();
         await this.#parts.pass.share(context.signal);
-        return applyRuleGroups(engine, request, context);
+        return applyRuleGroups(engineParts, request, context);
       },
       deleteRuleGroups: async (...call) => deleteRuleGroups(toChange(), ...call),
       listRuleGroups: async (...call) => listRuleGroups(this.#term.require(), ...call),
       listAlerts: async (...call) => listAlerts(this.#term.require(), ...call),
-      testRule: (...call) => testRule(this.#engine, ...call),
+      testRule: (...call) => testRule(this.#engineParts, ...call),
     };
   }
 
@@ -123,12 +123,12 @@ export class AlertService implements NodeService<'AlertService'> {
   async #round(): Promise<void> {
     const { signal } = this.#stopping;
     try {
-      const term = this.#term.current();
-      if (term === undefined) return;
+      const engine = this.#term.current();
+      if (engine === undefined) return;
       const { entries } = await orAborted(this.#table.readApplied(), signal);
       if (entries.groups.size + entries.alerts.size + entries.changes.size === 0) return;
       await this.#parts.pass.share(signal);
-      this.#evaluating = term.run();
+      this.#evaluating = engine.run();
     } catch (error) {
       this.#term.stopIfBroken(error);
       if (!signal.aborted) this.#parts.environment.logger.debug('the rules cannot be read', { error });

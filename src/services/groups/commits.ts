@@ -77,8 +77,8 @@ async function lookUp({ shards }: NativeCoordinator, checkpoint: GroupCheckpoint
     }
     const known = shards.get(stream);
     if (isReport(known) && known.epoch === streamEpoch && nextSeq <= known.endSeq) return undefined;
-    const answer = await shards.refresh(stream);
-    return isLogboomError(answer) ? answer : undefined;
+    const result = await shards.refresh(stream);
+    return isLogboomError(result) ? result : undefined;
   } catch (error) {
     if (!isLogboomError(error)) throw error;
     return error;
@@ -86,10 +86,10 @@ async function lookUp({ shards }: NativeCoordinator, checkpoint: GroupCheckpoint
 }
 
 /** Drafts the checkpoint, or throws why it is refused. */
-function judge(draft: GroupDraft, stream: string, commit: Commit, answer: ProbeResult | undefined): void {
+function judge(draft: GroupDraft, stream: string, commit: Commit, result: ProbeResult | undefined): void {
   const { checkpoint, lease, allowBeyondEnd = false } = commit;
   if (lease !== undefined && isFenced(draft, stream, lease)) throw fenced(stream);
-  const shard = requireReport(stream, answer);
+  const shard = requireReport(stream, result);
   const stored = draft.checkpoint(stream);
   // The lease belongs to an earlier stream of this name, and is about to be revoked.
   if (lease !== undefined && stored?.epoch !== shard.epoch) throw fenced(stream);

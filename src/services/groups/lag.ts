@@ -69,26 +69,26 @@ export async function measureLag(
 ): Promise<GroupShard[][]> {
   // A partition that has failed to respond is not waited for a second time.
   const failures = new Map<PartitionId, LogboomError>();
-  const ask = async (questions: readonly ProbeRequest[]): Promise<ProbeResult[]> => {
-    const failed = questions.map(({ stream }) =>
+  const ask = async (requests: readonly ProbeRequest[]): Promise<ProbeResult[]> => {
+    const failed = requests.map(({ stream }) =>
       failures.size > 0 ? failures.get(probe.partitionOf(stream)) : undefined,
     );
-    const asked = questions.filter((_, index) => failed[index] === undefined);
-    const answers = await probe.ask(asked, signal, isConfirmed);
+    const asked = requests.filter((_, index) => failed[index] === undefined);
+    const results = await probe.ask(asked, signal, isConfirmed);
     let next = 0;
-    return questions.map(({ stream }, index) => {
-      const answer = failed[index] ?? (answers[next++] as ProbeResult);
-      if (isLogboomError(answer)) failures.set(probe.partitionOf(stream), answer);
-      return answer;
+    return requests.map(({ stream }, index) => {
+      const result = failed[index] ?? (results[next++] as ProbeResult);
+      if (isLogboomError(result)) failures.set(probe.partitionOf(stream), result);
+      return result;
     });
   };
   const measure = async (rows: readonly Row[]): Promise<void> => {
-    const answers = await ask(
+    const results = await ask(
       rows.map(({ stream, stored }) => ({ stream, lagOf: stored ? { seq: stored.seq, epoch: stored.epoch } : null })),
     );
     for (const [index, row] of rows.entries()) {
-      const answer = answers[index] as ProbeResult;
-      if (answer !== 'missing') row.into.push(shardOf(row, answer));
+      const result = results[index] as ProbeResult;
+      if (result !== 'missing') row.into.push(shardOf(row, result));
     }
   };
 
@@ -121,14 +121,14 @@ function streamsOf(topic: string, first: ProbeResult | undefined, checkpoints: R
   return [...known].sort((one, other) => shardIndexOf(one) - shardIndexOf(other));
 }
 
-function shardOf({ stream, stored, memberId }: Row, answer: Exclude<ProbeResult, 'missing'>): GroupShard {
+function shardOf({ stream, stored, memberId }: Row, result: Exclude<ProbeResult, 'missing'>): GroupShard {
   const [topic, shard] = [topicOfStream(stream), shardIndexOf(stream)];
-  if (!isReport(answer)) {
-    const unknown = { firstSeq: 0, endSeq: 0, lagRecords: 0, lagMs: 0, lostRecords: 0, error: answer.message };
+  if (!isReport(result)) {
+    const unknown = { firstSeq: 0, endSeq: 0, lagRecords: 0, lagMs: 0, lostRecords: 0, error: result.message };
     return { topic, shard, memberId, checkpoint: stored && messageOf(stream, stored), ...unknown };
   }
-  const { firstSeq, endSeq, lagMs = 0 } = answer;
-  const checkpoint = checkpointIn(stream, answer, stored);
+  const { firstSeq, endSeq, lagMs = 0 } = result;
+  const checkpoint = checkpointIn(stream, result, stored);
   const seq = checkpoint?.nextSeq ?? firstSeq;
   const lagRecords = Math.max(0, endSeq - Math.max(seq, firstSeq));
   const lostRecords = Math.max(0, firstSeq - seq);

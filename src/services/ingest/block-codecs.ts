@@ -32,12 +32,12 @@ const xerialHeaderBytes = 16;
 export function unsnappy(bytes: Buffer, bytesMax: number): Buffer | undefined {
   if (framedMagic.equals(bytes.subarray(0, framedMagic.length))) return unframe(bytes, bytesMax);
   if (!xerialMagic.equals(bytes.subarray(0, xerialMagic.length))) return snappyBlock(bytes, bytesMax);
-  const content = new Pieces();
+  const content = new DecodedBlocks();
   for (let at = xerialHeaderBytes; at < bytes.length;) {
     const block = take(bytes, at + 4, bytes.readUInt32BE(at));
-    const piece = snappyBlock(block, bytesMax - content.length);
-    if (piece === undefined) return undefined;
-    content.add(piece);
+    const decoded = snappyBlock(block, bytesMax - content.length);
+    if (decoded === undefined) return undefined;
+    content.add(decoded);
     at += 4 + block.length;
   }
   return content.joined();
@@ -45,7 +45,7 @@ export function unsnappy(bytes: Buffer, bytesMax: number): Buffer | undefined {
 
 /** A chunk has a type and a length of three bytes. A data chunk then has the masked CRC-32C of its uncompressed content. */
 function unframe(bytes: Buffer, bytesMax: number): Buffer | undefined {
-  const content = new Pieces();
+  const content = new DecodedBlocks();
   for (let at = 0; at < bytes.length;) {
     const type = bytes.readUInt8(at);
     const chunk = take(bytes, at + 4, take(bytes, at + 1, 3).readUIntLE(0, 3));
@@ -53,12 +53,12 @@ function unframe(bytes: Buffer, bytesMax: number): Buffer | undefined {
     if (type >= chunkTypes.firstSkippable) continue;
     if (type !== chunkTypes.compressed && type !== chunkTypes.stored) throw new Error(`a chunk has the type ${type}`);
     const data = chunk.subarray(4);
-    const piece = type === chunkTypes.stored ? data : snappyBlock(data, bytesMax - content.length);
-    if (piece === undefined || content.length + piece.length > bytesMax) return undefined;
-    const crc = crc32c(piece);
+    const decoded = type === chunkTypes.stored ? data : snappyBlock(data, bytesMax - content.length);
+    if (decoded === undefined || content.length + decoded.length > bytesMax) return undefined;
+    const crc = crc32c(decoded);
     if ((((crc >>> 15) | (crc << 17)) + 0xa282_ead8) >>> 0 !== take(chunk, 0, 4).readUInt32LE())
       throw new Error('a chunk has a wrong checksum');
-    content.add(piece);
+    content.add(decoded);
   }
   return content.joined();
 }
@@ -84,7 +84,7 @@ export const unlz4 = (bytes: Buffer, bytesMax: number): Buffer | undefined => lz
 export const unlz4Checked = (bytes: Buffer, bytesMax: number): Buffer | undefined => lz4Frames(bytes, bytesMax, true);
 
 function lz4Frames(bytes: Buffer, bytesMax: number, checks: boolean): Buffer | undefined {
-  const content = new Pieces();
+  const content = new DecodedBlocks();
   let rest = bytes;
   do {
     const frame = lz4Frame(rest, bytesMax, content);
@@ -99,7 +99,7 @@ function lz4Frames(bytes: Buffer, bytesMax: number, checks: boolean): Buffer | u
 }
 
 /** Adds the content of the first frame, block by block, and returns the frame. */
-function lz4Frame(bytes: Buffer, bytesMax: number, content: Pieces): Buffer | undefined {
+function lz4Frame(bytes: Buffer, bytesMax: number, content: DecodedBlocks): Buffer | undefined {
   const flags = bytes.readUInt8(4);
   if (bytes.readUInt32LE(0) !== lz4Magic || (flags & lz4Fixed.mask) !== lz4Fixed.value) throw new Error('no LZ4 frame');
   const blockBytesMax = 2 ** (8 + 2 * ((bytes.readUInt8(5) >> 4) & 7));
@@ -108,11 +108,11 @@ function lz4Frame(bytes: Buffer, bytesMax: number, content: Pieces): Buffer | un
   for (let head = bytes.readInt32LE(at); head !== 0; head = bytes.readInt32LE(at)) {
     const block = take(bytes, at + 4, head & 0x7fff_ffff);
     // The top bit marks a block that is stored as it is.
-    const piece = head < 0 ? block : lz4Block(block, Math.min(blockBytesMax, lz4RatioMax * block.length), window);
-    content.add(piece);
+    const decoded = head < 0 ? block : lz4Block(block, Math.min(blockBytesMax, lz4RatioMax * block.length), window);
+    content.add(decoded);
     if (content.length > bytesMax) return undefined;
     if (!(flags & lz4Flags.independent)) {
-      window = Buffer.concat(window ? [window, piece] : [piece]).subarray(-lz4WindowBytes);
+      window = Buffer.concat(window ? [window, decoded] : [decoded]).subarray(-lz4WindowBytes);
     }
     at += 4 + block.length + (flags & lz4Flags.blockChecksum ? 4 : 0);
   }
@@ -131,18 +131,18 @@ function take(bytes: Buffer, start: number, length: number): Buffer {
 }
 
 /** A block costs a call and a buffer, however small it is. Encoders fill blocks of 32 KiB or more. */
-const piecesMax = 16_384;
+const blocksMax = 16_384;
 
-class Pieces {
+class DecodedBlocks {
   length = 0;
-  readonly #pieces: Buffer[] = [];
+  readonly #blocks: Buffer[] = [];
 
-  add(piece: Buffer): void {
-    if (this.#pieces.push(piece) > piecesMax) throw new Error(`it has more than ${piecesMax} blocks`);
-    this.length += piece.length;
+  add(decoded: Buffer): void {
+    if (this.#blocks.push(decoded) > blocksMax) throw new Error(`it has more than ${blocksMax} blocks`);
+    this.length += decoded.length;
   }
 
   joined(): Buffer {
-    return this.#pieces.length === 1 ? (this.#pieces[0] as Buffer) : Buffer.concat(this.#pieces, this.length);
+    return this.#blocks.length === 1 ? (this.#blocks[0] as Buffer) : Buffer.concat(this.#blocks, this.length);
   }
 }

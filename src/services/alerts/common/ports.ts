@@ -50,5 +50,5 @@ export interface Receiver {
    * one call at a time, with up to 64 notices that differ in their labels, and tries again after a failure. The error's
    * message is shown to users.
    */
-  send(notices: readonly AlertNotification[], signal: AbortSignal): Promise<void>;
+  send(notifications: readonly AlertNotification[], signal: AbortSignal): Promise<void>;
 }

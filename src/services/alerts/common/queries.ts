@@ -144,9 +144,9 @@ export interface AlertQueries {
   /** Returns the series and the searched topics. A result with more than `seriesMax` series may be incomplete. */
   evaluate(
     request: { readonly expr: string; readonly atMs: number; readonly seriesMax: number },
-    reader: QueryCaller,
+    queryCaller: QueryCaller,
   ): Promise<{ readonly series: readonly TemplateData[]; readonly topics: readonly string[] }>;
-  replay(request: ReplayRequest, reader: QueryCaller): Promise<RuleReplay>;
+  replay(request: ReplayRequest, queryCaller: QueryCaller): Promise<RuleReplay>;
   /** Returns the newest few hits of a log query, oldest first. */
-  samples(query: string, span: TimeSpan, reader: QueryCaller): Promise<FoundSample[]>;
+  samples(query: string, span: TimeSpan, queryCaller: QueryCaller): Promise<FoundSample[]>;
 }

@@ -17,23 +17,26 @@ export interface PostedAlert {
  * Normalizes label names and times. Alertmanager refuses an alert with invalid ones, and that alert would block the
  * others.
  */
-export function postedAlert(notice: AlertNotification, { externalLabels, externalUrl }: TemplateGlobals): PostedAlert {
-  const startsUnixMs = Math.min(notice.firedUnixMs || notice.activeUnixMs, notice.endsUnixMs);
-  const lines = notice.samples.map(({ line }) => line).filter((line) => line !== '');
-  const own = { value: String(notice.value), ...(lines.length === 0 ? {} : { log_lines: lines.join('\n') }) };
+export function postedAlert(
+  notification: AlertNotification,
+  { externalLabels, externalUrl }: TemplateGlobals,
+): PostedAlert {
+  const startsUnixMs = Math.min(notification.firedUnixMs || notification.activeUnixMs, notification.endsUnixMs);
+  const lines = notification.samples.map(({ line }) => line).filter((line) => line !== '');
+  const own = { value: String(notification.value), ...(lines.length === 0 ? {} : { log_lines: lines.join('\n') }) };
   return {
-    labels: { ...externalLabels, ...withClassicNames(notice.labels) },
-    annotations: { ...own, ...withClassicNames(notice.annotations) },
+    labels: { ...externalLabels, ...withClassicNames(notification.labels) },
+    annotations: { ...own, ...withClassicNames(notification.annotations) },
     startsAt: new Date(startsUnixMs).toISOString(),
-    endsAt: new Date(notice.endsUnixMs).toISOString(),
-    generatorURL: new URL(externalUrl + notice.link).href,
+    endsAt: new Date(notification.endsUnixMs).toISOString(),
+    generatorURL: new URL(externalUrl + notification.link).href,
   };
 }
 
 /** Each alert is a group of its own: receivers close the incident of a `groupKey` when its `status` is resolved. */
-export function webhookMessage(notice: AlertNotification, surroundings: TemplateGlobals): object {
-  const alert = postedAlert(notice, surroundings);
-  const { state: status, fingerprint } = notice;
+export function webhookMessage(notification: AlertNotification, globals: TemplateGlobals): object {
+  const alert = postedAlert(notification, globals);
+  const { state: status, fingerprint } = notification;
   const pairs = Object.entries(alert.labels).map(([name, value]) => `${name}=${JSON.stringify(value)}`);
   return {
     version: '4',
@@ -44,7 +47,7 @@ export function webhookMessage(notice: AlertNotification, surroundings: Template
     groupLabels: alert.labels,
     commonLabels: alert.labels,
     commonAnnotations: alert.annotations,
-    externalURL: surroundings.externalUrl,
+    externalURL: globals.externalUrl,
     alerts: [{ status, ...alert, endsAt: status === 'resolved' ? alert.endsAt : noEnd, fingerprint }],
   };
 }

@@ -12,10 +12,7 @@ const alertmanagerResendMs = 60_000;
 const webhookResendMs = 4 * 3_600_000;
 const webhookRequestsMax = 4;
 
-export function configuredReceivers(
-  settings: Configuration['alerts'],
-  surroundings: () => TemplateGlobals,
-): Receiver[] {
+export function configuredReceivers(settings: Configuration['alerts'], globals: () => TemplateGlobals): Receiver[] {
   const { caFile, sendTimeoutMs: timeoutMs } = settings;
   return (['alertmanager', 'webhook'] as const).flatMap((kind) => {
     const given = settings[`${kind}Urls`].map((text) => (kind === 'webhook' ? new URL(text) : alertsUrl(text)).href);
@@ -23,13 +20,13 @@ export function configuredReceivers(
     return urls.map((url): Receiver => {
       const endpoint = new Endpoint({ kind, url, secretFile: settings[`${kind}SecretFile`], caFile, timeoutMs });
       const name = `${kind} ${url.host}${urls.filter(({ host }) => host === url.host).length > 1 ? ` ${markOf(url)}` : ''}`;
-      if (kind === 'webhook') return { name, resendMs: webhookResendMs, send: webhookSender(endpoint, surroundings) };
+      if (kind === 'webhook') return { name, resendMs: webhookResendMs, send: webhookSender(endpoint, globals) };
       return {
         name,
         resendMs: alertmanagerResendMs,
-        send: (notices, signal) =>
+        send: (notifications, signal) =>
           endpoint.post(
-            notices.map((notice) => postedAlert(notice, surroundings())),
+            notifications.map((notification) => postedAlert(notification, globals())),
             signal,
           ),
       };
@@ -55,19 +52,19 @@ function markOf({ protocol, username, pathname, search }: URL): string {
     .slice(0, 6);
 }
 
-function webhookSender(endpoint: Endpoint, surroundings: () => TemplateGlobals): Receiver['send'] {
+function webhookSender(endpoint: Endpoint, globals: () => TemplateGlobals): Receiver['send'] {
   /**
    * The notices that a failed attempt has delivered. Without this set, a rate-limited webhook would get the first few
    * again and again.
    */
   let taken = new Set<string>();
-  return async (notices, signal) => {
-    taken = new Set(notices.map(keyOf).filter((key) => taken.has(key)));
-    const waiting = notices.filter((notice) => !taken.has(keyOf(notice)));
+  return async (notifications, signal) => {
+    taken = new Set(notifications.map(keyOf).filter((key) => taken.has(key)));
+    const waiting = notifications.filter((notification) => !taken.has(keyOf(notification)));
     // The requests ignore the lane's signal, because one that is in progress when another fails may still succeed.
-    await inParallel(waiting, { width: webhookRequestsMax, signal }, async (notice) => {
-      await endpoint.post(webhookMessage(notice, surroundings()), signal);
-      taken.add(keyOf(notice));
+    await inParallel(waiting, { width: webhookRequestsMax, signal }, async (notification) => {
+      await endpoint.post(webhookMessage(notification, globals()), signal);
+      taken.add(keyOf(notification));
     });
     taken.clear();
   };

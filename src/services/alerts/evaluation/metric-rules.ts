@@ -49,7 +49,7 @@ interface Schedule {
 interface Run {
   readonly rule: Rule;
   readonly atMs: number;
-  readonly reader: QueryCaller;
+  readonly queryCaller: QueryCaller;
   /** The rule's active alerts before this evaluation. */
   readonly active: ReadonlyMap<string, StoredAlert>;
   readonly seen: Map<string, SeenSeries>;
@@ -151,10 +151,10 @@ export class MetricRules {
 
   async #evaluate(rule: Rule, atMs: number, watchedSinceMs: number): Promise<void> {
     const { queries, signal } = this.#parts;
-    const reader = { signal, mayRead: readableBy(this.#parts, rule) };
+    const queryCaller = { signal, mayRead: readableBy(this.#parts, rule) };
     const seriesMax = alertsMaxOf(rule);
     const request = { expr: rule.expr, atMs: atMs - rule.queryOffsetMs, seriesMax };
-    const { series, topics } = await queries.evaluate(request, reader);
+    const { series, topics } = await queries.evaluate(request, queryCaller);
     if (series.length > seriesMax) {
       if (seriesMax === rule.limit) await this.#clear(rule, atMs);
       const whose = seriesMax === rule.limit ? 'the limit of its group' : 'the limit of a rule';
@@ -166,7 +166,7 @@ export class MetricRules {
     const added = [...seen.keys()].filter((fingerprint) => !active.has(fingerprint)).length;
     if (added > 0 && draft.activeCount + added > alertLimits.alerts)
       throw tooMany(`The cluster would have more than ${alertLimits.alerts} alerts. Aggregate by fewer labels.`);
-    const run = { rule, atMs, reader, active, seen };
+    const run = { rule, atMs, queryCaller, active, seen };
     await this.#checkUnwatched(run, watchedSinceMs);
     const sampled = await this.#addSamples(run);
     const lastValues = this.#presenter.values.get(rule.id) ?? new Map<string, number>();
@@ -193,7 +193,7 @@ export class MetricRules {
    * A period without evaluations counts toward `for` only as far as the series existed, which a range query over the
    * logs shows. If that query fails, the alert fires.
    */
-  async #checkUnwatched({ rule, atMs, reader, active, seen }: Run, watchedSinceMs: number): Promise<void> {
+  async #checkUnwatched({ rule, atMs, queryCaller, active, seen }: Run, watchedSinceMs: number): Promise<void> {
     const fromMs = atMs - rule.forMs;
     const due = [...seen].filter(([fingerprint, each]) => {
       const alert = active.get(fingerprint);
@@ -204,7 +204,7 @@ export class MetricRules {
     const toMs = atMs - rule.queryOffsetMs;
     const span = { fromMs: toMs - Math.floor(rule.forMs / stepMs) * stepMs, toMs, stepMs };
     const request = { ...span, expr: rule.expr, forMs: 0, keepFiringForMs: 0, limit: Infinity };
-    const replay = await this.#parts.queries.replay(request, reader).catch(() => undefined);
+    const replay = await this.#parts.queries.replay(request, queryCaller).catch(() => undefined);
     const lasting = (replay?.firings ?? []).filter(({ resolvedMs }) => resolvedMs === undefined);
     const sinceOf = new Map(lasting.map(({ labels, activeMs }) => [labelFingerprint(labels), activeMs]));
     for (const [fingerprint, each] of due) {
@@ -214,7 +214,7 @@ export class MetricRules {
   }
 
   /** Returns the topics of the samples. */
-  async #addSamples({ rule, atMs, reader, active, seen }: Run): Promise<string[]> {
+  async #addSamples({ rule, atMs, queryCaller, active, seen }: Run): Promise<string[]> {
     const { queries, environment, signal } = this.#parts;
     const unsampled = [...seen].filter(([fingerprint, each]) => {
       const alert = active.get(fingerprint);
@@ -225,7 +225,7 @@ export class MetricRules {
     await ifInTime(environment.clock, { ms: sampling.ms, signal }, async (limited) => {
       for (const [fingerprint, each] of unsampled.slice(0, sampling.alerts)) {
         const wanted = { rule, source: each.source, evaluated: { fromMs: atMs, toMs: atMs } };
-        const { samples, leaf } = await findSamples(queries, wanted, { ...reader, signal: limited });
+        const { samples, leaf } = await findSamples(queries, wanted, { ...queryCaller, signal: limited });
         limited.throwIfAborted();
         this.#presenter.remember(rule, samples);
         topics.push(...samples.map(({ topic }) => topic));

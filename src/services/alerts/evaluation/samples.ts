@@ -25,10 +25,14 @@ function coveredBy(rule: Rule, leaf: RuleLeaf, { fromMs, toMs }: TimeSpan): Time
 export async function findSamples(
   queries: AlertQueries,
   { rule, source, evaluated }: { readonly rule: Rule; readonly source: LabelSet; readonly evaluated: TimeSpan },
-  reader: QueryCaller,
+  queryCaller: QueryCaller,
 ): Promise<{ readonly samples: readonly FoundSample[]; readonly leaf: number }> {
   for (const [index, leaf] of rule.plan.leaves.slice(0, leavesMax).entries()) {
-    const samples = await queries.samples(seriesQuery(rule, leaf, source), coveredBy(rule, leaf, evaluated), reader);
+    const samples = await queries.samples(
+      seriesQuery(rule, leaf, source),
+      coveredBy(rule, leaf, evaluated),
+      queryCaller,
+    );
     if (samples.length > 0) return { samples, leaf: index };
   }
   return { samples: [], leaf: 0 };

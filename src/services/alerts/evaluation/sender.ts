@@ -82,8 +82,8 @@ export class AlertSender {
       if (this.#next(await table.readApplied()).length === 0) return;
       // A node that has been deposed must not send what its successor has resolved.
       const due = this.#next(await table.read(signal));
-      const told = due.filter(({ isSuperseded }) => !isSuperseded);
-      if (told.length === 0 || (await this.#send(told))) await this.#store(due);
+      const notified = due.filter(({ isSuperseded }) => !isSuperseded);
+      if (notified.length === 0 || (await this.#send(notified))) await this.#store(due);
     }
   }
 
@@ -135,14 +135,14 @@ export class AlertSender {
     assertSendable(due, name);
     const alerts = await this.#presenter.present(due, due.length, signal);
     const nowMs = nowMsOf(this.#parts);
-    const notices = alerts.map((alert, index): AlertNotification => {
+    const notifications = alerts.map((alert, index): AlertNotification => {
       const { state, rule } = due[index] as Due;
       // Alertmanager would keep an alert that fired under a clock that was ahead until that time comes.
       if (state === 'resolved') return { ...alert, endsUnixMs: Math.min(alert.resolvedUnixMs, nowMs) };
       return { ...alert, state, resolvedUnixMs: 0, endsUnixMs: nowMs + 4 * Math.max(rule.intervalMs, resendMs) };
     });
     try {
-      await orAborted(this.receiver.send(notices, signal), signal);
+      await orAborted(this.receiver.send(notifications, signal), signal);
     } catch (error) {
       signal.throwIfAborted();
       if (this.#failures === 0)
@@ -171,11 +171,11 @@ export class AlertSender {
     const news = sent.filter(({ alert, state }) => takenBy(alert, name) !== state);
     if (news.length === 0) return;
     await change(this.#parts, (draft) => {
-      for (const { rule, alert: told, state } of news) {
-        const alert = draft.entries.alerts.get(keys.alert(told));
+      for (const { rule, alert: notified, state } of news) {
+        const alert = draft.entries.alerts.get(keys.alert(notified));
         // If an earlier occurrence has been merged into the alert meanwhile, the receiver does not know the new count
         // yet.
-        if (alert === undefined || alert.firedMs !== told.firedMs) continue;
+        if (alert === undefined || alert.firedMs !== notified.firedMs) continue;
         draft.update(rule, { ...alert, taken: { ...alert.taken, [name]: state } });
       }
     });

@@ -28,11 +28,11 @@ export async function applyRuleGroups(
   const application = { namespace, groups, replace, author: caller.name ?? '', starts: {} };
   const missing = await missingTopics(
     parts,
-    groups.flatMap(({ readings }) => readings),
+    groups.flatMap(({ analyses }) => analyses),
     signal,
   );
-  const warnings = groups.map(({ group, readings }) =>
-    ruleWarnings(group, readings, missing).flatMap((texts, index) =>
+  const warnings = groups.map(({ group, analyses }) =>
+    ruleWarnings(group, analyses, missing).flatMap((texts, index) =>
       texts.map((text) => `${group.rules[index]?.alert}: ${text}`),
     ),
   );

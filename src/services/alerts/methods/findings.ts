@@ -14,7 +14,7 @@ function about(rules: readonly Rule[], { code, what, action }: Pick<Finding, 'co
   return [finding({ code, severity: 'degraded', what: text, action, details: { rules: String(rules.length) } })];
 }
 
-export function alertFindings(term: AlertEngine, entries: AlertEntries): Finding[] {
+export function alertFindings(engine: AlertEngine, entries: AlertEntries): Finding[] {
   const troubled = (trouble: 'failing' | 'missed'): Rule[] =>
     [...entries.alerts.values()]
       .filter((alert) => alert.trouble === trouble && isActive(alert))
@@ -30,12 +30,12 @@ export function alertFindings(term: AlertEngine, entries: AlertEntries): Finding
       what: 'retention deleted unread records of',
       action: '`logboom alert list` names the topic. Raise its retention.',
     }),
-    ...about(term.metricRules.late, {
+    ...about(engine.metricRules.late, {
       code: 'ALERT_RULES_LATE',
       what: 'evaluation is more than an interval late for',
       action: 'Lengthen the intervals, narrow the slowest queries, or raise query.threads.',
     }),
-    ...term.senders.flatMap((sender) => {
+    ...engine.senders.flatMap((sender) => {
       const { lastError, receiver } = sender;
       if (lastError === '') return [];
       const waiting = sender.waiting(entries);

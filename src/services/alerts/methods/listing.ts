@@ -52,22 +52,22 @@ function groupsFor(
 
 /** Renders the newest alerts that fit into one response. */
 async function present(
-  term: AlertEngine,
+  engine: AlertEngine,
   all: RuleAlert[],
   withLines: number,
   signal: AbortSignal,
 ): Promise<[RuleAlert, messages.Alert][]> {
   const newest = all.sort((a, b) => b.alert.activeMs - a.alert.activeMs).slice(0, shownMax);
-  const alerts = fitting(await term.presenter.present(newest, withLines, signal));
+  const alerts = fitting(await engine.presenter.present(newest, withLines, signal));
   return alerts.map((alert, index) => [newest[index] as RuleAlert, alert]);
 }
 
 export async function listAlerts(
-  term: AlertEngine,
+  engine: AlertEngine,
   request: messages.ListAlertsRequest,
   { caller, signal }: CallContext,
 ): Promise<messages.ListAlertsResponse> {
-  const { entries } = await term.parts.table.read(signal);
+  const { entries } = await engine.parts.table.read(signal);
   let count = 0;
   const shown = groupsFor(caller, entries, request)
     .flatMap(rulesOf)
@@ -81,16 +81,16 @@ export async function listAlerts(
       count += request.fingerprint === '' ? alerts.length : visible.length;
       return visible;
     });
-  const alerts = (await present(term, shown, request.withLines ? withLinesMax : 0, signal)).map(([, alert]) => alert);
+  const alerts = (await present(engine, shown, request.withLines ? withLinesMax : 0, signal)).map(([, alert]) => alert);
   return { alerts, hiddenAlerts: count - alerts.length };
 }
 
 export async function listRuleGroups(
-  term: AlertEngine,
+  engine: AlertEngine,
   request: messages.ListRuleGroupsRequest,
   { caller, signal }: CallContext,
 ): Promise<messages.ListRuleGroupsResponse> {
-  const { entries } = await term.parts.table.read(signal);
+  const { entries } = await engine.parts.table.read(signal);
   const groups = groupsFor(caller, entries, request);
   const ownOf = ({ id }: Rule): StoredAlert[] =>
     [...entries.alertsOf(id).values()].filter((alert) => isActive(alert) && !alert.trouble);
@@ -99,10 +99,10 @@ export async function listRuleGroups(
     ? []
     : [...own].flatMap(([rule, alerts]) => shownOf(caller, entries, rule, alerts));
   const presented = new Map([...own.keys()].map((rule): [Rule, messages.Alert[]] => [rule, []]));
-  for (const [{ rule }, alert] of await present(term, shown, 0, signal)) presented.get(rule)?.push(alert);
+  for (const [{ rule }, alert] of await present(engine, shown, 0, signal)) presented.get(rule)?.push(alert);
   const statusOf = (rule: Rule, definition: messages.AlertRule | undefined): messages.RuleStatus => {
     const [states, alerts] = [(own.get(rule) ?? []).map(stateOf), presented.get(rule) ?? []];
-    const health = term.health.of(rule.id, entries);
+    const health = engine.health.of(rule.id, entries);
     const isHidden = health.lastError !== '' && !mayReadAllOf(caller, rule);
     return {
       ...{ rule: definition, kind: rule.plan.kind, alerts, hiddenAlerts: states.length - alerts.length, ...health },
@@ -116,8 +116,8 @@ export async function listRuleGroups(
       intervalMs: stored.group.intervalMs || defaultIntervalMs,
       rules: rulesOf(stored).map((rule, index) => statusOf(rule, stored.group.rules[index])),
     })),
-    hiddenReceivers: maySeeAny(caller) ? 0 : term.senders.length,
-    receivers: (maySeeAny(caller) ? term.senders : []).map((sender) => ({
+    hiddenReceivers: maySeeAny(caller) ? 0 : engine.senders.length,
+    receivers: (maySeeAny(caller) ? engine.senders : []).map((sender) => ({
       name: sender.receiver.name,
       waiting: sender.waiting(entries),
       lastError: sender.lastError,

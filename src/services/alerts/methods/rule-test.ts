@@ -34,21 +34,21 @@ export async function testRule(
   if (startUnixMs <= 0 || startUnixMs >= endMs || endMs > timeMsMax)
     throw invalid('The test needs a start that is before its end.');
   const named = { ...group, name: group.name || 'test', rules: [{ ...definition, alert: definition.alert || 'Test' }] };
-  const readings = (await planGroups(parts, { namespace, groups: [named] }, context)).flatMap((each) => each.readings);
-  const rules = readings.map((plan) => ({ id: 0, plan }));
+  const analyses = (await planGroups(parts, { namespace, groups: [named] }, context)).flatMap((each) => each.analyses);
+  const rules = analyses.map((plan) => ({ id: 0, plan }));
   const rule = rulesOf({ namespace, group: named, rules, author: '', appliedMs: 0 })[0] as Rule;
   const { signal, authorization } = context;
-  const reader = { signal, authorization, mayRead: (topic: string) => reaches(rule, topic) };
+  const queryCaller = { signal, authorization, mayRead: (topic: string) => reaches(rule, topic) };
   const request = replayOf(rule, startUnixMs, endMs);
-  const { firings, total, stepsOverLimit } = await parts.queries.replay(request, reader);
+  const { firings, total, stepsOverLimit } = await parts.queries.replay(request, queryCaller);
   const { stepMs } = request;
-  const shown = fitting((await present(parts, { rule, stepMs, endMs, reader }, firings)).reverse()).reverse();
-  const missing = await missingTopics(parts, readings, signal);
+  const shown = fitting((await present(parts, { rule, stepMs, endMs, queryCaller }, firings)).reverse()).reverse();
+  const missing = await missingTopics(parts, analyses, signal);
   const isUnexplained = total === 0 && missing.size === 0;
   const span = { fromMs: startUnixMs, toMs: endMs };
   const warnings = [
-    ...ruleWarnings(named, readings, missing).flat(),
-    ...(isUnexplained ? await selectorWarnings(parts, readings[0] as RuleAnalysis, span, reader) : []),
+    ...ruleWarnings(named, analyses, missing).flat(),
+    ...(isUnexplained ? await selectorWarnings(parts, analyses[0] as RuleAnalysis, span, queryCaller) : []),
     stepMs > rule.intervalMs &&
       `The rule was evaluated every ${stepMs / 1000} s, so shorter firings may be missing or joined.`,
     stepsOverLimit > 0 &&
@@ -77,12 +77,12 @@ interface Test {
   readonly rule: Rule;
   readonly stepMs: number;
   readonly endMs: number;
-  readonly reader: QueryCaller;
+  readonly queryCaller: QueryCaller;
 }
 
 async function present(parts: EngineParts, test: Test, firings: readonly Firing[]): Promise<messages.Alert[]> {
-  const { rule, stepMs, endMs, reader } = test;
-  const { signal } = reader;
+  const { rule, stepMs, endMs, queryCaller } = test;
+  const { signal } = queryCaller;
   const isLog = rule.plan.kind === 'log';
   const timeOf = (stepAtMs: number): number => stepAtMs + (isLog ? 0 : rule.queryOffsetMs);
   const found = new Map<Firing, { readonly samples: readonly FoundSample[]; readonly leaf: number }>();
@@ -94,7 +94,11 @@ async function present(parts: EngineParts, test: Test, firings: readonly Firing[
         const evaluated = { fromMs: timeOf(firing.firedMs) - (isLog ? stepMs : 0), toMs: timeOf(firing.firedMs) };
         found.set(
           firing,
-          await findSamples(parts.queries, { rule, source: firing.labels, evaluated }, { ...reader, signal: limited }),
+          await findSamples(
+            parts.queries,
+            { rule, source: firing.labels, evaluated },
+            { ...queryCaller, signal: limited },
+          ),
         );
       },
     ),

@@ -12,7 +12,7 @@ import type { PlannedGroup } from '../state/definitions.js';
 
 export interface CheckedGroup extends PlannedGroup {
   /** There is one item for each rule of the group, in the same order. */
-  readonly readings: readonly RuleAnalysis[];
+  readonly analyses: readonly RuleAnalysis[];
 }
 
 const shown = (name: string): string => JSON.stringify(name.slice(0, alertLimits.nameBytes));
@@ -56,14 +56,14 @@ export async function planGroups(
     signal,
   );
   return groups.map((group) => {
-    const readings = all.splice(0, group.rules.length).map((given, index) => {
+    const analyses = all.splice(0, group.rules.length).map((given, index) => {
       const rule = group.rules[index] as AlertRule;
       const plan = checkPlan(group, rule, given);
       return tenant === undefined ? plan : confined(group, rule, plan, tenant);
     });
-    for (const topic of readings.flatMap(({ topics }) => topics))
+    for (const topic of analyses.flatMap(({ topics }) => topics))
       caller.require({ on: 'stream', anyOf: ['read'] }, topic);
-    return { group, readings, plans: readings.map(storedPart) };
+    return { group, analyses, plans: analyses.map(storedPart) };
   });
 }
 

@@ -14,10 +14,10 @@ const timeoutMs = 5000;
 /** Returns the topics that the rules name and that certainly do not exist. */
 export async function missingTopics(
   { queries, environment }: Parts,
-  readings: readonly RuleAnalysis[],
+  analyses: readonly RuleAnalysis[],
   signal: AbortSignal,
 ): Promise<ReadonlySet<string>> {
-  const named = [...new Set(readings.flatMap(({ topics }) => topics))];
+  const named = [...new Set(analyses.flatMap(({ topics }) => topics))];
   if (named.length === 0) return new Set();
   const listed = await ifInTime(environment.clock, { ms: timeoutMs, signal }, (limited) =>
     queries.listShards(named, limited),
@@ -30,10 +30,10 @@ export async function missingTopics(
 /** Returns one list of warnings for each rule of the group. */
 export function ruleWarnings(
   group: RuleGroup,
-  readings: readonly RuleAnalysis[],
+  analyses: readonly RuleAnalysis[],
   missing: ReadonlySet<string>,
 ): string[][] {
-  return readings.map(({ kind, topics, pitfall }, index) => [
+  return analyses.map(({ kind, topics, pitfall }, index) => [
     ...topics
       .filter((topic) => missing.has(topic))
       .map((topic) => `There is no topic "${topic}" yet. Compare the name with \`logboom topic list\`.`),
@@ -64,12 +64,12 @@ export async function selectorWarnings(
   { queries, environment }: Parts,
   { selectors }: RuleAnalysis,
   span: TimeSpan,
-  reader: QueryCaller,
+  queryCaller: QueryCaller,
 ): Promise<string[]> {
   const warnings: string[] = [];
-  await ifInTime(environment.clock, { ms: timeoutMs, signal: reader.signal }, async (signal) => {
+  await ifInTime(environment.clock, { ms: timeoutMs, signal: queryCaller.signal }, async (signal) => {
     for (const selector of selectors) {
-      if ((await queries.samples(selector, span, { ...reader, signal })).length > 0) continue;
+      if ((await queries.samples(selector, span, { ...queryCaller, signal })).length > 0) continue;
       warnings.push(`No record of this time matches ${selector}. Check its labels, or test a longer time.`);
     }
   });

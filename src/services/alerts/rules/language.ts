@@ -7,7 +7,7 @@ import type { TemplateGlobals } from './templates.js';
 const checkRulesTask: TaskName<typeof tasks.checkRulesTask> = { name: 'check-rules' };
 const expandTask: TaskName<typeof tasks.expandTask> = { name: 'expand-templates' };
 
-export function ruleLanguage(workers: Workers, surroundings: () => TemplateGlobals): RuleLanguage {
+export function ruleLanguage(workers: Workers, globals: () => TemplateGlobals): RuleLanguage {
   return {
     check: (groups, signal) => workers.run(checkRulesTask, groups, [], signal),
     async expand(templates, data, signal) {
@@ -15,7 +15,7 @@ export function ruleLanguage(workers: Workers, surroundings: () => TemplateGloba
       // Plain texts need not wait behind queries.
       if (data.length === 0 || !sources.some((source) => source.includes('{{')))
         return data.map(() => ({ labels: templates.labels, annotations: templates.annotations }));
-      return workers.run(expandTask, { templates, data, ...surroundings() }, [], signal);
+      return workers.run(expandTask, { templates, data, ...globals() }, [], signal);
     },
   };
 }

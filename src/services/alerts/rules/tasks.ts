@@ -33,12 +33,12 @@ export const checkRulesTask: Task<readonly RuleGroup[], void> = {
 
 export const expandTask: Task<Expansion, RuleTexts[]> = {
   name: 'expand-templates',
-  run({ templates, data, ...surroundings }) {
+  run({ templates, data, ...globals }) {
     const expander = (sources: LabelSet): ((item: TemplateData) => LabelSet) => {
       const compiled = Object.entries(sources).map(([name, source]) => [name, compileAlertTemplate(source)] as const);
       return (item) =>
         cutTexts(
-          Object.fromEntries(compiled.map(([name, fill]) => [name, fill({ ...item, ...surroundings })])),
+          Object.fromEntries(compiled.map(([name, fill]) => [name, fill({ ...item, ...globals })])),
           expandedBytesMax,
         );
     };

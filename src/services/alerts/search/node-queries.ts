@@ -56,25 +56,25 @@ export function nodeQueries(parts: Parts): AlertQueries {
     erasedLsn: erasedLsnReader(parts),
     line: (query, sample, signal) =>
       readLine(parts, match, { ...sample, query, stream: shardName(sample.topic, sample.shard) }, signal),
-    async evaluate({ expr, atMs, seriesMax }, reader) {
-      const { messages, topics } = await query(parts, { query: expr, endUnixNanos: nanosOf(atMs) }, reader);
-      return { topics, series: await workers.run(readSeries, { messages, seriesMax }, [], reader.signal) };
+    async evaluate({ expr, atMs, seriesMax }, queryCaller) {
+      const { messages, topics } = await query(parts, { query: expr, endUnixNanos: nanosOf(atMs) }, queryCaller);
+      return { topics, series: await workers.run(readSeries, { messages, seriesMax }, [], queryCaller.signal) };
     },
-    async replay(request, reader) {
+    async replay(request, queryCaller) {
       const { expr, fromMs, toMs, stepMs } = request;
       const range = { startUnixNanos: nanosOf(fromMs), endUnixNanos: nanosOf(toMs), stepMs };
-      const { messages } = await query(parts, { query: expr, ...range }, reader);
-      return workers.run(replayRule, { messages, request }, [], reader.signal);
+      const { messages } = await query(parts, { query: expr, ...range }, queryCaller);
+      return workers.run(replayRule, { messages, request }, [], queryCaller.signal);
     },
-    async samples(text, { fromMs, toMs }, reader) {
+    async samples(text, { fromMs, toMs }, queryCaller) {
       // A range aggregation includes its end and excludes its start.
       const [startUnixNanos, endUnixNanos] = [fromMs, toMs].map((timeMs) => String(BigInt(nanosOf(timeMs)) + 1n));
       const page = {
         direction: Direction.DIRECTION_BACKWARD,
         limit: Math.min(alertLimits.samples, configuration.query.hits),
       };
-      const { messages } = await query(parts, { query: text, startUnixNanos, endUnixNanos, ...page }, reader);
-      return workers.run(readSamples, { messages }, [], reader.signal);
+      const { messages } = await query(parts, { query: text, startUnixNanos, endUnixNanos, ...page }, queryCaller);
+      return workers.run(readSamples, { messages }, [], queryCaller.signal);
     },
   };
 }
@@ -96,7 +96,7 @@ async function asCall<Result>(
 async function query(
   parts: Parts,
   request: Init<QueryRequest>,
-  reader: QueryCaller,
+  queryCaller: QueryCaller,
 ): Promise<{ messages: Buffer[]; topics: string[] }> {
   const [messages, topics]: [Buffer[], Set<string>] = [[], new Set()];
   const write = (message: Init<QueryResponse> | Buffer): Promise<void> => {
@@ -105,7 +105,7 @@ async function query(
   };
   const narrowed = (caller: Caller): Caller => ({
     isUnlimited: false,
-    mayOn: (stream, anyOf) => reader.mayRead(topicOfStream(stream)) && caller.mayOn(stream, anyOf),
+    mayOn: (stream, anyOf) => queryCaller.mayRead(topicOfStream(stream)) && caller.mayOn(stream, anyOf),
     mayOnCluster: () => false,
     require(requirement, stream) {
       caller.require(requirement, stream);
@@ -113,7 +113,7 @@ async function query(
     },
     leave: () => {},
   });
-  await asCall(parts, reader, (context) =>
+  await asCall(parts, queryCaller, (context) =>
     parts.services
       .methodsOf('QueryService')
       .query(QueryRequest.fromPartial(request as never), { write }, { ...context, caller: narrowed(context.caller) }),

@@ -61,30 +61,30 @@ export class Creation {
   }
 
   async create(
-    wanted: RequestedExport,
+    requested: RequestedExport,
     how: { fromNewest: boolean; adopt: boolean },
     signal: AbortSignal,
   ): Promise<void> {
     const { environment, table, stores, writers } = this.#parts;
-    const { location } = wanted;
+    const { location } = requested;
     stores.resolve(location);
-    await writers.check(wanted.spec, signal);
-    requireCreatable(await table.read(signal), wanted);
-    const starts = await this.#starts(wanted.topic, how.fromNewest, signal);
+    await writers.check(requested.spec, signal);
+    requireCreatable(await table.read(signal), requested);
+    const starts = await this.#starts(requested.topic, how.fromNewest, signal);
     const id = nextIdentity(environment.random);
     let hasOlderNodes = false;
     const confirm = async (markerId: number, kind: MarkerKind): Promise<void> => {
       ({ hasOlderNodes } = await this.#checkOtherNodes(checkCalls[kind], { location, markerId }, signal));
     };
-    const markerId = await stores.claim({ ...wanted, id }, how.adopt, confirm, signal).catch((error: unknown) => {
+    const markerId = await stores.claim({ ...requested, id }, how.adopt, confirm, signal).catch((error: unknown) => {
       throw isObjectStoreError(error) ? unusable(`the location cannot be written: ${error.message}`) : error;
     });
     // Nodes of release 0.2.0 can check only the marker itself.
     if (hasOlderNodes) await confirm(markerId, 'final');
     const createdUnixMs = Math.floor(environment.clock.wallMs());
     await table.change(signal, (state) => {
-      requireCreatable(state, wanted);
-      const definition = { ...wanted, id, markerId, createdUnixMs, tableEpoch: markerId === id ? state.epoch : 0 };
+      requireCreatable(state, requested);
+      const definition = { ...requested, id, markerId, createdUnixMs, tableEpoch: markerId === id ? state.epoch : 0 };
       return { edits: creationEdits(definition, starts), result: undefined };
     });
   }

@@ -64,14 +64,14 @@ export class ExportMethods implements ServiceMethods<'ExportService'> {
 
   async createExport({ definition, ...how }: RequestOf<'CreateExport'>, context: CallContext): Promise<Summary> {
     if (definition === undefined) throw invalid('definition', 'is missing');
-    const wanted = requestedExportOf(definition);
+    const requested = requestedExportOf(definition);
     // An export copies the records to where others can read them, and its hold uses disk space.
-    requireOnTopics(context.caller, [wanted.topic], 'read');
-    requireOnTopics(context.caller, [wanted.topic], 'admin');
+    requireOnTopics(context.caller, [requested.topic], 'read');
+    requireOnTopics(context.caller, [requested.topic], 'admin');
     requireFeatureLevel('an export', secondFeatureLevel, this.#parts.featureLevel());
     this.#parts.requireCoordinator();
-    await this.#parts.creation.create(wanted, how, context.signal);
-    return this.#summary(wanted.name, context);
+    await this.#parts.creation.create(requested, how, context.signal);
+    return this.#summary(requested.name, context);
   }
 
   async listExports(

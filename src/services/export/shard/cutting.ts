@@ -95,9 +95,9 @@ export async function buildFile(
   const isInPrefix = ({ appendTimeMs }: QueryBatch): boolean =>
     prefixEndMs(spec, appendTimeMs) === prefixEndMs(spec, firstMs);
   for (let scannedBytes = 0; batches[0] !== undefined && isInPrefix(batches[0]);) {
-    const piece = takeBatches(batches, fileBytes, isInPrefix);
-    scannedBytes += piece.reduce((sum, { payload }) => sum + payload.length, 0);
-    await writer.add(piece, endSeq);
+    const taken = takeBatches(batches, fileBytes, isInPrefix);
+    scannedBytes += taken.reduce((sum, { payload }) => sum + payload.length, 0);
+    await writer.add(taken, endSeq);
     if (writer.nextSeq >= endSeq || writer.bytes >= fileBytes || scannedBytes >= scannedFilesMax * fileBytes) break;
     if (batches.length === 0) batches = await readUnlessTrimmed(source, writer, endSeq);
   }

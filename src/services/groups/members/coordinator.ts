@@ -144,9 +144,9 @@ export class NativeCoordinator {
         if (member.refusal !== undefined) throw member.refusal;
         if (this.member(name, member.id) !== member) return [];
         const shards = running.group.shardsOf(member, newest);
-        const told = new Map(shards.map(({ stream, lease }) => [stream, lease?.generation ?? 0]));
-        if (clock.monotonicMs() >= untilMs || !isDeepStrictEqual(told, owned)) {
-          for (const [stream, generation] of told) member.held.set(stream, generation);
+        const assigned = new Map(shards.map(({ stream, lease }) => [stream, lease?.generation ?? 0]));
+        if (clock.monotonicMs() >= untilMs || !isDeepStrictEqual(assigned, owned)) {
+          for (const [stream, generation] of assigned) member.held.set(stream, generation);
           return shards;
         }
         await withAnySignal([signal, this.signal, woken.signal], (over) =>

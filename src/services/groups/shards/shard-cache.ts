@@ -9,7 +9,7 @@ import { shardName } from '../../../lib/base/shards.js';
 import { isReport, type ProbeResult, type ShardProbe, type ShardReport } from './shard-probe.js';
 
 interface Known {
-  readonly answer: ShardReport | 'missing';
+  readonly result: ShardReport | 'missing';
   /** The logical times at which the shard was last requested, and at which its epoch was first seen. */
   readonly askedAt: number;
   readonly changedAt: number;
@@ -23,8 +23,8 @@ interface NextCall {
 /** The limit is twice that on checkpoints. The least recently refreshed shards are evicted first. */
 const knownMax = 200_000;
 
-const identityOf = (answer: ProbeResult | undefined): string =>
-  isReport(answer) ? `${answer.epoch} ${answer.shardCount}` : String(answer);
+const identityOf = (result: ProbeResult | undefined): string =>
+  isReport(result) ? `${result.epoch} ${result.shardCount}` : String(result);
 
 export class ShardCache {
   readonly #probe: ShardProbe;
@@ -44,7 +44,7 @@ export class ShardCache {
 
   /** Returns undefined if the shard's leader has never responded. */
   get(stream: string): ShardReport | 'missing' | undefined {
-    return this.#known.get(stream)?.answer;
+    return this.#known.get(stream)?.result;
   }
 
   /** Returns the streams of a topic, or undefined if they are not known. */
@@ -67,7 +67,7 @@ export class ShardCache {
     const changedAt = this.#known.get(topic)?.changedAt ?? 0;
     const isDue = (stream: string): boolean => {
       const known = this.#known.get(stream);
-      return which === 'all' || known === undefined || known.answer === 'missing' || known.askedAt < changedAt;
+      return which === 'all' || known === undefined || known.result === 'missing' || known.askedAt < changedAt;
     };
     const further = this.shardsOf(topic)?.slice(1) ?? [];
     await Promise.all(further.filter(isDue).map((stream) => this.refresh(stream)));
@@ -89,17 +89,17 @@ export class ShardCache {
 
   async #ask(streams: readonly string[]): NextCall['answers'] {
     const askedAt = ++this.#events;
-    const questions = streams.map((stream) => ({ stream }));
-    const answers = await this.#probe.ask(questions, this.#signal);
-    const byStream = new Map(streams.map((stream, index) => [stream, answers[index] as ProbeResult]));
+    const requests = streams.map((stream) => ({ stream }));
+    const results = await this.#probe.ask(requests, this.#signal);
+    const byStream = new Map(streams.map((stream, index) => [stream, results[index] as ProbeResult]));
     const changed: string[] = [];
-    for (const [stream, answer] of byStream) {
-      if (isLogboomError(answer)) continue;
+    for (const [stream, result] of byStream) {
+      if (isLogboomError(result)) continue;
       const before = this.#known.get(stream);
-      const isSame = before !== undefined && identityOf(before.answer) === identityOf(answer);
+      const isSame = before !== undefined && identityOf(before.result) === identityOf(result);
       if (!isSame) changed.push(stream);
       this.#known.delete(stream);
-      this.#known.set(stream, { answer, askedAt, changedAt: isSame ? before.changedAt : ++this.#events });
+      this.#known.set(stream, { result, askedAt, changedAt: isSame ? before.changedAt : ++this.#events });
     }
     for (const stream of this.#known.keys()) {
       if (this.#known.size <= knownMax) break;

@@ -55,13 +55,13 @@ export interface ShardProbeParts extends LeaderCallParts {
 
 const questionsPerCall = 500;
 
-export const isReport = (answer: ProbeResult | undefined): answer is ShardReport =>
-  typeof answer === 'object' && !isLogboomError(answer);
+export const isReport = (result: ProbeResult | undefined): result is ShardReport =>
+  typeof result === 'object' && !isLogboomError(result);
 
 /** @throws LogboomError STREAM_NOT_FOUND, or why the leader did not respond */
-export function requireReport(stream: string, answer: ProbeResult | undefined): ShardReport {
-  if (isReport(answer)) return answer;
-  if (isLogboomError(answer)) throw answer;
+export function requireReport(stream: string, result: ProbeResult | undefined): ShardReport {
+  if (isReport(result)) return result;
+  if (isLogboomError(result)) throw result;
   throw new LogboomError('STREAM_NOT_FOUND', `there is no topic or shard ${JSON.stringify(stream)}`, {
     facts: { stream },
   });
@@ -81,7 +81,7 @@ export class ShardProbe {
         const replica = parts.router.replica(asPartitionId(partition));
         if (!replica.isLeader) throw parts.leaders.notLeader(replica.partitionId);
         if (isConfirmed) await replica.awaitLinearizable(signal);
-        return Promise.all(questions.map((question) => this.#answer(replica, question)));
+        return Promise.all(questions.map((request) => this.#answer(replica, request)));
       },
     });
   }
@@ -100,43 +100,43 @@ export class ShardProbe {
    *
    * @param isConfirmed makes the results linearizable, which wakes a partition that is quiesced
    */
-  async ask(questions: readonly ProbeRequest[], signal: AbortSignal, isConfirmed = true): Promise<ProbeResult[]> {
+  async ask(requests: readonly ProbeRequest[], signal: AbortSignal, isConfirmed = true): Promise<ProbeResult[]> {
     const byPartition = new Map<PartitionId, ProbeRequest[]>();
-    for (const question of questions) {
-      const partition = this.partitionOf(question.stream);
+    for (const request of requests) {
+      const partition = this.partitionOf(request.stream);
       if (!byPartition.has(partition)) byPartition.set(partition, []);
-      byPartition.get(partition)?.push(question);
+      byPartition.get(partition)?.push(request);
     }
     // Node takes more than ten listeners for a leak.
     setMaxListeners(0, signal);
-    const answers = new Map<ProbeRequest, ProbeResult>();
+    const results = new Map<ProbeRequest, ProbeResult>();
     const askLeader = async ([partition, left]: [PartitionId, ProbeRequest[]]): Promise<void> => {
       try {
         while (left.length > 0) {
           const some = left.slice(0, questionsPerCall);
           const reports = await this.#call(partition, { partition, isConfirmed, questions: some }, signal);
-          for (const [index, question] of some.entries()) answers.set(question, reports[index] as ProbeResult);
+          for (const [index, request] of some.entries()) results.set(request, reports[index] as ProbeResult);
           left.splice(0, some.length);
           if (left.length > 0) await this.pause(signal);
         }
       } catch (error) {
         if (!isLogboomError(error)) throw error;
-        for (const question of left) answers.set(question, unanswered(partition, error));
+        for (const request of left) results.set(request, unanswered(partition, error));
       }
     };
     await Promise.all([...byPartition].map(askLeader));
-    return questions.map((question) => answers.get(question) as ProbeResult);
+    return requests.map((request) => results.get(request) as ProbeResult);
   }
 
-  async #answer(replica: StreamsReplica, question: ProbeRequest): Promise<ShardReport | 'missing'> {
-    const stream = replica.machine.streamByName(question.stream);
+  async #answer(replica: StreamsReplica, request: ProbeRequest): Promise<ShardReport | 'missing'> {
+    const stream = replica.machine.streamByName(request.stream);
     if (stream === undefined || stream.sharding?.isDeleting === true) return 'missing';
     const { epoch, forks, firstSeq, nextSeq: endSeq } = stream;
     const report: ShardReport = { epoch, forks, firstSeq, endSeq, shardCount: stream.sharding?.shardCount ?? 1 };
-    if (question.sinceUnixMs !== undefined)
-      report.seqSince = await seqAtTime(historyReader(replica), stream, question.sinceUnixMs);
-    if (question.lagOf !== undefined) {
-      const seq = Math.max(firstSeq, seqIn(stream, question.lagOf ?? undefined) ?? 0);
+    if (request.sinceUnixMs !== undefined)
+      report.seqSince = await seqAtTime(historyReader(replica), stream, request.sinceUnixMs);
+    if (request.lagOf !== undefined) {
+      const seq = Math.max(firstSeq, seqIn(stream, request.lagOf ?? undefined) ?? 0);
       const history = historyReader(replica, { gate: waitsBriefly(this.#parts.environment.clock) });
       const batch = seq < endSeq ? await batchNear(history, stream, seq) : undefined;
       report.lagMs = batch ? Math.max(0, Math.floor(this.#parts.environment.clock.wallMs()) - batch.appendTimeMs) : 0;

@@ -16,11 +16,11 @@ type Comparison = Exclude<LabelFilter, { readonly type: 'and' | 'or' }>;
 const verdicts = { open: 0, holds: 1, fails: 2, unsure: 3 } as const;
 type Verdict = (typeof verdicts)[keyof typeof verdicts];
 
-export function compileCondition(filter: LabelFilter, place: StagePosition, names: ColumnResolver): ColumnStep {
+export function compileCondition(filter: LabelFilter, place: StagePosition, resolver: ColumnResolver): ColumnStep {
   let spareState = unsure;
   /** The step moves rows that fail the filter from state `open` to state `failed`. */
   const compile = (part: LabelFilter, open: number, failed: number): ColumnStep => {
-    if (!('left' in part)) return compileComparison(part, compileVerdict(part, place), names, open, failed);
+    if (!('left' in part)) return compileComparison(part, compileVerdict(part, place), resolver, open, failed);
     const leftFailed = part.type === 'and' ? failed : ++spareState;
     const left = compile(part.left, open, leftFailed);
     const right = compile(part.right, part.type === 'and' ? open : leftFailed, failed);
@@ -64,7 +64,7 @@ export const fails = (verdict: Verdict): boolean => verdict === verdicts.fails;
 export function compileComparison(
   filter: Comparison,
   verdictOf: (text: string) => Verdict,
-  names: ColumnResolver,
+  resolver: ColumnResolver,
   open = passed,
   failed = rejected,
 ): ColumnStep {
@@ -76,7 +76,7 @@ export function compileComparison(
     return comparisons[filter.operator](number, filter.value) ? verdicts.holds : verdicts.fails;
   };
   return (rows, run) => {
-    const column = names(rows.group, run, filter.name);
+    const column = resolver(rows.group, run, filter.name);
     if (typeof column !== 'object') {
       const verdict = column === undefined ? verdicts.unsure : verdictOf(column);
       if (verdict !== verdicts.holds) rows.change(run, open, fails(verdict) ? failed : unsure);

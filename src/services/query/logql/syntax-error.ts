@@ -33,7 +33,7 @@ function advice(query: string, tokens: readonly LogqlToken[], index: number): st
   const rangeFunction = before.findLastIndex(
     (text, each) => rangeFunctions.has(text) && tokens[each + 1]?.text === '(',
   );
-  const lacksRange = rangeFunction > before.lastIndexOf('[');
+  const isRangeMissing = rangeFunction > before.lastIndexOf('[');
 
   if (found?.kind === 'word' && at(1) === '(' && !keywords.has(at(0))) return 'LogQL has no function of this name.';
   if (index === 0) {
@@ -50,7 +50,8 @@ function advice(query: string, tokens: readonly LogqlToken[], index: number): st
   if (at(0) === ')' && rangeFunction < 0 && before.includes('}') && before.some((text) => vectorFunctions.has(text))) {
     return 'A log query cannot be an operand. Count its records first: sum(count_over_time({} [5m])).';
   }
-  if (lacksRange && before.lastIndexOf('{') < rangeFunction) return 'This function takes a log query, such as {} [5m].';
+  if (isRangeMissing && before.lastIndexOf('{') < rangeFunction)
+    return 'This function takes a log query, such as {} [5m].';
   if (at(-2) === '|' && !stageWords.has(at(-1)) && !comparisonOperators.has(at(0))) {
     return `${quotedExcerpt(at(-1))} is not a stage. A label filter is written | name="value", a line filter |= "text".`;
   }
@@ -61,7 +62,7 @@ function advice(query: string, tokens: readonly LogqlToken[], index: number): st
   if (found?.kind === 'string' && comparisonOperators.has(at(-1))) {
     return 'Text is compared with =, !=, =~ or !~. A number has no quotes: status >= 500.';
   }
-  if (lacksRange && (at(0) === ')' || !found)) return `${before[rangeFunction]} needs a range, such as [5m].`;
+  if (isRangeMissing && (at(0) === ')' || !found)) return `${before[rangeFunction]} needs a range, such as [5m].`;
   if (at(0) === 'and' && tokens[index + 1]?.kind === 'string') return 'To require both, write |= "one" |= "other".';
   if (at(-1) === 'and' && found?.kind === 'string') return 'To require both, write |= "one" |= "other".';
   if (found?.kind === 'string') return 'A line filter is written |= "text".';

@@ -28,9 +28,9 @@ export interface ScanOutput {
 }
 
 export function searchBatches(input: ScanInput): ScanOutput {
-  const goal = compileSearch(input);
+  const compiled = compileSearch(input);
   const startMs = performance.now();
-  const found = input.search.type === 'hits' ? findHits(input, input.search, goal) : collect(input, goal);
+  const found = input.search.type === 'hits' ? findHits(input, input.search, compiled) : collect(input, compiled);
   return {
     hits: packHits([]),
     restFromSeq: Infinity,

@@ -41,9 +41,9 @@ export function compileSearch({ search, limits, shard }: SearchTaskInput): Compi
   if (search.type !== 'samples') {
     const text = search.type !== 'sources' ? search.query : search.selector.trim() === '' ? '{}' : search.selector;
     const columns = (): ColumnPipeline => (columnQueriesOf(text)[0] as ColumnQuery).columns;
-    const goal = { pipeline: pipelineOf(text), columns, time: search.time };
-    if (search.type === 'shapes') return { ...goal, collector: new ShapeCollector(search) };
-    return search.type === 'hits' ? goal : { ...goal, collector: new SourceCollector(search) };
+    const compiled = { pipeline: pipelineOf(text), columns, time: search.time };
+    if (search.type === 'shapes') return { ...compiled, collector: new ShapeCollector(search) };
+    return search.type === 'hits' ? compiled : { ...compiled, collector: new SourceCollector(search) };
   }
   const { query, leaf, steps } = search;
   const samples = new SampleCollector(query, metricQueryOf(query), leaf, steps, limits, shard);

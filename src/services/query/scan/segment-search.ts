@@ -88,7 +88,7 @@ export function searchSegments(input: SegmentsInput): SegmentsOutput {
 
 class SegmentSearch {
   readonly #input: SegmentsInput;
-  readonly #goal: CompiledSearch;
+  readonly #compiled: CompiledSearch;
   readonly #columns: ColumnPipeline;
   readonly #period: SegmentPeriod;
   readonly #hits: { readonly search: HitsSearch; readonly page: TopHits } | undefined;
@@ -105,9 +105,9 @@ class SegmentSearch {
     this.#input = input;
     this.#fetched = fetched;
     this.#range = input.range;
-    this.#goal = compileSearch(input);
-    this.#columns = this.#goal.columns();
-    this.#period = new SegmentPeriod(this.#goal.time);
+    this.#compiled = compileSearch(input);
+    this.#columns = this.#compiled.columns();
+    this.#period = new SegmentPeriod(this.#compiled.time);
     this.#hits = search.type === 'hits' ? { search, page: new TopHits(search, input.bound) } : undefined;
     this.#untilMs = performance.now() + input.budgetMs;
   }
@@ -119,7 +119,7 @@ class SegmentSearch {
   /** Returns the blocks that remain because the time slice has ended or their bytes are missing. */
   search({ segment, blocks: given }: SegmentWork): LeftBlocks[] {
     this.#range = overlap(usedRangeOf(segment), this.#input.range);
-    if (given === undefined && !(touches(segment, this.#goal.time) && this.#isWanted(segment))) {
+    if (given === undefined && !(touches(segment, this.#compiled.time) && this.#isWanted(segment))) {
       this.#work.blocksSkipped += segment.blockCount;
       return [];
     }
@@ -131,15 +131,15 @@ class SegmentSearch {
     return {
       hits: packHits(page?.settle() ?? []),
       restFromSeq: page?.restFromSeq ?? Infinity,
-      partial: this.#goal.collector?.finish() ?? new Uint8Array(0),
+      partial: this.#compiled.collector?.finish() ?? new Uint8Array(0),
       work: this.#work,
-      time: this.#goal.time,
+      time: this.#compiled.time,
     };
   }
 
   /** Counts the records by the segment's summary, if their labels and the bounds of their times decide all. */
   #countsWhole(file: SegmentFile): boolean {
-    const { pipeline, collector, time } = this.#goal;
+    const { pipeline, collector, time } = this.#compiled;
     const { directory } = file;
     const isInRange = recordsIn(overlap(directory, this.#range)) === recordsIn(directory);
     if (collector === undefined || !isInRange || pipeline.requirements.literals.length > 0) return false;
@@ -189,7 +189,7 @@ class SegmentSearch {
 
   /** Returns the blocks to search. For a page, the most promising come first. */
   #choose(blocks: SegmentBlocks): number[] {
-    const numbers = blocks.select(this.#goal.pipeline, this.#range, this.#period);
+    const numbers = blocks.select(this.#compiled.pipeline, this.#range, this.#period);
     this.#work.blocksSkipped += blocks.all.length - numbers.length;
     const search = this.#hits?.search;
     if (search === undefined) return numbers;
@@ -223,7 +223,7 @@ class SegmentSearch {
   }
 
   #searchBlock(rows: BlockRows): void {
-    const { pipeline, collector } = this.#goal;
+    const { pipeline, collector } = this.#compiled;
     const hits = this.#hits;
     this.#columns.select(rows, this.#range, this.#period);
     if (hits !== undefined) narrowToPage(rows, hits.page, hits.search);
@@ -239,7 +239,7 @@ class SegmentSearch {
   }
 
   #collect(rows: BlockRows, collector: ScanCollector): void {
-    const { pipeline } = this.#goal;
+    const { pipeline } = this.#compiled;
     const { states } = rows;
     this.#halfCollected += 1;
     for (const run of rows.runs) {

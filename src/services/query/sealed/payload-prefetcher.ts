@@ -65,13 +65,13 @@ const windowsPerReader = 3;
 export class PayloadPrefetcher {
   bytes = 0;
   readonly #load: LoadPayloads;
-  readonly #bounds: PrefetchLimits;
+  readonly #limits: PrefetchLimits;
   readonly #readers = new SequentialReaders<Prefetch>({ visitsMax: 1 });
   #sweep: NodeJS.Timeout | undefined;
 
-  constructor(load: LoadPayloads, bounds: PrefetchLimits) {
+  constructor(load: LoadPayloads, limits: PrefetchLimits) {
     this.#load = load;
-    this.#bounds = bounds;
+    this.#limits = limits;
   }
 
   async payloads(source: SegmentSource, wanted: PayloadsRead, signal?: AbortSignal): Promise<Uint8Array[]> {
@@ -120,7 +120,7 @@ export class PayloadPrefetcher {
     if (reader.loading !== undefined || reader.isExhausted || (ready.at(-1)?.from ?? -Infinity) > to) return;
     const first = Math.max(to, ready.at(-1)?.to ?? to);
     const sharing = [...this.#readers.all].filter((each) => each.calls >= callsMin && !each.isExhausted).length;
-    const share = this.#bounds.bytes / windowsPerReader / sharing;
+    const share = this.#limits.bytes / windowsPerReader / sharing;
     const window = { first: step * first, step, bytes: Math.min(windowBytesMax, share, growth * reader.readBytes) };
     const keep = ({ bytes, bounds, endsFile }: PackedPayloads): void => {
       reader.isExhausted = bounds.length === 1;
@@ -128,7 +128,7 @@ export class PayloadPrefetcher {
       ready.push({ from: first, to: first + bounds.length - 1, bytes: asBuffer(bytes), bounds });
       this.bytes += bytes.length;
       this.#evict();
-      const goesFar = reader.readBytes + bytes.length >= this.#bounds.nextFileBytes;
+      const goesFar = reader.readBytes + bytes.length >= this.#limits.nextFileBytes;
       if (endsFile && goesFar && step === 1 && next !== undefined) this.#prefetchNextFile(next, reader);
     };
     reader.loading = this.#load(source, { ...window, isCompact })
@@ -146,7 +146,7 @@ export class PayloadPrefetcher {
   }
 
   #evict(): void {
-    const { bytes, readers, idleMs } = this.#bounds;
+    const { bytes, readers, idleMs } = this.#limits;
     const nowMs = performance.now();
     for (const reader of this.#readers.all) {
       if (this.bytes <= bytes && this.#readers.all.size <= readers && nowMs - reader.usedMs < idleMs) break;

@@ -28,7 +28,7 @@ interface CodecWorkers {
 }
 
 export function workerSegmentCodec({ builders, readers }: CodecWorkers): SegmentCodec {
-  const ahead = new PayloadPrefetcher(
+  const prefetcher = new PayloadPrefetcher(
     async (source, wanted, signal) => valueOf(await readers.run(payloadsTask, { source, wanted }, [], signal)),
     { bytes: 64 * 2 ** 20, readers: 256, idleMs: 5000, nextFileBytes: 2 ** 20 },
   );
@@ -36,7 +36,7 @@ export function workerSegmentCodec({ builders, readers }: CodecWorkers): Segment
     draft: (layout) => draftOf(layout, builders),
     table: async (source, signal) => valueOf(await readers.run(tableTask, source, [], signal)),
     producerSpans: async (source, signal) => valueOf(await readers.run(spansTask, source, [], signal)),
-    payloads: (source, wanted, signal) => ahead.payloads(source, wanted, signal),
+    payloads: (source, wanted, signal) => prefetcher.payloads(source, wanted, signal),
   };
 }
 

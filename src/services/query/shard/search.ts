@@ -83,7 +83,7 @@ export class SearchPass {
   readonly #options: SearcherOptions;
   readonly #shard: LocalShard;
   readonly #walk: ShardWalk;
-  readonly #subject: SearchTaskInput;
+  readonly #taskInput: SearchTaskInput;
   /** Aborts with the caller's signal and with the first failure. */
   readonly #stop: AbortController;
   readonly #caller: Pick<ShardSearchOptions, 'onProgress' | 'onRemote'>;
@@ -91,7 +91,7 @@ export class SearchPass {
   readonly #page: TopHits | undefined;
   readonly #partials: Partials;
   readonly #trimmed: SeqRange[] = [];
-  readonly #work: Record<keyof SearchStats, number> = { ...noSearchStats };
+  readonly #stats: Record<keyof SearchStats, number> = { ...noSearchStats };
   readonly #usage: ColdUsage = { requests: 0, bytes: 0, cachedBytes: 0 };
   readonly #failures: Failures;
   /** Local files that could not be read, and that the repository has too. */
@@ -125,13 +125,18 @@ export class SearchPass {
     this.#options = options;
     this.#shard = shard;
     this.#walk = { shard, index: options.index, signal: stop.signal, usage: this.#usage, onRemote: caller.onRemote };
-    this.#subject = { search, topic: topicOfStream(name), shard: shardIndexOf(name), limits: { series, resultBytes } };
+    this.#taskInput = {
+      search,
+      topic: topicOfStream(name),
+      shard: shardIndexOf(name),
+      limits: { series, resultBytes },
+    };
     this.#stop = stop;
     this.#caller = caller;
     this.#failures = new Failures(caller.gapReasons ?? []);
     this.#frontier = new Frontier(search);
     this.#page = search.type === 'hits' ? new TopHits(search) : undefined;
-    this.#partials = partialsOf(options.workers, this.#subject, stop.signal);
+    this.#partials = partialsOf(options.workers, this.#taskInput, stop.signal);
     this.#time = search.type === 'samples' ? undefined : search.time;
     this.#effort = search.type === 'hits' ? 0 : Infinity;
   }
@@ -143,7 +148,7 @@ export class SearchPass {
   async run(range: SeqRange, segments: readonly SearchSegment[], needsText: boolean): Promise<ShardResult> {
     const { signal } = this.#stop;
     this.#needsText = needsText;
-    this.#work.recordsTotal = Math.max(0, recordsIn(range));
+    this.#stats.recordsTotal = Math.max(0, recordsIn(range));
     this.#range = this.#retained(range);
     this.#addWanted(shardPartsOf(this.#range, segments));
 
@@ -164,19 +169,19 @@ export class SearchPass {
       hasMore: page?.isFull === true && restFromSeq < range.toSeq,
       restFromSeq,
       partial,
-      work: this.#workSoFar,
+      work: this.#statsSoFar,
       trimmed: joinSeqRanges(this.#trimmed),
       gaps,
     };
   }
 
-  get #workSoFar(): SearchStats {
-    return { ...this.#work, ...remoteWorkOf(this.#usage) };
+  get #statsSoFar(): SearchStats {
+    return { ...this.#stats, ...remoteWorkOf(this.#usage) };
   }
 
   /** Parts are filtered before they are sorted, because most of a long history is outside the time range. */
   #addWanted(parts: Iterable<ShardPart>): void {
-    const { search } = this.#subject;
+    const { search } = this.#taskInput;
     const wanted: ShardPart[] = [];
     const filter = { time: this.#time, needsText: this.#needsText };
     for (const listed of parts) {
@@ -259,7 +264,7 @@ export class SearchPass {
 
   /** Whether the part sorts after a fatally failed part. Its hits then cannot fill the page before the failure matters. */
   #comesAfterFailure(part: ShardPart): boolean {
-    const { search } = this.#subject;
+    const { search } = this.#taskInput;
     return (
       search.type === 'hits' &&
       this.#failures.fatal.some((failed) => !this.#comesBefore(part, firstKey(failed, search)))
@@ -267,14 +272,14 @@ export class SearchPass {
   }
 
   #comesBefore(part: ShardPart, key: HitKey | undefined): boolean {
-    const { search } = this.#subject;
+    const { search } = this.#taskInput;
     return search.type !== 'hits' || key === undefined || keyOrder(search.direction)(firstKey(part, search), key) < 0;
   }
 
   /** A page may turn out not to need the part. @throws the error if it is certain to fail the search */
   #fail(part: ShardPart, error: LogboomError): void {
     this.#failures.add(part, error);
-    this.#work.recordsDone += part.records;
+    this.#stats.recordsDone += part.records;
     if (this.#page === undefined && this.#failures.fatal.length > 0) throw error;
   }
 
@@ -342,14 +347,21 @@ export class SearchPass {
 
   #runTask(parts: readonly SegmentPart[], fetched: FetchedFile | undefined): Promise<SegmentsOutput> {
     const works = parts.map(({ segment, blocks }) => ({ segment, blocks }));
-    const input = { ...this.#subject, works, fetched, range: this.#range, bound: this.#page?.bound, budgetMs: taskMs };
+    const input = {
+      ...this.#taskInput,
+      works,
+      fetched,
+      range: this.#range,
+      bound: this.#page?.bound,
+      budgetMs: taskMs,
+    };
     return this.#options.workers.run(searchSegmentsTask, input, [], this.#stop.signal);
   }
 
   async #take(output: Searched, begun: readonly SegmentPart[], left: readonly SegmentPart[]): Promise<void> {
-    for (const name of Object.keys(noSearchStats) as (keyof SearchStats)[]) this.#work[name] += output.work[name];
-    for (const { records } of begun) this.#work.recordsDone += records;
-    for (const { records } of left) this.#work.recordsDone -= records;
+    for (const name of Object.keys(noSearchStats) as (keyof SearchStats)[]) this.#stats[name] += output.work[name];
+    for (const { records } of begun) this.#stats.recordsDone += records;
+    for (const { records } of left) this.#stats.recordsDone -= records;
     this.#addHits(output);
     if (this.#time === undefined) this.#skip((part) => isRuledOut(part, { time: output.time }));
     this.#time ??= output.time;
@@ -387,12 +399,12 @@ export class SearchPass {
     } catch (error) {
       return this.#skipFailedLoad(part, error);
     }
-    this.#work.blocksScanned += part.blockCount;
+    this.#stats.blocksScanned += part.blockCount;
     const loaded = overlap(part, rangeOfBatches(batches));
     this.#frontier.add([batchesPart({ fromSeq: loaded.toSeq, toSeq: part.toSeq }, { ...part, blockCount: 0 })]);
     this.#startJobs();
 
-    const { search } = this.#subject;
+    const { search } = this.#taskInput;
     const isBackward = search.type === 'hits' && search.direction === 'backward';
     while (batches.length > 0) await this.#scanBatches(takeBatches(batches, this.#taskBytes, isBackward), part);
     this.#effort += 1;
@@ -411,7 +423,7 @@ export class SearchPass {
     if (!isLogboomError(error, 'RECORD_TRIMMED')) throw error;
     const rest = batchesPart(this.#retained(part), part);
     if (rest.fromSeq === part.fromSeq) throw error;
-    if (recordsIn(rest) === 0) this.#work.blocksSkipped += part.blockCount;
+    if (recordsIn(rest) === 0) this.#stats.blocksSkipped += part.blockCount;
     this.#frontier.add([rest]);
   }
 
@@ -420,17 +432,17 @@ export class SearchPass {
     const packed = packBatches(batches);
     const { hits, restFromSeq, partial, elapsedMs } = await this.#options.workers.run(
       scanTask,
-      { ...this.#subject, batches: packed, range, bound: this.#page?.bound },
+      { ...this.#taskInput, batches: packed, range, bound: this.#page?.bound },
       [packed.headers.buffer, packed.payloads.buffer],
       this.#stop.signal,
     );
     this.#addHits({ hits, restFromSeq });
     const bytes = batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
-    const work = this.#work;
-    work.bytesScanned += bytes;
-    work.recordsScanned += recordsIn(range);
-    work.recordsDone += recordsIn(range);
-    work.recordsUnindexed += recordsIn(range);
+    const stats = this.#stats;
+    stats.bytesScanned += bytes;
+    stats.recordsScanned += recordsIn(range);
+    stats.recordsDone += recordsIn(range);
+    stats.recordsUnindexed += recordsIn(range);
     // A small task that was quick says little of a large one.
     if (elapsedMs > taskMs || 2 * bytes > this.#taskBytes) {
       const fitting = (bytes * taskMs) / Math.max(1, elapsedMs);
@@ -444,7 +456,7 @@ export class SearchPass {
     const firstSeq = Math.min(toSeq, this.#shard.stream().firstSeq);
     if (firstSeq <= fromSeq) return { fromSeq, toSeq };
     this.#trimmed.push({ fromSeq, toSeq: firstSeq });
-    this.#work.recordsDone += firstSeq - fromSeq;
+    this.#stats.recordsDone += firstSeq - fromSeq;
     return { fromSeq: firstSeq, toSeq };
   }
 
@@ -456,15 +468,15 @@ export class SearchPass {
   }
 
   #countSkipped({ blockCount, records }: ShardPart): void {
-    this.#work.blocksSkipped += blockCount;
-    this.#work.recordsDone += records;
+    this.#stats.blocksSkipped += blockCount;
+    this.#stats.recordsDone += records;
   }
 
   #report(): void {
     const nowMs = this.#options.clock.monotonicMs();
     if (nowMs - this.#reportedMs < progressMs) return;
     this.#reportedMs = nowMs;
-    this.#caller.onProgress(this.#workSoFar);
+    this.#caller.onProgress(this.#statsSoFar);
   }
 }
 

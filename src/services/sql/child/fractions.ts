@@ -60,8 +60,8 @@ export async function withExactFractions(
           each.query_location === node.query_location ? written : literalOf(each),
         ),
       );
-    const told = together[indexOf(node)] ?? (await alone('$1'))[0];
-    if (told ?? (operands.has(node) && (await alone('CAST($1 AS DECIMAL)')).length > 0))
+    const inferred = together[indexOf(node)] ?? (await alone('$1'))[0];
+    if (inferred ?? (operands.has(node) && (await alone('CAST($1 AS DECIMAL)')).length > 0))
       rounded.add(node.query_location);
   }
   return withParametersReplaced(text, root, (node, written) =>

@@ -185,19 +185,19 @@ export function postgresEncoder(columns: readonly ResultColumn[], binary: readon
   return {
     *encode(chunk: DuckDBDataChunk) {
       const fields = encoders.map((encode, index) => ({ encode, vector: chunk.getColumnVector(index) }));
-      let piece = new RowBuffer();
+      let buffer = new RowBuffer();
       for (let row = 0, { rowCount } = chunk; row < rowCount; row++) {
-        const at = piece.extend(7);
+        const at = buffer.extend(7);
         for (const { encode, vector } of fields) {
           const value = vector.getItem(row);
-          piece.field(value === null ? null : encode(value));
+          buffer.field(value === null ? null : encode(value));
         }
-        piece.bytes.write('D', at);
-        piece.bytes.writeInt32BE(piece.length - at - 1, at + 1);
-        piece.bytes.writeUInt16BE(fields.length, at + 5);
-        if (piece.length < pieceBytes && row + 1 < rowCount) continue;
-        yield piece.bytes.subarray(0, piece.length);
-        piece = new RowBuffer();
+        buffer.bytes.write('D', at);
+        buffer.bytes.writeInt32BE(buffer.length - at - 1, at + 1);
+        buffer.bytes.writeUInt16BE(fields.length, at + 5);
+        if (buffer.length < pieceBytes && row + 1 < rowCount) continue;
+        yield buffer.bytes.subarray(0, buffer.length);
+        buffer = new RowBuffer();
       }
     },
   };

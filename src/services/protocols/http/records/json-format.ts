@@ -130,8 +130,8 @@ class JsonBody {
 
   #write(problem: string | undefined): void {
     const { recordsField } = this.#options;
-    const lacksList = recordsField !== undefined && !this.#events.isInList;
-    this.#records.write(problem ?? (lacksList ? `the object has no list ${recordsField}` : undefined));
+    const isListMissing = recordsField !== undefined && !this.#events.isInList;
+    this.#records.write(problem ?? (isListMissing ? `the object has no list ${recordsField}` : undefined));
     this.#objects += 1;
   }
 

@@ -158,14 +158,14 @@ export class ClassicGroup {
     return await this.#wait<Buffer>(member, closed, (waiter) => (member.syncing = waiter));
   }
 
-  heartbeat(sender: GenerationIdentity): void {
-    this.#identifyInGeneration(sender);
+  heartbeat(identity: GenerationIdentity): void {
+    this.#identifyInGeneration(identity);
     if (this.#state === 'PreparingRebalance') throw new KafkaRefusal(ErrorCode.rebalanceInProgress);
   }
 
   /** Members commit while a rebalance is prepared, before they give up their shards. From then until Stable, no owner is known. */
-  admitCommit(sender: GenerationIdentity): void {
-    this.#identifyInGeneration(sender);
+  admitCommit(identity: GenerationIdentity): void {
+    this.#identifyInGeneration(identity);
     if (this.#state === 'CompletingRebalance' || this.#storing !== undefined) {
       throw new KafkaRefusal(ErrorCode.rebalanceInProgress);
     }
@@ -199,9 +199,9 @@ export class ClassicGroup {
   }
 
   /** Any request in the present generation renews the session. */
-  #identifyInGeneration(sender: GenerationIdentity): ClassicMember {
-    const member = this.#identify(sender);
-    if (member.isNew || sender.generation !== this.#generation) throw new KafkaRefusal(ErrorCode.illegalGeneration);
+  #identifyInGeneration(identity: GenerationIdentity): ClassicMember {
+    const member = this.#identify(identity);
+    if (member.isNew || identity.generation !== this.#generation) throw new KafkaRefusal(ErrorCode.illegalGeneration);
     this.#renewSession(member);
     return member;
   }

@@ -38,42 +38,42 @@ export const isBinaryAt = (formats: Formats, index: number): boolean =>
 
 /** @param body the message without its length */
 export function decodeGreeting(body: Buffer): Greeting {
-  return PostgresReader.whole(body, (fields): Greeting => {
-    const code = fields.int32();
+  return PostgresReader.whole(body, (reader): Greeting => {
+    const code = reader.int32();
     if (code === greetingCodes.ssl) return { type: 'ssl' };
     if (code === greetingCodes.gss) return { type: 'gss' };
-    if (code === greetingCodes.cancel) return { type: 'cancel', id: fields.int32(), secret: fields.int32() };
+    if (code === greetingCodes.cancel) return { type: 'cancel', id: reader.int32(), secret: reader.int32() };
     if (code >>> 16 !== 3) throw notSupported(`the client speaks version ${code >>> 16} of the protocol: use 3`);
     const parameters = new Map<string, string>();
-    for (let name = fields.string(); name !== ''; name = fields.string()) parameters.set(name, fields.string());
+    for (let name = reader.string(); name !== ''; name = reader.string()) parameters.set(name, reader.string());
     return { type: 'startup', minorVersion: code & 0xffff, parameters };
   });
 }
 
 /** @param body the message without its type and length */
 export function decodeRequest(type: string, body: Buffer): Request {
-  return PostgresReader.whole(body, (fields): Request => {
+  return PostgresReader.whole(body, (reader): Request => {
     switch (type) {
       case 'Q':
-        return { type: 'query', sql: fields.string() };
+        return { type: 'query', sql: reader.string() };
       case 'P':
-        return { type: 'parse', name: fields.string(), sql: fields.string(), oids: fields.list(() => fields.int32()) };
+        return { type: 'parse', name: reader.string(), sql: reader.string(), oids: reader.list(() => reader.int32()) };
       case 'B':
         return {
           type: 'bind',
-          portal: fields.string(),
-          statement: fields.string(),
-          parameterFormats: fields.formats(),
-          values: fields.list(() => fields.value()),
-          resultFormats: fields.formats(),
+          portal: reader.string(),
+          statement: reader.string(),
+          parameterFormats: reader.formats(),
+          values: reader.list(() => reader.value()),
+          resultFormats: reader.formats(),
         };
       case 'D':
       case 'C':
-        return { type: type === 'D' ? 'describe' : 'close', isPortal: fields.isPortal(), name: fields.string() };
+        return { type: type === 'D' ? 'describe' : 'close', isPortal: reader.isPortal(), name: reader.string() };
       case 'E':
-        return { type: 'execute', portal: fields.string(), rowsMax: Math.max(0, fields.int32()) };
+        return { type: 'execute', portal: reader.string(), rowsMax: Math.max(0, reader.int32()) };
       case 'p':
-        return { type: 'password', password: fields.string() };
+        return { type: 'password', password: reader.string() };
       case 'S':
         return { type: 'sync' };
       case 'H':
@@ -103,10 +103,10 @@ export class PostgresReader {
     this.#bytes = bytes;
   }
 
-  static whole<Value>(bytes: Buffer, read: (fields: PostgresReader) => Value): Value {
-    const fields = new PostgresReader(bytes);
-    const value = read(fields);
-    if (fields.#at < bytes.length) throw protocolViolation('there are bytes after the last field');
+  static whole<Value>(bytes: Buffer, read: (reader: PostgresReader) => Value): Value {
+    const reader = new PostgresReader(bytes);
+    const value = read(reader);
+    if (reader.#at < bytes.length) throw protocolViolation('there are bytes after the last field');
     return value;
   }
 

@@ -24,19 +24,19 @@ const invalidText = (what: string): PostgresError =>
 
 const timestamp =
   (zone: string) =>
-  (fields: PostgresReader): string => {
-    const micros = fields.int64();
+  (reader: PostgresReader): string => {
+    const micros = reader.int64();
     if (micros === int64Max) return 'infinity';
     return micros < -int64Max ? '-infinity' : timestampText(micros + epochMicros, zone);
   };
 
-function numeric(fields: PostgresReader): string {
-  const [count, weight, sign, scale] = [fields.uint16(), fields.int16(), fields.uint16(), fields.uint16()];
+function numeric(reader: PostgresReader): string {
+  const [count, weight, sign, scale] = [reader.uint16(), reader.int16(), reader.uint16(), reader.uint16()];
   if (sign >= 0xc000) return { 0xd000: 'Infinity', 0xf000: '-Infinity' }[sign] ?? 'NaN';
   if (Math.max(4 * count, 4 * Math.abs(weight), scale) > numericDigitsMax) {
     throw new PostgresError(SqlState.dataException, `it has more than ${numericDigitsMax} digits`);
   }
-  const digits = Array.from({ length: count }, () => fields.uint16());
+  const digits = Array.from({ length: count }, () => reader.uint16());
   if (digits.some((digit) => digit > 9999)) throw protocolViolation('a digit is above 9999');
   const groups = (from: number, length: number): string =>
     Array.from({ length }, (_, index) => String(digits[from + index] ?? 0).padStart(4, '0')).join('');
@@ -46,28 +46,28 @@ function numeric(fields: PostgresReader): string {
 }
 
 /** Each reader converts a binary value to its text form. For the other types the two forms are the same. */
-const binaryReaders: Partial<Record<ScalarName, (fields: PostgresReader) => string>> = {
-  bool: (fields) => String(fields.bytes(1)[0] !== 0),
-  bytea: (fields) => `\\x${fields.rest().toString('hex')}`,
-  int2: (fields) => String(fields.int16()),
-  int4: (fields) => String(fields.int32()),
-  int8: (fields) => String(fields.int64()),
-  oid: (fields) => String(fields.int32() >>> 0),
-  float4: (fields) => String(fields.bytes(4).readFloatBE()),
-  float8: (fields) => String(fields.bytes(8).readDoubleBE()),
+const binaryReaders: Partial<Record<ScalarName, (reader: PostgresReader) => string>> = {
+  bool: (reader) => String(reader.bytes(1)[0] !== 0),
+  bytea: (reader) => `\\x${reader.rest().toString('hex')}`,
+  int2: (reader) => String(reader.int16()),
+  int4: (reader) => String(reader.int32()),
+  int8: (reader) => String(reader.int64()),
+  oid: (reader) => String(reader.int32() >>> 0),
+  float4: (reader) => String(reader.bytes(4).readFloatBE()),
+  float8: (reader) => String(reader.bytes(8).readDoubleBE()),
   numeric,
-  uuid: (fields) => fields.bytes(16).toString('hex'),
+  uuid: (reader) => reader.bytes(16).toString('hex'),
   // The text follows a version byte.
-  jsonb: (fields) => decodeText(fields.rest().subarray(1)),
-  date(fields) {
-    const days = fields.int32();
+  jsonb: (reader) => decodeText(reader.rest().subarray(1)),
+  date(reader) {
+    const days = reader.int32();
     if (days === int32Max) return 'infinity';
     return days < -int32Max ? '-infinity' : dateText(days + epochDays);
   },
-  time: (fields) => timeText(fields.int64()),
+  time: (reader) => timeText(reader.int64()),
   timestamp: timestamp(''),
   timestamptz: timestamp('+00'),
-  interval: (fields) => `${fields.int64()} microseconds ${fields.int32()} days ${fields.int32()} months`,
+  interval: (reader) => `${reader.int64()} microseconds ${reader.int32()} days ${reader.int32()} months`,
 };
 
 function binaryScalar(scalar: ScalarName, bytes: Buffer): string {
@@ -78,16 +78,16 @@ function binaryScalar(scalar: ScalarName, bytes: Buffer): string {
 const tooManyDimensions = (): PostgresError => notSupported('an array may have only one dimension');
 
 function binaryArray(scalar: ScalarName, bytes: Buffer): (string | null)[] {
-  return PostgresReader.whole(bytes, (fields) => {
-    const dimensions = fields.int32();
+  return PostgresReader.whole(bytes, (reader) => {
+    const dimensions = reader.int32();
     // The null flag and the element type are skipped.
-    fields.bytes(8);
+    reader.bytes(8);
     if (dimensions === 0) return [];
     if (dimensions !== 1) throw tooManyDimensions();
     const items = [];
     // The lower bound follows the count.
-    for (let left = fields.bytes(8).readInt32BE(); left > 0; left--) {
-      const item = fields.value();
+    for (let left = reader.bytes(8).readInt32BE(); left > 0; left--) {
+      const item = reader.value();
       items.push(item && binaryScalar(scalar, item));
     }
     return items;
