@@ -49,12 +49,12 @@ export function encodeOptionalConfig(command: StreamsCommand, level: number): re
   if (!('config' in command) && command.type !== 'update-stream' && command.type !== 'update-shard') return [];
   const change = 'config' in command ? changedConfig(command.config, {}) : command;
   // The shares are written only together with a rate limit.
-  const lastUsed = optionalFields.findLast((name) => name !== 'rateShares' && change[name] !== undefined);
+  const lastUsed = optionalFields.findLast((field) => field !== 'rateShares' && change[field] !== undefined);
   if (lastUsed === undefined) return [];
   const group = groupOfField[lastUsed];
   requireSettingLevel(group, level);
-  const count = optionalFields.findLastIndex((name) => groupOfField[name] === group) + 1;
-  return optionalFields.slice(0, count).map((name) => change[name] ?? null);
+  const count = optionalFields.findLastIndex((field) => groupOfField[field] === group) + 1;
+  return optionalFields.slice(0, count).map((field) => change[field] ?? null);
 }
 
 /** @param command as decoded from the fields before the optional ones */
