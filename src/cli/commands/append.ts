@@ -6,7 +6,6 @@ import { timeChoices } from '../../lib/parsers/event-time/finder.js';
 import type { Labels, LogboomClient, StreamInfo } from '../../client/index.js';
 import { historyFilterOf, isAbsence } from '../../collect/tailer/common/paths.js';
 import { withRetries } from '../../collect/tailer/stream-sink.js';
-import { appendFiles } from '../input/append-files.js';
 import { appendLines } from '../input/append-lines.js';
 import type { AppendLinesOptions } from '../input/append-lines.js';
 import { documentAdvice, longLinePolicies, parseEncoding } from '../input/content.js';
@@ -169,8 +168,10 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
         onLine: binary || events ? onTime : withDocumentHint(onTime, onHint),
       };
       if (options.progress && options.output === 'text') progress.start();
-      if (history) await appendFiles(client, stream, paths, { ...settings, follow, history, stateDir, env }, totals);
-      else await appendLines(client, stream, sources, settings, totals);
+      if (history) {
+        const { appendFiles } = await import('../input/append-files.js');
+        await appendFiles(client, stream, paths, { ...settings, follow, history, stateDir, env }, totals);
+      } else await appendLines(client, stream, sources, settings, totals);
     });
   } catch (error) {
     // An interrupt ends a wait for the server with its own reason.

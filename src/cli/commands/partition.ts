@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import { timerMsMax } from '../../lib/async/deadlines.js';
-import { LogboomError } from '../../client/index.js';
+import { LogboomError } from '../../lib/base/errors.js';
 import type { LogboomClient, PartitionInfo, Verification } from '../../client/index.js';
 import { diagnoseCluster, findingsText } from '../output/cluster-status.js';
 import {
