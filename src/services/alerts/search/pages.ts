@@ -1,4 +1,4 @@
-/** Scans a shard through `Read`. The node and the simulator differ only in their `Match` function. */
+/** Scans a shard through `Read`. The node and the simulator differ only in their `MatchBatches` function. */
 import { encodePageToken } from '../../../core/streams/index.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';

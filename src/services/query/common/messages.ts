@@ -11,7 +11,7 @@ interface Encoded {
   readonly bytes: Uint8Array;
 }
 
-/** Yields groups of up to `messageBytes`. A larger item forms a group of its own. */
+/** Yields groups of up to `resultMessageBytes`. A larger item forms a group of its own. */
 export function* inMessages<Item extends Encoded>(items: Iterable<Item>): Generator<Item[]> {
   let run: Item[] = [];
   let bytes = 0;
