@@ -1,6 +1,7 @@
 // How the tests run. test/suites.ts says which ones: `--mode SUITE` chooses a suite, and without it any file can be named.
 import { availableParallelism } from 'node:os';
-import { defineConfig } from 'vitest/config';
+import path from 'node:path';
+import { defineConfig, type Plugin } from 'vitest/config';
 import { testFiles } from './test/suites.js';
 import { patienceMs } from './test/support/patience.js';
 
@@ -10,10 +11,26 @@ process.env['UV_THREADPOOL_SIZE'] ??= '16';
 /** More than what a test waits for one thing, so that it is that wait which tells what did not come. */
 const testTimeout = 5 * patienceMs;
 
+const [src, dist] = [path.join(import.meta.dirname, 'src/'), path.join(import.meta.dirname, 'dist/')];
+
+/**
+ * Tests import src/, and get its build, which Node loads by itself. Vitest would compile the source once for each project, and
+ * reach every import through a getter.
+ */
+const builtSource: Plugin = {
+  name: 'built-source',
+  enforce: 'pre',
+  resolveId(name, importer) {
+    const file = name.startsWith('.') && importer !== undefined ? path.join(path.dirname(importer), name) : '';
+    return file.startsWith(src) ? dist + file.slice(src.length) : undefined;
+  },
+};
+
 // Not inherited from the root, whose number of workers would then win over `--maxWorkers`.
 const common = {
   // Processes, not threads: native modules, and process-wide state such as signal handlers, stay apart.
   pool: 'forks',
+  server: { deps: { external: [/\/dist\//] } },
   setupFiles: ['test/support/seed-fast-check.ts', 'test/support/state-home.ts'],
   testTimeout,
   hookTimeout: testTimeout,
@@ -43,9 +60,12 @@ export default defineConfig(({ mode }) => {
   );
   return {
     test: {
+      globalSetup: ['test/support/build-first.ts'],
       // More than there are cores: many tests wait for a disk, a timer or an election.
       maxWorkers: availableParallelism() + 1,
       projects: [...new Set(testFiles.map(({ project }) => project))].map((name) => ({
+        // Only modules that Vitest has compiled can be mocked.
+        plugins: name === 'mocked' ? [] : [builtSource],
         test: {
           ...common,
           ...options[name],

@@ -88,31 +88,18 @@ export async function spawnNode(
   const log = await open(entry.log, 'a');
   try {
     const passedOn = Object.fromEntries(Object.entries(env).filter(([name]) => !notPassedOn.includes(name)));
-    const { program, environment } = launcher();
-    const child = spawn(
-      process.execPath,
-      [...program, 'cluster', 'local', 'run-node', ...flagsOf(entry, nodes, flags)],
-      {
-        detached: true,
-        stdio: ['ignore', log.fd, log.fd],
-        env: { ...passedOn, ...environment },
-      },
-    );
+    const launcher = fileURLToPath(packageFile('bin/logboom.cjs'));
+    const child = spawn(process.execPath, [launcher, 'cluster', 'local', 'run-node', ...flagsOf(entry, nodes, flags)], {
+      detached: true,
+      stdio: ['ignore', log.fd, log.fd],
+      env: passedOn,
+    });
     await new Promise<void>((resolve, reject) => child.once('spawn', resolve).once('error', reject));
     const pid = child.pid as number;
     return { child, process: { pid, start: findProcess(pid)?.start ?? '' } };
   } finally {
     await log.close();
   }
-}
-
-/** Returns how to run this program again: through the launcher if it is built, and otherwise from its sources. */
-function launcher(): { readonly program: readonly string[]; readonly environment: Record<string, string> } {
-  const fromSources = import.meta.url.endsWith('.ts');
-  const file = (relative: string): string => fileURLToPath(packageFile(relative));
-  if (!fromSources) return { program: [file('bin/logboom.cjs')], environment: {} };
-  const loader = import.meta.resolve('tsx');
-  return { program: ['--import', loader, file('src/cli/main.ts')], environment: { UV_THREADPOOL_SIZE: '16' } };
 }
 
 export async function isReady(entry: NodeEntry): Promise<boolean> {
