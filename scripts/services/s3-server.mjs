@@ -57,9 +57,11 @@ export function install() {
   // In a directory of its own until it is whole, so that two that install at a time do not meet.
   const staging = mkdtempSync(path.join(cache, '.staging-'));
   try {
-    const build = spawnSync('go', ['install', '-ldflags=-s -w', `${server.package}@${server.version}`], {
+    // The compiler is quicker without debugging data, and when it collects its garbage less often.
+    const flags = ['-gcflags=all=-dwarf=false', '-ldflags=-s -w'];
+    const build = spawnSync('go', ['install', ...flags, `${server.package}@${server.version}`], {
       cwd: staging,
-      env: { ...process.env, GOBIN: staging, CGO_ENABLED: '0' },
+      env: { ...process.env, GOBIN: staging, CGO_ENABLED: '0', GOGC: '300' },
       stdio: ['ignore', 'ignore', 'pipe'],
       encoding: 'utf8',
       timeout: 20 * 60_000,
