@@ -80,6 +80,7 @@ const areas = {
       'parsers',
       'pipelines/central.ts',
       'pipelines/redaction.ts',
+      'platform/package-files.ts',
     ],
     restore: [...basics, ...storage, 'zstd', 'config', 'platform', 'cluster'],
   },

@@ -1,4 +1,4 @@
-/** The view of a record as it is stored, and the adapter that presents a view to the pipeline's callers as an `PipelineEntry`. */
+/** The view of a record as it is stored, and the adapter that presents a view to the pipeline's callers as a `PipelineEntry`. */
 import { assert } from '../../../lib/base/assert.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { PipelineEntry, RecordView } from '../common/records.js';
