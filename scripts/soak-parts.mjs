@@ -98,7 +98,7 @@ export const parts = {
     lane: 'rest',
     services: [
       ...servicesOfCi,
-      ...['python', 'pysenders', 'rsyslog', 'syslogng', 'lumber', 'logrotate', 'nginx', 'ripgrep'],
+      ...['python', 'jssenders', 'pysenders', 'rsyslog', 'syslogng', 'lumber', 'logrotate', 'nginx', 'ripgrep'],
       ...['kafkago', 'kafkajs', 'kafkapython', 'postgresql', 'psycopg', 'postgresjs', 'pyarrow'],
       ...['node20', 'node22', 'node24'],
     ],

@@ -15,7 +15,7 @@ jobs:
   gate:
     if: github.event_name == 'push' || github.event_name == 'pull_request'
     runs-on: ubuntu-24.04
-    timeout-minutes: 45
+    timeout-minutes: 60
     # The tests use Debian 12's packages, and mount file systems.
     container:
       image: node:20-bookworm
