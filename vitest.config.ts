@@ -60,7 +60,7 @@ export default defineConfig(({ mode }) => {
   );
   return {
     test: {
-      globalSetup: ['test/support/build-first.ts'],
+      globalSetup: ['test/tooling/build-first.ts'],
       // More than there are cores: many tests wait for a disk, a timer or an election.
       maxWorkers: availableParallelism() + 1,
       projects: [...new Set(testFiles.map(({ project }) => project))].map((name) => ({
