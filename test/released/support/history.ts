@@ -32,7 +32,7 @@ export async function buildOf(commit: string): Promise<Build> {
     await run('git', ['archive', '--output', tarFile, commit], { cwd: today.root });
     await run('tar', ['-xf', tarFile], { cwd: staging });
     rmSync(tarFile);
-    // Checking the types would take most of the time, and changes nothing in the output.
+    // Checking the types would take most of the time, and changes nothing in the JavaScript.
     const config = path.join(staging, 'tsconfig.build.json');
     writeFileSync(config, readFileSync(config, 'utf8').replace('"noEmitOnError": true', '"noCheck": true'));
     await run(process.execPath, ['scripts/setup.mjs'], { cwd: staging });
