@@ -1,4 +1,4 @@
-import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
+import { fourthFeatureLevel } from '../../lib/base/feature-level.js';
 
 /** The highest level that this build supports; it reads all levels from 1. */
-export const supportedFeatureLevel: number = thirdFeatureLevel;
+export const supportedFeatureLevel: number = fourthFeatureLevel;

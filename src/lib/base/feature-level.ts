@@ -15,6 +15,9 @@ export const secondFeatureLevel = 2;
 /** The level of the features that release 0.3.0 added. */
 export const thirdFeatureLevel = 3;
 
+/** The level of the features that release 0.4.0 adds. */
+export const fourthFeatureLevel = 4;
+
 /**
  * Must be called before writing `what`, which nodes can read from level `needed` on.
  *
