@@ -32,6 +32,8 @@ const common = {
   pool: 'forks',
   server: { deps: { external: [/\/dist\//] } },
   setupFiles: ['test/support/seed-fast-check.ts', 'test/support/state-home.ts'],
+  // Node.js 20 parses all certificate authorities at its start if this is set, which triples the start of every child process.
+  env: { NODE_EXTRA_CA_CERTS: '' },
   testTimeout,
   hookTimeout: testTimeout,
   expect: { poll: { timeout: patienceMs } },
@@ -48,7 +50,7 @@ const options: Readonly<Record<string, object>> = {
   component: shared,
   sealed: {
     ...shared,
-    env: { LOGBOOM_TEST_SEALED: '1' },
+    env: { ...common.env, LOGBOOM_TEST_SEALED: '1' },
     setupFiles: [...common.setupFiles, 'test/support/sealing/seal-before-reads.ts'],
   },
   upgrade: { globalSetup: ['test/released/support/build-releases.ts'] },
