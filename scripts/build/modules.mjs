@@ -3,6 +3,7 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { createRequire } from 'node:module';
+import path from 'node:path';
 import { build } from 'esbuild';
 
 export async function buildModules(root) {
@@ -19,7 +20,7 @@ export async function buildModules(root) {
 }
 
 export async function buildClientTypes(root) {
-  const tsc = createRequire(import.meta.url).resolve('typescript/bin/tsc');
+  const tsc = path.join(createRequire(import.meta.url).resolve('typescript-7/package.json'), '../bin/tsc');
   const compiler = spawn(process.execPath, [tsc, '-p', 'tsconfig.build.json'], { cwd: root, stdio: ['ignore', 2, 2] });
   const [code] = await once(compiler, 'close');
   if (code !== 0) throw new Error("tsc could not write the client's types.");

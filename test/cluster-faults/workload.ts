@@ -1,3 +1,4 @@
+/* oxlint-disable typescript/unbound-method -- the listed methods are called on this object */
 /** Clients under faults: each call, and each answer, goes into a history and into books that are checked as they grow. */
 import { setTimeout as delay } from 'node:timers/promises';
 import { StreamBooks } from '../../cluster-sim/checkers/stream-books.js';

@@ -1,7 +1,7 @@
+import { spawnSync } from 'node:child_process';
 import path from 'node:path';
-import { ESLint } from 'eslint';
 import { afterAll, beforeAll, expect, test } from 'vitest';
-import { makePlantedTree } from './planted-tree.js';
+import { makePlantedTree, projectRoot } from './planted-tree.js';
 import type { PlantedTree } from './planted-tree.js';
 
 // The determinism rules, and the type-aware ones, proved to fire: one planted file a case.
@@ -17,11 +17,15 @@ const cases: readonly { readonly file: string; readonly code: string; readonly r
   { file: 'src/core/raft/fs.ts', code: "export { readFile } from 'node:fs/promises';", rule: 'no-restricted-imports' },
   { file: 'src/core/raft/old-fs.ts', code: "export { readFile } from 'fs/promises';", rule: 'no-restricted-imports' },
   { file: 'src/core/raft/crc.ts', code: "export { crc32 } from 'node:zlib';", rule: 'no-restricted-imports' },
-  { file: 'src/core/metadata/sort.ts', code: "export const a = 'a'.localeCompare('b');", rule: 'no-restricted-syntax' },
+  {
+    file: 'src/core/metadata/sort.ts',
+    code: "export const a = 'a'.localeCompare('b');",
+    rule: 'no-restricted-properties',
+  },
   // What runs behind the ports.
   { file: 'src/core/wal/random.ts', code: 'export const a = Math.random();', rule: 'no-restricted-properties' },
   { file: 'src/core/partition/now.ts', code: 'export const a = Date.now();', rule: 'no-restricted-properties' },
-  { file: 'src/core/snapshot/date.ts', code: 'export const a = new Date();', rule: 'no-restricted-syntax' },
+  { file: 'src/core/snapshot/date.ts', code: 'export const a = new Date();', rule: 'no-current-date' },
   { file: 'src/core/snapshot/format.ts', code: 'export const a = new Date(5).toISOString();', rule: undefined },
   {
     file: 'src/core/transport/timer.ts',
@@ -58,7 +62,7 @@ const cases: readonly { readonly file: string; readonly code: string; readonly r
     code: 'export const a = setTimeout(() => {}, 1);',
     rule: 'no-restricted-globals',
   },
-  { file: 'cluster-sim/clients/date.ts', code: 'export const a = new Date();', rule: 'no-restricted-syntax' },
+  { file: 'cluster-sim/clients/date.ts', code: 'export const a = new Date();', rule: 'no-current-date' },
   { file: 'cluster-sim/faults/fs.ts', code: "export { openSync } from 'node:fs';", rule: 'no-restricted-imports' },
   {
     file: 'cluster-sim/checkers/thread.ts',
@@ -66,54 +70,58 @@ const cases: readonly { readonly file: string; readonly code: string; readonly r
     rule: 'no-restricted-imports',
   },
   { file: 'cluster-sim/cli/clock.ts', code: 'export const a = performance.now();', rule: undefined },
+  { file: 'src/client/now.ts', code: 'export const a = Date.now();', rule: 'no-restricted-properties' },
+  { file: 'src/core/wal/promises.ts', code: "export { open } from 'node:fs/promises';", rule: 'no-restricted-imports' },
   // Where ports meet adapters, anything goes.
+  { file: 'src/client/ports.ts', code: 'export const a = Date.now();', rule: undefined },
   { file: 'src/node/clock.ts', code: 'export const a = Date.now();', rule: undefined },
   { file: 'src/node/fs.ts', code: "export { openSync } from 'node:fs';", rule: undefined },
   // Rules for all code.
   {
     file: 'src/node/floating.ts',
     code: 'const f = async (): Promise<void> => {};\nf();\nexport { f };',
-    rule: '@typescript-eslint/no-floating-promises',
+    rule: 'no-floating-promises',
   },
   {
     file: 'src/node/switch.ts',
     code: "export function f(a: 'x' | 'y'): void {\n  switch (a) {\n    case 'x':\n      return;\n  }\n}",
-    rule: '@typescript-eslint/switch-exhaustiveness-check',
+    rule: 'switch-exhaustiveness-check',
   },
   {
     file: 'src/cli/import.ts',
     code: "import { Stats } from 'node:fs';\nexport type A = Stats;",
-    rule: '@typescript-eslint/consistent-type-imports',
+    rule: 'consistent-type-imports',
   },
   {
     file: 'src/client/any.ts',
     code: 'export const f = (a: any): boolean => !a;',
-    rule: '@typescript-eslint/no-explicit-any',
+    rule: 'no-explicit-any',
   },
   {
     file: 'src/node/assertion.ts',
     code: 'export const f = (a: number[]): number => a[0]!;',
-    rule: '@typescript-eslint/no-non-null-assertion',
+    rule: 'no-non-null-assertion',
   },
 ];
 
 let tree: PlantedTree;
-let rulesByFile: ReadonlyMap<string, readonly (string | null)[]>;
+let findings: readonly { filename: string; code: string }[];
 
 beforeAll(async () => {
-  tree = await makePlantedTree(['eslint.config.mjs', 'tsconfig.json', 'package.json']);
+  tree = await makePlantedTree(['oxlint.config.mjs', 'scripts/lint-rules.mjs', 'tsconfig.json', 'package.json']);
   await tree.plant(Object.fromEntries(cases.map(({ file, code }) => [file, `${code}\n`])));
-  const results = await new ESLint({ cwd: tree.directory }).lintFiles(['src', 'cluster-sim']);
-  rulesByFile = new Map(
-    results.map((result) => [
-      path.relative(tree.directory, result.filePath).replaceAll(path.sep, '/'),
-      result.messages.map((message) => message.ruleId),
-    ]),
-  );
+  const linter = path.join(projectRoot, 'node_modules/oxlint/bin/oxlint');
+  const args = [linter, '--config', 'oxlint.config.mjs', '--format', 'json', 'src', 'cluster-sim'];
+  const { stdout } = spawnSync(process.execPath, args, { cwd: tree.directory, encoding: 'utf8' });
+  const report = JSON.parse(stdout) as { diagnostics: typeof findings; number_of_files: number };
+  expect(report.number_of_files).toBe(cases.length);
+  findings = report.diagnostics;
 });
 
 afterAll(() => tree.remove());
 
 test.each(cases)('$file: $rule', ({ file, rule }) => {
-  expect(rulesByFile.get(file)).toEqual(rule === undefined ? [] : [rule]);
+  // A code has the form `plugin(rule)`.
+  const rules = findings.filter(({ filename }) => filename === file).map(({ code }) => /\((.*)\)/.exec(code)?.[1]);
+  expect(rules).toEqual(rule === undefined ? [] : [rule]);
 });

@@ -2,7 +2,7 @@
 import type { ComponentChild, JSX } from 'preact';
 
 /** Controls, and characters that are invisible or reorder the text. Not the joiners, which emoji and some scripts need. */
-// eslint-disable-next-line no-control-regex
+// oxlint-disable-next-line no-control-regex
 const hidden = /([\0-\x08\x0b-\x1f\x7f-\x9f\u061c\u200b\u200e\u200f\u2028-\u202e\u2060-\u2069\ufeff]+)/;
 /** Each run is an element. Past this many, the escapes are no longer set apart. */
 const runsMax = 500;

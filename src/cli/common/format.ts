@@ -46,7 +46,7 @@ export function displayWidthOf(text: string): number {
   return [...text.replaceAll(/\p{M}/gu, '').replaceAll(wide, '  ')].length;
 }
 
-// eslint-disable-next-line no-control-regex -- the characters that a terminal would obey
+// oxlint-disable-next-line no-control-regex -- the characters that a terminal would obey
 const controlCharacters = /[\u0000-\u0008\u000a-\u001f\u007f-\u009f\u2028\u2029\u202a-\u202e\u2066-\u2069]/g;
 
 /** Makes text safe for a terminal by escaping control characters and direction overrides. Tabs are kept. */

@@ -122,7 +122,7 @@ function nativeOf(source: string): RegExp | null {
   setFlagsFromString('--enable-experimental-regexp-engine-on-excessive-backtracks');
   try {
     // The flag `l` asks for the linear engine, and is refused for a pattern that it does not support.
-    // eslint-disable-next-line no-invalid-regexp -- only V8 knows this flag
+    // oxlint-disable-next-line no-invalid-regexp -- only V8 knows this flag
     return new RegExp(new RegExp(translated, 'sl'), 's');
   } catch {
     return null;

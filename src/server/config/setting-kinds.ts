@@ -151,7 +151,7 @@ export function text(
   const { min = 0, lengthMax = 255, isPath = false } = options;
   const parse = (raw: string | number | boolean): string | undefined => {
     const value = String(raw);
-    // eslint-disable-next-line no-control-regex -- the very characters that must not be in it
+    // oxlint-disable-next-line no-control-regex -- the very characters that must not be in it
     return value.length >= min && value.length <= lengthMax && !/[\u0000-\u001f\u007f]/.test(value) ? value : undefined;
   };
   const expected = `text of ${min} to ${lengthMax} characters without control characters`;

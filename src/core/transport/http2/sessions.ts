@@ -99,7 +99,7 @@ export function destroySoon(session: Http2Session): void {
 
 /** Runs `work` after the current event (see `destroySoon`), and keeps the process alive until then. */
 export function afterThisEvent(work: () => void): void {
-  // eslint-disable-next-line no-restricted-globals -- the simulator has links of its own in the place of Node's HTTP/2
+  // oxlint-disable-next-line no-restricted-globals -- the simulator has links of its own in the place of Node's HTTP/2
   setImmediate(work);
 }
 

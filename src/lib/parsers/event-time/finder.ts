@@ -45,7 +45,7 @@ const liveMs = 600_000;
 const headBytes = 256;
 const valueBytesMax = 100;
 const namedZonesMax = 32;
-// eslint-disable-next-line no-control-regex -- colour codes begin with ESC
+// oxlint-disable-next-line no-control-regex -- colour codes begin with ESC
 const decoration = /^\xef\xbb\xbf|\x1b\[[\d;]*m/g;
 /** A level that is aligned to the right, as by `%5p` of Log4j, does not make its line an indented one. */
 const levelPadding = /^ {1,8}(?=(?:\d+ +)?(?:TRACE|DEBUG|FINE|INFO|NOTICE|WARN|WARNING|ERROR|SEVERE|FATAL|CRITICAL)\b)/;

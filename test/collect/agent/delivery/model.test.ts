@@ -1,3 +1,4 @@
+/* oxlint-disable typescript/unbound-method -- the listed methods are called on this object */
 import { expect, test } from 'vitest';
 import type { AgentDelivery } from '../../../../src/collect/agent/delivery/delivery.js';
 import { defaultLimits } from '../../../../src/collect/agent/delivery/limits.js';

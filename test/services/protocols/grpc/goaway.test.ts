@@ -94,7 +94,7 @@ test.each(['close', 'destroy'] as const)('so is one whose connection ends before
   const append = appendsTo(port, {});
   const begun = append();
   await expect.poll(() => waiting.length).toBe(1);
-  (connects.mock.results[0]?.value as http2.ClientHttp2Session)[end]();
+  (connects.mock.results[0]!.value as http2.ClientHttp2Session)[end]();
   expect(await append()).toMatchObject({ code: 'UNREACHABLE' });
   waiting[0]?.(null, answer);
   // Answered or cut off, for grpc-js drops a connection on which Node 20 begins no call; but it must not be sent again.

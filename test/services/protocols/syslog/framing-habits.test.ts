@@ -20,7 +20,7 @@ function receive(events: readonly (string | number | null)[], split: readonly nu
   for (const event of events) {
     if (event === null) framer.end();
     else if (typeof event === 'string') for (const chunk of splitBytes(Buffer.from(event), split)) framer.push(chunk);
-    else for (let leftMs = event; (leftMs -= framer.pauseMs) >= 0;) framer.pause();
+    else for (let passedMs = framer.pauseMs; passedMs <= event; passedMs += framer.pauseMs) framer.pause();
   }
   return messages;
 }

@@ -1,7 +1,5 @@
 import { builtinModules } from 'node:module';
-import js from '@eslint/js';
-import { defineConfig, globalIgnores } from 'eslint/config';
-import tseslint from 'typescript-eslint';
+import { defineConfig } from 'oxlint';
 
 /** The deterministic state machines: time, randomness and I/O reach them only as values. */
 const deterministic = ['src/core/raft/**/*.ts', 'src/core/streams/**/*.ts', 'src/core/metadata/**/*.ts'];
@@ -27,8 +25,14 @@ const behindPorts = [
   'src/services/protocols/grpc/handlers.ts',
   'src/services/alerts/{*,{common,state,evaluation,methods}/*,search/pages}.ts',
   'src/services/erasure/{*,{common,removal}/*}.ts',
-  // And of the client, all but its own ports.
-  'src/client/**/!(credentials|tls-credentials|ports).ts',
+  'src/client/**/*.ts',
+];
+
+/** These implement ports, or do the I/O that an SDK does for S3. The simulator has its own. */
+const adapters = [
+  'src/client/**/{credentials,tls-credentials,ports}.ts',
+  'src/server/api/wire/descriptors.ts',
+  'src/core/object-store/gcs-{http,tokens}.ts',
 ];
 
 /** The parts of the simulator that run while time is simulated: all but its command line and its engine room. */
@@ -38,6 +42,7 @@ const simulated = [
 ];
 
 const useSimulated = 'Inside a simulation: take it from the world, the node or the cluster.';
+const oneSeed = 'One seed and one clock: use the simulated ones.';
 const usePort = 'The simulator cannot control it: use the port in src/lib/base/ports.';
 const asInput = 'A deterministic state machine gets it as input.';
 const bytesAsUint8Array = 'Uint8Array here: bytes must not depend on Node.';
@@ -72,99 +77,90 @@ const nondeterministicProperties = [
 ];
 
 /** The order of strings must be the same on every machine, whatever its locale. */
-const localeSyntax = {
-  selector: 'MemberExpression[property.name=/^(localeCompare|toLocale[A-Z])/]',
-  message: 'Its result depends on the locale of the machine.',
-};
+const localeProperties = [
+  'localeCompare',
+  ...['String', 'DateString', 'TimeString', 'LowerCase', 'UpperCase'].map((name) => `toLocale${name}`),
+].map((property) => ({ property, message: 'Its result depends on the locale of the machine.' }));
 
+const nodeModulesBut = (allowed, message) => ({
+  group: ['node:*', 'node:*/*', ...allowed.map((name) => `!node:${name}`)],
+  message,
+});
 const restrictGlobals = (names, message) => ['error', ...names.map((name) => ({ name, message }))];
 const restrictProperties = (message, properties = nondeterministicProperties) => [
   'error',
   ...properties.map((restriction) => ({ ...restriction, message })),
 ];
 
-export default defineConfig(
-  globalIgnores([
-    'dist/',
-    'coverage/',
-    'data/',
-    'artifacts/',
-    'src/lib/proto/generated/',
-    '**/testdata/',
-    '**/golden/',
-  ]),
+/** These come on top of the category `correctness`, and complete what ESLint and typescript-eslint recommend. */
+const recommended = [
+  'no-array-constructor',
+  'no-case-declarations',
+  'no-empty',
+  'no-fallthrough',
+  'no-prototype-builtins',
+  'no-regex-spaces',
+  'no-unexpected-multiline',
+  'prefer-const',
+  'prefer-rest-params',
+  'prefer-spread',
+];
+const recommendedForTypeScript = [
+  'ban-ts-comment',
+  'no-empty-object-type',
+  'no-explicit-any',
+  'no-misused-promises',
+  'no-namespace',
+  'no-non-null-assertion',
+  'no-require-imports',
+  'no-unnecessary-type-assertion',
+  'no-unnecessary-type-constraint',
+  'no-unsafe-argument',
+  'no-unsafe-assignment',
+  'no-unsafe-call',
+  'no-unsafe-enum-comparison',
+  'no-unsafe-function-type',
+  'no-unsafe-member-access',
+  'no-unsafe-return',
+  'only-throw-error',
+  'prefer-promise-reject-errors',
+  'restrict-plus-operands',
+].map((name) => `typescript/${name}`);
+const asErrors = (names) => Object.fromEntries(names.map((name) => [name, 'error']));
+
+const overrides = [
   {
-    linterOptions: { reportUnusedDisableDirectives: 'error' },
-  },
-  js.configs.recommended,
-  {
-    rules: {
-      eqeqeq: 'error',
-      'no-restricted-imports': ['error', { patterns: [unprefixedBuiltins] }],
-    },
-  },
-  {
-    // Plain JavaScript: the launcher and the scripts that run before anything is installed.
+    // The launcher and the scripts that run before anything is installed have no type checker to find a misspelt name.
     files: ['**/*.{js,mjs,cjs}'],
-    languageOptions: {
-      globals: Object.fromEntries(
-        ['Buffer', 'console', 'performance', 'process', 'setTimeout', 'URL'].map((name) => [name, 'readonly']),
-      ),
-    },
-  },
-  {
-    files: ['**/*.cjs'],
-    languageOptions: { sourceType: 'commonjs', globals: { __dirname: 'readonly' } },
+    rules: { 'no-undef': 'error', 'typescript/restrict-template-expressions': 'off' },
   },
   {
     files: ['**/*.{ts,tsx}'],
-    extends: [tseslint.configs.recommendedTypeChecked],
-    languageOptions: {
-      parserOptions: { projectService: true, tsconfigRootDir: import.meta.dirname },
-    },
     rules: {
-      '@typescript-eslint/consistent-type-imports': ['error', { fixStyle: 'separate-type-imports' }],
-      '@typescript-eslint/no-explicit-any': 'error',
-      '@typescript-eslint/no-floating-promises': 'error',
-      '@typescript-eslint/no-misused-promises': 'error',
-      '@typescript-eslint/no-non-null-assertion': 'error',
-      '@typescript-eslint/no-unnecessary-condition': 'off',
-      '@typescript-eslint/no-unused-vars': [
-        'error',
-        { argsIgnorePattern: '^_', varsIgnorePattern: '^_', caughtErrorsIgnorePattern: '^_' },
-      ],
-      // A port's method is asynchronous for the implementation that needs it.
-      '@typescript-eslint/require-await': 'off',
-      '@typescript-eslint/restrict-template-expressions': [
+      ...asErrors(recommendedForTypeScript),
+      'no-var': 'error',
+      'typescript/consistent-type-imports': ['error', { fixStyle: 'separate-type-imports' }],
+      'typescript/restrict-template-expressions': [
         'error',
         { allowNumber: true, allowBoolean: true, allowNullish: true },
       ],
-      '@typescript-eslint/switch-exhaustiveness-check': ['error', { considerDefaultExhaustiveForUnions: true }],
+      'typescript/switch-exhaustiveness-check': ['error', { considerDefaultExhaustiveForUnions: true }],
     },
   },
   {
     files: ['test/**/*.ts', 'bench/**/*.ts'],
     rules: {
       // A test that is wrong about what is there fails all the same.
-      '@typescript-eslint/no-non-null-assertion': 'off',
+      'typescript/no-non-null-assertion': 'off',
     },
   },
   {
     files: behindPorts,
-    // The last two do the I/O that an SDK does for S3. The simulator has a store of its own.
-    ignores: ['src/server/api/wire/descriptors.ts', 'src/core/object-store/gcs-{http,tokens}.ts'],
+    excludeFiles: adapters,
     rules: {
       'no-restricted-globals': restrictGlobals(nondeterministicGlobals, usePort),
-      'no-restricted-properties': restrictProperties(usePort),
-      'no-restricted-syntax': [
-        'error',
-        localeSyntax,
-        // `new Date(timeMs)` only formats a time that came from the clock port.
-        {
-          selector: ":matches(NewExpression, CallExpression)[callee.name='Date'][arguments.length=0]",
-          message: usePort,
-        },
-      ],
+      'no-restricted-properties': [...restrictProperties(usePort), ...localeProperties],
+      'logboom/no-current-date': 'error',
       'no-restricted-imports': [
         'error',
         {
@@ -172,7 +168,7 @@ export default defineConfig(
             { name: 'node:crypto', allowImportNames: ['createHash'], message: `Only createHash is pure. ${usePort}` },
             { name: 'node:zlib', allowImportNames: ['crc32'], message: `Only crc32 is pure and quick. ${usePort}` },
           ],
-          patterns: [unprefixedBuiltins, { regex: `^node:(?!(${pureModules.join('|')})$)`, message: usePort }],
+          patterns: [unprefixedBuiltins, nodeModulesBut(pureModules, usePort)],
         },
       ],
     },
@@ -184,15 +180,11 @@ export default defineConfig(
       'no-restricted-imports': [
         'error',
         {
-          patterns: [
-            unprefixedBuiltins,
-            { regex: `^node:(?!(${[...pureModules, 'http2', 'net', 'tls'].join('|')})$)`, message: usePort },
-            // These names open no socket.
-            {
-              regex: '^node:(net|tls)$',
-              allowImportNames: ['isIP', 'checkServerIdentity', 'ConnectionOptions'],
-              message: usePort,
-            },
+          patterns: [unprefixedBuiltins, nodeModulesBut([...pureModules, 'http2', 'net', 'tls'], usePort)],
+          // These names open no socket.
+          paths: [
+            { name: 'node:net', allowImportNames: ['isIP'], message: usePort },
+            { name: 'node:tls', allowImportNames: ['checkServerIdentity', 'ConnectionOptions'], message: usePort },
           ],
         },
       ],
@@ -223,39 +215,64 @@ export default defineConfig(
         ),
         { name: 'Buffer', message: bytesAsUint8Array },
       ],
-      'no-restricted-properties': restrictProperties(
-        asInput,
-        nondeterministicProperties.filter(({ object }) => object !== 'Date'),
-      ),
-      'no-restricted-syntax': ['error', localeSyntax],
+      'no-restricted-properties': [
+        ...restrictProperties(
+          asInput,
+          nondeterministicProperties.filter(({ object }) => object !== 'Date'),
+        ),
+        ...localeProperties,
+      ],
     },
   },
   {
     // The simulator has one seed and one clock; its main program may tell how long it took.
     files: ['cluster-sim/**/*.ts'],
-    ignores: ['cluster-sim/main.ts', 'cluster-sim/cli/bundle.ts'],
-    rules: { 'no-restricted-properties': restrictProperties('One seed and one clock: use the simulated ones.') },
+    excludeFiles: ['cluster-sim/main.ts', 'cluster-sim/cli/bundle.ts'],
+    rules: { 'no-restricted-properties': restrictProperties(oneSeed) },
   },
   {
     // What runs inside a simulation, beside the server's own code.
     files: simulated,
     rules: {
       'no-restricted-globals': restrictGlobals(nondeterministicGlobals, useSimulated),
-      'no-restricted-syntax': [
-        'error',
-        localeSyntax,
-        {
-          selector: ":matches(NewExpression, CallExpression)[callee.name='Date'][arguments.length=0]",
-          message: useSimulated,
-        },
-      ],
+      'no-restricted-properties': [...restrictProperties(oneSeed), ...localeProperties],
+      'logboom/no-current-date': 'error',
       'no-restricted-imports': [
         'error',
         {
           paths: [{ name: 'node:zlib', allowImportNames: ['crc32'], message: `Only crc32 is pure. ${useSimulated}` }],
-          patterns: [unprefixedBuiltins, { regex: '^node:(?!(assert|buffer|path|util|zlib)$)', message: useSimulated }],
+          patterns: [unprefixedBuiltins, nodeModulesBut(['assert', 'buffer', 'path', 'util', 'zlib'], useSimulated)],
         },
       ],
     },
   },
-);
+];
+
+export default defineConfig({
+  plugins: ['typescript'],
+  jsPlugins: ['./scripts/lint-rules.mjs'],
+  options: { typeAware: true, reportUnusedDisableDirectives: 'error' },
+  env: { builtin: true, node: true },
+  ignorePatterns: [
+    'dist/',
+    'coverage/',
+    'data/',
+    'artifacts/',
+    'src/lib/proto/generated/',
+    '**/testdata/',
+    '**/golden/',
+  ],
+  categories: { correctness: 'error' },
+  rules: {
+    ...asErrors(recommended),
+    eqeqeq: 'error',
+    'no-restricted-imports': ['error', { patterns: [unprefixedBuiltins] }],
+    'no-unused-vars': ['error', { argsIgnorePattern: '^_', varsIgnorePattern: '^_', caughtErrorsIgnorePattern: '^_' }],
+    // These object to what the code does on purpose, such as spreading a string into its characters.
+    'typescript/no-meaningless-void-operator': 'off',
+    'typescript/no-misused-spread': 'off',
+    'typescript/no-useless-default-assignment': 'off',
+    'typescript/require-array-sort-compare': 'off',
+  },
+  overrides,
+});
