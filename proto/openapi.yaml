@@ -1127,6 +1127,12 @@ components:
               records: { type: integer }
               topics: { type: array, items: { $ref: '#/components/schemas/ErasedTopic' } }
               scope_token: { type: string }
+              others:
+                type: object
+                description: The records that stay, though a search for the query's text finds them.
+                properties:
+                  records: { type: integer }
+                  is_incomplete: { type: boolean }
               samples:
                 type: array
                 items:

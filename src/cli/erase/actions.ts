@@ -8,7 +8,7 @@ import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { plural } from '../common/format.js';
 import { isGlob, topicNames } from '../search/logql.js';
 import { expandGlobs } from '../search/run-search.js';
-import { exportsText, erasureListText, previewJson, previewText } from './views.js';
+import { exportsText, erasureListText, othersText, previewJson, previewText } from './views.js';
 
 export interface EraseFlags extends CommonOptions {
   readonly topic?: string;
@@ -69,6 +69,7 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const isMiss = erasure.records === 0;
   if (isMiss) context.note(noMatchHint);
   const done = isMiss ? 'nothing matched, so only what was deleted or had expired is gone' : bytesGone;
+  if (erasure.others !== undefined) context.note(othersText(erasure.others));
   await report(client, context, erasure, { begun: `hid ${what}`, done, wait: flags.wait });
 };
 
@@ -115,7 +116,7 @@ async function report(
   if (format !== 'json') await output.write(`erasure ${erasure.id} ${begun}\n`);
   if (!wait) context.note('The bytes are being removed; `logboom erase list` shows when that is done.');
   const last = wait ? await untilDone(client, context, erasure) : erasure;
-  if (format === 'json') await output.write(toJsonLine(last));
+  if (format === 'json') await output.write(toJsonLine({ ...erasure, ...last }));
   else if (wait) await output.write(`erasure ${last.id} is done: ${done}\n${exportsText(last)}`);
 }
 

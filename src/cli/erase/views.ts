@@ -6,7 +6,7 @@ const lineLengthMax = 300;
 
 const timeOf = ({ timeNanos }: Hit): string => formatTime(Number(timeNanos / 1_000_000n));
 
-export function previewText({ records, topics, samples }: ErasurePreview): string {
+export function previewText({ records, topics, samples, others }: ErasurePreview): string {
   const lines = samples.map((hit) => {
     const text = hit.text.length > lineLengthMax ? `${hit.text.slice(0, lineLengthMax)}...` : hit.text;
     return `${hit.topic}#${hit.shard}:${hit.seq}: ${timeOf(hit)} ${text}`;
@@ -18,10 +18,21 @@ export function previewText({ records, topics, samples }: ErasurePreview): strin
     .map((count) => (count.records === undefined ? count.topic : `${count.topic} (${formatCount(count.records)})`));
   const found = records === undefined ? 'the token may not read the matches' : `found ${plural(records, 'record')}`;
   lines.push(counts.length === 0 ? found : `${found} in ${counts.join(', ')}`);
+  if (others !== undefined) lines.push(othersText(others));
   return lines.map((line) => `${escapeControls(line)}\n`).join('');
 }
 
-export function previewJson({ records, topics, samples }: ErasurePreview): string {
+/** The sentence does not repeat the text, which is often a secret. */
+export function othersText({ records, isIncomplete }: NonNullable<ErasurePreview['others']>): string {
+  if (records === 0)
+    return 'Other records may have the text too: the search for them failed. Check with `logboom search`.';
+  return (
+    `\`logboom search\` finds the text in ${isIncomplete ? 'at least ' : ''}${plural(records, 'other record')}, which this query leaves: ` +
+    'in a label or an attribute, escaped, or outside its filters. To erase every record with the text, write |= anywhere "TEXT".'
+  );
+}
+
+export function previewJson({ records, topics, samples, others }: ErasurePreview): string {
   const shown = samples.map((hit) => ({
     topic: hit.topic,
     shard: hit.shard,
@@ -29,7 +40,7 @@ export function previewJson({ records, topics, samples }: ErasurePreview): strin
     time: timeOf(hit),
     value: hit.text,
   }));
-  return toJsonLine({ records, topics, samples: shown });
+  return toJsonLine({ records, topics, samples: shown, others });
 }
 
 export function erasureListText(erasures: readonly Erasure[], columns: number | undefined): string {

@@ -24,7 +24,7 @@ export interface EraseOptions extends CallOptions {
   readonly scopeToken?: string | undefined;
 }
 
-export interface ErasurePreview extends Pick<messages.EraseResponse, 'records' | 'topics' | 'scopeToken'> {
+export interface ErasurePreview extends Pick<messages.EraseResponse, 'records' | 'topics' | 'scopeToken' | 'others'> {
   readonly samples: readonly Hit[];
 }
 
@@ -37,18 +37,20 @@ export class Erasures {
 
   /** Reports what `erase` would erase, without changing anything. */
   async preview(query: string, options: EraseOptions = {}): Promise<ErasurePreview> {
-    const { records, topics, samples, scopeToken } = await this.#erase({ query, dryRun: true }, options);
-    return { records, topics, samples: hitsOf(samples), scopeToken };
+    const { records, topics, samples, scopeToken, others } = await this.#erase({ query, dryRun: true }, options);
+    return { records, topics, samples: hitsOf(samples), scopeToken, others };
   }
 
   /**
    * Resolves when no reader gets the matches of the log query any more. `list` shows when their bytes are gone too.
+   * `others` counts the records that stay though they have the query's text.
    * Like a query, it has no default deadline.
    *
    * @throws LogboomError ERASURE_INTERRUPTED, ERASURE_LIMIT_REACHED, and as a search
    */
-  async erase(query: string, options: EraseOptions = {}): Promise<Erasure> {
-    return (await this.#erase({ query }, options)).erasure as Erasure;
+  async erase(query: string, options: EraseOptions = {}): Promise<Erasure & Partial<Pick<ErasurePreview, 'others'>>> {
+    const { erasure, others } = await this.#erase({ query }, options);
+    return { ...(erasure as Erasure), ...(others && { others }) };
   }
 
   /**

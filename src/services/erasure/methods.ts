@@ -47,7 +47,11 @@ export async function erase(
   // Even the list of topics with a match, or a count of zero, reveals something of their content.
   const isBlind = shards.some(({ stream }) => !caller.mayOn(stream, ['read']));
   const shown = topics.filter(({ topic }) => named.includes(topic) || caller.mayOn(topic, ['read']));
-  const counts = { ...shownCounts(caller, { records, topics: shown }), ...(isBlind && { records: undefined }) };
+  const counts = {
+    ...shownCounts(caller, { records, topics: shown }),
+    ...(isBlind && { records: undefined }),
+    others: found.others,
+  };
   if (request.dryRun) return { ...counts, samples: found.samples, scopeToken: found.scopeToken };
 
   signal.throwIfAborted();

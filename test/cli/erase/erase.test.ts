@@ -51,3 +51,20 @@ test('it shows and asks, erases no more than it has shown, and waits', async () 
   );
   expect((await run(['erase', 'purge', 'gone'])).text).toMatch(/^erasure \w+ has begun to purge\n$/);
 });
+
+test('it says that a search still finds the text, without repeating it', async () => {
+  await run(['topic', 'create', 'escaped']);
+  await run(['append', 'escaped'], { stdin: 'key a&b\n{"key":"a\\u0026b"}\nother\n' });
+  const plain = '{topic="escaped"} |= "a&b"';
+  const said = '`logboom search` finds the text in 1 other record,';
+  expect((await run(['erase', plain, '--dry-run'])).text).toContain(said);
+  const erased = await run(['erase', plain, '--yes']);
+  expect(erased.errors).toContain(said);
+  expect(erased.text + erased.errors).not.toContain('a&b');
+  expect(JSON.parse((await run(['erase', plain, '--yes', '-o', 'json'])).text)).toMatchObject({
+    records: 0,
+    others: { records: 1, is_incomplete: false },
+  });
+  const rest = await run(['erase', '{topic="escaped"} |= anywhere "a&b"', '--yes']);
+  expect([rest.text, rest.errors.includes('logboom search')]).toEqual([expect.stringContaining('hid 1 record'), false]);
+});

@@ -62,7 +62,31 @@ test('it refuses what it cannot erase, and stores nothing then', async () => {
   expect(await call('ListErasures', {})).toEqual({ erasures: [] });
 });
 
-test('the route of Loki refuses times in other units, and without an end it covers times to come', async () => {
+test('it takes only the id that was asked for, and counts the other records with its text', async () => {
+  const { node } = await startTestNode({ flags: ['--api-enabled', '--query-hits=100'] });
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 'web' });
+  const ids = ['1790000000000000001', '1790000000000000002', '"guest"', '"a&b"', '"a\\u0026b"'];
+  const lines = [...ids.map((id) => `{"id":${id}}`), 'not JSON'];
+  await append(call, 'web', lines);
+  const ask = (query: string): Promise<Response> =>
+    fetch(`${node.addresses.api}/loki/api/v1/delete`, {
+      method: 'POST',
+      body: new URLSearchParams({ query, start: '0' }),
+    });
+  expect((await ask('{topic="web"} | json | id = 1790000000000000001 # why')).status).toBe(204);
+  expect(await search(node.api, '{topic="web"}')).toEqual(lines.slice(1));
+  const preview = (query: string): Promise<unknown> => call('Erase', { query, dryRun: true });
+  expect(await preview('{} | json | id != "guest"')).toMatchObject({ records: 3, others: undefined });
+  expect(await preview('{} | json | id = "JSON"')).toMatchObject({ records: 0, others: { records: 1 } });
+  expect((await ask('{} |= "a&b"')).headers.get('warning')).toContain('stay: 1.');
+
+  await append(call, 'web', new Array<string>(1200).fill('many'));
+  expect(await preview('{} |= "many" != "any"')).toMatchObject({ others: { records: 1000, isIncomplete: true } });
+  expect(await preview('{} |= "many"')).toMatchObject({ records: 1200, others: undefined });
+});
+
+test('the route of Loki refuses unknown parameters and times in other units, and without an end it covers times to come', async () => {
   const { node } = await startTestNode({ flags: ['--api-enabled'] });
   const call = callsOf(() => node.api);
   await call('CreateTopic', { name: 'web' });
@@ -77,8 +101,14 @@ test('the route of Loki refuses times in other units, and without an end it cove
     const refused = await ask(times);
     expect([refused.status, await refused.text()], times).toEqual([400, expect.stringContaining('give seconds')]);
   }
+  for (const more of ['dry_run=true', 'limit=1', 'ende=5', 'end='])
+    expect((await ask(`start=0&${more}`)).status, more).toBe(400);
+  const put = { method: 'PUT', body: 'end=5' };
+  expect((await fetch(`${node.addresses.api}/loki/api/v1/delete?query={topic="web"}&start=0`, put)).status).toBe(400);
   expect(await left()).toEqual(['old', 'ahead']);
-  expect((await ask(`start=${now}000000`)).status).toBe(204);
+  const { status, headers } = await ask(`start=${now}000000&max_interval=1h`);
+  const [{ id } = { id: 'none' }] = (await call('ListErasures', {})).erasures;
+  expect([status, headers.get('x-delete-request-id'), headers.get('warning')]).toEqual([204, id, null]);
   expect(await left()).toEqual(['old']);
 });
 

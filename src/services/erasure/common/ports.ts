@@ -1,5 +1,5 @@
 /** The interfaces of erasure to search and to exports. The simulator has stand-ins for both. */
-import type { EraseRequest, ErasureExport } from '../../../lib/proto/generated/logboom/v1/erasures.js';
+import type { EraseRequest, ErasureExport, OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import type { Hit } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 
@@ -16,6 +16,7 @@ export interface ErasureMatches {
   /** The samples come only from topics that the caller may read. */
   readonly samples: readonly Hit[];
   readonly scopeToken: string;
+  readonly others?: OtherRecords | undefined;
 }
 
 export interface ErasureSearch {

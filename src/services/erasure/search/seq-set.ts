@@ -35,3 +35,14 @@ export class SeqSet {
     return ranges;
   }
 }
+
+/** @param ranges in the form of `ShardPositions.ranges` */
+export function isInRanges(ranges: readonly number[], seq: number): boolean {
+  let [low, high] = [0, ranges.length];
+  while (low < high) {
+    const middle = (low + high) >>> 1;
+    if ((ranges[middle] as number) > seq) high = middle;
+    else low = middle + 1;
+  }
+  return low % 2 === 1;
+}

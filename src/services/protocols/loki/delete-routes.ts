@@ -1,19 +1,19 @@
 /** Loki's requests to delete lines, as erasures. Loki waits a day before it begins; an erasure does not, so none can be cancelled. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import type { Erasure } from '../../../lib/proto/generated/logboom/v1/erasures.js';
+import type { Erasure, OtherRecords } from '../../../lib/proto/generated/logboom/v1/erasures.js';
 import { inLokiMode } from '../../query/common/loki-mode.js';
 import type { ListenerParts } from '../common/listener.js';
 import { asField } from '../http/search/time-range.js';
 import type { Exchange, HttpRoute } from '../http/server/exchange.js';
 import { parametersOf } from '../http/server/form.js';
-import { badParameter } from '../http/server/query.js';
+import { badParameter, UrlParameters } from '../http/server/query.js';
 import { LokiRequest, tenantTopics } from './search/request.js';
 
 const path = '/loki/api/v1/delete';
 
 export function deleteRoutes({ api, environment }: ListenerParts): HttpRoute[] {
   const ask = async (exchange: Exchange): Promise<void> => {
-    const request = new LokiRequest(exchange, await parametersOf(exchange), environment.clock.wallMs());
+    const request = new LokiRequest(exchange, await understoodParameters(exchange), environment.clock.wallMs());
     const query = inLokiMode(request.query());
     const startNanos = boundOf(request, 'start');
     if (startNanos === undefined) throw badParameter('start', 'is needed; 0 covers all history');
@@ -25,8 +25,11 @@ export function deleteRoutes({ api, environment }: ListenerParts): HttpRoute[] {
       startUnixNanos: asField(startNanos),
       endUnixNanos: end === undefined ? undefined : asField(end + 1n),
     };
-    await api.call('Erase', { query, ...request.tenants, ...range }, exchange.context);
-    exchange.send(204);
+    const { erasure, others } = await api.call('Erase', { query, ...request.tenants, ...range }, exchange.context);
+    exchange.send(204, undefined, {
+      'x-delete-request-id': erasure?.id,
+      ...(others && { warning: warningOf(others) }),
+    });
   };
   const list = async (exchange: Exchange): Promise<void> => {
     const tenants = tenantTopics(exchange);
@@ -46,6 +49,27 @@ export function deleteRoutes({ api, environment }: ListenerParts): HttpRoute[] {
     { method: 'GET', path, handle: list },
     { method: 'DELETE', path, handle: cancel },
   ];
+}
+
+/**
+ * Loki's other routes ignore what they do not know. Here that would erase more than the caller meant, as with `dry_run`,
+ * `limit` or a misspelt `end`.
+ */
+async function understoodParameters(exchange: Exchange): Promise<URLSearchParams> {
+  const hasBody = exchange.header('transfer-encoding') !== undefined || Number(exchange.header('content-length')) > 0;
+  if (hasBody && exchange.request.method === 'PUT')
+    throw new LogboomError('INVALID_ARGUMENT', 'A PUT takes its parameters in the URL. Send a body with POST.');
+  const parameters = await parametersOf(exchange);
+  // `max_interval` only tells Loki how to divide the work.
+  const known = new UrlParameters(parameters, ['query', 'start', 'end', 'max_interval']);
+  // A script whose variable is not set would erase up to the newest record.
+  if (known.text('end') === '') throw badParameter('end', 'is empty; leave it out to erase up to the newest record');
+  return parameters;
+}
+
+function warningOf({ records, isIncomplete }: OtherRecords): string {
+  const count = `${records}${isIncomplete ? ' or more' : ''}`;
+  return `299 logboom "Other records that have the text and stay: ${count}. The filter |= anywhere finds them."`;
 }
 
 /**

@@ -72,7 +72,9 @@ export function compileComparison(
   const decide = (values: ColumnValues, code: number): Verdict => {
     if (code === unknownCode) return verdicts.unsure;
     const number = filter.type === 'number' ? values.plainNumber(code) : NaN;
-    if (filter.type !== 'number' || Number.isNaN(number)) return verdictOf(values.text(code));
+    // Two numbers that round to the same float may still differ.
+    if (filter.type !== 'number' || Number.isNaN(number) || number === filter.value)
+      return verdictOf(values.text(code));
     return comparisons[filter.operator](number, filter.value) ? verdicts.holds : verdicts.fails;
   };
   return (rows, run) => {

@@ -10,15 +10,19 @@ export interface Matcher {
   readonly value: string;
 }
 
+export interface QuantityFilter {
+  readonly type: 'number' | 'duration' | 'bytes';
+  readonly name: string;
+  readonly operator: Comparison;
+  /** It is in seconds for a duration. */
+  readonly value: number;
+  /** The value as a decimal. It is present only if `String(value)` is another number. */
+  readonly exact?: string;
+}
+
 export type LabelFilter =
   | ({ readonly type: 'text' } & Matcher)
-  /** `value` is in seconds for a duration. */
-  | {
-      readonly type: 'number' | 'duration' | 'bytes';
-      readonly name: string;
-      readonly operator: Comparison;
-      readonly value: number;
-    }
+  | QuantityFilter
   /** This filter is written `name = ip("10.0.0.0/8")`. */
   | { readonly type: 'ip'; readonly name: string; readonly isNegated: boolean; readonly network: string }
   | { readonly type: 'and' | 'or'; readonly left: LabelFilter; readonly right: LabelFilter };

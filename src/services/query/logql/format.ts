@@ -1,4 +1,5 @@
 /** Writes a parsed query as text: on one line where that fits, and otherwise with a line for each stage and operand. */
+import { wholeProduct } from '../common/decimals.js';
 import type {
   BinaryOperation,
   Extraction,
@@ -71,8 +72,7 @@ function durationText(nanos: bigint): string {
   return text === '' ? '0s' : text;
 }
 
-function bytesText(bytes: number): string {
-  const whole = BigInt(Math.min(bytes, Number.MAX_VALUE));
+function bytesText(whole: bigint): string {
   const units = [...'EPTGMK'].flatMap((letter, index): [string, bigint][] => [
     [`${letter}iB`, 1024n ** BigInt(6 - index)],
     [`${letter}B`, 1000n ** BigInt(6 - index)],
@@ -92,9 +92,9 @@ function filterText(filter: LabelFilter): string {
     case 'number':
     case 'bytes':
     case 'duration': {
-      const { type, name, operator, value } = filter;
-      if (type === 'duration') return `${name} ${operator} ${durationText(BigInt(Math.round(value * 1e9)))}`;
-      return `${name} ${operator} ${type === 'bytes' ? bytesText(value) : numberText(value)}`;
+      const { type, name, operator, value, exact = numberText(value) } = filter;
+      if (type === 'duration') return `${name} ${operator} ${durationText(wholeProduct(exact, 1_000_000_000n))}`;
+      return `${name} ${operator} ${type === 'bytes' ? bytesText(wholeProduct(exact, 1n)) : exact}`;
     }
     case 'and':
     case 'or': {

@@ -172,6 +172,12 @@ export function numberOf(node: GrammarNode): number {
   return child(node, 'Sub') ? -value : value;
 }
 
+/** Returns the exact value of a Number, Bytes or LiteralExpr node. */
+export function decimalOf(node: GrammarNode): string {
+  const { token } = node.children.at(-1) ?? node;
+  return (child(node, 'Sub') ? '-' : '') + ('decimal' in token ? token.decimal : '');
+}
+
 export function durationNanosOf({ token }: GrammarNode): bigint {
   return token.kind === 'duration' ? token.value : 0n;
 }

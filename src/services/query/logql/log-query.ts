@@ -1,4 +1,5 @@
 /** Converts the grammar's nodes into a selector and its stages. */
+import { compareDecimals } from '../common/decimals.js';
 import { invalidQuery } from '../common/errors.js';
 import type {
   Comparison,
@@ -12,7 +13,7 @@ import type {
   StageKind,
   Stage,
 } from '../common/syntax.js';
-import { type GrammarNode, all, child, childAt, durationNanosOf, numberOf, stringOf } from './grammar.js';
+import { type GrammarNode, all, child, childAt, decimalOf, durationNanosOf, stringOf } from './grammar.js';
 
 /** @param node has the Selector and the PipelineExpr as its children */
 export function logQuery(query: string, node: GrammarNode): LogQuery {
@@ -139,8 +140,9 @@ export function labelFilter(node: GrammarNode): LabelFilter {
   const { text } = childAt(first, 1).token;
   if (isIp) return { type: 'ip', name, isNegated: text === '!=', network: stringOf(last) };
   const operator = (text === '=' ? '==' : text) as Comparison;
-  const value = childAt(first, 2);
-  if (value.name === 'Duration')
-    return { type: 'duration', name, operator, value: Number(durationNanosOf(value)) / 1e9 };
-  return { type: value.name === 'Bytes' ? 'bytes' : 'number', name, operator, value: numberOf(value) };
+  const literal = childAt(first, 2);
+  const type = literal.name === 'Duration' ? 'duration' : literal.name === 'Bytes' ? 'bytes' : 'number';
+  const exact = type === 'duration' ? `${durationNanosOf(literal)}e-9` : decimalOf(literal);
+  const value = Math.min(Number(exact), Number.MAX_VALUE);
+  return { type, name, operator, value, ...(compareDecimals(exact, String(value)) !== 0 && { exact }) };
 }

@@ -1,5 +1,6 @@
 /** Cuts a query into tokens, reads their values, and enforces the limits of its size. */
 import { isUtf8 } from 'node:buffer';
+import { wholeProduct } from '../common/decimals.js';
 import { invalidQuery } from '../common/errors.js';
 import type { FilterScope } from '../common/syntax.js';
 
@@ -9,7 +10,7 @@ const limits = { characters: 128 * 1024, operators: 300, parentheses: 128 };
 export type LogqlToken = { readonly text: string; readonly position: number } & (
   | { readonly kind: 'word' | 'symbol' }
   | { readonly kind: 'string'; readonly value: string; readonly scope?: FilterScope; readonly isIp?: true }
-  | { readonly kind: 'number' | 'bytes'; readonly value: number }
+  | { readonly kind: 'number' | 'bytes'; readonly value: number; readonly decimal: string }
   | { readonly kind: 'duration'; readonly value: bigint }
 );
 
@@ -168,14 +169,14 @@ const nanosOfUnit: Readonly<Record<string, bigint>> = {
 function quantity(query: string, position: number, text: string): LogqlToken {
   if (text.length <= 400) {
     if (Number.isFinite(Number(text)) && !/^0[bo]/i.test(text)) {
-      return { kind: 'number', text, position, value: Number(text) };
+      const decimal = /^0x/i.test(text) ? String(BigInt(text)) : text;
+      return { kind: 'number', text, position, value: Number(text), decimal };
     }
     const size = /^(\d+(?:\.\d*)?|\.\d+)(?:([kmgtpe])(i?))?b$/.exec(text.toLowerCase());
     if (size) {
       const power = size[2] === undefined ? 0 : 'kmgtpe'.indexOf(size[2]) + 1;
-      // Decimal units are applied as an exponent, because multiplying a fraction by a power of 1000 may round it down.
-      const value = size[3] === 'i' ? Number(size[1]) * 1024 ** power : Number(`${size[1]}e${3 * power}`);
-      return { kind: 'bytes', text, position, value: Math.floor(value) };
+      const bytes = wholeProduct(size[1] ?? '', (size[3] === 'i' ? 1024n : 1000n) ** BigInt(power));
+      return { kind: 'bytes', text, position, value: Number(bytes), decimal: String(bytes) };
     }
     const nanos = durationNanos(text.replace(/^-/, ''));
     if (nanos !== undefined) {

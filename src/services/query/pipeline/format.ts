@@ -5,18 +5,31 @@
  * Templates are evaluated eagerly. With lazy evaluation each would call the one before it, and a long query could
  * overflow the stack.
  */
+import { isErasureMode } from '../common/erasure-mode.js';
 import { invalidQuery } from '../common/errors.js';
 import type { LabelAssignment } from '../common/syntax.js';
 import type { LineBytes } from './needle.js';
 import { lineOf } from './needle.js';
 import type { CompiledStage, StageFailure, StageFields, Known, StagePosition, View } from './stage.js';
-import { addFailure, errorDetailsLabel, errorLabel, failureLabel, isErrorLabel, Layer, removeField } from './stage.js';
+import {
+  addFailure,
+  errorDetailsLabel,
+  errorLabel,
+  extractedSuffix,
+  failureLabel,
+  isErrorLabel,
+  Layer,
+  removeField,
+} from './stage.js';
 import { compileTemplate } from './templates/template.js';
 
 class FormatLayer extends Layer {
   newLine: LineBytes | undefined;
   /** '' removes a label. */
   readonly changes = new Map<string, string>();
+  /** The labels that were to be set from something in doubt, or by a template that failed. */
+  readonly doubted = new Set<string>();
+  isLineDoubted: boolean | undefined;
   failure: StageFailure | undefined;
   readonly #failure = (): StageFailure | undefined => this.failure;
 
@@ -35,6 +48,14 @@ class FormatLayer extends Layer {
     return !this.changes.has(name) && this.input.yields(name);
   }
 
+  override doubts(name: string): boolean {
+    return this.doubted.has(name) || (!this.changes.has(name) && this.input.doubts(name));
+  }
+
+  override doubtsLine(): boolean {
+    return this.isLineDoubted ?? this.input.doubtsLine();
+  }
+
   override fields(): StageFields {
     const fields = addFailure(this.input.fields(), this.failure);
     for (const [name, value] of this.changes) {
@@ -45,13 +66,54 @@ class FormatLayer extends Layer {
   }
 }
 
-export function compileLineFormat(source: string, place: StagePosition, input: View): CompiledStage {
+/** Notes whether a template has read anything that is in doubt. */
+class DoubtWatch extends Layer {
+  hasDoubt = false;
+
+  override line(): LineBytes {
+    this.hasDoubt ||= this.input.doubtsLine();
+    return this.input.line();
+  }
+
+  override label(name: string): string {
+    this.hasDoubt ||= this.input.doubts(name);
+    return this.input.label(name);
+  }
+
+  override fields(): StageFields {
+    // Every parser may give a name with this suffix, so it stands for the labels that a failure has kept away.
+    this.hasDoubt ||= this.input.doubts(extractedSuffix);
+    const fields = this.input.fields();
+    this.hasDoubt ||= [...fields.parsed.keys()].some((name) => this.input.doubts(name));
+    return fields;
+  }
+}
+
+/** Compiles a template for one view. In an erasure, it calls `onDoubt` if its result rests on a failure. */
+function compileFor(
+  view: View,
+  source: string,
+  place: StagePosition,
+  onDoubt: () => void,
+): () => string | StageFailure {
   const template = compileTemplate(source, place);
+  if (!isErasureMode(place.text)) return () => template(view);
+  return () => {
+    const watch = new DoubtWatch(view);
+    const result = template(watch);
+    if (watch.hasDoubt || typeof result !== 'string') onDoubt();
+    return result;
+  };
+}
+
+export function compileLineFormat(source: string, place: StagePosition, input: View): CompiledStage {
   const output = new FormatLayer(input);
+  const template = compileFor(input, source, place, () => (output.isLineDoubted = true));
   return {
     output,
     enter() {
-      const result = template(input);
+      output.isLineDoubted = false;
+      const result = template();
       output.newLine = typeof result === 'string' ? lineOf(result) : undefined;
       output.failure = typeof result === 'string' ? undefined : result;
       return true;
@@ -74,9 +136,14 @@ export function compileLabelFormat(
     const problem = `label_format cannot set ${forbidden}. To remove it, write | drop ${forbidden}.`;
     throw invalidQuery(place.text, place.position, problem);
   }
-  const templates = assignments.map((it) => ('template' in it ? compileTemplate(it.template, place) : undefined));
+  const doubtedResults: string[] = [];
+  const templates = assignments.map((it) =>
+    'template' in it ? compileFor(output, it.template, place, () => doubtedResults.push(it.name)) : undefined,
+  );
+  const isErasure = isErasureMode(place.text);
 
   function rename(from: string, name: string): void {
+    if (isErasure && output.doubts(from)) output.doubted.add(name);
     const value = output.label(from);
     if (value === '') return;
     if (from === errorLabel) output.changes.set(errorDetailsLabel, '');
@@ -87,6 +154,10 @@ export function compileLabelFormat(
     output,
     enter() {
       output.changes.clear();
+      if (isErasure) {
+        output.doubted.clear();
+        doubtedResults.length = 0;
+      }
       output.failure = undefined;
       let results: (string | StageFailure | undefined)[] | undefined;
       for (const [index, assignment] of assignments.entries()) {
@@ -94,7 +165,8 @@ export function compileLabelFormat(
           rename(assignment.from, assignment.name);
           continue;
         }
-        const result = (results ??= templates.map((template) => template?.(output)))[index];
+        const result = (results ??= templates.map((template) => template?.()))[index];
+        if (doubtedResults.includes(assignment.name)) output.doubted.add(assignment.name);
         if (typeof result === 'string') output.changes.set(assignment.name, result);
         else output.failure ??= result;
       }

@@ -1,19 +1,16 @@
 /** Implements label filters, such as `| status >= 500 and method = "GET"`. */
+import { isErasureMode } from '../common/erasure-mode.js';
 import type { Requirements } from '../common/records.js';
 import { textOfField } from '../common/searched-text.js';
-import type { Comparison, LabelFilter, Stage } from '../common/syntax.js';
+import type { Comparison, LabelFilter, QuantityFilter, Stage } from '../common/syntax.js';
 import { compileIp } from './ip.js';
 import { partlyRead } from './json.js';
 import { bothVerdicts, compileMatcher, equalitiesOf } from './matcher.js';
+import { compileOrder } from './quantity-order.js';
 import type { CompiledStage, StageFailure, StageFields, Known, StagePosition, MatchVerdict, View } from './stage.js';
 import { addFailure, compilationOf, errorDetailsLabel, failureLabel, isErrorLabel, Layer } from './stage.js';
-import { parseLogqlBytes, parseDurationSeconds, parseNumber } from './units.js';
 
-const conversions = {
-  number: { parse: parseNumber, what: 'a number' },
-  duration: { parse: parseDurationSeconds, what: 'a duration such as 1.5s' },
-  bytes: { parse: parseLogqlBytes, what: 'a size such as 20KB' },
-};
+const expected = { number: 'a number', duration: 'a duration such as 1.5s', bytes: 'a size such as 20KB' };
 
 export const comparisons: Readonly<Record<Comparison, (left: number, right: number) => boolean>> = {
   '==': (left, right) => left === right,
@@ -27,6 +24,7 @@ export const comparisons: Readonly<Record<Comparison, (left: number, right: numb
 /** The record as a condition sees it. The condition calls `fail` for a value that it cannot convert. */
 interface Subject {
   label(name: string): string;
+  doubts(name: string): boolean;
   fail(failure: StageFailure): void;
 }
 
@@ -77,14 +75,24 @@ export function compileLabelFilter(
   query = compilationOf(text),
 ): (label: Subject['label'], fail?: Subject['fail']) => boolean {
   const condition = compileCondition(stage.filter, { ...query, position: stage.position });
-  return (label, fail = () => undefined) => condition.holds({ label, fail });
+  return (label, fail = () => undefined) => condition.holds({ label, fail, doubts });
 }
+
+const doubts = (): boolean => false;
 
 function withUnknownFailure(known: Known): Known {
   return (name) => (isErrorLabel(name) ? undefined : known(name));
 }
 
 function compileCondition(filter: LabelFilter, place: StagePosition): Condition {
+  if ('left' in filter)
+    return combine(filter.type, compileCondition(filter.left, place), compileCondition(filter.right, place));
+  const test = compileTest(filter, place);
+  if (!isErasureMode(place.text)) return test;
+  return { ...test, holds: (subject) => !subject.doubts(filter.name) && test.holds(subject) };
+}
+
+function compileTest(filter: Exclude<LabelFilter, { readonly type: 'and' | 'or' }>, place: StagePosition): Condition {
   switch (filter.type) {
     case 'text': {
       const matcher = compileMatcher(filter, place);
@@ -96,11 +104,8 @@ function compileCondition(filter: LabelFilter, place: StagePosition): Condition 
     }
     case 'ip':
       return compileIpCondition(filter, place);
-    case 'and':
-    case 'or':
-      return combine(filter.type, compileCondition(filter.left, place), compileCondition(filter.right, place));
     default:
-      return compileComparison(filter);
+      return compileComparison(filter, place);
   }
 }
 
@@ -140,27 +145,32 @@ function combine(operator: 'and' | 'or', left: Condition, right: Condition): Con
   };
 }
 
-/** A value that cannot be converted passes, with an error. An error of an earlier stage makes no difference. */
-function compileComparison(filter: LabelFilter & { readonly type: 'number' | 'duration' | 'bytes' }): Condition {
-  const { name, value } = filter;
-  const { parse, what } = conversions[filter.type];
+/**
+ * A value that cannot be converted gets an error, and passes except in an erasure. An error of an earlier stage makes no
+ * difference.
+ */
+function compileComparison(filter: QuantityFilter, place: StagePosition): Condition {
+  const { name } = filter;
+  const what = expected[filter.type];
+  const orderOf = compileOrder(filter);
+  const passesFailures = !isErasureMode(place.text);
   const compare = comparisons[filter.operator];
   return {
     holds(subject) {
       const text = subject.label(name);
       if (text === '') return false;
-      const number = parse(text);
-      if (number !== undefined) return compare(number, value);
+      const order = orderOf(text);
+      if (order !== undefined) return compare(order, 0);
       // The error of a line that is cut short would hide this one, and a metric query would count the record.
       if (subject.label(errorDetailsLabel) === partlyRead.details) return false;
       subject.fail({ error: 'LabelFilterErr', details: `the value of ${name} is not ${what}` });
-      return true;
+      return passesFailures;
     },
     judge(known) {
       const text = known(name);
-      const number = text === undefined ? undefined : parse(text);
-      if (number !== undefined && compare(number, value)) return 'all';
-      return number !== undefined || text === '' ? 'none' : 'some';
+      const order = text === undefined ? undefined : orderOf(text);
+      if (order !== undefined && compare(order, 0)) return 'all';
+      return order !== undefined || text === '' ? 'none' : 'some';
     },
     canFail: true,
   };

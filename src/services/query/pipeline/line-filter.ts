@@ -1,4 +1,5 @@
 /** Implements `|= "text"`, `|~ "regexp"`, `|> "pattern"`, `|= ip("network")` and their negations. */
+import { isErasureMode } from '../common/erasure-mode.js';
 import type { Labels, Literal } from '../common/records.js';
 import { rememberingLast } from '../common/records.js';
 import type { SearchedFieldKind } from '../common/searched-text.js';
@@ -21,6 +22,11 @@ export interface LineMatcher {
 }
 
 export function compileLineFilter(filter: LineFilter, place: StagePosition, input: View): CompiledStage {
+  const stage = compileFilter(filter, place, input);
+  return isErasureMode(place.text) ? { ...stage, enter: () => !input.doubtsLine() && stage.enter() } : stage;
+}
+
+function compileFilter(filter: LineFilter, place: StagePosition, input: View): CompiledStage {
   const { kind, values, networks = [], isNegated, scope } = filter;
   const tests = [
     ...values.map((value) => compileTest(kind, value, place)),

@@ -109,6 +109,14 @@ class ParserLayer extends Layer {
     return this.input.yields(name) && this.#valueOf(name) === '';
   }
 
+  override doubts(name: string): boolean {
+    const { input } = this;
+    const isKept = input.label(name) !== '' && !input.yields(name);
+    if (isErrorLabel(name) || isKept || !mayGive(this.#parser, name)) return input.doubts(name);
+    // The fields before a mistake are certain, and any other may stand behind it.
+    return input.doubtsLine() || (this.#valueOf(name) === '' && (this.#read() !== undefined || input.doubts(name)));
+  }
+
   #valueOf(name: string): string {
     const parser = this.#parser;
     if (!mayGive(parser, name)) return '';

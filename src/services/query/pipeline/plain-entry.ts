@@ -53,6 +53,14 @@ export class StoredView implements View {
       : (this.#implied?.of(record, name) ?? '');
   }
 
+  doubts(): boolean {
+    return false;
+  }
+
+  doubtsLine(): boolean {
+    return false;
+  }
+
   yields(name: string): boolean {
     const record = this.record();
     if (record.labels.has(name) || record.attributes().has(name) || name === detectedLevelLabel) return false;

@@ -38,6 +38,10 @@ export interface View {
    * value.
    */
   yields(name: string): boolean;
+  /** Whether the label might have another value if no stage had failed. Only an erasure asks (erasure-mode.ts). */
+  doubts(name: string): boolean;
+  /** Like `doubts`, for the line. */
+  doubtsLine(): boolean;
   /** Returns new maps, which the caller may modify. Their values agree with `label`. */
   fields(): StageFields;
   /** Returns the budget that all templates share for this record. */
@@ -66,6 +70,14 @@ export abstract class Layer implements View {
 
   yields(name: string): boolean {
     return this.input.yields(name);
+  }
+
+  doubts(name: string): boolean {
+    return this.input.doubts(name);
+  }
+
+  doubtsLine(): boolean {
+    return this.input.doubtsLine();
   }
 
   fields(): StageFields {

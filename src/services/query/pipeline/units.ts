@@ -1,4 +1,5 @@
 /** Numbers, durations and sizes as LogQL reads them from labels. Each function returns undefined for other text. */
+import { wholeProduct } from '../common/decimals.js';
 
 const decimal = /^[+-]?(?:\d+(?:\.\d*)?|\.\d+)(?:e[+-]?\d+)?$/i;
 const infinity = /^[+-]?inf(?:inity)?$/i;
@@ -35,6 +36,14 @@ export function parseDurationSeconds(text: string): number | undefined {
   return (text.startsWith('-') ? 0 - nanos : nanos) / 1e9;
 }
 
+/** Returns, as a decimal, the seconds of a text that `parseDurationSeconds` accepts. */
+export function exactSeconds(text: string): string {
+  let nanos = 0n;
+  for (const [, amount = '', unit = ''] of text.matchAll(/([\d.]+)([^\d.]+)/g))
+    nanos += (wholeProduct(amount, 2n * BigInt(unitNanos.get(unit) ?? 0)) + 1n) / 2n;
+  return `${text.startsWith('-') ? -nanos : nanos}e-9`;
+}
+
 const size = /^(\d[\d,]*(?:\.\d*)?|\.\d+) *(?:([kmgtpe])(i?))?b?$/i;
 
 /**
@@ -44,9 +53,18 @@ const size = /^(\d[\d,]*(?:\.\d*)?|\.\d+) *(?:([kmgtpe])(i?))?b?$/i;
 export function parseLogqlBytes(text: string): number | undefined {
   const [, amount, prefix, binary] = size.exec(text) ?? [];
   if (amount === undefined) return undefined;
-  const power = prefix === undefined ? 0 : 'kmgtpe'.indexOf(prefix.toLowerCase()) + 1;
+  const power = powerOf(prefix);
   const digits = amount.replaceAll(',', '');
   // Decimal units are applied as an exponent, because 1.001 * 1000 is a little less than 1001.
   const bytes = Math.floor(binary ? Number(digits) * 1024 ** power : Number(`${digits}e${3 * power}`));
   return bytes < 2 ** 64 ? bytes : undefined;
 }
+
+/** Returns, as a decimal, the bytes of a text that `parseLogqlBytes` accepts. */
+export function exactBytes(text: string): string {
+  const [, amount = '', prefix, binary] = size.exec(text) ?? [];
+  return String(wholeProduct(amount.replaceAll(',', ''), (binary ? 1024n : 1000n) ** BigInt(powerOf(prefix))));
+}
+
+const powerOf = (prefix: string | undefined): number =>
+  prefix === undefined ? 0 : 'kmgtpe'.indexOf(prefix.toLowerCase()) + 1;

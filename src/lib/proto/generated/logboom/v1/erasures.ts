@@ -51,7 +51,10 @@ export interface ErasureExport {
 }
 
 export interface EraseRequest {
-  /** A log query. The records that Query would find with these four fields are erased, whole. */
+  /**
+   * A log query. The records that Query would find with these four fields are erased, whole, except those that pass a filter only
+   * because a stage has failed on them.
+   */
   readonly query: string;
   /** Empty: all that the caller may read or erase, except logboom.audit. */
   readonly topics: readonly string[];
@@ -86,6 +89,18 @@ export interface EraseResponse {
   /** This and the next are set for a dry run only. The oldest ten matches that the caller may read. */
   readonly samples: readonly Hit[];
   readonly scopeToken: string;
+  /** Not set if there are none. */
+  readonly others: OtherRecords | undefined;
+}
+
+/**
+ * The records that are no matches, though a search for the query's text finds them: in a label, in an attribute, behind escapes, or
+ * because another filter has left them out. They are those of the same selector and times that the caller may read.
+ */
+export interface OtherRecords {
+  readonly records: number;
+  /** There may be more: the count has stopped at 1,000, or its search has failed. */
+  readonly isIncomplete: boolean;
 }
 
 export interface ListErasuresRequest {
@@ -591,7 +606,7 @@ export const EraseRequest: MessageFns<EraseRequest> = {
 };
 
 function createBaseEraseResponse(): EraseResponse {
-  return { erasure: undefined, records: undefined, topics: [], samples: [], scopeToken: "" };
+  return { erasure: undefined, records: undefined, topics: [], samples: [], scopeToken: "", others: undefined };
 }
 
 export const EraseResponse: MessageFns<EraseResponse> = {
@@ -610,6 +625,9 @@ export const EraseResponse: MessageFns<EraseResponse> = {
     }
     if (message.scopeToken !== "") {
       writer.uint32(42).string(message.scopeToken);
+    }
+    if (message.others !== undefined) {
+      OtherRecords.encode(message.others, writer.uint32(50).fork()).join();
     }
     return writer;
   },
@@ -667,6 +685,14 @@ export const EraseResponse: MessageFns<EraseResponse> = {
             message.scopeToken = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 50) {
+              break;
+            }
+
+            message.others = OtherRecords.decode(reader, reader.uint32());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -691,6 +717,76 @@ export const EraseResponse: MessageFns<EraseResponse> = {
     message.topics = object.topics?.map((e) => ErasedTopic.fromPartial(e)) || [];
     message.samples = object.samples?.map((e) => Hit.fromPartial(e)) || [];
     message.scopeToken = object.scopeToken ?? "";
+    message.others = (object.others !== undefined && object.others !== null)
+      ? OtherRecords.fromPartial(object.others)
+      : undefined;
+    return message;
+  },
+};
+
+function createBaseOtherRecords(): OtherRecords {
+  return { records: 0, isIncomplete: false };
+}
+
+export const OtherRecords: MessageFns<OtherRecords> = {
+  encode(message: OtherRecords, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.records !== 0) {
+      writer.uint32(8).uint64(message.records);
+    }
+    if (message.isIncomplete !== false) {
+      writer.uint32(16).bool(message.isIncomplete);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OtherRecords {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOtherRecords() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.records = longToNumber(reader.uint64());
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.isIncomplete = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<OtherRecords>): OtherRecords {
+    return OtherRecords.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OtherRecords>): OtherRecords {
+    const message = createBaseOtherRecords() as any;
+    message.records = object.records ?? 0;
+    message.isIncomplete = object.isIncomplete ?? false;
     return message;
   },
 };

@@ -1,0 +1,56 @@
+/** What an erasure derives from its log query. */
+import type { LabelFilter, LogQuery, Stage } from '../../query/common/syntax.js';
+import { isErrorLabel } from '../../query/pipeline/stage.js';
+
+/**
+ * Returns the query by which `logboom search` finds the texts of this one, among the records of the same selector. The
+ * texts are those of the line filters or, without any, the values that labels must have. Returns undefined if there is
+ * no text, or if the query searches that widely itself.
+ */
+export function textSearchOf({ selector, stages }: LogQuery): LogQuery | undefined {
+  const wanted = stages.filter((stage) => stage.type === 'line-filter').filter(({ isNegated }) => !isNegated);
+  if (wanted.length === stages.length && wanted.every(({ scope }) => scope === 'anywhere')) return undefined;
+  const filters = wanted.length > 0 ? wanted : stages.flatMap(filtersForValues);
+  if (filters.length === 0) return undefined;
+  return { type: 'log', selector, stages: filters.map((filter) => ({ ...filter, scope: 'anywhere' })) };
+}
+
+function filtersForValues(stage: Stage): (Stage & { readonly type: 'line-filter' })[] {
+  if (stage.type !== 'label-filter') return [];
+  const { position } = stage;
+  return requiredTexts(stage.filter).map((values) => ({
+    ...({ type: 'line-filter', kind: 'text', isNegated: false } as const),
+    values,
+    position,
+  }));
+}
+
+/** A record that passes the filter has one text of each group. */
+function requiredTexts(filter: LabelFilter): string[][] {
+  if (!('left' in filter)) return isEquality(filter) && !isErrorLabel(filter.name) ? [[filter.value]] : [];
+  const [left, right] = [requiredTexts(filter.left), requiredTexts(filter.right)];
+  if (filter.type === 'and') return [...left, ...right];
+  return left[0] === undefined || right[0] === undefined ? [] : [[...left[0], ...right[0]]];
+}
+
+const isEquality = (filter: LabelFilter): filter is LabelFilter & { readonly type: 'text' } =>
+  filter.type === 'text' && filter.operator === '=' && filter.value !== '';
+
+/**
+ * Whether a node of release 0.3.0 may find more than the query asks for. Such a node compares numbers as floats, and
+ * lets a record pass because a stage has failed on it.
+ */
+export function isMisreadByOlderNodes({ stages }: LogQuery): boolean {
+  const hasParser = stages.some(({ type }) => type === 'json' || type === 'logfmt' || type === 'unpack');
+  const isMisread = (filter: LabelFilter): boolean => {
+    if ('left' in filter) return isMisread(filter.left) || isMisread(filter.right);
+    if (filter.type === 'text') return hasParser && !isErrorLabel(filter.name) && !isEquality(filter);
+    return filter.type !== 'ip';
+  };
+  const lastFilter = stages.findLastIndex(({ type }) => type === 'label-filter' || type === 'line-filter');
+  return stages.some((stage, index) =>
+    stage.type === 'label-filter'
+      ? isMisread(stage.filter)
+      : index < lastFilter && (stage.type === 'line-format' || stage.type === 'label-format'),
+  );
+}
