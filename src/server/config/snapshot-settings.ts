@@ -71,6 +71,11 @@ export const snapshotSettings = {
       description:
         'Maximum number of snapshots that the node takes at a time. The same limit applies separately to states that it streams to other nodes, and to snapshots that it installs.',
     }),
+    throttle: flag({
+      default: true,
+      description:
+        'Slows snapshots down while the node serves appends and reads. Without it, snapshots end sooner and cost appends more.',
+    }),
     bytesPerSecond: bytes({
       default: 0,
       min: 0,

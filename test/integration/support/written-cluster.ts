@@ -9,7 +9,7 @@ import { StreamChecker } from './stream-checker.js';
 import { Writer } from './writers.js';
 import type { WriterOptions } from './writers.js';
 import { patienceMs } from '../../support/patience.js';
-import { rounds } from '../../support/rounds.js';
+import { isSoak, rounds } from '../../support/rounds.js';
 
 /** Log files roll, stores are flushed and snapshots come due many times in a minute. */
 export function settingsWith(repository: string, snapshots: Settings = {}): Settings {
@@ -19,7 +19,8 @@ export function settingsWith(repository: string, snapshots: Settings = {}): Sett
     wal: { segmentBytes: '1MiB', cacheBytes: '1MiB', spareSegments: 1 },
     stateStore: { flushBytes: '128KiB', dirtyBudgetBytes: '1MiB', flushAgeMs: 300 },
     disk: { lowWaterMarkBytes: 0 },
-    snapshots: { repository, logBytes: '512KiB', maxAgeMs: '1h', ...snapshots },
+    // Under these writers a throttled snapshot takes half a minute of a slow machine.
+    snapshots: { repository, logBytes: '512KiB', maxAgeMs: '1h', throttle: isSoak, ...snapshots },
     trim: { bootstrapHoldMs: '5s', delayMs: 0 },
     shutdown: { drainMs: '5s' },
   };

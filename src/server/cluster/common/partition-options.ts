@@ -66,6 +66,7 @@ function archivingOptions({ snapshots, stateStore, trim }: Configuration): Archi
     ageMs: snapshots.maxAgeMs,
     compareMs: stateStore.compareEveryMs,
     bytesPerSecondMax: snapshots.bytesPerSecond === 0 ? Number.POSITIVE_INFINITY : snapshots.bytesPerSecond,
+    busyShare: snapshots.throttle ? defaultArchivingOptions.busyShare : 1,
     manifestsKept: snapshots.keep,
     hoursKept: hoursKeptOf({ snapshots }),
     graceMs: snapshots.collectGraceMs,
