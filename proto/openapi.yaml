@@ -1254,6 +1254,7 @@ components:
         value: { type: string, description: Present for valid UTF-8. }
         value_base64: { type: string, description: Present for other bytes. }
         erased: { type: boolean, description: 'Present for an erased record, whose value is empty.' }
+        lost: { type: boolean, description: 'Present, with `erased`, for a record of which no copy was left.' }
         timestamp_unix_nanos: { type: string, description: "The sender's own time, as a decimal number." }
         labels: { $ref: '#/components/schemas/Attributes' }
         attributes: { $ref: '#/components/schemas/Attributes' }

@@ -8,11 +8,12 @@ import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { escapeControls, formatBytes, formatCount, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
-import { ProgressBar } from '../output/progress.js';
+import { ProgressBar, progressLine } from '../output/progress.js';
 import type { ProgressBarState } from '../output/progress.js';
 import { readServerConfiguration } from '../common/server-configuration.js';
 import type {
   ArchiveVerification,
+  LostRecords,
   RestoredPartition,
   RestoreNotice,
   RestorePlan,
@@ -48,17 +49,26 @@ const repositoryOf = (options: RepositoryOptions): string | undefined =>
 const configPathOf = (io: CommandIo, { config }: RepositoryOptions): string | undefined =>
   config ?? io.env['LOGBOOM_CONFIG'];
 
-/** Runs `work`, and shows a progress line on a terminal. */
+const progressNoteMs = 10_000;
+
+/** Runs `work`, and shows a progress line. Without a terminal, a line is added now and then. */
 async function withProgress<Result>(
-  { io, format }: CommandContext,
+  context: CommandContext,
   work: (report: (progress: SnapshotProgress) => void, line: ProgressBar) => Promise<Result>,
 ): Promise<Result> {
+  const { io, format } = context;
+  const startedMs = performance.now();
+  let notedMs = startedMs;
   let state: ProgressBarState = { bytes: 0, totalBytes: undefined };
   const line = new ProgressBar(io.stderr, () => state);
   if (format === 'text') line.start();
   try {
     return await work(({ bytesDone, bytesTotal }) => {
       state = { bytes: bytesDone, totalBytes: bytesTotal || undefined };
+      const nowMs = performance.now();
+      if (format !== 'text' || io.stderr.isTTY === true || nowMs < notedMs + progressNoteMs) return;
+      notedMs = nowMs;
+      context.note(progressLine(state, nowMs - startedMs, 80));
     }, line);
   } finally {
     line.stop();
@@ -243,7 +253,7 @@ export function addRestoreCommand(snapshot: Command, io: CommandIo): void {
     .command('restore')
     .description("restore a node's data directory from a repository, after all nodes are lost")
     .option('--join <cluster>', "restore a further node of this new cluster; the first node's restore prints the id")
-    .option('--allow-missing', 'restore partitions that have no snapshot as empty')
+    .option('--allow-missing', 'give up damaged segments, and partitions that have no snapshot')
     .option('--without <manifest...>', 'snapshots to exclude')
     .option('--dry-run', 'only show what would be restored')
     .allowUnknownOption()
@@ -263,6 +273,9 @@ and exports that need your attention, and what to do about each.
 For a cluster, restore one node first. Then restore each other node with --join
 and the id that the first printed, and start them all. If the command is
 interrupted, run it again.
+
+With --allow-missing, a damaged or missing segment costs only its own records.
+The command names their topics, seqs and times, and readers get a gap.
 
 Examples:
   logboom snapshot restore --config /etc/logboom.yaml --dry-run
@@ -284,9 +297,8 @@ interface RestoreCommandOptions extends RepositoryOptions {
 async function restore(io: CommandIo, options: RestoreCommandOptions, flags: readonly string[]): Promise<void> {
   const context = makeContext(io, options.output);
   const { signal, output, format } = context;
-  const isOfPlan = (options.without ?? []).length > 0 || options.allowMissing === true;
-  if (options.join !== undefined && isOfPlan)
-    throw new UsageError('--without and --allow-missing are for the first node, which chooses the snapshots for all');
+  if (options.join !== undefined && (options.without ?? []).length > 0)
+    throw new UsageError('--without is for the first node, which chooses the snapshots for all');
   const given = repositoryOf(options);
   const chosen = given === undefined ? flags : [...flags, `--snapshots-repository=${given}`];
   const configuration = await readServerConfiguration(io, configPathOf(io, options), chosen);
@@ -294,7 +306,8 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
   if (url === '')
     throw new UsageError('no repository: give --repository, or a configuration with snapshots.repository');
   const target = { nodeId: configuration.nodeId, dataDirectory: path.resolve(configuration.dataDir) };
-  const { planRestore, restoreNode, reviewRestore, withRepository } = await import('../../node/index.js');
+  const { foreseeLosses, lostRecordsText, planRestore, restoreNode, reviewRestore, withRepository } =
+    await import('../../node/index.js');
   const work = withRepository(url, { signal, writes: options.dryRun !== true }, (repository, environment) =>
     withProgress(context, async (report, line) => {
       const show = async (text: string, json: object): Promise<void> => {
@@ -312,7 +325,8 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
       const showNotices = async (): Promise<void> => {
         if (format === 'text' && notices.length > 0) await show(noticesText(notices), {});
       };
-      const onRestored = (partition: RestoredPartition): Promise<void> => show(partitionText(partition), partition);
+      const onRestored = (partition: RestoredPartition): Promise<void> =>
+        show(partitionText(partition, lostRecordsText), partition);
       const request = {
         sourceClusterId: options.cluster,
         joinPlan: options.join,
@@ -321,13 +335,16 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
         signal,
         onPlan,
         onRestored,
-        onProgress: (_: number, progress: SnapshotProgress) => report(progress),
+        onProgress: report,
       };
       if (options.dryRun === true) {
         const plan = await planRestore(environment, repository, configuration, request);
         // The restore itself draws another id, so this one would only mislead into a --join that fails.
         await onPlan(options.join === undefined ? { ...plan, clusterId: '' } : plan, false);
-        for (const partition of plan.partitions) await onRestored({ ...partition, streams: undefined });
+        for (const partition of plan.partitions) {
+          const lost = await foreseeLosses(repository, plan, partition, signal);
+          await onRestored({ ...partition, streams: undefined, ...(lost.length > 0 && { lost }) });
+        }
         await showNotices();
         if (skipsForSegment(plan)) context.note(spareSegmentAdvice);
         context.note('nothing was written: this was a dry run');
@@ -383,7 +400,10 @@ function lossText({ partitions }: RestorePlan): string {
   return `${lines.join('\n')}\n`;
 }
 
-function partitionText({ id, snapshot, skipped, streams, lostObjects = [] }: RestoredPartition): string {
+function partitionText(
+  { id, snapshot, skipped, streams, lost = [] }: RestoredPartition,
+  recordsText: (lost: LostRecords) => string,
+): string {
   const lines: string[] = [];
   if (snapshot === undefined) lines.push(`partition ${id}: no snapshot, starts empty`);
   else {
@@ -394,12 +414,12 @@ function partitionText({ id, snapshot, skipped, streams, lostObjects = [] }: Res
     );
   }
   for (const { lsn, problem } of skipped) lines.push(`  skipped LSN ${formatCount(lsn)}: ${problem}`);
-  if (lostObjects.length > 0) {
+  if (lost.length > 0) lines.push(`  restored without ${plural(lost.length, 'segment')} that the repository has lost:`);
+  for (const records of lost) lines.push(`    ${recordsText(records)} (${records.object})`);
+  if (lost.some(({ isGivenUp }) => !isGivenUp))
     lines.push(
-      `  restored without ${plural(lostObjects.length, 'segment')} that the repository has lost, such as ${lostObjects[0]}`,
-      '  "logboom status" will name the records; see "An object is lost" in docs/operate/tiering.md',
+      '  Reads of these records fail until they are put back or given up: see "A damaged segment" in docs/operate/recovery.md',
     );
-  }
   return `${lines.join('\n')}\n`;
 }
 
@@ -409,7 +429,7 @@ const skipsForSegment = ({ partitions }: RestorePlan): boolean =>
 /** All snapshots since a segment was sealed share it, so one object can cost hours that one file would bring back. */
 const spareSegmentAdvice =
   'Newer snapshots were skipped because a segment is missing or cut short. An old node or a backup may have its file, which ' +
-  'brings their records back. Before you start any node, see "If a restore fails" in docs/operate/recovery.md.';
+  'brings their records back. With --allow-missing, only the records of that segment are lost. Before you start any node, see "If a restore fails" in docs/operate/recovery.md.';
 
 const noticesShownMax = 10;
 

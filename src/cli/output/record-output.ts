@@ -24,6 +24,18 @@ export interface PrintOptions {
 export const attributesOption = (): Option =>
   new Option('-a, --attributes', 'in text, also show the sender’s time, labels and attributes');
 
+/** Joins lost records into ranges. They may come backward, and mixed with those of other shards. */
+class LostRuns {
+  readonly runs: { readonly topic: string; readonly shard: number; fromSeq: number; toSeq: number }[] = [];
+
+  add({ topic, shard, seq }: LogRecord): void {
+    const run = this.runs.findLast((each) => each.topic === topic && each.shard === shard);
+    if (run?.toSeq === seq) run.toSeq += 1;
+    else if (run?.fromSeq === seq + 1) run.fromSeq = seq;
+    else this.runs.push({ topic, shard, fromSeq: seq, toSeq: seq + 1 });
+  }
+}
+
 /** Turns records into output, in portions that fit what a pipe takes at once. */
 export class RecordPrinter {
   readonly #context: CommandContext;
@@ -40,7 +52,12 @@ export class RecordPrinter {
     const { output, format } = this.#context;
     let parts: Uint8Array[] = [];
     let bytes = 0;
+    const gaps = new LostRuns();
     for (const record of records) {
+      if (record.lost) {
+        gaps.add(record);
+        continue;
+      }
       for (const part of this.#parts(record, format, style)) {
         parts.push(part);
         bytes += part.length;
@@ -52,6 +69,13 @@ export class RecordPrinter {
       bytes = 0;
     }
     if (bytes > 0) await output.write(Buffer.concat(parts, bytes));
+    for (const gap of gaps.runs) {
+      const { topic, shard, fromSeq, toSeq } = gap;
+      const place = shard > 0 || topic !== '' || (style.shardCount ?? 1) > 1 ? ` of ${topic}#${shard}` : '';
+      if (format === 'json')
+        await output.write(toJsonLine({ gap: { ...gap, topic: topic || undefined, reason: 'RECORDS_LOST' } }));
+      else this.#context.note(`gap: seqs ${fromSeq} to ${toSeq - 1}${place} are lost`);
+    }
   }
 
   #parts(record: LogRecord, format: OutputFormat, style: RecordStyle): Uint8Array[] {

@@ -76,6 +76,11 @@ export class LogRecord {
     return isErasedRecord(this.batch.bytes, this.#start, this.#end);
   }
 
+  /** No copy of the record was left, and it was given up. It counts as erased too, and its append time is approximate. */
+  get lost(): boolean {
+    return this.lsn === 0 && this.erased;
+  }
+
   get value(): Buffer {
     const { bytes } = this.batch;
     const start = soleValueStart(bytes, this.#start, this.#end);

@@ -19,7 +19,13 @@ import { applyDeleteStream } from './commands/delete-stream.js';
 import { applyDropProducers } from './commands/drop-producers.js';
 import { applyEraseRecords, applyForgetErased } from './commands/erasure-commands.js';
 import { applyResetTime } from './commands/reset-time.js';
-import { applyAbortSegments, applyBeginSegment, applySealSegment } from './commands/segment-commands.js';
+import {
+  applyAbortSegments,
+  applyBeginSegment,
+  applyLoseSegment,
+  applySealSegment,
+  loseSegments,
+} from './commands/segment-commands.js';
 import { applySetFirstSeq } from './commands/set-first-seq.js';
 import { applyCreateShard, applyDeleteShard, applyUpdateShard } from './commands/shard-commands.js';
 import { applyUpdateProducer } from './commands/update-producer.js';
@@ -102,8 +108,16 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
    * Starts new epochs for the streams that a restore returns to their state in a snapshot. This is not a command. It
    * runs before the first entry of the new log and takes the place of one entry, with the same effects on every
    * replica.
+   *
+   * @param lostIds the segments that the restore gives up
    */
-  fork(lsn: Lsn, streamIds: readonly number[], salt: number, transaction: StateTransaction): void {
+  fork(
+    lsn: Lsn,
+    streamIds: readonly number[],
+    salt: number,
+    transaction: StateTransaction,
+    lostIds: ReadonlySet<number> = new Set(),
+  ): void {
     assert(lsn > this.#appliedLsn, () => `a fork at ${lsn} after ${this.#appliedLsn} was applied`);
     for (const id of streamIds) {
       const stream = this.#streams.applyingById(id);
@@ -112,6 +126,7 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
       stream.forks = [...stream.forks, ended].slice(-forksKept);
       stream.epoch = forkedEpoch(stream.epoch, salt);
       this.#streams.store(stream, transaction);
+      loseSegments(stream, lostIds, { lsn, streams: this.#streams, segments: this.#segments, transaction });
     }
     this.#appliedLsn = lsn;
   }
@@ -190,6 +205,8 @@ function applyCommand(command: StreamsCommand, context: ApplyContext): StreamsRe
       return applySealSegment(command, context);
     case 'abort-segments':
       return applyAbortSegments(command, context);
+    case 'lose-segment':
+      return applyLoseSegment(command, context);
     case 'erase-records':
       return applyEraseRecords(command, context);
     case 'forget-erased':

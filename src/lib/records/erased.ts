@@ -5,6 +5,9 @@ import { LabelledRecords, recordOffsets, sliceRecords } from './windows.js';
 
 const erasedRecord = Uint8Array.of(recordTag, erasedFields.length, ...erasedFields);
 
+export const erasedRecordSet = (recordCount: number): Uint8Array =>
+  Buffer.alloc(recordCount * erasedRecord.length, erasedRecord);
+
 /** @param start where the record's fields begin, after its tag and length */
 export const isErasedRecord = (bytes: Uint8Array, start: number, end: number): boolean =>
   end - start === 2 && bytes[start] === erasedFields[0] && bytes[start + 1] === erasedFields[1];

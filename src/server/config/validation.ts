@@ -3,6 +3,7 @@ import path from 'node:path';
 import { formatAddress, isEverywhere, isLoopback, withoutBrackets } from '../../lib/base/address.js';
 import { formatExactBytes } from '../../lib/base/units.js';
 import { localLimitNames } from '../../lib/base/topic-settings.js';
+import { metadataLimits } from '../../core/metadata/index.js';
 import { parseObjectStoreLocation } from '../../core/object-store/index.js';
 import { filesInTotalMin } from '../../lib/own-logs/limits.js';
 import { listenerViolations } from './listener-validation.js';
@@ -352,8 +353,8 @@ function linkViolations(configuration: Configuration): Violation[] {
   ];
 }
 
-/** All initial members vote in the metadata group, and a group of more voters is slower without being safer. */
-const nodesMax = 7;
+/** A restore needs the list to hold every node that a cluster may have. */
+const { nodesMax } = metadataLimits;
 /** With fewer heartbeats per election timeout, one late heartbeat would start an election. */
 const heartbeatsPerElectionMin = 3;
 

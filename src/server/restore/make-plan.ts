@@ -17,7 +17,7 @@ export interface PlanOptions {
   readonly sourceClusterId: string | undefined;
   /** Names of manifests to exclude. */
   readonly without: readonly string[];
-  /** Whether partitions without a usable snapshot may begin empty. */
+  /** Whether segments without an intact object are given up, and partitions without a usable snapshot begin empty. */
   readonly allowMissing: boolean;
   readonly signal: AbortSignal;
 }
@@ -50,6 +50,7 @@ export async function makePlan(
       .map(({ id, linkAddress }) => ({ id: asNodeId(id), linkAddress, incarnation: hex() }))
       .toSorted((one, other) => one.id - other.id),
     partitions,
+    allowMissing: options.allowMissing,
   };
 }
 
@@ -146,7 +147,7 @@ interface Choice {
 
 async function chooseSnapshot(
   archive: PartitionArchive,
-  { without, signal }: Pick<PlanOptions, 'without' | 'signal'>,
+  { without, allowMissing, signal }: ChoiceOptions,
 ): Promise<Choice> {
   const confirmed = await archive.confirmations({ signal });
   const skipped: SkippedSnapshot[] = [];
@@ -158,7 +159,7 @@ async function chooseSnapshot(
       try {
         const manifest = await archive.read(name, { signal });
         // No replica has a file of a remote segment, so an older snapshot would lack it too. The restore reports it as lost.
-        const needed = { ...manifest, segments: localSegmentsOf(manifest) };
+        const needed = { ...manifest, segments: allowMissing ? [] : localSegmentsOf(manifest) };
         await archive.requireObjects(`${archive.prefixes.manifests}${name}`, needed, { signal });
         await archive.requireConfirmed(manifest, name, { signal });
         return { chosen: { name, manifest }, skipped };
@@ -175,7 +176,8 @@ async function chooseSnapshot(
 function factsOf({ name, manifest }: NonNullable<Choice['chosen']>): NonNullable<PlannedPartition['snapshot']> {
   const { lsn, term, createdUnixMs } = manifest;
   const bytes = snapshotBytes(manifest);
-  return { manifest: name, manifestSha256: manifestSha256(manifest), lsn, term, createdUnixMs, bytes };
+  const localBytes = snapshotBytes({ ...manifest, segments: localSegmentsOf(manifest) });
+  return { manifest: name, manifestSha256: manifestSha256(manifest), lsn, term, createdUnixMs, bytes, localBytes };
 }
 
 /** Streams are located by hash slot, so every slot must map to the same partition as before. */
@@ -253,7 +255,7 @@ function checkMissing(
   throw new LogboomError(
     'SNAPSHOT_NOT_FOUND',
     `cluster ${clusterId} has no usable snapshot of partition ${which.join(', ')}. With ` +
-      '--allow-missing, such partitions are restored empty, and their streams are lost',
+      '--allow-missing, a missing segment costs only its own records, and a partition without a snapshot is restored empty',
     { facts: { cluster: clusterId, partitions: missing.map(({ id }) => id).join(' ') } },
   );
 }

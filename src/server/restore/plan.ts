@@ -30,6 +30,8 @@ const partitionSchema = z.object({
       /** This time is from the clock of the node that took the snapshot. */
       createdUnixMs: z.number(),
       bytes: z.number(),
+      /** The part of `bytes` that comes to the disk. Plans of release 0.3.0 lack this field. */
+      localBytes: z.number().optional(),
     })
     .optional(),
   /** Newer snapshots that cannot be used, and why. */
@@ -51,6 +53,8 @@ export const planSchema = z.object({
     .array(z.object({ id: z.int().min(1).transform(asNodeId), linkAddress: z.string(), incarnation: identity }))
     .min(1),
   partitions: z.array(partitionSchema),
+  /** Whether every node gives up the segments that have no intact object. Plans of release 0.3.0 lack this field. */
+  allowMissing: z.boolean().optional(),
 });
 
 export type RestorePlan = z.infer<typeof planSchema>;

@@ -28,18 +28,9 @@ import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { asNodeId, asReplicaId, type NodeId, type PartitionId } from '../../lib/base/ids.js';
 import { nextIdentity } from '../../lib/base/ports/random.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
-import {
-  beginLogs,
-  restoreReplica,
-  SegmentFiles,
-  segmentsDirectory,
-  segmentTarget,
-} from '../../core/partition/index.js';
-import type { ReplicaPlacement, RestoredLog, RestoredReplica } from '../../core/partition/index.js';
-import { copyRemoteSegments, manifestSha256, restorePlanName, restoreSnapshot } from '../../core/snapshot/index.js';
-import type { Manifest, PartitionArchive, SnapshotProgress, SnapshotRepository } from '../../core/snapshot/index.js';
-import { LevelDbProvider, openStateStore } from '../../core/state-store/index.js';
-import { StreamsStateMachine } from '../../core/streams/index.js';
+import { beginLogs, type ReplicaPlacement, type RestoredLog } from '../../core/partition/index.js';
+import { restorePlanName, type SnapshotProgress, type SnapshotRepository } from '../../core/snapshot/index.js';
+import { LevelDbProvider } from '../../core/state-store/index.js';
 import { initialCommand } from '../cluster/formation/cluster-start.js';
 import { writeFormationRecord } from '../cluster/common/formation-record.js';
 import { confStateOf } from '../cluster/common/own-replicas.js';
@@ -47,23 +38,27 @@ import { replicationFactorOf, type Configuration } from '../config/index.js';
 import { lockForRestore, restoredFile, writeIdentity } from '../cluster/common/data-directory.js';
 import { partitionManagerOptions } from '../cluster/common/partition-options.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../lib/platform/checksummed-json.js';
+import type { LostRecords } from './lost-segments.js';
 import { makePlan, configuredNodes, type PlanOptions } from './make-plan.js';
 import { claimName, encodePlan, parsePlan, planSchema, formationRecordOf } from './plan.js';
 import type { PlannedPartition, PlannedSnapshot, RestorePlan } from './plan.js';
+import { restorePartition } from './restore-partition.js';
 
 export interface RestoreOptions extends PlanOptions {
   /** The id of the new cluster, when another node has made the plan. */
   readonly joinPlan: string | undefined;
   /** This is called once, before anything is restored. */
   readonly onPlan?: (plan: RestorePlan, isResumed: boolean) => Promise<void>;
-  readonly onProgress?: (partition: PartitionId, progress: SnapshotProgress) => void;
+  /** The progress covers all partitions of this node. */
+  readonly onProgress?: (progress: SnapshotProgress) => void;
   readonly onRestored?: (partition: RestoredPartition) => Promise<void>;
 }
 
 export interface RestoredPartition extends PlannedPartition {
   /** The number of streams; undefined if this node does not hold the partition, or the partition starts empty. */
   readonly streams: number | undefined;
-  /** The names of lost objects whose segments existed only in the repository. The field is absent if there are none. */
+  /** The records and the names of the objects that are damaged or missing. The fields are absent if there are none. */
+  readonly lost?: readonly LostRecords[];
   readonly lostObjects?: readonly string[];
 }
 
@@ -259,7 +254,7 @@ class NodeRestore {
 
   async run(): Promise<void> {
     const { plan, nodeId } = this.#held;
-    const { signal, onRestored } = this.#options;
+    const { signal, allowMissing, onProgress, onRestored } = this.#options;
     const { disk } = this.#environment;
     const directory = this.#directory;
     await this.#repository.writeDocument(plan.clusterId, restorePlanName, encodePlan(plan), { signal });
@@ -269,87 +264,39 @@ class NodeRestore {
     }
     await disk.syncDirectory(directory);
     const logs: RestoredLog[] = [];
+    const bytesTotal = ownSnapshots(plan, nodeId).reduce((sum, { bytes }) => sum + bytes, 0);
+    let bytesBefore = 0;
     for (const partition of plan.partitions) {
-      const placement = placementOf(plan, nodeId, partition.id);
-      let streams: number | undefined;
-      let lostObjects: string[] = [];
-      if (placement !== undefined && partition.snapshot !== undefined) {
-        const archive = this.#repository.partition(plan.sourceClusterId, partition.id);
-        const manifest = await readPlanned(archive, partition.snapshot, signal);
-        lostObjects = await this.#copyRemoteSegments(archive, manifest);
-        const restored = await this.#restore(placement, partition.snapshot, archive, manifest);
-        logs.push({ partitionId: partition.id, replicaId: placement.replicaId, start: restored.start });
-        streams = restored.streams;
+      const { id, snapshot } = partition;
+      const placement = placementOf(plan, nodeId, id);
+      if (placement === undefined || snapshot === undefined) {
+        await onRestored?.({ ...partition, streams: undefined });
+        continue;
       }
-      await onRestored?.({ ...partition, streams, ...(lostObjects.length > 0 && { lostObjects }) });
+      const { start, streams, lost } = await restorePartition({
+        environment: this.#environment,
+        repository: this.#repository,
+        plan,
+        nodeId,
+        placement,
+        snapshot,
+        directory: `${directory}/partitions/${id}`,
+        sizing: this.#sizing,
+        // A node of release 0.3.0 may have followed a plan without this field, and it has stored no verdict.
+        allowMissing: plan.allowMissing !== undefined && (plan.allowMissing || allowMissing),
+        signal,
+        onProgress: (bytesDone) => onProgress?.({ bytesDone: bytesBefore + bytesDone, bytesTotal }),
+      });
+      bytesBefore += snapshot.bytes;
+      logs.push({ partitionId: id, replicaId: placement.replicaId, start });
+      const losses = lost.length > 0 && { lost, lostObjects: lost.map(({ object }) => object) };
+      await onRestored?.({ ...partition, streams, ...losses });
     }
     signal.throwIfAborted();
     await beginLogs(this.#environment, this.#sizing.wal ?? {}, `${directory}/wal`, logs);
     await claim(this.#repository, this.#held, signal);
     await writeFormationRecord(this.#environment, directory, formationRecordOf(plan));
     await this.#writeIdentity();
-  }
-
-  async #restore(
-    { partitionId, confState }: ReplicaPlacement,
-    snapshot: PlannedSnapshot,
-    archive: PartitionArchive,
-    manifest: Manifest,
-  ): Promise<RestoredReplica> {
-    const { disk, crc32, clock } = this.#environment;
-    const { plan } = this.#held;
-    const { signal, onProgress } = this.#options;
-    const { storeProvider, storeSizes, importReserveBytes } = this.#sizing;
-    const sizes = storeSizes === undefined ? {} : { sizes: storeSizes };
-    const store = `${this.#directory}/partitions/${partitionId}`;
-    const files = await SegmentFiles.open(this.#environment, segmentsDirectory(store));
-    return restoreReplica({
-      disk,
-      crc32,
-      manifest,
-      directory: store,
-      confState,
-      salt: plan.salt,
-      createMachine: () => new StreamsStateMachine(),
-      openStore: (directory) => openStateStore({ directory, provider: storeProvider, clock, crc32, ...sizes }),
-      restore: (directory) =>
-        restoreSnapshot({
-          source: archive,
-          manifest,
-          directory,
-          disk,
-          storeProvider,
-          crc32,
-          ...sizes,
-          segments: segmentTarget(files, (segment, fetching) =>
-            archive.readSegment(segment, fetching).catch((error: unknown) => {
-              throw isLogboomError(error, 'SNAPSHOT_CORRUPT') ? withSpareFile(error, files.pathOf(segment)) : error;
-            }),
-          ),
-          reserveBytes: importReserveBytes?.(partitionId) ?? 0,
-          logicalView: (state) => new StreamsStateMachine().logicalView(state),
-          signal,
-          onProgress: (progress) => onProgress?.(partitionId, progress),
-        }).catch((error: unknown) => {
-          throw isLogboomError(error, 'SNAPSHOT_CORRUPT') ? isDamaged(error, snapshot, this.#held.plan) : error;
-        }),
-    });
-  }
-
-  /** Returns the names of the objects that are lost. */
-  async #copyRemoteSegments(source: PartitionArchive, manifest: Manifest): Promise<string[]> {
-    const { plan, nodeId } = this.#held;
-    const { signal, onProgress } = this.#options;
-    const { partitionId } = manifest;
-    const lost = await copyRemoteSegments({
-      source,
-      target: this.#repository.partition(plan.clusterId, partitionId),
-      manifest,
-      start: plan.nodes.findIndex(({ id }) => id === nodeId) / plan.nodes.length,
-      signal,
-      onProgress: (progress) => onProgress?.(partitionId, progress),
-    });
-    return lost.map(({ name }) => `${source.prefixes.segments}${name}`);
   }
 
   /** Writes node.json, which makes the directory usable by a node. */
@@ -381,18 +328,8 @@ function placementOf(plan: RestorePlan, nodeId: NodeId, partitionId: PartitionId
   return { partitionId, replicaId: asReplicaId(own.replicaId), confState: confStateOf(voters) };
 }
 
-/** Reads the manifest, and checks that it is exactly the one that the plan names. */
-async function readPlanned(
-  archive: PartitionArchive,
-  snapshot: PlannedSnapshot,
-  signal: AbortSignal,
-): Promise<Manifest> {
-  const { manifest: name, manifestSha256: expected } = snapshot;
-  const manifest = await archive.read(name, { signal });
-  if (manifestSha256(manifest) === expected) return manifest;
-  throw new LogboomError('SNAPSHOT_CORRUPT', `${name} is not the snapshot that the restore plan names`, {
-    facts: { object: name },
-  });
+function ownSnapshots(plan: RestorePlan, nodeId: NodeId): PlannedSnapshot[] {
+  return plan.partitions.flatMap(({ id, snapshot }) => (placementOf(plan, nodeId, id) && snapshot) ?? []);
 }
 
 const claimSchema = z.object({ formatVersion: z.literal(1), nodeId: z.int(), mark: z.string() });
@@ -442,33 +379,13 @@ async function claim(repository: SnapshotRepository, held: Held, signal: AbortSi
  * @throws LogboomError DISK_FULL
  */
 export function checkSpace(plan: RestorePlan, nodeId: NodeId, directory: string, freeBytes: number): void {
-  const own = plan.partitions.filter(({ id }) => placementOf(plan, nodeId, id) !== undefined);
-  const neededBytes = own.reduce((sum, { snapshot }) => sum + (snapshot?.bytes ?? 0), 0);
+  const neededBytes = ownSnapshots(plan, nodeId).reduce((sum, { bytes, localBytes }) => sum + (localBytes ?? bytes), 0);
   if (neededBytes <= freeBytes) return;
   throw new LogboomError(
     'DISK_FULL',
     `the snapshots for this node have ${neededBytes} bytes together, and ${directory} has ${freeBytes} free: restore it on a larger disk`,
     { facts: { directory, needed_bytes: neededBytes, free_bytes: freeBytes } },
   );
-}
-
-function isDamaged(error: LogboomError, { manifest }: PlannedSnapshot, { nodes }: RestorePlan): LogboomError {
-  const { reason, message, facts } = error;
-  const advice =
-    nodes.length === 1
-      ? `Empty the directory, and restore again from an older snapshot: --without ${manifest}`
-      : `Empty the directories of all nodes, restore one of them again from an older snapshot (--without ${manifest}), and join the ` +
-        'others to it';
-  return new LogboomError(reason, `${message}. ${advice}`, { facts, cause: error });
-}
-
-/** Snapshots share their segments, so an older one seldom helps. The old nodes and their backups have the same bytes. */
-function withSpareFile(error: LogboomError, file: string): LogboomError {
-  const { reason, message, facts } = error;
-  const advice =
-    `If an old node or a backup has ${path.basename(path.dirname(file))}/${path.basename(file)}, copy that file over the ` +
-    'object and run the restore again. Otherwise only a snapshot from before that segment can be restored';
-  return new LogboomError(reason, `${message}. ${advice}`, { facts, cause: error });
 }
 
 function noPlan({ description }: SnapshotRepository, clusterId: string): LogboomError {

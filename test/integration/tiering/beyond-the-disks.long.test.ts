@@ -1,6 +1,6 @@
 /** Three real nodes keep ten times what their disks may in a real S3 server, through kills, a replacement and a restore. */
 import { createHash } from 'node:crypto';
-import { readdirSync, rmSync, statSync } from 'node:fs';
+import { readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
@@ -89,9 +89,10 @@ async function expectAllRead(host: ServerHost, kafkaPort: number): Promise<void>
   expect((await client.sql.query(counted)).rows).toEqual([{ n: records, d: records }]);
 }
 
-async function restoreAll(cluster: ClusterHosts): Promise<void> {
-  await cluster.killAll();
-  let join: string[] = [];
+/** Returns each node's report on the partition. */
+async function restoreAll(cluster: ClusterHosts, ...firstFlags: string[]): Promise<unknown[]> {
+  const reports: unknown[] = [];
+  let join = firstFlags;
   for (const [at, host] of cluster.hosts.entries()) {
     cluster.wipe(at + 1);
     const config = path.join(host.directory, `server-${host.port}.json`);
@@ -99,7 +100,9 @@ async function restoreAll(cluster: ClusterHosts): Promise<void> {
     expect(restored.code, restored.errors).toBe(0);
     join = ['--join', (JSON.parse(restored.text.split('\n')[0]!) as { cluster_id: string }).cluster_id];
     expect(segmentFiles(host)).toEqual([]);
+    reports.push(JSON.parse(restored.text.split('\n')[1]!));
   }
+  return reports;
 }
 
 /** Appends all batches but the last to a new cluster, whose leader is killed in every second stage. */
@@ -133,11 +136,39 @@ async function filledCluster() {
 }
 
 test.skipIf(s3ServerBinary === undefined)(
-  'history that has left the disks of three nodes is read once by every reader',
+  'history that has left the disks of three nodes is read once by every reader, and restored except for a damaged object',
+  { timeout: 4 * patienceMs },
   async () => {
-    const { cluster, client, kafkaPorts } = await filledCluster();
+    const { server, cluster, client, clusterId, kafkaPorts } = await filledCluster();
     await append(client, batches - 1, batches);
     await expectAllRead(cluster.node(1), kafkaPorts + 1);
+
+    await client.cluster.createSnapshot(1);
+    await cluster.killAll();
+    const folder = server.pathOf(`logs/${clusterId}/1/segments`);
+    const ids = [...new Set(readdirSync(folder).map((name) => parseInt(name)))].sort((one, other) => one - other);
+    for (const name of readdirSync(folder).filter((each) => parseInt(each) === ids[2])) {
+      const bytes = readFileSync(path.join(folder, name));
+      writeFileSync(path.join(folder, name), bytes.with(100, bytes[100]! ^ 1));
+    }
+    const reports = (await restoreAll(cluster, '--allow-missing')) as {
+      lost: { from_seq: number; to_seq: number }[];
+    }[];
+    const { lost } = reports[0]!;
+    expect(lost).toMatchObject([{ topic, shard: 0, segment: ids[2], is_given_up: true }]);
+    expect(reports).toMatchObject([{ lost }, { lost }, { lost }]);
+    const { from_seq: fromSeq, to_seq: toSeq } = lost[0]!;
+    expect(toSeq - fromSeq).toBeLessThan(records / 10);
+
+    rmSync(server.pathOf(`logs/${clusterId}`), { recursive: true });
+    await cluster.start();
+    const restored = cluster.client({ ...patient, deadlineMs: patienceMs });
+    const read: string[] = [];
+    for await (const record of restored.read(topic)) read.push(record.lost ? 'lost' : record.text);
+    const wrongSeq = read.findIndex((text, seq) => text !== (seq >= fromSeq && seq < toSeq ? 'lost' : lineOf(seq)));
+    expect([read.length, wrongSeq]).toEqual([records, -1]);
+    // A snapshot is confirmed only if the replicas have given up the same segment.
+    await expectWithinLimit(cluster, restored);
   },
 );
 
@@ -163,6 +194,7 @@ test.runIf(isSoak && s3ServerBinary !== undefined)(
     await expectAllRead(newcomer, kafkaPorts + replaced);
 
     for (const id of [0, 1]) await client.cluster.createSnapshot(id);
+    await cluster.killAll();
     await restoreAll(cluster);
     // The new cluster needs nothing of the old one.
     rmSync(server.pathOf(`logs/${clusterId}`), { recursive: true });

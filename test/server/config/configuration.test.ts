@@ -430,7 +430,10 @@ describe('contradictions name both settings and where they come from', () => {
     [['--cluster-nodes=1@a:1,1@b:1'], ['cluster.nodes has node 1 twice']],
     [['--cluster-nodes=1@a:1,2@a:1'], ['cluster.nodes has address a:1 twice']],
     [['--cluster-nodes=2@a:1,3@b:1'], ['nodeId is 1', 'cluster.nodes has only 2, 3']],
-    [[`--cluster-nodes=${[1, 2, 3, 4, 5, 6, 7, 8].map((id) => `${id}@a:${id}`).join(',')}`], ['the maximum is 7']],
+    [
+      [`--cluster-nodes=${Array.from({ length: 17 }, (_, at) => `${at + 1}@a:${at + 1}`).join(',')}`],
+      ['the maximum is 16'],
+    ],
     [
       [threeNodes, '--cluster-replication-factor=4'],
       ['cluster.replicationFactor is 4', 'cluster.nodes has 3 nodes'],

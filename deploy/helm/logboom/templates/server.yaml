@@ -10,7 +10,7 @@
 {{- fail (printf "server.resources.limits.memory must be at least 1Gi, not %v" .) }}
 {{- end }}
 {{- end }}
-{{- /* A cluster is formed of at most 7 nodes. Further ones join. */}}
+{{- /* At most 7 nodes form the cluster, because all of them vote in the metadata's group. Further ones join. */}}
 {{- $nodes := list }}
 {{- range $id := untilStep 1 (min $server.replicas 7 | add1 | int) 1 }}
 {{- $nodes = append $nodes (printf "%d@%s-%d.%s:7402" $id $name $id (include "logboom.peersHost" $)) }}

@@ -2,8 +2,8 @@
  * Builds a replica's state store for a new group, from a snapshot of a lost group.
  *
  * The snapshot is followed by a fork: writes at the next LSNs that come from no log entry. The fork sets the new
- * group's configuration, clears the old archive state, and gives every stream a new epoch. It depends only on the
- * snapshot and the restore plan, so all replicas reach the same state and hash. Their logs begin after the fork.
+ * group's configuration, clears the old archive state, gives up lost segments, and gives every stream a new epoch. It depends
+ * only on the snapshot and on what the restore has stored in the repository, so all replicas reach the same state and hash. Their logs begin after the fork.
  *
  * ```
  *   partitions/7.staging    being imported; resumable
@@ -30,7 +30,13 @@ const streamsAtOnce = 1000;
 export interface ForkedMachine {
   load(reader: StateReader): Promise<void>;
   streams(): Iterable<{ readonly id: number }>;
-  fork(lsn: Lsn, streamIds: readonly number[], salt: number, transaction: StateTransaction): void;
+  fork(
+    lsn: Lsn,
+    streamIds: readonly number[],
+    salt: number,
+    transaction: StateTransaction,
+    lostIds: ReadonlySet<number>,
+  ): void;
 }
 
 export interface RestoredReplicaParts {
@@ -47,6 +53,8 @@ export interface RestoredReplicaParts {
   readonly openStore: (directory: string) => Promise<StateStore>;
   /** Builds a complete, closed, durable store from the snapshot. Resumes an interrupted import. */
   readonly restore: (directory: string) => Promise<void>;
+  /** Returns the ids of the segments to give up, once `restore` has succeeded. They must be the same for all replicas of a group. */
+  readonly lostIds: () => Promise<ReadonlySet<number>>;
 }
 
 export interface RestoredReplica {
@@ -90,6 +98,7 @@ function fork(parts: RestoredReplicaParts, directory: string): Promise<boolean> 
     const steps = Math.max(1, Math.ceil(ids.length / streamsAtOnce));
     if (store.appliedLsn === manifest.lsn + steps) return true;
     if (store.appliedLsn !== manifest.lsn) return false;
+    const lostIds = await parts.lostIds();
     for (let step = 0; step < steps; step += 1) {
       const transaction = new ApplyTransaction(store, crc32);
       const lsn = asLsn(store.appliedLsn + 1);
@@ -103,7 +112,7 @@ function fork(parts: RestoredReplicaParts, directory: string): Promise<boolean> 
         if (manifest.segments.some(({ place }) => place !== undefined))
           transaction.putIndex(restoredKey, encodeRestoredLsn(manifest.lsn));
       }
-      machine.fork(lsn, ids.slice(step * streamsAtOnce, (step + 1) * streamsAtOnce), salt, transaction);
+      machine.fork(lsn, ids.slice(step * streamsAtOnce, (step + 1) * streamsAtOnce), salt, transaction, lostIds);
       transaction.end();
       await store.write(transaction.finish());
     }

@@ -102,6 +102,18 @@ export class ArchivedObjects implements ChunkSource {
     }
   }
 
+  /**
+   * Reads a segment from its object, or else from any object that holds it, which rules out a transfer error too. Returns
+   * undefined if none is intact.
+   */
+  async readIntact(segment: ManifestSegment, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    let bytes = await this.readSegment(segment, signal).catch(unlessUnusable);
+    if (bytes !== undefined) return bytes;
+    for (const copy of await this.copiesOf(segment, { signal }))
+      bytes ??= await this.readSegment(copy, signal).catch(unlessUnusable);
+    return bytes;
+  }
+
   /** The objects whose names say that they hold the segment, whether or not a snapshot names them. */
   async copiesOf(segment: SegmentRef, options: ObjectOptions): Promise<ManifestSegment[]> {
     const { id, sha256, fileBytes } = segment;

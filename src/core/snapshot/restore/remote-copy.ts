@@ -63,9 +63,7 @@ async function copy(
 ): Promise<boolean> {
   // If the last byte can be read, another node or an earlier attempt has copied the object.
   if (await target.readSegmentRange(segment, segment.fileBytes - 1, 1, signal).catch(unlessUnusable)) return true;
-  const read = (): Promise<Uint8Array | undefined> => source.readSegment(segment, signal).catch(unlessUnusable);
-  // The second attempt rules out a transfer error.
-  const bytes = (await read()) ?? (await read());
+  const bytes = await source.readIntact(segment, signal);
   if (bytes !== undefined) await storeSegment(target, segment, bytes, signal);
   return bytes !== undefined;
 }

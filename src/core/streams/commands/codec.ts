@@ -6,6 +6,7 @@ import { InvariantViolation } from '../../../lib/base/assert.js';
 import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
 import {
   firstFeatureLevel,
+  fourthFeatureLevel,
   requireFeatureLevel,
   secondFeatureLevel,
   thirdFeatureLevel,
@@ -103,6 +104,7 @@ const sinceFeatureLevels: Readonly<Record<StreamsCommand['type'], number>> = {
   'begin-segment': thirdFeatureLevel,
   'seal-segment': thirdFeatureLevel,
   'abort-segments': thirdFeatureLevel,
+  'lose-segment': fourthFeatureLevel,
   'erase-records': thirdFeatureLevel,
   'forget-erased': thirdFeatureLevel,
 };
@@ -163,6 +165,8 @@ function historyHeaderOf(command: HistoryCommand): Header {
       return { type: segment.sealSegmentType, version: sealing, fields: segment.encodeSealSegment(command) };
     case 'abort-segments':
       return { type: segment.abortSegmentsType, version: sealing, fields: segment.encodeAbortSegments(command) };
+    case 'lose-segment':
+      return { type: segment.loseSegmentType, version: sealing, fields: segment.encodeLoseSegment(command) };
     case 'erase-records':
       return { type: erasure.eraseRecordsType, version: erasing, fields: erasure.encodeEraseRecords(command) };
     case 'forget-erased':
@@ -229,6 +233,10 @@ const decoders: ReadonlyMap<number, CommandDecoder> = new Map<number, CommandDec
   [
     segment.abortSegmentsType,
     { version: segment.segmentCommandVersion, hasPayload: false, decode: segment.decodeAbortSegments },
+  ],
+  [
+    segment.loseSegmentType,
+    { version: segment.segmentCommandVersion, hasPayload: false, decode: segment.decodeLoseSegment },
   ],
   [
     erasure.eraseRecordsType,

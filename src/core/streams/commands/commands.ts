@@ -170,6 +170,13 @@ export interface AbortSegmentsCommand {
   readonly ids: readonly number[];
 }
 
+/** Gives up a segment of which no copy is left. */
+export interface LoseSegmentCommand {
+  readonly type: 'lose-segment';
+  readonly streamId: number;
+  readonly id: number;
+}
+
 /** Hides records from all readers, and has the sealer remove their bytes. */
 export interface EraseRecordsCommand {
   readonly type: 'erase-records';
@@ -189,7 +196,12 @@ export interface ForgetErasedCommand {
 }
 
 export type HistoryCommand =
-  BeginSegmentCommand | SealSegmentCommand | AbortSegmentsCommand | EraseRecordsCommand | ForgetErasedCommand;
+  | BeginSegmentCommand
+  | SealSegmentCommand
+  | AbortSegmentsCommand
+  | LoseSegmentCommand
+  | EraseRecordsCommand
+  | ForgetErasedCommand;
 
 export type StreamsCommand =
   | CreateStreamCommand

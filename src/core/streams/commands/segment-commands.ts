@@ -3,10 +3,10 @@ import { InvariantViolation } from '../../../lib/base/assert.js';
 import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.js';
 import { refused, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
-import type { AbortSegmentsCommand, BeginSegmentCommand, SealSegmentCommand } from './commands.js';
+import type { AbortSegmentsCommand, BeginSegmentCommand, LoseSegmentCommand, SealSegmentCommand } from './commands.js';
 import type { SealedSegment, StreamsResult } from '../common/types.js';
 import { decodeBatchValue, encodeNumberValue } from '../format/index-values.js';
-import { batchKey, begunSegmentKey, segmentKey } from '../format/keys.js';
+import { batchKey, begunSegmentKey, lastErasureKey, segmentKey } from '../format/keys.js';
 import { decodeSegmentValue, encodeSegmentValue } from '../format/segment-values.js';
 import { indexAbove } from '../state/segment-table.js';
 import type { StreamState } from '../state/stream-table.js';
@@ -14,6 +14,7 @@ import type { StreamState } from '../state/stream-table.js';
 export const beginSegmentType = 20;
 export const sealSegmentType = 21;
 export const abortSegmentsType = 22;
+export const loseSegmentType = 25;
 export const segmentCommandVersion = 1;
 
 export const encodeBeginSegment = (command: BeginSegmentCommand): readonly HeaderField[] => [command.streamId];
@@ -21,6 +22,10 @@ export const encodeSealSegment = ({ segment }: SealSegmentCommand): readonly Hea
   encodeSegmentValue(segment),
 ];
 export const encodeAbortSegments = (command: AbortSegmentsCommand): readonly HeaderField[] => [command.ids];
+export const encodeLoseSegment = (command: LoseSegmentCommand): readonly HeaderField[] => [
+  command.streamId,
+  command.id,
+];
 
 export function decodeBeginSegment(header: HeaderReader): BeginSegmentCommand {
   return { type: 'begin-segment', streamId: header.integer() };
@@ -37,6 +42,10 @@ export function decodeSealSegment(header: HeaderReader): SealSegmentCommand {
 
 export function decodeAbortSegments(header: HeaderReader): AbortSegmentsCommand {
   return { type: 'abort-segments', ids: header.integers() };
+}
+
+export function decodeLoseSegment(header: HeaderReader): LoseSegmentCommand {
+  return { type: 'lose-segment', streamId: header.integer(), id: header.integer() };
 }
 
 export function applyBeginSegment({ streamId }: BeginSegmentCommand, context: ApplyContext): StreamsResult {
@@ -106,6 +115,37 @@ export function applyAbortSegments({ ids }: AbortSegmentsCommand, context: Apply
 function endBegun(id: number, { segments, transaction }: ApplyContext): void {
   transaction.deleteIndex(begunSegmentKey(id));
   segments.setBegun(id, false);
+}
+
+export function applyLoseSegment({ streamId, id }: LoseSegmentCommand, context: ApplyContext): StreamsResult {
+  const stream = context.streams.applyingById(streamId);
+  if (stream === undefined) return streamGone(streamId);
+  if (loseSegments(stream, new Set([id]), context)) return { type: 'segment-lost' };
+  return refused('SEQ_MISMATCH', `Segment ${id} was deleted, rewritten or given up meanwhile.`);
+}
+
+/** Marks those of the stream's segments as lost that have one of the ids, and returns whether there were any. */
+export function loseSegments(
+  stream: StreamState,
+  ids: ReadonlySet<number>,
+  { lsn, streams, segments, transaction }: Pick<ApplyContext, 'lsn' | 'streams' | 'segments' | 'transaction'>,
+): boolean {
+  const isChosen = ({ id, isLost }: SealedSegment): boolean => ids.has(id) && !isLost;
+  const before = segments.applying(stream.id);
+  if (!before.some(isChosen)) return false;
+  const after = before.map((segment) => {
+    if (!isChosen(segment)) return segment;
+    // The new generation refuses a rewrite that is under way.
+    const lost = { ...segment, isLost: true, fileBytes: 0, sealLsn: lsn, generation: segment.generation + 1 } as const;
+    transaction.putIndex(segmentKey(stream.id, lost.toSeq), encodeSegmentValue(lost));
+    return lost;
+  });
+  segments.replaceAll(stream.id, after);
+  // Whoever keeps a copy of records compares the last erasure, and so drops the lost ones too.
+  stream.erasures = { ...stream.erasures, lastLsn: lsn };
+  transaction.putIndex(lastErasureKey(stream.id), encodeNumberValue(lsn));
+  streams.changed(stream);
+  return true;
 }
 
 /** Retires the segments that end at or below `seq`. Their keys are left to physical deletion. */

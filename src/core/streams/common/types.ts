@@ -89,6 +89,8 @@ export interface SealedSegment extends PlacedSegment {
   };
   /** A plain file has no search data. */
   readonly search: SearchFacts | undefined;
+  /** No copy of the file was left, and it was given up. The descriptor keeps the place of its records, and names no file. */
+  readonly isLost?: true;
 }
 
 /** The fields needed to validate a position in a stream. */
@@ -132,6 +134,7 @@ export type StreamsResult =
   | { readonly type: 'segment-begun'; readonly id: number }
   | { readonly type: 'segment-sealed' }
   | { readonly type: 'segments-aborted' }
+  | { readonly type: 'segment-lost' }
   | { readonly type: 'records-erased'; readonly lsn: Lsn }
   | { readonly type: 'erased-forgotten' }
   | MaybeSealedResult

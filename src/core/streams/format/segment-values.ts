@@ -4,7 +4,8 @@ import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-l
 import type { SearchFacts } from '../../../lib/base/ports/segment-codec.js';
 import type { SealedSegment } from '../common/types.js';
 
-const version = 1;
+/** A lost segment has the same layout. Its own version keeps older releases from looking for its file. */
+const versions = { withFile: 1, lost: 2 };
 const fixedBytes = 114;
 const searchBytes = 16;
 
@@ -14,7 +15,7 @@ export function encodeSegmentValue(segment: SealedSegment): Uint8Array {
     encodeUtf8(String(text)),
   );
   const length = fixedBytes + (search ? searchBytes : 0) + texts.reduce((sum, text) => sum + textBytes(text), 0);
-  const writer = new LayoutWriter(version, length)
+  const writer = new LayoutWriter(segment.isLost ? versions.lost : versions.withFile, length)
     .uint64(segment.id)
     .uint64(segment.sealLsn)
     .uint32(segment.generation)
@@ -39,7 +40,8 @@ export function encodeSegmentValue(segment: SealedSegment): Uint8Array {
 
 /** @throws LogboomError DATA_CORRUPT */
 export function decodeSegmentValue(bytes: Uint8Array): SealedSegment {
-  const reader = new LayoutReader('segment descriptor', bytes, version);
+  const isLost = bytes[0] === versions.lost;
+  const reader = new LayoutReader('segment descriptor', bytes, isLost ? versions.lost : versions.withFile);
   const numbers = {
     id: reader.uint64(),
     sealLsn: reader.uint64(),
@@ -66,7 +68,7 @@ export function decodeSegmentValue(bytes: Uint8Array): SealedSegment {
   const search = sizes && Object.assign(sizes, { minNanos: decodeNanos(reader), maxNanos: decodeNanos(reader) });
   reader.end();
   // A spread would give each descriptor a hidden class of its own, which takes more memory than its fields.
-  return Object.assign(numbers, { sha256, search });
+  return Object.assign(numbers, { sha256, search }, isLost ? { isLost } : {});
 }
 
 function decodeSearchSizes(reader: LayoutReader): Omit<SearchFacts, 'minNanos' | 'maxNanos'> | undefined {

@@ -136,7 +136,7 @@ async function getSealed(
     const place = indexAbove(segments, segment.fromSeq);
     const neighbour = (distance: number): SealedSegment | undefined => {
       const other = segments[place + distance];
-      return other !== undefined && other.fromSeq < storeSeq ? other : undefined;
+      return other !== undefined && other.fromSeq < storeSeq && !other.isLost ? other : undefined;
     };
     const payloads = await files.payloads(segment, { indexes, isCompact, neighbour, usage }, signal);
     indexes.forEach((index, at) => {

@@ -5,9 +5,10 @@ import type { IndexEntry, StateReader } from '../../../lib/base/state-machine.js
 import type { ErasureMark } from '../common/erasures.js';
 import type { SealedSegment } from '../common/types.js';
 import type { ClearingWork } from '../state/clearing-work.js';
-import type { PublishedSegments } from '../state/segment-table.js';
+import { indexAbove, type PublishedSegments } from '../state/segment-table.js';
 import type { StreamLookup } from '../state/stream-table.js';
 import type { BatchTools } from './erased-batches.js';
+import { withLostSegments } from './lost-batches.js';
 import { behindGate, type RemoteGate } from './remote-gates.js';
 
 export interface HistoryReader extends StateReader {
@@ -80,8 +81,8 @@ class ReplicaHistory implements HistoryReader, SealedHistory {
   }
 
   get files(): SegmentReader {
-    const { reads } = this.#replica.segments;
-    return this.#gate === undefined ? reads : behindGate(reads, this.#gate);
+    const { reads, batchTools } = this.#replica.segments;
+    return withLostSegments(this.#gate === undefined ? reads : behindGate(reads, this.#gate), batchTools.crc32);
   }
 
   segmentsOf(streamId: number): readonly SealedSegment[] {
@@ -135,7 +136,11 @@ export function boundaryOf({ sealed }: HistoryReader, streamId: number): Boundar
   if (sealed === undefined) return allInStore;
   const segments = sealed.segmentsOf(streamId);
   const last = segments.at(-1);
-  return last === undefined ? allInStore : { segments, storeSeq: Math.min(last.toSeq, sealed.storedFrom(streamId)) };
+  if (last === undefined) return allInStore;
+  const storeSeq = Math.min(last.toSeq, sealed.storedFrom(streamId));
+  // The batches that stand in for a lost segment end elsewhere than those in the store, so the two must not meet inside of it.
+  const next = segments[indexAbove(segments, storeSeq)];
+  return { segments, storeSeq: next?.isLost && next.fromSeq <= storeSeq ? next.toSeq : storeSeq };
 }
 
 /**

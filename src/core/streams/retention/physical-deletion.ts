@@ -87,6 +87,7 @@ export async function nextPhysicalDeletion(
 function releasableSeq(segments: readonly SealedSegment[], clearedSeq: number, budget: PhysicalDeletionBudget): number {
   const segment = segments[indexAbove(segments, clearedSeq)];
   if (segment === undefined || segment.fromSeq > clearedSeq) return clearedSeq;
+  if (segment.isLost && segment.sealLsn <= budget.persistedLsn) return segment.toSeq;
   return segment.sealLsn <= budget.persistedLsn && budget.hasFile?.(segment) === true ? segment.toSeq : clearedSeq;
 }
 

@@ -60,7 +60,7 @@ const timeOf = (stream: StreamView, batch: TimedBatch): number =>
 async function oldestBatch(reader: HistoryReader, stream: StreamView): Promise<TimedBatch | undefined> {
   const { id, firstSeq, nextSeq } = stream;
   const [segment] = boundaryOf(reader, id).segments;
-  if (segment?.fromSeq === firstSeq) return { firstSeq, appendTimeMs: segment.firstAppendTimeMs };
+  if (segment?.fromSeq === firstSeq || segment?.isLost) return { firstSeq, appendTimeMs: segment.firstAppendTimeMs };
   try {
     return (await scanBatches(reader, id, firstSeq, nextSeq, 1))[0];
   } catch (error) {

@@ -67,7 +67,8 @@ export async function logicalViewOf(state: StateScan): Promise<LogicalView> {
     },
     segmentOf(key, value) {
       if (key[0] !== Keyspace.segment) return undefined;
-      const { id, sha256, fileBytes, sealLsn, streamId } = decodeSegmentValue(value);
+      const { id, sha256, fileBytes, sealLsn, streamId, isLost } = decodeSegmentValue(value);
+      if (isLost) return undefined;
       return tiered.has(streamId) ? { id, sha256, fileBytes, tieredLsn: sealLsn } : { id, sha256, fileBytes };
     },
     firstReleasedKey(key, value) {

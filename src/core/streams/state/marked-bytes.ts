@@ -10,7 +10,7 @@ import { indexAbove, type PublishedSegments } from './segment-table.js';
 export function markedSegment(mark: ErasureMark, segments: readonly SealedSegment[]): SealedSegment | undefined {
   for (let seq = markedFrom(mark, segments[0]?.fromSeq ?? Infinity); ;) {
     const segment = segments[indexAbove(segments, seq)];
-    if (segment === undefined || segment.id < mark.lsn) return segment;
+    if (segment === undefined || (segment.id < mark.lsn && !segment.isLost)) return segment;
     seq = markedFrom(mark, segment.toSeq);
   }
 }

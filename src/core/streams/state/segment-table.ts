@@ -2,7 +2,8 @@
  * A partition's sealed segments, and those that are begun, in memory. Like the streams, they have two versions: as applied, and as
  * published to readers.
  *
- * Invariant: a stream's segments follow each other without a gap, and the first holds its first seq.
+ * Invariant: a stream's segments follow each other without a gap, and the first holds its first seq. A lost segment keeps its
+ * place among them. It has no file, so only `of` and `lostOf` return it, and the changes report its loss as a retirement.
  */
 import type { SealedSegment } from '../common/types.js';
 
@@ -16,6 +17,8 @@ export interface SegmentChanges {
 
 const none: readonly SealedSegment[] = [];
 
+const isLost = (segment: SealedSegment): boolean => segment.isLost === true;
+
 export class SegmentTable {
   /**
    * The segments of each stream, keyed by stream id. The lists are replaced and never modified, because readers hold
@@ -28,6 +31,7 @@ export class SegmentTable {
   #hasChangedBegun = false;
   readonly #published = new Map<number, readonly SealedSegment[]>();
   readonly #publishedById = new Map<number, SealedSegment>();
+  readonly #lost = new Map<number, readonly SealedSegment[]>();
   /** The total size of each stream's files, keyed by stream id. */
   readonly #fileBytes = new Map<number, number>();
   #allFileBytes = 0;
@@ -54,8 +58,13 @@ export class SegmentTable {
   /** Replaces the segment that has the same range. */
   replace(segment: SealedSegment): void {
     const segments = this.applying(segment.streamId);
-    this.set(segment.streamId, segments.with(indexAbove(segments, segment.fromSeq), segment));
-    this.#rewrittenStreams.add(segment.streamId);
+    this.replaceAll(segment.streamId, segments.with(indexAbove(segments, segment.fromSeq), segment));
+  }
+
+  /** @param segments have the same ranges as the stream's present ones */
+  replaceAll(streamId: number, segments: readonly SealedSegment[]): void {
+    this.set(streamId, segments);
+    this.#rewrittenStreams.add(streamId);
   }
 
   /** Forgets the segments that end at or below `seq`, and returns whether there were any. */
@@ -90,6 +99,7 @@ export class SegmentTable {
   publishLoaded(): void {
     this.#publishedById.clear();
     this.#published.clear();
+    this.#lost.clear();
     this.#fileBytes.clear();
     this.#allFileBytes = 0;
     this.publish();
@@ -117,12 +127,16 @@ export class SegmentTable {
         sealed.push(...now.slice(at, at + 1));
       });
     }
+    if (retired.some(isLost) || sealed.some(isLost)) this.#lost.set(streamId, now.filter(isLost));
+    if (this.#lost.get(streamId)?.length === 0) this.#lost.delete(streamId);
     for (const segment of retired) {
+      if (segment.isLost) continue;
       this.#publishedById.delete(segment.id);
       this.#changes.retired.push(segment);
       this.#addFileBytes(streamId, -segment.fileBytes);
     }
     for (const segment of sealed) {
+      if (segment.isLost) continue;
       this.#publishedById.set(segment.id, segment);
       this.#changes.sealed.push(segment);
       this.#addFileBytes(streamId, segment.fileBytes);
@@ -151,6 +165,11 @@ export class SegmentTable {
   /** Returns the stream's segments in ascending order. */
   of(streamId: number): readonly SealedSegment[] {
     return this.#published.get(streamId) ?? none;
+  }
+
+  /** Returns the stream's lost segments in ascending order. */
+  lostOf(streamId: number): readonly SealedSegment[] {
+    return this.#lost.get(streamId) ?? none;
   }
 
   /** Returns the ids of the streams that have segments. */
@@ -185,7 +204,7 @@ export class SegmentTable {
 
 export type PublishedSegments = Pick<
   SegmentTable,
-  'of' | 'streamIds' | 'byId' | 'all' | 'count' | 'fileBytes' | 'fileBytesOf' | 'begun' | 'takeChanges'
+  'of' | 'lostOf' | 'streamIds' | 'byId' | 'all' | 'count' | 'fileBytes' | 'fileBytesOf' | 'begun' | 'takeChanges'
 >;
 
 /** Returns the index of the first segment that ends above `seq`, or the number of segments if there is none. */

@@ -159,6 +159,11 @@ export const logReasons = {
     retryable: false,
     explanation: 'Retention has deleted the record at this position.',
   },
+  RECORDS_LOST: {
+    status: GrpcStatus.dataLoss,
+    retryable: false,
+    explanation: 'The answer would lack records that were given up, because no copy of their segment was left.',
+  },
   SEQ_BEYOND_END: {
     status: GrpcStatus.outOfRange,
     retryable: false,

@@ -111,8 +111,10 @@ async function readPage(
     await setImmediate();
   };
   await services.methodsOf('QueryService').query(asked, { write }, { ...context, isForwarded: false });
-  // Records that were deleted meanwhile need no position.
-  const gap = last.gaps?.find(({ reason }) => reason !== 'RECORD_TRIMMED' && reason !== 'STREAM_NOT_FOUND');
+  // Records that were deleted meanwhile, or are lost, need no position.
+  const gap = last.gaps?.find(
+    ({ reason = '' }) => !['RECORD_TRIMMED', 'STREAM_NOT_FOUND', 'RECORDS_LOST'].includes(reason),
+  );
   if (gap === undefined) return last;
   const message = `Nothing was erased, because topic ${JSON.stringify(gap.topic)} cannot be searched whole: ${gap.message}`;
   throw new LogboomError(gap.reason as Reason, message);

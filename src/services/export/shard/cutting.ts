@@ -5,7 +5,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import { seqIn } from '../../groups/shards/positions.js';
 import { localShard } from '../../query/common/local-shard.js';
-import type { QueryBatch } from '../../query/common/records.js';
+import type { QueryBatch, SeqRange } from '../../query/common/records.js';
 import { batchHolding, batchNear, historyReader, waitsBriefly, type StreamView } from '../../../core/streams/index.js';
 import type { ShardPollRequest } from '../common/calls.js';
 import { hasEnded, needsRecovery, type Definition } from '../common/state.js';
@@ -77,7 +77,7 @@ export async function assess(
 }
 
 /**
- * Builds a file from `fromSeq` up to the file's size, the end of its prefix, a fork or the end of the stream. @throws
+ * Builds a file from `fromSeq` up to the file's size, the end of its prefix, a fork, lost records or the end of the stream. @throws
  * LogboomError RECORD_TRIMMED
  */
 export async function buildFile(
@@ -87,7 +87,7 @@ export async function buildFile(
   const { stream, definition, writers, signal } = source;
   const { spec, fileBytes } = definition;
   const history = shardHistoryOf(stream, fromSeq);
-  const endSeq = Math.min(stream.nextSeq, history.endSeq);
+  const endSeq = Math.min(stream.nextSeq, history.endSeq, lostFrom(source, fromSeq)?.fromSeq ?? Infinity);
   assert(fromSeq < endSeq, () => `a file of ${stream.name} begins at ${fromSeq}, and the records end at ${endSeq}`);
   const writer = writers.open(spec, history, fromSeq, signal);
   let batches = await read(source, fromSeq, endSeq);
@@ -107,13 +107,14 @@ export async function buildFile(
   return { ...(await writer.finish(name)), name };
 }
 
-/** Builds the file of a stored intent again. Returns undefined if retention has deleted some of its records. */
+/** Builds the file of a stored intent again. Returns undefined if some of its records were deleted, or are lost. */
 export async function rebuildFile(
   source: ExportInput,
   fromSeq: number,
   { toSeq, name }: { readonly toSeq: number; readonly name: string },
 ): Promise<FinishedFile | undefined> {
   const { stream, definition, writers, signal } = source;
+  if ((lostFrom(source, fromSeq)?.fromSeq ?? Infinity) < toSeq) return undefined;
   const writer = writers.open(definition.spec, shardHistoryOf(stream, fromSeq), fromSeq, signal);
   while (writer.nextSeq < toSeq) {
     const batches = await readUnlessTrimmed(source, writer, toSeq);
@@ -122,6 +123,10 @@ export async function rebuildFile(
   }
   return writer.finish(name);
 }
+
+/** Returns the first lost records at or above a seq. */
+export const lostFrom = ({ replica, stream }: ExportInput, fromSeq: number): SeqRange | undefined =>
+  localShard(replica, stream.id).lostIn({ fromSeq, toSeq: stream.nextSeq });
 
 /** Removes the first batches, of about `bytes` of text, so that a small file ends near its size. */
 function takeBatches(batches: QueryBatch[], bytes: number, belongs: (batch: QueryBatch) => boolean): QueryBatch[] {

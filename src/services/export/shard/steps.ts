@@ -17,7 +17,7 @@ import type { StreamView } from '../../../core/streams/index.js';
 import { hasEnded, needsRecovery, withGap, withUndone } from '../common/state.js';
 import type { StoredGap, ObjectIntent, ExportProgress, ExportShardState } from '../common/state.js';
 import type { ExportFileWriters, FinishedFile } from '../files/types.js';
-import { buildFile, rebuildFile, type ExportInput, type ShardExportTask } from './cutting.js';
+import { buildFile, lostFrom, rebuildFile, type ExportInput, type ShardExportTask } from './cutting.js';
 import { historiesOf } from './histories.js';
 import { findUndone, hasObject, recoverPosition, startOfLastRange } from './recovery.js';
 
@@ -67,6 +67,8 @@ export class ShardStep {
     if (position === undefined || needsRecovery(this.#state, stream.epoch, tableEpoch))
       return this.#recover(stream, seq);
     if (seq < stream.firstSeq) return this.#skip({ epoch: stream.epoch, seq }, stream.firstSeq);
+    const lost = lostFrom(this.#source(stream), seq);
+    if (lost?.fromSeq === seq) return this.#skip({ epoch: stream.epoch, seq }, lost.toSeq);
     return this.#writeFile(stream, seq);
   }
 

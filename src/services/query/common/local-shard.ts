@@ -1,6 +1,7 @@
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import { historyReader, indexAbove, readBatches, requireStreamById } from '../../../core/streams/index.js';
 import type { ArchivedFile, LocalShard } from './shard-search.js';
+import { overlap, overlaps } from './spans.js';
 
 /** Opens the stream in the replica's current state. A caller that needs the newest state must await it first. */
 export function localShard(replica: StreamsReplica, streamId: number): LocalShard {
@@ -8,6 +9,11 @@ export function localShard(replica: StreamsReplica, streamId: number): LocalShar
     stream: () => requireStreamById(replica.machine, streamId),
     archivedAt: (seq) => archivedAt(replica, streamId, seq),
     rangeOfSealed: (id) => replica.machine.segments.byId(id),
+    lostIn(range) {
+      const lost = replica.machine.segments.lostOf(streamId);
+      const next = lost[indexAbove(lost, range.fromSeq)];
+      return next !== undefined && overlaps(next, range) ? overlap(next, range) : undefined;
+    },
     async load(range, storedBytesMax, options) {
       const batches = await readBatches(replica.machine, historyReader(replica, options), streamId, {
         ...range,
@@ -28,7 +34,7 @@ export function localShard(replica: StreamsReplica, streamId: number): LocalShar
 function archivedAt(replica: StreamsReplica, streamId: number, seq: number): ArchivedFile | undefined {
   const all = replica.machine.segments.of(streamId);
   const sealed = all[indexAbove(all, seq)];
-  if (sealed === undefined || seq < sealed.fromSeq) return undefined;
+  if (sealed === undefined || sealed.isLost || seq < sealed.fromSeq) return undefined;
   const { cold, files } = replica.segments;
   const { fromSeq, toSeq, fileBytes } = sealed;
   if (!cold.holds(sealed) || (historyReader(replica).sealed?.storedFrom(streamId) ?? 0) <= fromSeq) return undefined;

@@ -18,7 +18,7 @@ export interface SearchSegment extends RecordSpan {
   readonly hasText: boolean;
   /** Only this range is searched in the file, because sealed segments cover the rest. */
   readonly used?: SeqRange;
-  /** Whether the file still contains erased records. Then only its time bounds are used, and its batches are scanned. */
+  /** Whether the file still contains erased records, or is lost. Then only its time bounds are used, and its batches are scanned. */
   readonly isMarked?: boolean;
   /**
    * The position of a sealed segment in its stream, which stays the same when older ones are retired. Derived segments

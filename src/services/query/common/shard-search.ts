@@ -37,7 +37,16 @@ export interface LocalShard {
   archivedAt(seq: number): ArchivedFile | undefined;
   /** Returns undefined for a retired segment. */
   rangeOfSealed(id: number): SeqRange | undefined;
+  /** Returns the first lost records in the range. `load` gives erased records in their place. */
+  lostIn(range: SeqRange): SeqRange | undefined;
 }
+
+export const lostGap = ({ fromSeq, toSeq }: SeqRange): ShardGap => ({
+  fromSeq,
+  toSeq,
+  reason: 'RECORDS_LOST',
+  message: `The records from seq ${fromSeq} to ${toSeq - 1} are lost: no copy of their segment was left.`,
+});
 
 /** Whether the record has to be read from the repository. */
 export const isRemoteAt = (shard: LocalShard, seq: number): boolean => shard.archivedAt(seq)?.isLocal === false;

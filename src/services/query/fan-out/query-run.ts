@@ -142,7 +142,12 @@ export class QueryRun {
     });
     onProgress({ ...(result?.work ?? noSearchStats), recordsDone: recordsOf(shard) });
     if (result === undefined) return;
-    for (const gap of result.gaps) this.miss({ ...gapOf(shard, gap), fromSeq: gap.fromSeq, toSeq: gap.toSeq });
+    for (const found of result.gaps) {
+      const gap = { ...gapOf(shard, found), fromSeq: found.fromSeq, toSeq: found.toSeq };
+      // No retry brings lost records back, so they fail no query.
+      if (gap.reason === 'RECORDS_LOST') this.#note(gap);
+      else this.miss(gap);
+    }
     // A count that misses only the beginning of a shard equals the count a moment later, so it has no gap. log-page.ts
     // decides for hits.
     for (const range of search.type === 'hits' ? [] : result.trimmed) {

@@ -8,7 +8,8 @@ import {
   type SealedSegment,
   type StreamView,
 } from '../../../core/streams/index.js';
-import type { SeqRange } from '../common/records.js';
+import type { SearchFacts } from '../../../lib/base/ports/segment-codec.js';
+import { allTime, type SeqRange } from '../common/records.js';
 import type { SearchSegment } from '../common/segments.js';
 import { overlap, overlaps, recordsIn } from '../common/spans.js';
 import { derivedVersion } from '../segment/directory.js';
@@ -78,7 +79,7 @@ export function sealedViewOf(replica: Replica, stream: StreamView, known = noSea
 }
 
 const isReadable = ({ segments }: Replica, sealed: SealedSegment): boolean =>
-  segments.cold.holds(sealed) || segments.files.has(sealed);
+  sealed.isLost === true || segments.cold.holds(sealed) || segments.files.has(sealed);
 
 function firstChangedSeq(replica: Replica, stream: StreamView, { absent }: SealedView): number {
   let seq = absent.find((sealed) => isReadable(replica, sealed))?.fromSeq ?? Infinity;
@@ -90,7 +91,7 @@ function firstChangedSeq(replica: Replica, stream: StreamView, { absent }: Seale
   return seq;
 }
 
-/** Only an erasure replaces segments. @param sealed ends with the last one of the view, or goes beyond it */
+/** Only an erasure or a loss replaces segments. @param sealed ends with the last one of the view, or goes beyond it */
 function firstReplacedSeq(sealed: readonly SealedSegment[], view: SealedView): number {
   if (view.erasedLsn === 0 || sealed === view.sealed) return Infinity;
   const retired = indexAbove(view.sealed, sealed[0]?.fromSeq ?? 0);
@@ -121,6 +122,12 @@ function localSeqOf(
 function isSearchable({ search, fromSeq, appendTimeMsMax }: SealedSegment, { timeResets }: StreamView): boolean {
   const isReset = timeResets.some(({ belowSeq, timeMs }) => belowSeq > fromSeq && timeMs < appendTimeMsMax);
   return search?.version === derivedVersion && !isReset;
+}
+
+/** The times of a lost segment decide which queries report it. Without columns, only the time of its last append is known. */
+function lostFactsOf({ search, appendTimeMsMax }: SealedSegment): Omit<SearchFacts, 'version' | 'blockBytes'> {
+  const { minNanos = allTime.startNanos, maxNanos = BigInt(appendTimeMsMax) * 1_000_000n } = search ?? {};
+  return { minNanos, maxNanos, blockCount: 0, weight: 0 };
 }
 
 const cut = (ranges: readonly SeqRange[], to: SeqRange): SeqRange[] =>
@@ -154,12 +161,14 @@ function extended(view: SealedView, from: number, replica: Replica, stream: Stre
   ];
   for (let at = from; at < view.sealed.length; at += 1) {
     const sealed = view.sealed[at] as SealedSegment;
-    const { search, fromSeq, toSeq } = sealed;
-    if (search === undefined || !isSearchable(sealed, stream)) continue;
+    const { fromSeq, toSeq, isLost } = sealed;
+    const search = isLost ? lostFactsOf(sealed) : isSearchable(sealed, stream) ? sealed.search : undefined;
+    if (search === undefined) continue;
     const { minNanos, maxNanos, blockCount, weight } = search;
     const [path, ordinal] = [replica.segments.files.pathOf(sealed), view.ordinal + at];
     const file = { path, ordinal, fromSeq, toSeq, minNanos, maxNanos, blockCount, weight, hasText: true };
-    const segment = isMarkedForErasure(stream, fromSeq, toSeq, sealed.id) ? { ...file, isMarked: true } : file;
+    const segment =
+      isLost || isMarkedForErasure(stream, fromSeq, toSeq, sealed.id) ? { ...file, isMarked: true } : file;
     if (isReadable(replica, sealed)) {
       segments.push(segment);
       const before = covered.at(-1)?.toSeq === fromSeq ? covered.pop() : undefined;

@@ -12,7 +12,7 @@ import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryBatch, SeqRange, TimeRange } from '../common/records.js';
 import type { SearchSegment, SearchIndex } from '../common/segments.js';
-import { isRemoteAt, noSearchStats, remoteWorkOf } from '../common/shard-search.js';
+import { isRemoteAt, lostGap, noSearchStats, remoteWorkOf } from '../common/shard-search.js';
 import type {
   HitKey,
   LocalShard,
@@ -91,6 +91,7 @@ export class SearchPass {
   readonly #page: TopHits | undefined;
   readonly #partials: Partials;
   readonly #trimmed: SeqRange[] = [];
+  readonly #lost: BatchesPart[] = [];
   readonly #stats: Record<keyof SearchStats, number> = { ...noSearchStats };
   readonly #usage: ColdUsage = { requests: 0, bytes: 0, cachedBytes: 0 };
   readonly #failures: Failures;
@@ -161,7 +162,8 @@ export class SearchPass {
     const page = this.#page;
     for (const { fromSeq } of [...this.#skip(() => true), ...this.#failures.parts]) page?.leaveOut(fromSeq);
     const hits = page?.settle() ?? [];
-    const gaps = this.#failures.gaps((part) => this.#mayImprovePage(part) && !isRuledOut(part, { time: this.#time }));
+    const matters = (part: ShardPart): boolean => this.#mayImprovePage(part) && !isRuledOut(part, { time: this.#time });
+    const gaps = [...this.#failures.gaps(matters), ...joinSeqRanges(this.#lost.filter(matters)).map(lostGap)];
     const restFromSeq = Math.min(range.toSeq, page?.restFromSeq ?? Infinity);
     const partial = await this.#partials.finish();
     return {
@@ -296,13 +298,18 @@ export class SearchPass {
     else this.#failWithin(part, { fromSeq: part.fromSeq, toSeq }, outage);
   }
 
-  #failWithin(part: ShardPart, { fromSeq, toSeq }: SeqRange, error: LogboomError): void {
+  #failWithin(part: ShardPart, range: SeqRange, error: LogboomError): void {
+    this.#fail(this.#cutOut(part, range), error);
+  }
+
+  /** Returns the range as a part, and leaves the records around it to be scanned. */
+  #cutOut(part: ShardPart, { fromSeq, toSeq }: SeqRange): BatchesPart {
     const within = (range: SeqRange): BatchesPart => batchesPart(range, { ...part, blockCount: 0 });
     this.#frontier.add([
       within({ fromSeq: part.fromSeq, toSeq: fromSeq }),
       within({ fromSeq: toSeq, toSeq: part.toSeq }),
     ]);
-    this.#fail(within({ fromSeq, toSeq }), error);
+    return within({ fromSeq, toSeq });
   }
 
   async #searchSegments(): Promise<void> {
@@ -392,6 +399,12 @@ export class SearchPass {
   }
 
   async #scan(part: BatchesPart, isRemote: boolean): Promise<void> {
+    const lost = this.#shard.lostIn(part);
+    if (lost !== undefined) {
+      this.#lost.push(this.#cutOut(part, lost));
+      this.#stats.recordsDone += recordsIn(lost);
+      return;
+    }
     let batches: QueryBatch[];
     try {
       if (isRemote) this.#caller.onRemote?.();

@@ -1,6 +1,6 @@
 /** Implements SelectShardRanges and LoadShardRange on this node's replicas. */
 import { inParallel } from '../../../lib/async/in-parallel.js';
-import { isLogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import type {
   LoadShardRangeRequest,
@@ -11,6 +11,7 @@ import type {
 import type { QueryParts } from '../../query/common/parts.js';
 import type { SeqRange } from '../../query/common/records.js';
 import type { SearchIndex } from '../../query/common/segments.js';
+import { lostGap } from '../../query/common/shard-search.js';
 import { openShard } from '../../query/fan-out/open-shard.js';
 import { timeOf } from '../../query/fan-out/requests.js';
 import { pinnedShardOf } from '../../query/fan-out/shard-messages.js';
@@ -73,7 +74,9 @@ export class LocalShards {
     for (;;) {
       const { toSeq } = request;
       const fromSeq = Math.min(toSeq, Math.max(request.fromSeq, shard.stream().firstSeq));
-      const range = { fromSeq, toSeq };
+      const lost = shard.lostIn({ fromSeq, toSeq });
+      if (lost?.fromSeq === fromSeq) throw lostError(lost);
+      const range = { fromSeq, toSeq: lost?.fromSeq ?? toSeq };
       try {
         const batches = recordsIn(range) === 0 ? [] : await loadFirstBatches(walk, range);
         const loaded = batches.length === 0 ? range : overlap(range, rangeOfBatches(batches));
@@ -84,4 +87,11 @@ export class LocalShards {
       }
     }
   }
+}
+
+/** A statement that allows a partial result makes a gap of this error. */
+function lostError(lost: SeqRange): LogboomError {
+  return new LogboomError('RECORDS_LOST', lostGap(lost).message, {
+    facts: { from_seq: lost.fromSeq, to_seq: lost.toSeq },
+  });
 }

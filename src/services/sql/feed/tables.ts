@@ -236,7 +236,8 @@ export class Tables {
 
   /** Returns the records of the range that the error says are lost. @throws the error, unless they may be a gap */
   #loseCorrupt(shard: PinnedShard, range: SeqRange, error: unknown): SeqRange {
-    if (!this.#allowsPartial || !isLogboomError(error, 'DATA_CORRUPT')) throw error;
+    if (!this.#allowsPartial || !isLogboomError(error)) throw error;
+    if (error.reason !== 'DATA_CORRUPT' && error.reason !== 'RECORDS_LOST') throw error;
     const { from_seq: fromSeq = 0, to_seq: toSeq = 0 } = error.facts;
     const lost = overlap(range, { fromSeq: Number(fromSeq), toSeq: Number(toSeq) });
     if (recordsIn(lost) === 0) throw error;

@@ -9,6 +9,7 @@ test('all searches together load a few runs of batches at a time, and a newcomer
   const begun: number[] = [];
   let [loading, most, held] = [0, 0, 0];
   const shard = {
+    lostIn: () => undefined,
     archivedAt: (seq) => (seq >= 100 ? { isLocal: false } : undefined),
     async load({ fromSeq }) {
       begun.push(fromSeq);

@@ -100,6 +100,8 @@ export class FakeShard implements LocalShard, SearchIndex {
 
   rangeOfSealed(): undefined {}
 
+  lostIn(): undefined {}
+
   segmentsOf(): Promise<readonly SearchSegment[]> {
     return Promise.resolve(this.segments);
   }

@@ -46,6 +46,7 @@ function jsonOf({
   ownAttributes,
   producer,
   erased,
+  lost,
 }: LogRecord): string {
   return JSON.stringify({
     shard,
@@ -53,6 +54,7 @@ function jsonOf({
     time: new Date(appendTimeMs),
     ...(isUtf8(value) ? { value: value.toString() } : { value_base64: value.toString('base64') }),
     erased: erased || undefined,
+    lost: lost || undefined,
     // This is a string, because most JSON parsers would round the number.
     timestamp_unix_nanos: timestampNanos?.toString(),
     labels: objectOf(labels),

@@ -25,6 +25,7 @@ const byReason: Partial<Record<Reason, number>> = {
   BATCH_TOO_LARGE: 413,
   RECORD_TOO_LARGE: 413,
   RECORD_TRIMMED: 410,
+  RECORDS_LOST: 410,
   QUEUE_FULL: 429,
 };
 

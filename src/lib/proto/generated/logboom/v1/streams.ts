@@ -82,7 +82,7 @@ export interface Record {
   readonly attributes: readonly Attribute[];
   /** Only with CODEC_ZSTD_LABELS: which of the batch's label sets it has, counted from 1; 0 for none. */
   readonly labelSet: number;
-  /** Its content was erased. It keeps its seq, and has no other field. */
+  /** Its content was erased. It keeps its seq, and has no other field. In a slice with LSN 0 it is lost: no copy was left. */
   readonly erased: boolean;
 }
 
