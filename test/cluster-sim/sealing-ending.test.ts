@@ -43,6 +43,12 @@ test('of equal batches, a seal is demanded nearly as soon as it is due', async (
   expect(await estimate([39], kept, [])).toBeCloseTo(61, 0);
 });
 
+test.each([3, 7, 10, 49])('batches of %i records each are counted exactly', async (records) => {
+  const batches = (count: number): number[] => Array<number>(count).fill(records);
+  expect(await estimate([], batches(20), [])).toBe(20);
+  expect(await estimate([], batches(49), batches(7))).toBe(56);
+});
+
 test('the server never estimates fewer batches than the simulator holds it to', async () => {
   const batches = (minLength: number, maxLength: number) =>
     fc.array(fc.constantFrom(1, 1, 1, 2, 4, 40), { minLength, maxLength });

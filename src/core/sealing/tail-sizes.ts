@@ -55,10 +55,11 @@ export class TailSizes {
     if (measure === undefined || records > growthMax * measure.records) return undefined;
     // The estimate survives a small shift of the tail's start, because retention moves it a little at a time.
     if (Math.abs(fromSeq - measure.fromSeq) * growthMax > (growthMax - 1) * measure.records) return undefined;
-    const scale = records / measure.records;
+    // Dividing last keeps the count of equal batches exact. A tail of 19.999 batches would not fill a segment of 20.
+    const scaled = (measured: number): number => (measured * records) / measure.records;
     // The stored bytes are a lower bound: samples are taken by seq, and can miss a few huge records among many small
     // ones.
-    return { ...measure, batches: scale * measure.batches, weight: Math.max(storedBytes, scale * measure.weight) };
+    return { ...measure, batches: scaled(measure.batches), weight: Math.max(storedBytes, scaled(measure.weight)) };
   }
 
   /** Caches a size. The sealer calls this to correct the estimate of a tail that it has read completely. */
@@ -79,7 +80,7 @@ export class TailSizes {
     if (batches.length < count) return undefined;
     // A batch is sampled with a probability proportional to its record count, so its value is divided by that count.
     const total = (of: (batch: TailBatch) => number): number =>
-      batches.reduce((sum, batch) => sum + of(batch) / batch.header.recordCount, 0) * (records / count);
+      batches.reduce((sum, batch) => sum + (of(batch) * records) / batch.header.recordCount, 0) / count;
     const size = { batches: total(() => 1), weight: total(({ header }) => weightOf(header)) };
     const areLarge = tail.storedBytes >= largeBatchBytes * size.batches;
     this.set(tail, { ...size, gainsLittle: areLarge && (await this.#areIncompressible(batches)) });
