@@ -1023,7 +1023,7 @@ paths:
               required: [sample]
               properties:
                 sample: { type: string }
-                multiline: { type: [string, object], description: As in a pipeline. }
+                multiline: { type: [string, array, object], description: As in a pipeline. }
                 parser: { type: [string, object], description: 'As in a pipeline, but no module.' }
                 time: { type: [string, object], description: As in a pipeline. }
       responses:

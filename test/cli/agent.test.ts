@@ -185,6 +185,7 @@ pipelines:
 
   test.each([
     ['a mistyped preset', ['--multiline', 'jvaa'], 'is not java, python or go'],
+    ['a mistyped preset in a list', ['--multiline', 'java,ruby'], '"ruby" is not java, python or go'],
     ['a variable in a label', ['--label', 'env=${ENV:prod}'], 'not expanded'],
     ['a variable in a glob', ['${LOGS}/*.log'], 'not expanded'],
     ['a variable in an exclusion', ['--exclude', '${APP}.log'], 'not expanded'],
@@ -192,6 +193,19 @@ pipelines:
     const result = await runHere(['agent', '--dry-run', ...flags, '-'], { stdin: 'one\ntwo\n' });
     expect(result).toMatchObject({ code: 2, errors: expect.stringContaining(problem) as string });
   });
+
+  test.each([['--multiline=java,python'], ['--multiline=python', '--multiline=java']])(
+    '%s is a list',
+    async (...flags) => {
+      const traces = [
+        'a\njava.lang.Error: x\n\tat A.b(A.java:1)',
+        'b c\nTraceback (most recent call last):\n  File "a"\nKeyError: 1',
+      ];
+      const stdin = `${traces.join('\n2026-01-31 ')}\n`;
+      const { text } = await runHere(['agent', '--dry-run', '--json', ...flags, '-'], { stdin });
+      expect(jsonLines(text)).toMatchObject([{ value: traces[0] }, { value: `2026-01-31 ${traces[1]}` }]);
+    },
+  );
 
   test('prints records and file names as text', async () => {
     const at = await directoryWith({ 'a[1]\u009b.txt': 'x\n', 'b[1].log': '1 \u001b[2J\n more\n2\n' });

@@ -24,7 +24,7 @@ describe('append and read', () => {
     ]);
     const { code, text } = await run(['append', 'bytes', await file('bytes.log', content)]);
     expect(code).toBe(0);
-    expect(text).toMatch(/^appended 6 records, 17 B in .* seq 0 to 5\n$/);
+    expect(text).toMatch(/^appended 6 records, 17 B in .* seq 0 to 5, 1 line marked with parse_error\n$/);
     expect(await raw('bytes')).toEqual(Buffer.concat([content, Buffer.from('\n')]));
   });
 

@@ -9,6 +9,7 @@ import type { AgentSettings } from '../../collect/agent/config/settings.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { nearestName } from '../../lib/base/suggest.js';
 import { timeChoices, timeModes } from '../../lib/parsers/event-time/finder.js';
+import { tracePresets } from '../../lib/parsers/traces.js';
 import { ConfigField, FieldError } from '../../server/pipelines/field.js';
 import { escapeGlob } from '../../server/pipelines/values.js';
 import type { CommonOptions } from '../common/context.js';
@@ -26,7 +27,7 @@ export interface AgentFlags extends CommonOptions {
   readonly exclude?: readonly string[];
   readonly encoding?: string;
   readonly parser?: string;
-  readonly multiline?: string;
+  readonly multiline?: readonly string[];
   readonly recordsField?: string;
   readonly time?: string;
   readonly timeZone?: string;
@@ -179,10 +180,20 @@ function timeOf({ time: mode, timeZone: zone }: AgentFlags): object | undefined 
 }
 
 /** A mistyped preset is a valid pattern too, which would join a whole file into one record. */
-function multilineOf(given: string | undefined): string | object | undefined {
-  if (!given || /^(java|python|go)$/i.test(given)) return given;
-  if (!/^[a-z]+$/i.test(given)) return { start: given };
-  throw new UsageError(`--multiline: "${given}" is not java, python or go; write a pattern as '^${given}'`);
+function multilineOf(flags: readonly string[] = []): string[] | object | undefined {
+  const isPreset = (name: string): boolean => tracePresets.some((preset) => preset === name.toLowerCase());
+  const namesIn = (given: string): string[] => given.match(/\w[\w-]*/g) ?? [];
+  const isList = (given: string): boolean =>
+    /^[\w\s,;|+[\]"']+$/.test(given) && /\w/.test(given) && namesIn(given).every(isPreset);
+  if (flags.length > 0 && flags.every(isList)) return flags.flatMap(namesIn);
+  // As with other flags, the last one counts.
+  const given = flags.at(-1);
+  if (given === undefined) return undefined;
+  if (given === '' || isList(given)) return namesIn(given);
+  const isWords = /^[a-z]+$|^\[?[a-z][\w-]*(?: *, *[a-z][\w-]*)+\]?$/i.test(given);
+  if (!isWords) return { start: given };
+  const unknown = namesIn(given).find((name) => !isPreset(name));
+  throw new UsageError(`--multiline: "${unknown}" is not java, python or go; write a pattern as '^${given}'`);
 }
 
 /** A file that exists is meant literally, also if its name has brackets. */

@@ -56,7 +56,7 @@ export function addAgentCommands(program: Command, io: CommandIo): void {
     .option('--exclude <glob>', 'files to leave out; can be repeated', repeated)
     .option('--encoding <name>', 'convert the files from this encoding to UTF-8')
     .option('--parser <name>', 'json, logfmt, csv, nginx, apache or syslog')
-    .option('--multiline <preset|regex>', 'java, python, go, or the pattern of a first line')
+    .option('--multiline <preset|regex>', 'java, python, go, a list of them, or the pattern of a first line', repeated)
     .option('--records-field <name>', 'JSON: make a record of each item of this list, such as Records')
     .option('--time <mode>', "read each line's own time: auto, a date order (dmy, mdy, ymd), or none")
     .option('--time-zone <zone>', "time zone for times without one (default: the topic's, or this machine's)")

@@ -160,7 +160,7 @@ async function append(io: CommandIo, stream: string, files: string[], options: A
       const topic = await withRetries(describe, { ...retryPolicy, giveUpAfterMs: follow ? Infinity : 0 }, signal);
       const times = lineTimesOf(options, topic);
       const hinter = options.time === undefined && !binary ? timeHinter(onHint) : undefined;
-      const onTime = times ? timeCounter(times, totals, notice) : hinter;
+      const onTime = times ? timeCounter(times, totals) : hinter;
       const settings = {
         ...common,
         times,

@@ -12,7 +12,7 @@ import { CommandError, describeFileProblem } from '../common/failure.js';
 import { formatBytes } from '../common/format.js';
 import { mismatchFailure } from './append-lines.js';
 import type { AppendLinesOptions } from './append-lines.js';
-import { admitLine, contentFailure } from './content.js';
+import { admitLine, contentFailure, countMark } from './content.js';
 import { openCheckpoints } from './state-directory.js';
 import type { StateOptions } from './state-directory.js';
 import { listedMax } from './totals.js';
@@ -62,7 +62,10 @@ export async function appendFiles(
         binary: options.binary,
         isComplete: options.complete,
         times,
-        onLine: (line, file, lineNumber, hasTime) => onLine?.(line, nameOf(file), lineNumber, hasTime),
+        onLine: (line, file, lineNumber, hasTime, problem) => {
+          if (problem !== undefined) countMark({ file: nameOf(file), line: lineNumber, problem }, totals, onNotice);
+          onLine?.(line, nameOf(file), lineNumber, hasTime);
+        },
         judgeLine: (line, file, lineNumber) =>
           admitLine(
             line,

@@ -10,6 +10,7 @@ import { ContentError } from '../../lib/content/content-error.js';
 import { LineReader } from '../../lib/content/line-reader.js';
 import { describeNotText, notTextHeadBytes } from '../../lib/content/not-text.js';
 import { MismatchError } from '../../collect/tailer/common/events.js';
+import { encodingMarkOf } from '../../collect/tailer/encoding-mark.js';
 import { markOf, markReserveBytes } from '../../collect/tailer/line-times.js';
 import type { LineTimes } from '../../collect/tailer/line-times.js';
 import { StoredLines } from '../../collect/tailer/stored-lines.js';
@@ -130,13 +131,15 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
       return;
     }
     const { buffer, start, end } = reader;
-    const problem = events?.problem ?? times?.problem;
-    const attributes = problem === undefined ? undefined : { [parseErrorKey]: markOf(problem) };
+    const problem = (binary ? undefined : encodingMarkOf(reader)) ?? events?.problem ?? times?.problem;
+    // A line that fills the record stays whole; then only the summary reports it.
+    const fits = times !== undefined || events !== undefined || end - start + markReserveBytes <= lineBytesMax;
+    const attributes = problem !== undefined && fits ? { [parseErrorKey]: markOf(problem) } : undefined;
     if (timestampNanos === undefined && attributes === undefined) appender.enqueueBytes(buffer, start, end);
     else appender.enqueue({ value: buffer.subarray(start, end), timestampNanos, attributes });
-    if (events?.problem)
-      countMark({ file: source.name, line: reader.lineNumber, problem: events.problem }, totals, options.onNotice);
-    else onLine?.(reader, source.name, reader.lineNumber, timestampNanos !== undefined);
+    if (problem !== undefined)
+      countMark({ file: source.name, line: reader.lineNumber, problem }, totals, options.onNotice);
+    if (!events?.problem) onLine?.(reader, source.name, reader.lineNumber, timestampNanos !== undefined);
   };
   const takeAll = async (): Promise<void> => {
     while (reader.next()) {

@@ -33,8 +33,7 @@ export function admitLine(
   totals: AppendCommandTotals,
 ): boolean {
   if (warning === 'invalid-encoding') totals.unconvertedLines += 1;
-  if (warning !== undefined && (warning !== 'invalid-encoding' || totals.unconvertedLines === 1))
-    onNotice(warningText(warning, file, line));
+  else if (warning !== undefined) onNotice(warningText(warning, file));
   if (oversizeBytes === 0) return true;
   // The text comes after the NULs, so neither skipping nor cutting would save it.
   const isBehindHole = buffer.subarray(start, end).every((byte) => byte === 0);
@@ -86,10 +85,8 @@ export function documentAdvice({ buffer, start, end }: LineBytes, isCut = false)
   return 'looks like a JSON document; for a record of each event, give --json-events, or --records-field NAME for a list within it';
 }
 
-function warningText(warning: LineWarning, source: string, line: number): string {
+function warningText(warning: Exclude<LineWarning, 'invalid-encoding'>, source: string): string {
   switch (warning) {
-    case 'invalid-encoding':
-      return `line ${line} of ${source} is not valid in its encoding; such lines are stored unconverted`;
     case 'cr-line-ends':
       return `${source} has a CR within its only line; if that is a line end, convert it with: tr '\\r' '\\n'`;
     case 'utf-16-without-mark':

@@ -6,7 +6,6 @@ import type { StreamInfo } from '../../client/index.js';
 import { LineTimes } from '../../collect/tailer/line-times.js';
 import type { LineBytes } from '../../collect/tailer/line-times.js';
 import { UsageError } from '../common/failure.js';
-import { countMark } from './content.js';
 import type { AppendCommandTotals } from './totals.js';
 
 export interface TimeOptions {
@@ -37,16 +36,9 @@ export function lineTimesOf({ time, timeZone }: TimeOptions, topic: StreamInfo):
   return new LineTimes({ mode, zone: timeZone ?? parseTimeZone(topic.timeZone ?? 'local') });
 }
 
-export function timeCounter(
-  times: LineTimes,
-  totals: AppendCommandTotals,
-  onNotice: (message: string) => void,
-): LineObserver {
-  return (_, file, line, hasTime) => {
-    if (hasTime) return;
-    const { problem } = times;
-    if (problem === undefined) totals.linesWithoutTime += 1;
-    else countMark({ file, line, problem }, totals, onNotice);
+export function timeCounter(times: LineTimes, totals: AppendCommandTotals): LineObserver {
+  return (_line, _file, _lineNumber, hasTime) => {
+    if (!hasTime && times.problem === undefined) totals.linesWithoutTime += 1;
   };
 }
 

@@ -17,7 +17,7 @@ export const lineBytesMaxWith = (times: LineTimes | undefined, lineBytesMax: num
 
 /** Finds the times of the lines of several logs, each of which has its own order of dates and its own continuation lines. */
 export class LineTimes {
-  /** The mark for the line in which `find` has just found no time. It is undefined for a line that simply has none. */
+  /** The mark for the line in which `find` has just found no time, or a doubtful one. A line may also simply have none. */
   problem: string | undefined;
   readonly #options: Omit<EventTimeOptions, 'nowMs'>;
   readonly #finders = new Map<string, EventTimeFinder>();
@@ -40,7 +40,7 @@ export class LineTimes {
   /** The result is valid until the next call. */
   find({ buffer, start, end }: LineBytes): Pick<EventTimeFinder, 'low' | 'high' | 'nanos'> | undefined {
     const isFound = this.#finder?.findInLine(buffer, start, end);
-    const problem = isFound ? undefined : this.#finder?.problem;
+    const problem = this.#finder?.problem;
     this.problem = problem && markOf(problem);
     return isFound ? this.#finder : undefined;
   }

@@ -11,6 +11,7 @@ import { LineOutbox } from './outbox.js';
 import type { TailerEvent } from './common/events.js';
 import { mayBeRepeat, repeatMark } from './tracking/generation.js';
 import type { FileGeneration, GenerationRecord } from './tracking/generation.js';
+import { encodingMarkOf } from './encoding-mark.js';
 import { lineBytesMaxWith, markReserveBytes } from './line-times.js';
 import type { LineTimes } from './line-times.js';
 import { sourcesOf } from './common/paths.js';
@@ -33,8 +34,8 @@ export interface TailerOptions extends Omit<LineReaderOptions, 'lineBytesMax' | 
   readonly checkpoints: LocalCheckpoints | undefined;
   /** If set, each record gets the timestamp found in its line. */
   readonly times?: LineTimes | undefined;
-  /** Receives each line that is sent, after `times` has parsed it. */
-  readonly onLine?: (line: LineReader, file: string, lineNumber: number, hasTime: boolean) => void;
+  /** Receives each line that is sent, with its mark if it has one. */
+  readonly onLine?: (line: LineReader, file: string, lineNumber: number, hasTime: boolean, mark?: string) => void;
   /** Whether to keep reading until the signal aborts, rather than stop at the end of the files. */
   readonly follow: boolean;
   /** Whether the last file is also complete, so that its unterminated last line is sent. `follow` overrides this. */
@@ -175,18 +176,17 @@ class Run implements LineConsumer {
 
   take(line: LineReader, record: GenerationRecord): void {
     if (!this.#accepts(line, record)) return;
-    const { times, onLine } = this.#options;
+    const { times, onLine, binary, sink } = this.#options;
     const outbox = this.#outbox;
     const time = this.#timeOf(line, record);
     if (time !== undefined) writeTimestampWords(outbox.fields, time.low, time.high);
-    else if (times?.problem !== undefined) writeAttributes(outbox.fields, [[parseErrorKey, times.problem]]);
-    if (
-      mayBeRepeat(record, line.offset) &&
-      line.end - line.start + 2 * markReserveBytes <= this.#options.sink.lineBytesMax
-    )
+    const mark = (binary ? undefined : encodingMarkOf(line)) ?? times?.problem;
+    if (mark !== undefined && (times !== undefined || line.end - line.start + markReserveBytes <= sink.lineBytesMax))
+      writeAttributes(outbox.fields, [[parseErrorKey, mark]]);
+    if (mayBeRepeat(record, line.offset) && line.end - line.start + 2 * markReserveBytes <= sink.lineBytesMax)
       writeAttributes(outbox.fields, [[repeatMark.key, repeatMark.value]]);
     outbox.add(line.buffer, line.start, line.end);
-    onLine?.(line, record.path, record.lines + 1, time !== undefined);
+    onLine?.(line, record.path, record.lines + 1, time !== undefined, mark);
   }
 
   /**

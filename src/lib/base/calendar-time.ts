@@ -16,17 +16,36 @@ const zoneHours: ReadonlyMap<string, readonly number[]> = new Map(
     ...{ ast: [-4], adt: [-3], nst: [-3.5], ndt: [-2.5], wat: [1], cat: [2], sast: [2], eat: [3], idt: [3] },
     ...{ pkt: [5], wib: [7], hkt: [8], jst: [9], kst: [9], nzst: [12], nzdt: [13] },
     ...{ awst: [8], acst: [9.5], acdt: [10.5], aest: [10], aedt: [11] },
+    ...{ mez: [1], mesz: [2], met: [1], mest: [2], oez: [2], oesz: [3], wez: [0], wesz: [1], trt: [3], msd: [4] },
+    ...{ sgt: [8], myt: [8], pht: [8], ict: [7], wita: [8], wit: [9], npt: [5.75], mmt: [6.5], bdt: [6], uzt: [5] },
+    ...{ irst: [3.5], irdt: [4.5], azt: [4], samt: [4], yekt: [5], omst: [6], novt: [7], krat: [7], irkt: [8] },
+    ...{ yakt: [9], vlat: [10], pgt: [10], fjt: [12], hdt: [-9], gst: [4, -2], sst: [-11, 8], amt: [-4, 4] },
+    ...{ brt: [-3], brst: [-2], art: [-3], uyt: [-3], clt: [-4], clst: [-3], cot: [-5], pet: [-5], vet: [-4] },
     ...{ pst: [-8], cdt: [-5], cst: [-6, 8, -5], ist: [5.5, 2, 1], bst: [1, 6] },
   }),
 );
-/** These meanings apply only on a machine in Manila or Havana: RFC 5322 gives both names to North America. */
-const rareZoneHours: ReadonlyMap<string, readonly number[]> = new Map(Object.entries({ pst: [8], cdt: [-4] }));
+/** These meanings apply only in Manila, Havana or Arabia: elsewhere the names are those of North America. */
+const rareZoneHours: ReadonlyMap<string, readonly number[]> = new Map(
+  Object.entries({ pst: [8], cdt: [-4], ast: [3] }),
+);
 
 export const zoneAbbreviations: readonly string[] = [...zoneHours.keys()];
 
 /** Returns how far each zone with this abbreviation is ahead of UTC. */
 export function zoneOffsetsMs(abbreviation: string): number[] {
   return (zoneHours.get(abbreviation.toLowerCase()) ?? []).map((hours) => hours * hourMs);
+}
+
+/** Returns the meanings that an abbreviation has only in the zones whose own name it is. */
+export function rareZoneOffsetsMs(abbreviation: string): number[] {
+  return (rareZoneHours.get(abbreviation.toLowerCase()) ?? []).map((hours) => hours * hourMs);
+}
+
+export interface TimeZone {
+  /** Returns the instant at which the zone's clocks showed a time; `wallMs` is that time read as UTC. */
+  (wallMs: number): number;
+  /** `local` or an IANA name. A fixed offset has none. */
+  readonly id?: string | undefined;
 }
 
 /** The time zone of the text's author. */

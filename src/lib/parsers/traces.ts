@@ -132,7 +132,43 @@ function isGoLocation(bytes: Buffer, start: number, end: number): boolean {
   return false;
 }
 
-export const traceRules = { java, python, go } satisfies Record<string, LineRule>;
+const traceRules = { java, python, go } satisfies Record<string, LineRule>;
+export type TracePreset = keyof typeof traceRules;
+export const tracePresets = Object.keys(traceRules) as readonly TracePreset[];
+
+/** In a combined phase, each rule has this many bits: its own phase, and `dissents`. */
+const ruleBits = 6;
+const phaseMask = 28;
+/** The rule did not take one of the current doubtful lines for a possible part of its trace. */
+const dissents = 32;
+
+/** Returns a rule that joins the traces of any of the presets. */
+export function traceRule(presets: readonly TracePreset[]): LineRule {
+  const rules = presets.map((preset) => traceRules[preset]);
+  if (rules.length === 1) return rules[0] as LineRule;
+  return (phases, bytes, start, end) => {
+    let verdict = begins;
+    // The next phases, for the case that the line begins a record, is doubtful, or belongs to the record.
+    let ifBegun = 0;
+    let ifDoubtful = 0;
+    let ifJoined = 0;
+    for (let index = 0, shift = 0; index < rules.length; index += 1, shift += ruleBits) {
+      const step = (rules[index] as LineRule)((phases >> shift) & phaseMask, bytes, start, end);
+      const own = step & verdictMask;
+      const phase = step & phaseMask;
+      const dissent = (phases >> shift) & dissents;
+      ifBegun |= phase << shift;
+      ifDoubtful |= (phase | (own === mayContinue ? dissent : dissents)) << shift;
+      // The rule that joins a line owns the trace, and the others start afresh.
+      if (own === continues || own === follows) ifJoined |= phase << shift;
+      // A rule can confirm only those doubtful lines that it has doubted itself.
+      if (own === continues && dissent === 0) verdict = continues;
+      else if (own === continues || own === follows) verdict = verdict === continues ? continues : follows;
+      else if (own === mayContinue && verdict === begins) verdict = mayContinue;
+    }
+    return verdict + (verdict === begins ? ifBegun : verdict === mayContinue ? ifDoubtful : ifJoined);
+  };
+}
 
 function hasAny(bytes: Buffer, at: number, end: number, list: readonly Buffer[]): boolean {
   for (const text of list) if (bytes[at] === text[0] && hasAt(bytes, at, end, text)) return true;

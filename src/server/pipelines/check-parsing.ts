@@ -6,6 +6,7 @@ import { accessLogFields } from '../../lib/parsers/access-log.js';
 import { readApacheFormat } from '../../lib/parsers/apache-format.js';
 import { FormatError } from '../../lib/parsers/common/fields.js';
 import type { FieldParser } from '../../lib/parsers/common/fields.js';
+import { namesUtc } from '../../lib/parsers/common/log-clock.js';
 import { jsonFields } from '../../lib/parsers/json-fields.js';
 import { logfmtFields } from '../../lib/parsers/common/logfmt.js';
 import { readNginxFormat } from '../../lib/parsers/nginx-format.js';
@@ -15,7 +16,7 @@ import { timeReader } from '../../lib/parsers/time/time-layout.js';
 import type { TimeReader } from '../../lib/parsers/time/time-layout.js';
 import { findTimeZone } from '../../lib/parsers/time/time-zone.js';
 import type { TimeZone } from '../../lib/parsers/time/time-zone.js';
-import { begins, continues, traceRules } from '../../lib/parsers/traces.js';
+import { begins, continues, traceRule } from '../../lib/parsers/traces.js';
 import type { LineRule } from '../../lib/parsers/traces.js';
 import { FieldError } from './field.js';
 import type { FieldPath } from './field.js';
@@ -31,6 +32,8 @@ export interface CompiledRedaction {
 export interface CompiledTime {
   readonly field: string;
   readonly read: TimeReader;
+  /** The field's name says that a time without a zone is in UTC. */
+  readonly isUtc: boolean;
 }
 
 export interface CompiledParsing {
@@ -90,31 +93,31 @@ export function compileParsing({ multiline, parser, time }: Parsing): CompiledPa
     );
   if (time?.field !== undefined && parser === undefined)
     throw new FieldError(['time'], 'a line has no fields without a parser; add one');
-  const compiled = parser === undefined ? {} : at(['parser', parser.type], () => compileParser(parser, time?.zone));
+  const compiled = parser === undefined ? {} : at(['parser', parser.type], () => compileParser(parser));
   const zone = zoneNamed(time?.zone);
   return {
     zone,
     rule: multiline && compileRule(multiline),
     parser: compiled.parser,
-    time: compileTime(time, compiled, zone),
-    namesake: parser && time?.field === undefined ? compileTime({ field: time?.mode }, {}, zone) : undefined,
+    time: compileTime(time, compiled),
+    namesake: parser && time?.field === undefined ? compileTime({ field: time?.mode }, {}) : undefined,
   };
 }
 
 function compileRule({ preset, start }: MultilineSpec): LineRule {
-  if (preset !== undefined) return traceRules[preset];
+  if (preset !== undefined) return traceRule([preset].flat());
   const pattern = at(['multiline', 'start'], () => new UserRegexp(start ?? ''));
   return (_phase, bytes, from, to) => (pattern.test(bytes.toString('utf8', from, to)) ? begins : continues);
 }
 
-function compileParser(parser: ParserSpec, zone: string | undefined): CompiledParser {
+function compileParser(parser: ParserSpec): CompiledParser {
   switch (parser.type) {
     case 'json':
       return { parser: jsonFields(jsonNestingMax) };
     case 'logfmt':
       return { parser: logfmtFields() };
     case 'syslog':
-      return { parser: syslogFields(zoneNamed(zone), Date.now), time: { field: 'time' } };
+      return { parser: syslogFields(), time: { field: 'time' } };
     case 'csv':
       checkCsv(parser);
       return { names: parser.columns };
@@ -145,24 +148,20 @@ function checkCsv({ columns, delimiter }: ParserSpec & { type: 'csv' }): void {
   }
 }
 
-function compileTime(
-  given: EventTime | undefined,
-  { names, time: own }: CompiledParser,
-  zone: TimeZone,
-): CompiledTime | undefined {
+function compileTime(given: EventTime | undefined, { names, time: own }: CompiledParser): CompiledTime | undefined {
   const field = given?.field ?? own?.field;
   if (field === undefined) return undefined;
   if (names?.includes(field) === false)
     throw new FieldError(['time', 'field'], `the parser has no field "${field}"; it has ${names.join(', ')}`);
-  const context = { zone, nowMs: Date.now };
+  const isUtc = namesUtc(field);
   if (given?.layout !== undefined)
-    return { field, read: at(['time', 'layout'], () => timeReader(given.layout, context)) };
+    return { field, isUtc, read: at(['time', 'layout'], () => timeReader(given.layout)) };
   try {
-    return { field, read: timeReader(field === own?.field ? own.layout : undefined, context) };
+    return { field, isUtc, read: timeReader(field === own?.field ? own.layout : undefined) };
   } catch (error) {
     // Apache can log a part of a time, such as the hour alone. The line is parsed all the same.
     if (!(error instanceof FormatError)) throw error;
-    return given?.field === undefined ? undefined : { field, read: timeReader(undefined, context) };
+    return given?.field === undefined ? undefined : { field, isUtc, read: timeReader(undefined) };
   }
 }
 
@@ -174,7 +173,9 @@ function zoneNamed(name: string | undefined): TimeZone {
       ['time', 'zone'],
       `"${name}" is not a time zone; write one such as Europe/Berlin, UTC, +05:30 or local`,
     );
-  return (wallMs) => (zone ??= findTimeZone('local') as TimeZone)(wallMs);
+  return (
+    zone ?? Object.assign((wallMs: number) => (zone ??= findTimeZone('local') as TimeZone)(wallMs), { id: 'local' })
+  );
 }
 
 function at<T>(path: FieldPath, compile: () => T): T {

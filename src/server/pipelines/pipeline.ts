@@ -1,5 +1,6 @@
 /** A pipeline, as it is after validation: a source, how its lines become records, and a topic. */
 import type { TimeMode } from '../../lib/parsers/event-time/finder.js';
+import type { TracePreset } from '../../lib/parsers/traces.js';
 
 export interface PipelineSpec {
   readonly name: string;
@@ -83,7 +84,7 @@ export interface ListenerSource {
 
 export interface MultilineSpec {
   /** Exactly one of `preset` and `start` is set. */
-  readonly preset?: 'java' | 'python' | 'go' | undefined;
+  readonly preset?: TracePreset | readonly TracePreset[] | undefined;
   /** A regular expression that matches the first line of a record. */
   readonly start?: string | undefined;
   /** A record is complete when its source has been silent for this long. */

@@ -1,5 +1,6 @@
 /** Parses the written form of pipelines (docs/send/agent.md) from plain data to `PipelineSpec`. */
 import { timeChoices } from '../../lib/parsers/event-time/finder.js';
+import { tracePresets } from '../../lib/parsers/traces.js';
 import { checkParsing } from './check-parsing.js';
 import { ConfigField, FieldError } from './field.js';
 import type { EventTime, Mask, MultilineSpec, ParserSpec, PipelineSpec } from './pipeline.js';
@@ -121,20 +122,28 @@ function readMask(field: ConfigField): Mask {
   };
 }
 
-const presets = ['java', 'python', 'go'] as const;
 const multilineTimeoutMs = 1000;
 
 function readMultiline(field: ConfigField): MultilineSpec {
-  if (!field.isMap) {
-    if (/\W/.test(field.text())) field.refuseValue("is not a preset; write a pattern as {start: '...'}");
-    return { preset: field.word(presets), timeoutMs: multilineTimeoutMs };
-  }
+  if (!field.isMap) return { preset: readPresets(field), timeoutMs: multilineTimeoutMs };
   const { preset, start, timeout } = field.fields(['preset', 'start', 'timeout'], {
     pattern: 'the pattern of a first line is "start"',
   });
   if (!preset === !start) field.refuse('needs either "preset" or "start"');
   const timeoutMs = timeout?.durationMs(10, 3_600_000) ?? multilineTimeoutMs;
-  return preset ? { preset: preset.word(presets), timeoutMs } : { start: start?.text(), timeoutMs };
+  return preset ? { preset: readPresets(preset), timeoutMs } : { start: start?.text(), timeoutMs };
+}
+
+/** Accepts `java`, `[java, python]` or `java, python`. The order does not matter, and a list of one is its name. */
+function readPresets(field: ConfigField): MultilineSpec['preset'] {
+  const given = field.items().flatMap((item) => {
+    if (/[^\w\s,]/.test(item.text())) item.refuseValue("is not a preset; write a pattern as {start: '...'}");
+    const names = item.text().match(/\w+/g) ?? [];
+    return names.map((name) => new ConfigField(name, item.path).word(tracePresets));
+  });
+  const presets = tracePresets.filter((preset) => given.includes(preset));
+  if (presets.length === 0) field.refuse(`names no preset; write some of ${tracePresets.join(', ')}`);
+  return presets.length === 1 ? presets[0] : presets;
 }
 
 const parserTypes = ['json', 'logfmt', 'csv', 'regex', 'nginx', 'apache', 'syslog', 'module'] as const;

@@ -38,15 +38,15 @@ export class RecordTimes {
   high = 0;
   /** The reason why `read` or `ofCount` last failed. */
   problem = '';
-  readonly #zone: TimeZone | undefined;
+  /** The reason why the time that `read` has found may be wrong. */
+  doubt: string | undefined;
   readonly #parser: TimeParser | undefined;
   readonly #usualHighMax: number;
 
   constructor({ nowMs, mode: given, zone }: Timing) {
     const mode = given === 'none' ? undefined : given;
     this.isUnset = given === undefined;
-    this.#zone = zone === undefined ? undefined : zoneNamed(zone);
-    this.finder = new EventTimeFinder({ nowMs, mode, zone: this.#zone });
+    this.finder = new EventTimeFinder({ nowMs, mode, zone: zone === undefined ? undefined : zoneNamed(zone) });
     this.isAuto = mode !== undefined;
     // The parser is much faster than the finder, but only the finder follows a zone through a repeated hour.
     this.#parser = zone === undefined ? new TimeParser() : undefined;
@@ -59,13 +59,14 @@ export class RecordTimes {
   }
 
   /** Reads the value of a field that is known to be the time. */
-  read(bytes: Buffer, start: number, end: number): boolean {
+  read(bytes: Buffer, start: number, end: number, isUtc = false): boolean {
     const parser = this.#parser;
     const reader = parser?.parse(bytes, start, end) && this.isUsual(parser.high) ? parser : this.finder;
-    if (reader !== parser && !this.finder.readValue(bytes, start, end)) {
+    if (reader !== parser && !this.finder.readValue(bytes, start, end, isUtc)) {
       this.problem = this.finder.problem ?? 'the time is empty';
       return false;
     }
+    this.doubt = reader === parser ? undefined : this.finder.problem;
     this.low = reader.low;
     this.high = reader.high;
     return true;
@@ -76,8 +77,11 @@ export class RecordTimes {
    * wrong unit.
    */
   ofWrittenDate(text: string): bigint | undefined {
-    const parser = new TimeParser(this.#zone);
-    return !/^[\d.e+]+$|^-/i.test(text) && parser.parse(Buffer.from(text)) ? parser.nanos : undefined;
+    const parser = new TimeParser();
+    const bytes = Buffer.from(text);
+    return !/^[\d.e+]+$|^-/i.test(text) && parser.parse(bytes, 0, bytes.length, this.finder.clock)
+      ? parser.nanos
+      : undefined;
   }
 
   /**

@@ -209,12 +209,13 @@ export class RecordWriter {
   ): boolean {
     const { isAuto, finder } = this.times;
     if (!isAuto) return false;
-    if (this.#lastSource !== undefined && source !== this.#lastSource) finder.previous = undefined;
+    if (this.#lastSource !== undefined && source !== this.#lastSource)
+      finder.previous = finder.clock.memory = undefined;
     this.#lastSource = source;
     this.#isTimeSettled = true;
     const isFound = finder.findInLine(bytes, start, end);
     if (isFound && this.#hasCapacity(0)) this.timestampWords(finder.low, finder.high);
-    else if (finder.problem !== undefined && this.#mark?.kind !== 'time') this.mark('time', finder.problem);
+    if (finder.problem !== undefined && this.#mark?.kind !== 'time') this.mark('time', finder.problem);
     return isFound;
   }
 

@@ -40,6 +40,22 @@ describe.each(['pipe', 'file', 'producer'])('from a %s', (way) => {
     return { ...result, stream, records: await recordsOf(stream) };
   }
 
+  test('a line that is not UTF-8 keeps its bytes and is marked, unless its encoding is given', async () => {
+    const content = Buffer.from(`Bonn\nKöln\n${'ö'.repeat(4000)}\n`, 'latin1');
+    const { errors, text, records, stream } = await append(content);
+    expect(records.map(({ mark }) => mark)).toEqual([undefined, expect.stringContaining('--encoding'), undefined]);
+    expect([errors, text]).toEqual([expect.stringContaining('line 2 of'), expect.stringContaining('2 lines marked')]);
+    expect((await run(['read', stream, '--output=raw'])).stdout).toEqual(content);
+    for (const flag of ['--encoding=latin1', '--binary'])
+      expect((await append(content.subarray(5, 10), [flag])).records).toMatchObject([{ mark: undefined }]);
+  });
+
+  test('a doubtful time is used, and its line is marked', async () => {
+    const { records, errors } = await append('2024-10-27 02:30:00 up\n', ['--time=auto', '--time-zone=Europe/Berlin']);
+    expect(records).toMatchObject([{ time: '2024-10-27T00:30', mark: expect.stringContaining('twice') as string }]);
+    expect(errors).toContain('twice');
+  });
+
   test('times are found and continued, and bad ones are marked and reported', async () => {
     const lines = [
       'banner',

@@ -135,7 +135,7 @@ describe('the time of a line', () => {
     ['192.0.2.7 - - [14/Okt/2026:06:00:00 +0000] "GET /"', 'cannot be read'],
     ['07:00:00.120 [main] INFO paid', 'cannot be read'],
     ['[07:00:00 INF] Order 2020-01-01 10:00:00', 'cannot be read'],
-    ['Sat Mar 14 11:45:00 NPT 2020 paid', 'set the time zone'],
+    ['Sat Mar 14 11:45:00 XYT 2020 paid', 'set the time zone'],
     ['1970-01-01 00:00:07 booting', 'before 1980'],
     ['{"time":"0001-01-01T00:00:00Z"}', 'before 1980'],
     ['{"time":"9999-12-31T00:00:00Z"}', 'two days ahead'],
@@ -210,6 +210,111 @@ describe('the time of a line', () => {
 
   it('does not pass from one JSON event to the next', () => {
     expect(timesOf([`{"time":"${six}"}`, '{"msg":"paid"}'])).toEqual([six, undefined]);
+  });
+});
+
+/** Gives each line's time, followed by `?` if it is marked. */
+function judged(lines: string[], options = {}): string[] {
+  const finder = finderOf(options);
+  return lines.map((line) => {
+    const time = timeOf(line, finder);
+    return `${/^\d{4}-/.test(time ?? '') ? time : ''}${finder.problem === undefined ? '' : '?'}`;
+  });
+}
+
+describe('a time is right or marked', () => {
+  it.each([
+    ['Asia/Manila', '2026-03-14 14:00:00 PST [71] LOG:  paid'],
+    ['Asia/Shanghai', '2026-03-13 22:00:00 PST paid'],
+    ['America/Havana', '2026-03-14 02:00:00 CDT paid'],
+    ['America/New_York', '2026-03-14 01:00:00 CDT paid'],
+    ['Asia/Riyadh', 'Sat Mar 14 09:00:00 AST 2026 paid'],
+    ['Europe/Berlin', '2026-03-14 14:00:00 SGT paid'],
+    ['UTC', '2026-03-14 07:00:00 MEZ paid'],
+    ['UTC', '2026-03-14 07:00:00 (CET) paid'],
+    ['America/Lima', '2026-03-14 01:00:00 PET paid'],
+    ['Europe/Berlin', '<Mar 14, 2026, 7:00:00 AM Central European Standard Time> paid'],
+    ['Europe/Berlin', '14.03.2026 07:00:00 Mitteleuropäische Zeit paid'],
+    ['Asia/Tokyo', '2026/03/14 15:00:00 日本標準時 paid'],
+    ['Europe/Berlin', '2026-03-14 06:00:00 Coordinated Universal Time paid'],
+    ['UTC', '2026-03-14 06:00:00 Response Time is long'],
+    ['UTC', '2026-03-14 06:00:00 GET /'],
+    ['Asia/Tokyo', 'Mar 14, 2026 3:00:00 nachm. org.shop.Main start'],
+    ['Asia/Tokyo', 'Mar 14, 2026 3:00:00 下午 org.shop.Main start'],
+    ['UTC', 'Mar 14, 2026 6:00:00 VORM. org.shop.Main start'],
+    ['Asia/Tokyo', '{"time":"2026-03-14 3:00:00 午後"}'],
+    ['UTC', 'level=info time=2026-03-14 3:00:00 pm JST msg=paid'],
+    ['UTC', 'time=2026-03-14 14:00:00 +08:00 msg=paid'],
+    ['Europe/Berlin', '{"UtcTime":"2026-03-14 06:00:00"}'],
+  ])('in %s, %j is read', (zone, line) => expect(judged([line], { zone })).toEqual([six]));
+
+  it.each([
+    ['UTC', '<Mar 14, 2026, 7:00:00 AM Central European Standard Time> paid'],
+    ['Europe/Berlin', '2026-03-14 06:00:00 Pacific Standard Time paid'],
+    ['Europe/Berlin', 'Sat Mar 14 11:45:00 XYT 2026 paid'],
+    ['UTC', '2026-03-14 06:00:00 PET created'],
+    ['UTC', 'Mar 14, 2026 6:00:00 em org.shop.Main start'],
+    ['UTC', '14-3月-2026 18:00:00.585 INFO paid'],
+    ['UTC', '3月 14, 2026 6:00:00 下午 org.shop.Main start'],
+    ['UTC', '2026年3月14日 18時00分00秒 paid'],
+    ['UTC', '3/14/2026 오후 6:00:00 paid'],
+    ['UTC', 'sábado, 14 de marzo de 2026 18:00:00 paid'],
+    ['UTC', 'INFO  14 марта 2026 г. 18:00:00 paid'],
+  ])('in %s, %j is marked', (zone, line) => {
+    expect(judged(['2026-03-13T06:00:00Z up', line], { zone })[1]).toMatch(/\?$/);
+  });
+
+  it.each([
+    'Last-Modified: Tue, 15 Nov 2016 08:12:31 GMT',
+    'Last-Modified: Thu, 01 Jan 1970 00:00:00 GMT',
+    'next run 2026-03-14 18:00:00',
+    '7 | 2019-01-01 00:00:00',
+    '7,2026-03-13 23:00:00,open',
+    '2019-01-01 00:00:00 | 7',
+    '{"id":7,"timestamp":"2019-01-01T00:00:00Z"}',
+  ])('the line %j of a message has the time of its entry', (line) => {
+    for (const first of ['2026-03-14 06:00:00 failed:', 'ERROR [main] 2026-03-14 06:00:00 failed:'])
+      expect(judged([first, line, 'more', line])).toEqual([six, `${six}?`, six, `${six}?`]);
+  });
+
+  it.each([
+    '[GIN] 2026/03/14 - 06:00:00 | 200',
+    'shop-1  | 2026-03-14 06:00:00 paid',
+    'shop: 2026-03-14 06:00:00 INFO paid',
+    '192.0.2.7 - - [14/Mar/2026:06:00:00 +0000] "GET / HTTP/1.1" 200',
+    'Sat Mar 14 06:00:00 2026 paid',
+    '{"time":"2026-03-14T06:00:00Z"}',
+  ])('%j begins an entry among lines of another format', (line) => {
+    expect(judged(['2026-03-14 01:00:00 up', line])[1]).toBe(six);
+  });
+
+  it('marks the repeated hour until the log shows which pass it is in', () => {
+    const passes = (clocks: string[], day = '2026-10-25', zone = 'Europe/Berlin'): string[] =>
+      judged(
+        clocks.map((clock) => `${day} ${clock}:00`),
+        { zone },
+      ).map((time) => time.slice(11, 16) + time.slice(24));
+    expect(passes(['01:50', '02:10', '02:55', '02:05'])).toEqual(['23:50', '00:10', '00:55', '01:05']);
+    expect(passes(['02:10', '02:55', '02:05', '03:00'])).toEqual(['00:10?', '00:55?', '01:05', '02:00']);
+    expect(passes(['00:30', '02:30'])).toEqual(['22:30', '00:30?']);
+    expect(passes(['01:10', '01:55', '01:35'], '2026-04-05', 'Australia/Lord_Howe')).toEqual([
+      '14:10',
+      '14:55',
+      '15:05',
+    ]);
+  });
+
+  it('reads a format in the zone that it defines', () => {
+    const iis = ['#Fields: date time s-ip cs-method', '2026-03-14 06:00:00 ::1 GET'];
+    const firewall = ['#Fields: date time action src-ip', '2026-03-14 07:00:00 DROP ::1'];
+    const table = ['id,Time (UTC)', '1,2026-03-14 06:00:00'];
+    for (const lines of [iis, firewall, table]) expect(judged(lines, { zone: 'Europe/Berlin' })).toEqual(['', six]);
+  });
+
+  it('follows a changed header, or marks the rows below it', () => {
+    const [early, late] = ['2020-01-01 00:00:00,2026-03-14 06:00:00', '2026-03-14 06:00:00,2020-01-01 00:00:00'];
+    const times = judged(['größe,time', early, 'time,größe', late, 'created,when', early]);
+    expect([times[1], times[3], times[5]]).toEqual([six, six, expect.stringMatching(/\?$/)]);
   });
 });
 

@@ -1,5 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
+import { LogClock } from '../../../src/lib/parsers/common/log-clock.js';
 import { parseSyslog } from '../../../src/lib/parsers/syslog/parser.js';
 import { findTimeZone } from '../../../src/lib/parsers/time/time-zone.js';
 import { rounds } from '../../support/rounds.js';
@@ -8,7 +9,8 @@ const nanos = (time: string): bigint => BigInt(Date.parse(time)) * 1_000_000n;
 
 function parse(line: string | Buffer, now = '2026-06-01T00:00:00Z', zone = 'UTC') {
   const bytes = Buffer.from(line);
-  const message = parseSyslog(bytes, { nowMs: Date.parse(now), zone: findTimeZone(zone)! });
+  const clock = Object.assign(new LogClock(findTimeZone(zone), Date.parse(now)), { isLive: true });
+  const message = parseSyslog(bytes, { clock });
   return message && { ...message, text: bytes.toString('utf8', message.textStart) };
 }
 

@@ -1,12 +1,18 @@
 import { expect, test } from 'vitest';
+import { LogClock } from '../../../src/lib/parsers/common/log-clock.js';
 import { timeReader } from '../../../src/lib/parsers/time/time-layout.js';
 import { findTimeZone } from '../../../src/lib/parsers/time/time-zone.js';
 
-const context = { zone: findTimeZone('Europe/Berlin')!, nowMs: () => Date.parse('2026-01-01T00:10:00Z') };
+const berlin = findTimeZone('Europe/Berlin');
 
 function read(layout: string | undefined, text: string): string | undefined {
   const bytes = Buffer.from(`1${text}1`);
-  const nanos = timeReader(layout, context)(bytes, 1, bytes.length - 1);
+  const nanos = timeReader(layout)(
+    bytes,
+    1,
+    bytes.length - 1,
+    new LogClock(berlin, Date.parse('2026-01-01T00:10:00Z')),
+  );
   if (nanos === undefined) return undefined;
   const fraction = `.${String(nanos % 1_000_000_000n).padStart(9, '0')}`.replace(/\.?0*$/, '');
   return new Date(Number(nanos / 1_000_000n)).toISOString().slice(0, 19) + fraction;

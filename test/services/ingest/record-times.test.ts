@@ -19,7 +19,7 @@ const named = { labels: [], messageFields: ['m'], timeFields: ['at'], keyFields:
 const timesOf = ({ records }: { records: PlainRecord[] }) => records.map(({ timestamp }) => timestamp);
 const otlp = (record: object): string => JSON.stringify({ resourceLogs: [{ scopeLogs: [{ logRecords: [record] }] }] });
 
-function fromSyslog(message: string, timing?: Partial<Timing>) {
+function fromSyslog(message: string | Buffer, timing?: Partial<Timing>) {
   const entry = { message: Buffer.from(message), missingBytes: 0, peer: '192.0.2.7' };
   const body = Buffer.alloc(entryBytes(entry));
   writeSyslogEntry(entry, body, 0);
@@ -176,4 +176,36 @@ it('rejects no record for the size of its mark', () => {
   const line = '03/04/2025 06:00:00 '.padEnd(2 ** 20 - 10, 'x');
   const { accepted, marks } = decodeRecords(linesFormat, line, named, timed({ mode: 'auto' }));
   expect([accepted, marks.length]).toEqual([1, 1]);
+});
+
+it('a doubtful time is used and marked, in a line and in a named field', () => {
+  const more = timed({ mode: 'auto', zone: 'Europe/Berlin' });
+  const times = ['2024-10-27 02:50:00', '2024-10-27 02:10:00'];
+  const objects = times.map((at) => JSON.stringify({ m: 'up', at }));
+  for (const { records } of [
+    decodeRecords(linesFormat, times.join('\n'), { labels: [] }, more),
+    decodeRecords(jsonFormat, objects.join('\n'), named, more),
+  ]) {
+    expect(timesOf({ records })).toEqual(
+      ['00:50', '01:10'].map((clock) => BigInt(Date.parse(`2024-10-27T${clock}Z`)) * 1_000_000n),
+    );
+    expect(records.map(({ attributes }) => attributes['parse_error'])).toEqual([
+      expect.stringContaining('twice'),
+      undefined,
+    ]);
+  }
+});
+
+it('text that is not UTF-8 is marked, unless it is sent as binary', () => {
+  const body = Buffer.from('{"m":"Köln"}', 'latin1');
+  const marksOf = ({ records }: { records: PlainRecord[] }) =>
+    records.map(({ attributes }) => attributes['parse_error']);
+  expect(marksOf(decodeRecords(linesFormat, body, { labels: [] }))).toEqual([expect.stringContaining('charset')]);
+  expect(marksOf(decodeRecords(jsonFormat, body, { ...named, timeFields: [] }))).toEqual([
+    expect.stringContaining('charset'),
+  ]);
+  expect(marksOf(decodeRecords(linesFormat, body, { labels: [], isBinary: true }))).toEqual([undefined]);
+  expect(marksOf(fromSyslog(Buffer.from('<13>1 - gate shop - - - Köln', 'latin1')))).toEqual([
+    expect.stringContaining('UTF-8'),
+  ]);
 });

@@ -101,7 +101,7 @@ spec:
                   type: object
                   additionalProperties: { type: string }
                 multiline:
-                  description: 'java, python, go, or {start: PATTERN, timeout: 1s}.'
+                  description: 'java, python, go, a list of them, or {start: PATTERN, timeout: 1s}.'
                   x-kubernetes-preserve-unknown-fields: true
                 parser:
                   description: 'json, logfmt, csv, nginx, apache, syslog, or one with options, such as {regex: PATTERN}.'

@@ -12,6 +12,8 @@ export interface SourceLine {
   /** Whether this is a fragment of a line that continues. */
   readonly isPartial?: boolean;
   readonly warning: string | undefined;
+  /** The time at which the journal took the line. */
+  readonly timeNanos?: bigint | undefined;
 }
 
 /** Turns the lines of one source into records: container format, multiline, parser, event time. It reports cuts and parse failures. */
@@ -23,8 +25,14 @@ export interface LineProcessor {
   beginFile(): void;
   /** Whether the CSV header is unknown. If so, call `readHeader` before pushing a line from the middle of a file. */
   readonly needsHeader: boolean;
-  /** Takes the first lines of the current file, up to the offset at which reading begins, and makes no records of them. */
-  readHeader(chunks: AsyncIterable<Iterable<SourceLine>> | Iterable<Iterable<SourceLine>>): Promise<void>;
+  /**
+   * Takes the first lines of the current file, up to the offset at which reading begins, and makes no records of them.
+   * @param hasGap the lines end before that offset, so the rows are marked up to the next header
+   */
+  readHeader(
+    chunks: AsyncIterable<Iterable<SourceLine>> | Iterable<Iterable<SourceLine>>,
+    hasGap?: boolean,
+  ): Promise<void>;
   /**
    * A longer line should be pushed in fragments, because it may hold many records. Undefined if fragments are not
    * supported.

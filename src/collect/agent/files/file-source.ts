@@ -29,7 +29,7 @@ import type { Owners } from './owners.js';
 import { ProcessorFeed } from './processor-feed.js';
 import type { Processing } from './processor-feed.js';
 import type { FileResources } from './resources.js';
-import { linesAbove } from './start.js';
+import { searchedBytesMax, linesAbove } from './start.js';
 
 export interface FileSourceOptions {
   readonly id: string;
@@ -358,7 +358,8 @@ export class FileSource implements AgentSource {
     const [first] = this.#follower.tracker.readable();
     const isNeeded = processor.needsHeader || header === 'doubted';
     if (!isNeeded || !first?.file || first.record.position.offset === 0) return 'checked';
-    await processor.readHeader(linesAbove(first.file, this.#options.encoding, first.record.position.offset));
+    const { offset } = first.record.position;
+    await processor.readHeader(linesAbove(first.file, this.#options.encoding, offset), offset > searchedBytesMax);
     return (await first.file.hasSeen()) ? 'checked' : 'doubted';
   }
 

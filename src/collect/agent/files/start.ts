@@ -9,7 +9,7 @@ import type { TailedFile } from '../../tailer/common/tailed-file.js';
 const lastLineBytesMax = 1024 * 1024;
 const headerBytesMax = 64 * 1024;
 /** A header may change anywhere, but in a larger file only the beginning is searched, so that starting stays quick. */
-const searchedBytesMax = 16 * 1024 * 1024;
+export const searchedBytesMax = 256 * 1024 * 1024;
 const utf8Mark = Buffer.from('\ufeff');
 
 /** Returns records positioned after the last complete lines, or undefined if a file was truncated since its scan. */

@@ -61,13 +61,17 @@ export class EntryWriter {
       attributes: attributes - Math.min(fields.length + 1, attributes >> 1),
     };
     const labels = this.#labelsOf(entry);
-    const joined = new JoinedOutput(out, fields, timeOf(entry, receivedMicros), this.limits);
+    const timeNanos = timeOf(entry, receivedMicros);
+    const joined = new JoinedOutput(out, fields, timeNanos, this.limits);
     // Neighbours in a journal come from different programs, so no processor sees two entries.
     const processor = this.#pipeline.processor({ labels, format: 'plain', limits, state: undefined });
     processor.setWrittenMs(receivedMicros / 1000);
     const droppedBefore = redactor?.counts.droppedRecords;
     const oversizeBytes = cutBytes > 0 ? buffer.length + cutBytes : 0;
-    processor.push({ buffer, start: 0, end: buffer.length, offset: 0, oversizeBytes, warning: undefined }, joined);
+    processor.push(
+      { buffer, start: 0, end: buffer.length, offset: 0, oversizeBytes, warning: undefined, timeNanos },
+      joined,
+    );
     processor.flush(joined, true);
     if (joined.hasWritten || redactor?.counts.droppedRecords !== droppedBefore || redactor?.drops(buffer)) return;
     const value = redactor?.mask(buffer, cutBytes > 0).bytes ?? buffer;

@@ -209,6 +209,15 @@ export function keysOf(names: readonly string[]): FieldKey[] {
   });
 }
 
+export function isNamed({ text }: FieldKey, cell: string | undefined): boolean {
+  return text.toLowerCase() === cell?.toLowerCase();
+}
+
+/** Returns the columns that the cells name, in the order of the cells. */
+export function orderOf(columns: readonly FieldKey[], cells: readonly string[]): FieldKey[] {
+  return [...new Set(cells.flatMap((cell) => columns.filter((column) => isNamed(column, cell))))];
+}
+
 /** The hash ignores case, blanks and quotes. */
 function withByte(hash: number, byte: number): number {
   return byte <= 0x22 ? hash : (Math.imul(hash, 31) + (byte | 0x20)) & 0x3fffffff;

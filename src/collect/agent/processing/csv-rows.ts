@@ -6,6 +6,7 @@ import { plural } from '../../../lib/base/format.js';
 import { csvDelimiters, endsInQuotes, splitCsv, splitUnquoted } from '../../../lib/parsers/common/csv.js';
 import { hasAt, indexOfByte, skipBlanks } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
+import { textProblemOf } from '../../../lib/parsers/common/valid-text.js';
 import type { RecordOutput } from '../common/source.js';
 import {
   areAlike,
@@ -19,6 +20,7 @@ import {
   hashNames,
   haveValuesMoved,
   headsCrossTable,
+  isNamed,
   isPlainRow,
   isSeries,
   keysOf,
@@ -27,6 +29,7 @@ import {
   mayHeadCrossTable,
   mayMixWithWords,
   namesNumber,
+  orderOf,
   Shape,
   rowShapeOf,
   showsHeader,
@@ -34,7 +37,7 @@ import {
   valuesBelowWords,
   widthOf,
 } from './csv-header.js';
-import type { Cells } from './csv-header.js';
+import type { Cells, HashedNames } from './csv-header.js';
 import { HeldEntry } from './entry.js';
 import type { TextEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
@@ -91,7 +94,7 @@ export class CsvRows implements Joiner {
   /** The header line, exactly as written. */
   #header: Buffer | undefined;
   #names: readonly string[] = [];
-  #hashedNames = hashNames([]);
+  #hashedNames: HashedNames;
   /** The shape of the first row below the header, or 0. */
   #shape = 0;
   #hasUsualNames = false;
@@ -107,6 +110,7 @@ export class CsvRows implements Joiner {
     this.#isContainer = isContainer;
     this.#keys = options.columns;
     this.#namedCount = options.columns?.length ?? 0;
+    this.#hashedNames = this.#hashedColumns();
     this.#delimiters = this.#possibleDelimiters();
   }
 
@@ -123,6 +127,10 @@ export class CsvRows implements Joiner {
     if (this.#isContainer && this.#keys !== undefined && this.#delimiters.length === 1) return;
     if (this.#isHolding() && !this.#isContainer) this.#phase |= fileHasEnded;
     else this.#phase = awaitsHeader | (this.#phase & (isShown | isGuess | isDoubted));
+  }
+
+  doubtHeader(): void {
+    if (this.#header !== undefined && this.#options.columns === undefined) this.#phase |= isDoubted;
   }
 
   push(line: TextEntry, out: RecordOutput): void {
@@ -194,7 +202,8 @@ export class CsvRows implements Joiner {
     if (fields.count < this.#namedCount || fields.count > keys.length)
       problem ??= `the row has ${plural(fields.count, 'cell')} for ${plural(keys.length, 'column')}`;
     if (problem === undefined) {
-      if (this.#phase & isDoubted) return 'the header may have changed at or above this line; name the columns';
+      if (this.#phase & isDoubted)
+        return `the header may have changed at or above this line; ${this.#options.columns ? 'check' : 'name'} the columns`;
       return this.#phase & isGuess ? 'the names of the fields are a guess; name the columns' : undefined;
     }
     fields.clear();
@@ -246,7 +255,8 @@ export class CsvRows implements Joiner {
     if (this.#readDirective(line)) return 'title';
     const { columns } = this.#options;
     const isAtTop = this.#isAtTop();
-    if (columns !== undefined && !isAtTop && this.#delimiters.length === 1) return 'row';
+    if (columns !== undefined && !isAtTop && this.#delimiters.length === 1)
+      return this.#isDeclared ? 'row' : this.#examineNames(line, this.#ownCells(line), columns);
     const split = bestSplit(line, this.#possibleDelimiters(), columns?.length);
     const { cells } = split;
     const filledCount = cells.filter((cell) => cell !== '').length;
@@ -290,10 +300,23 @@ export class CsvRows implements Joiner {
     if (cells.length < columns.length || this.#isDeclared) return 'row';
     if (delimiter !== this.#delimiters[0]) this.#forgetHeader();
     this.#delimiters = [delimiter];
-    this.#phase = 0;
-    if (!columns.every(({ text }, index) => text.toLowerCase() === cells[index]?.toLowerCase())) return 'row';
-    this.#setHeader(line, delimiter);
-    return 'header';
+    // A file that begins with a row goes on under the header before it.
+    this.#phase &= isDoubted;
+    return this.#examineNames(line, cells, columns);
+  }
+
+  /** A header with the given columns is followed, in any order. One with only some of them marks the rows. */
+  #examineNames(line: Buffer, cells: readonly string[], columns: readonly FieldKey[]): 'header' | 'row' {
+    const order = orderOf(columns, cells);
+    if (order.length === columns.length) {
+      this.#setHeader(line, this.#delimiters[0] as number);
+      this.#phase = 0;
+      return 'header';
+    }
+    // The user may have renamed columns, so only a name in another place shows a change.
+    const isMoved = order.some((key) => !isNamed(key, cells[columns.indexOf(key)]));
+    if (isMoved && order.length > 1 && !hasValues(cells)) this.#phase |= isDoubted;
+    return 'row';
   }
 
   #readDirective(line: Buffer): boolean {
@@ -371,6 +394,8 @@ export class CsvRows implements Joiner {
       this.#setHeader(line, delimiter);
       this.#phase = isUsual ? 0 : isShownByRow ? isShown : isKnown || isLikelyHeader(cells, row) ? 0 : isGuess;
       if (!isSure || !mayReplace) candidate.problem = mayBeRow;
+      const misencoded = textProblemOf(line, 0, line.length);
+      if (misencoded !== undefined) candidate.problem = `${misencoded}; set the source's encoding`;
       // The supposed title may have been the header of a single column, and this line a row of it.
       if (followsTitle || candidate.problem !== undefined) this.#writer.write(candidate, undefined, out);
     } else {
@@ -444,19 +469,34 @@ export class CsvRows implements Joiner {
     this.#hasUsualNames = areUsualNames(names);
     this.#isDeclared = declared !== undefined;
     // The names are masked, because the supposed header may really be a row.
-    this.#keys = this.#options.columns ?? keysOf(names.map((name) => this.#writer.redactor?.maskText(name) ?? name));
-    this.#namedCount = this.#options.columns?.length ?? widthOf(names);
+    const { columns } = this.#options;
+    const order = columns && orderOf(columns, names);
+    const own = (): FieldKey[] => keysOf(names.map((name) => this.#writer.redactor?.maskText(name) ?? name));
+    if (columns === undefined) this.#keys = own();
+    // A further column at the end leaves the others where they are, and its rows are marked for their length.
+    else if (
+      order?.length !== columns.length ||
+      order.every((key, index) => key === columns[index] && isNamed(key, names[index]))
+    )
+      this.#keys = columns;
+    else this.#keys = own().map((key, index) => columns.find((column) => isNamed(column, names[index])) ?? key);
+    this.#namedCount = this.#keys === columns ? columns.length : widthOf(names);
     this.#isSpaced = others.length > 0 && others.every((text) => text.startsWith(' '));
   }
 
   #forgetHeader(): void {
     this.#header = undefined;
     this.#names = [];
-    this.#hashedNames = hashNames([]);
+    this.#hashedNames = this.#hashedColumns();
     this.#shape = 0;
     this.#keys = this.#options.columns;
+    this.#namedCount = this.#keys?.length ?? this.#namedCount;
     this.#hasUsualNames = this.#isDeclared = this.#isSpaced = false;
     this.#phase = lacksHeader | (this.#phase & (hasSeparator | fileHasEnded));
+  }
+
+  #hashedColumns(): HashedNames {
+    return hashNames(this.#options.columns?.map(({ text }) => text) ?? []);
   }
 
   #possibleDelimiters(): readonly number[] {

@@ -2,6 +2,7 @@
 import { absurdTime, EventTimeFinder, timeKeys, timeModes } from '../../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory } from '../../../lib/parsers/event-time/finder.js';
 import type { FieldKey, ParsedFields } from '../../../lib/parsers/common/fields.js';
+import { LogClock, namesUtc } from '../../../lib/parsers/common/log-clock.js';
 import type { CompiledParsing, CompiledTime } from '../../../server/pipelines/check-parsing.js';
 import type { EventTime } from '../../../server/pipelines/pipeline.js';
 import type { TopicTime } from '../common/source.js';
@@ -14,6 +15,8 @@ export interface TimePlan {
   readonly searchesFields: boolean;
   /** A row of CSV is an event of its own, and continues no other. */
   readonly hasRows: boolean;
+  /** The parser reads a time itself, and needs the clock for that. */
+  readonly parsesTime: boolean;
   inZone(topicZone: string | undefined): Pick<CompiledParsing, 'zone' | 'time' | 'namesake'>;
 }
 
@@ -36,13 +39,13 @@ const ranks = new WeakMap<FieldKey, number>();
 export class EventTimes {
   /** The modification time of the current file. */
   writtenMs: number | undefined;
-  /** The pipeline's zone, else the topic's, else the machine's. */
-  zone: CompiledParsing['zone'] | undefined;
   readonly #plan: TimePlan;
   #topic: TopicTime | undefined;
   #named: CompiledTime | undefined;
   #namesake: CompiledTime | undefined;
   #finder: EventTimeFinder | undefined;
+  /** Its zone is the pipeline's, else the topic's, else the machine's. */
+  #clock = new LogClock(undefined, 0);
   /** The saved state, which is kept until there is a finder. That may need the topic's setting. */
   #restored: Buffer | undefined;
 
@@ -57,33 +60,49 @@ export class EventTimes {
     return this.#finder !== undefined || this.#namesake !== undefined;
   }
 
+  clockForParser(entry: TextEntry): LogClock | undefined {
+    return this.#plan.parsesTime ? this.#clockAt(entry) : undefined;
+  }
+
+  /** Returns the source's clock, set for reading the time of this entry. */
+  #clockAt({ timeNanos }: TextEntry): LogClock {
+    const clock = this.#clock;
+    clock.nowMs = Date.now();
+    clock.writtenMs = this.writtenMs;
+    clock.capturedMs = timeNanos === undefined ? undefined : Number(timeNanos) / 1e6;
+    clock.isUtc = false;
+    if (this.#finder !== undefined && this.#restored !== undefined) this.#remember(this.#finder, this.#restored);
+    return clock;
+  }
+
   /** @param fields undefined for text that is not parsed */
-  find({ buffer, start, end, timeNanos }: TextEntry, fields: ParsedFields | undefined): Found {
+  find(entry: TextEntry, fields: ParsedFields | undefined): Found {
+    const { buffer, start, end, timeNanos } = entry;
     const finder = this.#finder;
-    const ofNamesake = fields && this.#namesake && readIfPresent(this.#namesake, fields);
-    if (ofNamesake !== undefined || finder === undefined) return ofNamesake;
     const { given, searchesFields, hasRows } = this.#plan;
-    finder.nowMs = Date.now();
-    finder.writtenMs = this.writtenMs;
-    if (this.#restored !== undefined) this.#remember(finder, this.#restored);
+    // The topic's setting is for records that come without a time.
+    const keepsTime = given?.mode === undefined && timeNanos !== undefined;
+    if (keepsTime && this.#named === undefined) return undefined;
+    const clock = this.#clockAt(entry);
+    const ofNamesake = fields && this.#namesake && readIfPresent(this.#namesake, fields, clock);
+    if (ofNamesake !== undefined || finder === undefined) return ofNamesake;
     if (this.#named !== undefined) {
       const found = fields && this.#readNamed(finder, this.#named, fields);
       if (given?.mode === undefined) return found;
-      if (typeof found === 'bigint') finder.previous = found;
+      if (found !== undefined && typeof found !== 'string') finder.previous = foundNanosOf(found);
       if (fields?.count) return found;
     }
-    // The topic's setting is for records that come without a time.
-    if (given?.mode === undefined && timeNanos !== undefined) return undefined;
     if (hasRows && fields?.count) finder.previous = undefined;
     const found = searchesFields && fields !== undefined ? this.#findInFields(finder, fields) : undefined;
-    return found ?? (finder.findInLine(buffer, start, end) ? finder.nanos : finder.problem);
+    return found ?? (finder.findInLine(buffer, start, end) ? doubted(finder.nanos, finder.problem) : finder.problem);
   }
 
   save(): Buffer | undefined {
     if (this.#restored !== undefined || this.#finder === undefined) return this.#restored;
     const { memory, previous } = this.#finder;
     const isContinued = previous !== undefined && (this.#named === undefined || this.#plan.given?.mode !== undefined);
-    if (!isContinued && memory.orders.length === 0 && memory.column === undefined) return undefined;
+    const hasLearned = memory.orders.length > 0 || (memory.column ?? memory.isUtc ?? memory.clock) !== undefined;
+    if (!isContinued && !hasLearned) return undefined;
     return Buffer.from(JSON.stringify({ ...memory, foundMs: isContinued ? 0 : undefined }));
   }
 
@@ -104,23 +123,25 @@ export class EventTimes {
     const { zone, time: named, namesake } = this.#plan.inZone(topic?.timeZone);
     const saved = this.save();
     this.#topic = topic;
-    this.zone = zone;
     this.#named = named;
     this.#namesake = namesake;
     this.#finder =
       wanted !== 'none' && (mode ?? named) ? new EventTimeFinder({ zone, mode, nowMs: Date.now() }) : undefined;
+    this.#clock = this.#finder?.clock ?? new LogClock(zone, 0);
     this.#restored = this.#finder && saved;
   }
 
-  #readNamed(finder: EventTimeFinder, { field, read }: CompiledTime, fields: ParsedFields): Found {
+  #readNamed(finder: EventTimeFinder, { field, read, isUtc }: CompiledTime, fields: ParsedFields): Found {
+    const { clock } = finder;
     const index = fields.indexOf(field);
-    if (index < 0) return readText(finder, objectAt(field, fields)) ?? `there is no field "${field}" for the time`;
+    if (index < 0)
+      return readText(finder, objectAt(field, fields), isUtc) ?? `there is no field "${field}" for the time`;
     const layout = this.#plan.given?.layout;
-    const nanos = read(fields.buffers[index] as Buffer, fields.starts[index] as number, fields.ends[index] as number);
+    const nanos = readField(read, fields, index, clock, isUtc);
     // An explicit layout with `%Y` accepts any year.
     const absurdity = nanos === undefined || layout?.includes('%Y') ? undefined : absurdTime(nanos, finder.nowMs);
-    if (nanos !== undefined && absurdity === undefined) return nanos;
-    const found = layout === undefined ? readText(finder, this.#timeText(fields, index)) : undefined;
+    if (nanos !== undefined && absurdity === undefined) return doubted(nanos, clock.doubt);
+    const found = layout === undefined ? readText(finder, this.#timeText(fields, index), isUtc) : undefined;
     const shown = JSON.stringify(fields.text(index).slice(0, shownTimeLengthMax));
     const cause = layout === undefined ? finder.problem : absurdity;
     return (
@@ -137,9 +158,9 @@ export class EventTimes {
     let problem: string | undefined;
     for (const index of indexes.sort((left, right) => rankAt(left) - rankAt(right))) {
       const text = this.#timeText(fields, index);
-      const nanos = readText(finder, text);
-      if (nanos !== undefined) return nanos;
       const name = (fields.keys[index] as FieldKey).text;
+      const found = readText(finder, text, namesUtc(name));
+      if (found !== undefined) return found;
       if (/time|date|^ts$/i.test(name)) problem ??= `field ${name}: ${finder.problem}`;
       // The date alone would hide that its time of day is wrong.
       if (text.includes(':')) break;
@@ -148,23 +169,41 @@ export class EventTimes {
     return problem;
   }
 
-  /** A time of day gets the field `date` before it. The W3C format, which has such fields as `cs-method`, is in UTC. */
+  /** A time of day gets the field `date` before it, and its zone's field after it. The W3C format, which has such fields as `cs-method`, is in UTC. */
   #timeText(fields: ParsedFields, index: number): string {
     const text = fields.text(index);
     if (!/^\d\d?:\d\d/.test(text)) return text;
     const names = fields.keys.slice(0, fields.count).map((key) => key.text.toLowerCase());
     if (!names.includes('date')) return text;
     const isUtc = names.some((name) => /^(cs|sc|c|s)-/.test(name));
-    return `${fields.text(names.indexOf('date'))} ${text}${isUtc ? 'Z' : ''}`;
+    const zoneAt = names.findIndex((name) => name === 'tz' || name === 'timezone');
+    const zone = isUtc ? 'Z' : zoneAt < 0 ? '' : ` ${fields.text(zoneAt)}`;
+    return `${fields.text(names.indexOf('date'))} ${text}${zone}`;
   }
 }
 
-function readIfPresent({ field, read }: CompiledTime, fields: ParsedFields): Found {
+function doubted(nanos: bigint, problem: string | undefined): Found {
+  return problem === undefined ? nanos : { nanos, problem };
+}
+
+function readField(
+  read: CompiledTime['read'],
+  fields: ParsedFields,
+  index: number,
+  clock: LogClock,
+  isUtc: boolean,
+): bigint | undefined {
+  clock.doubt = undefined;
+  clock.isUtc = isUtc;
+  return read(fields.buffers[index] as Buffer, fields.starts[index] as number, fields.ends[index] as number, clock);
+}
+
+function readIfPresent({ field, read }: CompiledTime, fields: ParsedFields, clock: LogClock): Found {
   const index = fields.indexOf(field);
-  if (index < 0) return undefined;
-  const nanos = read(fields.buffers[index] as Buffer, fields.starts[index] as number, fields.ends[index] as number);
-  const absurdity = nanos === undefined ? undefined : absurdTime(nanos, Date.now());
-  return absurdity === undefined ? nanos : ifMeant(nanos, absurdity, fields.text(index));
+  const nanos = index < 0 ? undefined : readField(read, fields, index, clock, false);
+  if (nanos === undefined) return undefined;
+  const absurdity = absurdTime(nanos, clock.nowMs);
+  return absurdity === undefined ? doubted(nanos, clock.doubt) : ifMeant(nanos, absurdity, fields.text(index));
 }
 
 /**
@@ -176,9 +215,9 @@ function ifMeant(nanos: bigint | undefined, problem: string | undefined, text: s
   return Number.isNaN(Number(text)) ? { nanos, problem } : undefined;
 }
 
-function readText(finder: EventTimeFinder, text: string): bigint | undefined {
+function readText(finder: EventTimeFinder, text: string, isUtc: boolean): Found {
   const bytes = Buffer.from(text);
-  return finder.readValue(bytes, 0, bytes.length) ? finder.nanos : undefined;
+  return finder.readValue(bytes, 0, bytes.length, isUtc) ? doubted(finder.nanos, finder.problem) : undefined;
 }
 
 /** Puts a time such as `{"$date": ...}` together again, which the parser has flattened. */

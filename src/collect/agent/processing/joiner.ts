@@ -11,6 +11,8 @@ export interface Joiner {
   readonly isBehind?: boolean;
   catchUp?(out: RecordOutput): void;
   beginFile?(): void;
+  /** Lines that may hold a later header were skipped. */
+  doubtHeader?(): void;
   push(line: TextEntry, out: RecordOutput): void;
   flush(out: RecordOutput): void;
   /** Returns undefined if the state equals that of a new joiner. */

@@ -77,6 +77,7 @@ function timePlanOf(pipeline: Parsing, own: ReturnType<TimePlan['inZone']>): Tim
     given,
     searchesFields: parser?.type !== 'json' && parser?.type !== 'logfmt',
     hasRows: parser?.type === 'csv',
+    parsesTime: parser?.type === 'syslog',
     inZone(topicZone) {
       if (topicZone === undefined || given?.zone !== undefined) return own;
       if (topicZone !== last.topicZone) {

@@ -42,7 +42,7 @@ interface Output {
 }
 
 const warnings: Readonly<Record<string, string>> = {
-  'invalid-encoding': "the line is not valid in the source's encoding",
+  'invalid-encoding': "the line is not valid in the source's encoding; check that setting",
   'cr-line-ends': 'the line has a CR within it, which may be a line end',
   'utf-16-without-mark': "the file seems to be UTF-16 without a byte order mark; set the source's encoding",
 };
@@ -108,13 +108,17 @@ export class SourceProcessor implements LineProcessor {
     return this.#options.format === 'plain' && (this.#outputs[0] as Output).joiner.needsHeader === true;
   }
 
-  async readHeader(chunks: AsyncIterable<Iterable<SourceLine>> | Iterable<Iterable<SourceLine>>): Promise<void> {
+  async readHeader(
+    chunks: AsyncIterable<Iterable<SourceLine>> | Iterable<Iterable<SourceLine>>,
+    hasGap = false,
+  ): Promise<void> {
     const { labels, limits } = this.#options;
     // A separate joiner keeps later lines from inheriting the times of these.
     const reader = this.#plan.joiner(new RecordEmitter(labels, limits, new EventTimes(this.#plan.time)), false);
     reader.beginFile?.();
     for await (const lines of chunks) for (const line of lines) reader.push(this.#plainEntry(line), nowhere);
     reader.flush(nowhere);
+    if (hasGap) reader.doubtHeader?.();
     const output = this.#outputs[0] as Output;
     const joiner = this.#plan.joiner(output.writer, false);
     const state = reader.save();
@@ -180,14 +184,23 @@ export class SourceProcessor implements LineProcessor {
     this.#state = state && mayShowSecret && redactor && stateKey ? encryptState(state, stateKey) : state;
   }
 
-  #plainEntry({ buffer, start, end, offset, oversizeBytes, warning, isPartial = false }: SourceLine): TextEntry {
+  #plainEntry({
+    buffer,
+    start,
+    end,
+    offset,
+    oversizeBytes,
+    warning,
+    timeNanos,
+    isPartial = false,
+  }: SourceLine): TextEntry {
     const entry = currentLine;
     entry.buffer = buffer;
     entry.start = start;
     entry.end = end;
     entry.offset = offset;
     entry.cutBytes = oversizeBytes > 0 ? Math.max(1, oversizeBytes - (end - start)) : 0;
-    entry.timeNanos = undefined;
+    entry.timeNanos = timeNanos;
     entry.problem = warning === undefined ? undefined : (warnings[warning] ?? warning);
     entry.isPartial = isPartial;
     if (!isPartial) entry.dropCarriageReturn();

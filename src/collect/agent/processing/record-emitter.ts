@@ -3,6 +3,7 @@ import { parseErrorKey } from '../../../lib/base/marks.js';
 import { isUtf8 } from '../../../lib/base/protobuf.js';
 import { fieldKey, ParsedFields, notUtf8, skipBlanks } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.js';
+import { textProblemOf } from '../../../lib/parsers/common/valid-text.js';
 import type { Redactor } from '../common/redactor.js';
 import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';
 import { TextEntry } from './entry.js';
@@ -62,13 +63,13 @@ export class RecordEmitter {
     const isParsed = entry.problem === undefined && parser !== undefined && skipBlanks(buffer, start, end) < end;
     // This call also brings the zone up to date for the parser.
     const findsTimes = this.times.isActive(out.topicTime);
-    if (!isParsed && entry.problem === undefined && !findsTimes)
+    if (!isParsed && entry.problem === undefined && !findsTimes && textProblemOf(buffer, start, end) === undefined)
       return out.write(this.#labels, buffer, start, end, entry.timeNanos);
     fields.clear();
     this.#writeWithFields(
       entry,
       isParsed,
-      isParsed ? parser(buffer, start, end, fields, this.times) : entry.problem,
+      isParsed ? parser(buffer, start, end, fields, this.times.clockForParser(entry)) : entry.problem,
       out,
     );
   }
@@ -88,7 +89,10 @@ export class RecordEmitter {
     const time = this.times.isActive(out.topicTime) ? this.times.find(entry, isParsed ? fields : undefined) : undefined;
     const timeNanos = foundNanosOf(time) ?? entry.timeNanos;
     const invalid = this.#sanitizeFields();
-    let problem = parseProblem ?? timeProblemOf(time) ?? invalid;
+    // A wrong encoding is also the cause of whatever else cannot be read.
+    const misencoded = entry.problem === undefined ? textProblemOf(buffer, start, end) : undefined;
+    let problem =
+      (misencoded && `${misencoded}; set the source's encoding`) ?? parseProblem ?? timeProblemOf(time) ?? invalid;
     let mark = problem === undefined ? undefined : markOf(problem);
     const excess = this.#excess(end - start, mark);
     if (excess !== undefined && fields.count > 0) {

@@ -1,4 +1,5 @@
 /** The output of line parsers: named byte ranges, in storage that is reused for the next line. */
+import type { LogClock } from './log-clock.js';
 
 /** A key is created once per name, so that parsing a line allocates no strings. */
 export interface FieldKey {
@@ -15,13 +16,6 @@ export function fieldKey(name: string): FieldKey {
   return { text, bytes: encoded.length, queryName: text.replaceAll(/\W/gu, '_') };
 }
 
-/** The defaults for a time that has no year or no zone. */
-export interface TimeDefaults {
-  /** The modification time of the line's file. */
-  readonly writtenMs: number | undefined;
-  readonly zone: ((wallMs: number) => number) | undefined;
-}
-
 /**
  * Adds the fields of `bytes[start, end)`. Returns the line's problem, if any, in which case the added fields still
  * count.
@@ -31,7 +25,7 @@ export type FieldParser = (
   start: number,
   end: number,
   fields: ParsedFields,
-  defaults?: TimeDefaults,
+  clock?: LogClock,
 ) => string | undefined;
 
 /** A pattern, a format or a layout that cannot be used. The message says why, and what to write instead. */

@@ -1,11 +1,23 @@
 /** Finds when a line's event happened. Every ingest path uses this class; docs/send/time.md has its rules. */
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
 import { skipBlanks } from '../common/fields.js';
+import { aheadMsMax, closeMs, earliestMs, LogClock, namesUtc, type ClockMemory } from '../common/log-clock.js';
 import { offsetSeconds, TimeParser } from '../time/time.js';
 import { findTimeZone, type TimeZone } from '../time/time-zone.js';
 import { dateOrders, readDate, type DateOrder, type DateReading } from './dates.js';
-import { findStamp, findUnknownStamp, isMention, isWholeValue, type TimestampMatch } from './stamps.js';
-import { timeCell, timeColumnOf, type TimeColumn } from './time-column.js';
+import { isPartOfEntry, Likeness, likenessOfFields, likenessOfStamp } from './entries.js';
+import {
+  asBytes,
+  decoded,
+  hasSeveralStamps,
+  findStamp,
+  findUnknownStamp,
+  isMention,
+  isWholeValue,
+  mayBeAfternoon,
+  type TimestampMatch,
+} from './stamps.js';
+import { isW3cDirective, timeCell, timeColumnBelow, type TimeColumn } from './time-column.js';
 import { jsonTimeFields, logfmtTimeFields, timeOfObject, type TimeField } from './time-fields.js';
 
 export { timeKeys } from './time-fields.js';
@@ -30,17 +42,14 @@ export interface EventTimeMemory {
   readonly foundMs: number | undefined;
   readonly wasJson: boolean;
   readonly column?: TimeColumn | undefined;
+  readonly isUtc?: true | undefined;
+  readonly clock?: ClockMemory | undefined;
+  readonly likeness?: number | undefined;
   readonly orders: readonly (readonly [form: string, orders: readonly DateOrder[]])[];
 }
 
 const hourMs = 3_600_000;
 const dayMs = 24 * hourMs;
-/** Unset clocks, zero values and numbers in the wrong unit all give times before this one. */
-const earliestMs = Date.UTC(1980, 0, 2);
-/** A writer's clock, or its zone, may be ahead of ours. */
-const aheadMsMax = 2 * dayMs;
-/** A time this close to the present is that of a line that has just been written. */
-const liveMs = 600_000;
 /** A line's own time is part of its header. */
 const headBytes = 256;
 const valueBytesMax = 100;
@@ -53,7 +62,14 @@ const leadingEpoch =
   /^(?:[^\w\s]{1,2} ?|(?:node=\S+ )?type=\S+ msg=audit\()?([12]\d{9}(?:\.\d+|(?:\d{3}){0,3}))(?![\w.-])/;
 /** The simple format of winston has the level, the message, and then the other fields as JSON. */
 const winstonLevel = /^(?:error|warn|info|http|verbose|debug|silly): /;
+/** These abbreviations of zones are words too, with which a message may begin. */
+const wordOrZone = /^(?:ART|COT|MET|PET|VET|WIT)$/;
+const utcName = /^(?:Coordinated Universal Time|Greenwich Mean Time|Koordinierte Weltzeit)$/;
 const leadingDate = /^\[?(\d{4}[-/]\d\d[-/]\d\d(?: ?\S{1,20})?)/;
+
+const dateInMessage = "the line's date is taken for a part of the message, so it has the time of the line before";
+const changedHeader = 'the time may be that of another column: the header may have changed, and names no time';
+const unknownHalf = 'the time may be 12 hours early: the word after it may stand for PM; let the writer log in English';
 
 /** Says why no event can have this time, or returns undefined. */
 export function absurdTime(nanos: bigint, nowMs: number): string | undefined {
@@ -68,14 +84,6 @@ export function mayBeMeant(nanos: bigint): boolean {
   return nanos >= BigInt(Date.UTC(1971, 0)) * 1_000_000n && nanos < 2n ** 63n;
 }
 
-/**
- * A date without a year is the last such day up to the returned time.
- * @param writtenMs the modification time of the date's file
- */
-export function latestDateMs(nowMs: number, writtenMs = nowMs): number {
-  return (writtenMs < earliestMs ? nowMs : Math.min(nowMs, writtenMs)) + aheadMsMax;
-}
-
 function absurdity(atMs: number, nowMs: number): string | undefined {
   if (atMs >= earliestMs && atMs <= nowMs + aheadMsMax) return undefined;
   const what = atMs < earliestMs ? 'before 1980' : 'more than two days ahead';
@@ -84,16 +92,12 @@ function absurdity(atMs: number, nowMs: number): string | undefined {
 
 /** One finder serves one file, request or connection, because it remembers the lines before. */
 export class EventTimeFinder {
-  /** The current time, which decides which times are implausible and supplies a missing year. */
-  nowMs: number;
-  /** A file's modification time is a better guide to a missing year. */
-  writtenMs: number | undefined;
+  readonly clock: LogClock;
   /** The time that was found last, in nanoseconds since the Unix epoch, as the two words of a 64-bit integer. */
   low = 0;
   high = 0;
-  /** The reason for the last failure, or undefined if the line simply has no time. */
+  /** The reason for the last failure, or why the time that was found may be wrong. A line may also simply have none. */
   problem: string | undefined;
-  readonly #zone: TimeZone | undefined;
   readonly #mode: TimeMode;
   readonly #parser = new TimeParser();
   readonly #namedZones = new Map<string, TimeZone | undefined>();
@@ -104,11 +108,35 @@ export class EventTimeFinder {
   #foundMs: number | undefined;
   #wasJson = false;
   #column: TimeColumn | undefined;
+  /** The log's format is defined to be in UTC. */
+  #isUtc = false;
+  /** The `Likeness` of the lines that have begun this log's entries. */
+  #likeness: number = Likeness.message;
+  /** The head of the current line, and its timestamp, if its time was looked for there. */
+  #head = '';
+  #stamp: TimestampMatch | undefined;
 
   constructor({ zone, mode = 'auto', nowMs }: EventTimeOptions) {
-    this.#zone = zone;
+    this.clock = new LogClock(zone, nowMs);
     this.#mode = mode;
-    this.nowMs = nowMs;
+  }
+
+  /** The current time, which decides which times are implausible and supplies a missing year. */
+  get nowMs(): number {
+    return this.clock.nowMs;
+  }
+
+  set nowMs(nowMs: number) {
+    this.clock.nowMs = nowMs;
+  }
+
+  /** A file's modification time is a better guide to a missing year. */
+  get writtenMs(): number | undefined {
+    return this.clock.writtenMs;
+  }
+
+  set writtenMs(writtenMs: number | undefined) {
+    this.clock.writtenMs = writtenMs;
   }
 
   get nanos(): bigint {
@@ -134,11 +162,17 @@ export class EventTimeFinder {
       foundMs: this.#foundMs,
       wasJson: this.#wasJson,
       column: this.#column,
+      isUtc: this.#isUtc || undefined,
+      clock: this.clock.memory,
+      likeness: this.#likeness,
       orders: [...this.#orders],
     };
   }
 
-  set memory({ low, high, foundMs, wasJson, column, orders }: EventTimeMemory) {
+  set memory({ low, high, foundMs, wasJson, column, isUtc, clock, likeness, orders }: EventTimeMemory) {
+    this.#isUtc = isUtc ?? false;
+    this.clock.memory = clock;
+    this.#likeness = likeness ?? Likeness.message;
     this.#column = column;
     this.low = low;
     this.high = high;
@@ -148,41 +182,100 @@ export class EventTimeFinder {
     this.#date.text = '';
   }
 
-  /** Looks in JSON, logfmt or plain text. A continuation line takes the time before it. */
+  /**
+   * Looks in JSON, logfmt or plain text. A continuation line takes the time before it. If the clock has the line's time
+   * of capture, such a line is said to have none, so that the caller uses that time.
+   */
   findInLine(bytes: Buffer, start: number, lineEnd: number): boolean {
     // `append` and the HTTP API keep the CR of a line.
     const end = lineEnd > start && bytes[lineEnd - 1] === 0x0d ? lineEnd - 1 : lineEnd;
-    this.problem = undefined;
+    const { clock, low, high } = this;
+    const foundMs = this.#foundMs;
+    const hasEntry = this.#hasEntry();
+    const entryMs = clock.capturedMs ?? msOf(this);
+    this.#begin(this.#isUtc);
     const first = skipBlanks(bytes, start, end);
     const second = skipBlanks(bytes, first + 1, end);
     const isJson = first < end && bytes[first] === 0x7b && (second >= end || bytes[second] !== 0x27);
-    if (isJson ? this.#readFields(jsonTimeFields(bytes, first, end), true) : this.#findInText(bytes, start, end)) {
+    const isFound = isJson
+      ? this.#readFields(jsonTimeFields(bytes, first, end), true)
+      : this.#findInText(bytes, start, end);
+    if (!hasEntry) this.#likeness = Likeness.message;
+    // An object among objects is an event of its own, and continues nothing.
+    const isEvent = isJson && (this.#wasJson || clock.capturedMs !== undefined);
+    if ((isFound || this.problem !== undefined) && !isEvent) {
+      const stepMs = isFound ? msOf(this) - entryMs : NaN;
+      if (this.#isInMessage(bytes, start, end, isJson, stepMs)) {
+        [this.low, this.high, this.#foundMs, clock.lastMs] = [low, high, foundMs, entryMs];
+        const isCaptured = clock.capturedMs !== undefined;
+        this.problem = isCaptured ? undefined : dateInMessage;
+        return !isCaptured;
+      }
+    }
+    if (isFound) {
       this.#wasJson = isJson;
       return true;
     }
-    // An object among objects is an event of its own, and continues nothing.
-    if (this.problem !== undefined || (isJson && this.#wasJson)) this.#foundMs = undefined;
-    return this.#canContinue();
+    if (this.problem !== undefined || isEvent) this.#foundMs = undefined;
+    return clock.capturedMs === undefined && this.#canContinue();
   }
 
   /** Reads the value of a field that is known to be the time. */
-  readValue(bytes: Buffer, start: number, end: number): boolean {
-    this.problem = undefined;
+  readValue(bytes: Buffer, start: number, end: number, isUtc = false): boolean {
+    this.#begin(isUtc);
     const isObject = start < end && bytes[start] === 0x7b;
     const written = bytes.toString('utf8', start, Math.min(end, start + valueBytesMax + 1));
     return this.#readText((isObject && timeOfObject(bytes, start, end)) || written);
   }
 
+  #begin(isUtc: boolean): void {
+    this.problem = this.clock.doubt = this.#stamp = undefined;
+    this.#head = '';
+    this.clock.isUtc = isUtc;
+  }
+
   /** Without a bound, one dated banner would give its time to all that a program prints for months. */
   #canContinue(): boolean {
-    return this.#foundMs !== undefined && this.nowMs - this.#foundMs <= liveMs;
+    return this.#foundMs !== undefined && this.nowMs - this.#foundMs <= closeMs;
+  }
+
+  /** Whether a time is known that a line without one of its own would get. */
+  #hasEntry(): boolean {
+    return this.clock.capturedMs !== undefined || this.#canContinue();
+  }
+
+  /** Judges the date that was just read, and learns from it how the log's entries begin. */
+  #isInMessage(bytes: Buffer, start: number, end: number, isJson: boolean, stepMs: number): boolean {
+    const isCaptured = this.clock.capturedMs !== undefined;
+    const entryLikeness = isCaptured ? Likeness.header : this.#likeness;
+    if (entryLikeness === Likeness.header && Math.abs(stepMs) <= closeMs) return false;
+    const isFound = !Number.isNaN(stepMs);
+    const stamp = this.#stamp;
+    const likeness = stamp
+      ? likenessOfStamp(this.#head, stamp)
+      : isJson || this.#head.includes('=')
+        ? likenessOfFields(bytes.toString('latin1', start, Math.min(end, start + 4 * headBytes)))
+        : Likeness.header;
+    // A time of capture is never far from the truth, so any doubt is enough to prefer it.
+    if (isCaptured)
+      return stamp !== undefined && likeness < entryLikeness && (isFound || likeness === Likeness.message);
+    if (isPartOfEntry(likeness, entryLikeness, stepMs) && !(isFound && this.clock.isPresent(msOf(this)))) return true;
+    if (isFound) this.#likeness = Math.max(likeness, entryLikeness);
+    return false;
   }
 
   #findInText(bytes: Buffer, start: number, end: number): boolean {
-    const cell = this.#column && timeCell(this.#column, bytes, start, end);
-    if (cell && this.#readText(cell)) return true;
-    // The column may hold a duration, or a time of day whose date stands before it.
-    if (cell && findStamp(cell) !== undefined) return false;
+    const column = this.#column;
+    const cell = column && timeCell(column, bytes, start, end);
+    if (cell) {
+      this.clock.isUtc ||= column.isUtc === true;
+      if (this.#readText(cell)) {
+        if (column.isDoubted && hasSeveralStamps(bytes, start, end)) this.problem ??= changedHeader;
+        return true;
+      }
+      // The column may hold a duration, or a time of day whose date stands before it.
+      if (findStamp(cell) !== undefined) return false;
+    }
     this.problem = undefined;
     const written = bytes.toString('latin1', start, Math.min(end, start + headBytes));
     const lineEnd = written.indexOf('\n', 1);
@@ -190,10 +283,18 @@ export class EventTimeFinder {
     const head = plain.startsWith(' ') ? plain.replace(levelPadding, '') : plain;
     const found = findStamp(head);
     const stamp = found === undefined || isMention(head, found) ? undefined : found;
+    if (head.startsWith('#') && isW3cDirective(head)) this.#isUtc = true;
     if (this.#readLeadingEpoch(head, stamp)) return true;
-    if (stamp !== undefined) return this.#readStamp(stamp);
-    if (/^\s/.test(head) && this.#canContinue()) return false;
-    this.#column = timeColumnOf(head) ?? this.#column;
+    this.#head = head;
+    this.#stamp = stamp;
+    if (stamp !== undefined) {
+      if (!this.#readStamp(stamp, true)) return false;
+      if (mayBeAfternoon(head, stamp)) this.problem ??= unknownHalf;
+      if (column?.isDoubted && hasSeveralStamps(bytes, start, end)) this.problem ??= changedHeader;
+      return true;
+    }
+    if (/^\s/.test(head) && this.#hasEntry()) return false;
+    this.#column = timeColumnBelow(head, column);
     if (head.includes('=') && this.#readFields(logfmtTimeFields(bytes, start, end), /^[\w.@-]+=/.test(head)))
       return true;
     // Tools such as `docker compose logs` put a name before each line.
@@ -201,8 +302,11 @@ export class EventTimeFinder {
     if (prefix !== undefined) return this.#readFields(jsonTimeFields(bytes, start + prefix.length, end), false);
     const fieldsAt = winstonLevel.test(head) ? bytes.subarray(start, end).lastIndexOf(' {"') : -1;
     if (fieldsAt >= 0) return this.#readFields(jsonTimeFields(bytes, start + fieldsAt + 1, end), false);
-    const date = findUnknownStamp(head) ?? leadingDate.exec(head)?.[1];
-    return date !== undefined && (date.includes(':') || !this.#canContinue()) && this.#failToRead(date);
+    const unknown = findUnknownStamp(head, found !== undefined);
+    const date = unknown ?? leadingDate.exec(head)?.[1];
+    if (date === undefined || !(unknown !== undefined || date.includes(':') || !this.#hasEntry())) return false;
+    this.#head = '';
+    return this.#failToRead(decoded(date));
   }
 
   /** The number wins over a date because it needs no zone. It is an id if a full date contradicts it. */
@@ -219,6 +323,7 @@ export class EventTimeFinder {
   #readFields(fields: readonly TimeField[], reportsProblem: boolean): boolean {
     let problem: string | undefined;
     for (const { key, text, isSure } of fields) {
+      this.clock.isUtc = this.#isUtc || namesUtc(key);
       if (this.#readText(text)) return true;
       if (reportsProblem && (isSure || /\d:\d\d/.test(text))) problem ??= `field ${key}: ${this.problem}`;
     }
@@ -230,33 +335,45 @@ export class EventTimeFinder {
     if (written.length > valueBytesMax) return this.#failToRead(`${written.slice(0, 40)}...`);
     const text = written.trim().replace(/[\u00a0\u202f]/g, ' ');
     const isDateAlone = /^(?:\d{1,4}[-/.]\d\d?[-/.]\d{1,4}|(?:19|20)\d{6})$/.test(text);
-    const whole = isDateAlone ? `${text} 00:00:00` : text;
+    const whole = isDateAlone ? `${text} 00:00:00` : asBytes(text);
     const stamp = findStamp(whole);
-    if (stamp !== undefined && isWholeValue(whole, stamp)) return this.#readStamp(stamp);
+    if (stamp !== undefined && isWholeValue(whole, stamp)) return this.#readStamp(stamp, false);
     // .NET wraps a count of milliseconds in /Date()/.
     const bytes = Buffer.from(/^\/Date\((\d+)(?:[+-]\d{4})?\)\/$/.exec(text)?.[1] ?? text);
-    return this.#parser.parse(bytes) ? this.#accept(msOf(this.#parser)) : this.#failToRead(text);
+    return this.#parser.parse(bytes, 0, bytes.length, this.clock)
+      ? this.#accept(msOf(this.#parser))
+      : this.#failToRead(text);
   }
 
-  #readStamp(stamp: TimestampMatch): boolean {
+  /** @param isInText whether other words may follow the time */
+  #readStamp(stamp: TimestampMatch, isInText: boolean): boolean {
+    const { clock } = this;
     const { seconds, text } = stamp;
     const readings = this.#readingsOf(stamp.date);
     if (seconds === undefined || readings.length === 0) {
       const order = this.#mode === 'auto' || seconds === undefined ? '' : ` in the order ${this.#mode}`;
-      return this.#fail(`the time "${text}" does not exist${order}`);
+      return this.#fail(`the time "${decoded(text)}" does not exist${order}`);
     }
-    const instantOf = ({ days }: DateReading): number => this.#instantOf(days * dayMs + seconds * 1000, stamp.zone);
+    const instantOf = ({ days }: DateReading): number =>
+      this.#instantOf(days * dayMs + seconds * 1000, stamp.zone, isInText);
+    const isPresent = (tried: DateReading): boolean => {
+      const { memory, lastMs } = clock;
+      const atMs = instantOf(tried);
+      // A try must leave no trace in the clock.
+      [clock.memory, clock.lastMs, clock.doubt] = [memory, lastMs, undefined];
+      return clock.isPresent(atMs);
+    };
     const [first] = readings as [DateReading];
-    const reading = readings.every(({ days }) => days === first.days)
-      ? first
-      : readings.find((tried) => Math.abs(instantOf(tried) - this.nowMs) <= liveMs);
+    const reading = readings.every(({ days }) => days === first.days) ? first : readings.find(isPresent);
     if (reading === undefined) {
       const orders = readings.map(({ order }) => order).join(' or ');
       return this.#fail(`the date "${stamp.date}" is ambiguous; give its order, ${orders}, in place of auto`);
     }
     const atMs = instantOf(reading);
     if (Number.isNaN(atMs))
-      return this.#fail(`the zone of the time "${text}" is unknown or ambiguous; set the time zone of this log`);
+      return this.#fail(
+        `the zone of the time "${decoded(text)}" is unknown or ambiguous; set the time zone of this log`,
+      );
     this.#parser.set(atMs / 1000, stamp.nanos);
     return this.#accept(atMs);
   }
@@ -264,7 +381,7 @@ export class EventTimeFinder {
   /** Leaves out the readings that the given order, the present or the earlier dates of the log rule out. */
   #readingsOf(text: string): readonly DateReading[] {
     const { nowMs } = this;
-    const latestDays = Math.floor(latestDateMs(nowMs, this.writtenMs) / dayMs);
+    const latestDays = Math.floor(this.clock.latestDateMs / dayMs);
     if (this.#date.text === text && this.#date.latestDays === latestDays) return this.#date.readings;
     let readings = readDate(text, latestDays);
     const narrow = (fits: (reading: DateReading) => boolean): void => {
@@ -284,8 +401,9 @@ export class EventTimeFinder {
   }
 
   /** Returns NaN for a zone that is unknown, or that has several meanings of which none is the log's zone. */
-  #instantOf(wallMs: number, zone: string | undefined): number {
-    if (zone === undefined) return this.#localInstant(wallMs, this.#zone);
+  #instantOf(wallMs: number, zone: string | undefined, isInText: boolean): number {
+    const { clock } = this;
+    if (zone === undefined) return clock.local(wallMs);
     if (zone === 'Z') return wallMs;
     if (zone.startsWith('+') || zone.startsWith('-')) {
       const padded = zone.length === 2 || zone[2] === ':' ? `${zone[0]}0${zone.slice(1)}` : zone;
@@ -294,27 +412,17 @@ export class EventTimeFinder {
     if (zone.includes('/')) {
       const zones = this.#namedZones;
       if (!zones.has(zone) && zones.size < namedZonesMax) zones.set(zone, findTimeZone(zone));
-      return zones.get(zone) === undefined ? NaN : this.#localInstant(wallMs, zones.get(zone));
+      return zones.get(zone) === undefined ? NaN : clock.local(wallMs, zones.get(zone));
     }
-    const instants = zoneOffsetsMs(zone).map((offsetMs) => wallMs - offsetMs);
-    // An unknown abbreviation stands for the log's zone, unless that is UTC, which may be only the default.
-    if (instants.length === 0 && (this.#zone?.(wallMs) ?? wallMs) !== wallMs)
-      return this.#localInstant(wallMs, this.#zone);
-    // An hour later, the zone has the offset of the second pass through a repeated hour.
-    const isLocal = (atMs: number): boolean =>
-      this.#zone?.(wallMs) === atMs || this.#zone?.(wallMs + hourMs) === atMs + hourMs;
-    return (instants.length === 1 ? instants[0] : instants.find(isLocal)) ?? NaN;
-  }
-
-  /** Clocks show one hour twice each autumn. A log that steps back within it, or is written now, is in the second pass. */
-  #localInstant(wallMs: number, zone: TimeZone | undefined): number {
-    if (zone === undefined) return wallMs;
-    const earlierMs = zone(wallMs);
-    const laterMs = zone(wallMs + hourMs) - hourMs;
-    if (laterMs <= earlierMs) return earlierMs;
-    const beforeMs = msOf(this);
-    const stepsBack = beforeMs - earlierMs > liveMs && beforeMs - laterMs <= liveMs;
-    return stepsBack || Math.abs(laterMs - this.nowMs) <= liveMs ? laterMs : earlierMs;
+    const name = decoded(zone);
+    if (utcName.test(name)) return wallMs;
+    const localMs = clock.zone?.(wallMs) ?? wallMs;
+    if (isInText && wordOrZone.test(name) && !zoneOffsetsMs(name).includes(wallMs - localMs))
+      return clock.guess(wallMs, name);
+    const atMs = clock.named(wallMs, name);
+    // An unknown name may stand for the log's zone, unless that is UTC, which may be only the default.
+    const mayBeLocal = Number.isNaN(atMs) && zoneOffsetsMs(name).length === 0 && localMs !== wallMs;
+    return mayBeLocal ? clock.guess(wallMs, name) : atMs;
   }
 
   /** Takes the time that the parser holds. */
@@ -324,6 +432,8 @@ export class EventTimeFinder {
     this.low = this.#parser.low;
     this.high = this.#parser.high;
     this.#foundMs = this.nowMs;
+    this.clock.lastMs = atMs;
+    this.problem = this.clock.doubt;
     return true;
   }
 

@@ -10,8 +10,20 @@ export interface TimestampMatch {
   /** The seconds since midnight, or undefined when there is no such time of day. */
   readonly seconds: number | undefined;
   readonly nanos: number;
-  /** An offset, an abbreviation or an IANA name. */
+  /** An offset, an abbreviation, an IANA name, or a name that is spelled out. */
   readonly zone: string | undefined;
+}
+
+const notAscii = /[\x80-\uffff]/;
+
+/** The patterns of this file search UTF-8 that was read as Latin-1. This converts text to that form. */
+export function asBytes(text: string): string {
+  return notAscii.test(text) ? Buffer.from(text).toString('latin1') : text;
+}
+
+/** The inverse of `asBytes`. */
+export function decoded(bytes: string): string {
+  return notAscii.test(bytes) ? Buffer.from(bytes, 'latin1').toString() : bytes;
 }
 
 const { raw } = String;
@@ -30,8 +42,13 @@ const separator = raw`(?:[T_:.|;\t-]|::|,? {1,2}|\xc2\xa0|,| [-@|] | at |\] ?\[|
 const clock = raw`(\d\d?)(?::(\d\d?):(\d\d?)|[.-](\d\d)[.-](\d\d)|:(\d\d))`;
 // After a comma or a colon, a number of another length is the next field, unless a zone follows it.
 const fraction = raw`(?:\.(\d+)|[,:](\d{3}|\d{6,7}|\d{9}|(?<=,)\d+(?=Z\b|[+-]\d\d:\d\d))(?![\d.])|:(\d\d?)(?![\d.:]))?(?!\d)`;
-// Java writes a narrow no-break space before AM and PM. The text is UTF-8 that was read as Latin-1.
-const half = raw`(?:(?: |\xe2\x80\xaf|\xc2\xa0)?([ap])(?:\. ?)?m\b(?![-.]\w)\.?)?`;
+/** The words for AM and PM in other languages, as Java and Windows write them. */
+const morning = asBytes(raw`vorm\.|dop\.|de\.|ap\.|上午|午前|오전|ÖÖ|öö|π\.μ\.|Π\.Μ\.|πμ|ص|ДП|дп`);
+const afternoon = asBytes(raw`nachm\.|odp\.|pop\.|du\.|ip\.|下午|午後|오후|ÖS|ös|μ\.μ\.|Μ\.Μ\.|μμ|م|ПП|пп`);
+const foreignAfternoon = new RegExp(`^(?:${afternoon})$`, 'i');
+// Java writes a narrow no-break space before AM and PM.
+const gap = raw`(?: |\xe2\x80\xaf|\xc2\xa0)?`;
+const half = raw`(?:${gap}(?:([ap])(?:\.${gap})?m\b(?![-.]\w)\.?|(${morning}|${afternoon})(?![\w\x80-\xff])))?`;
 /** A date within a name, a path or a version is not a timestamp. */
 const boundary = raw`(?<![\w/]|\w[.-])`;
 const separated = new RegExp(`${boundary}(${dates.join('|')})${separator}${clock}${fraction}${half}`, 'i');
@@ -43,11 +60,21 @@ const compact = new RegExp(
 
 const hours = raw`[+-](?:0\d|1[0-4])`;
 const offset = raw`${hours}(?::[0-5]\d|00|30|45)|(?<! )[+-]\d:[0-5]\d`;
+const abbreviation = zoneAbbreviations.join('|').toUpperCase();
+const region = 'Pacific|Mountain|Central|Eastern|European|Africa|Indochina|Indonesia|Singapore|Malaysia|Moscow|Nepal';
+const spelledZones = [
+  raw`(?:[A-Z][A-Za-z.&-]* ){0,4}(?:Standard|Daylight|Summer|Mean|Universal|${region}) Time`,
+  asBytes(raw`[A-Z][a-z]+europäische (?:Normalzeit|Sommerzeit|Zeit)|Koordinierte Weltzeit`),
+  asBytes(raw`heure (?:normale |d(?:'|’)été )?d(?:'|’)Europe centrale`),
+  raw`[\x80-\xff]{3,24}(?:${asBytes('标准时间|夏令时间|標準時')})`,
+];
 const zones = [
   raw` ?(?:\(?(?:GMT|UTC))?(${offset}|(?<! )${hours}(?!-)|${hours}(?=$| ?[[\],:]| ${year})|[+-]0\d(?= ))`,
   raw` ?(?:GMT|UTC)([+-]\d)`,
-  raw`[ []((?:Africa|America|Asia|Atlantic|Australia|Etc|Europe|Indian|Pacific|US)/[\w/+-]+)`,
-  raw` ?(${zoneAbbreviations.join('|').toUpperCase()}|(?<! )z)(?![-.]\w)`,
+  raw`[ []((?:Africa|America|Antarctica|Asia|Atlantic|Australia|Brazil|Canada|Etc|Europe|Indian|Pacific|US)/[\w/+-]+)`,
+  raw` ?(${abbreviation}|(?<! )z)(?![-.]\w)`,
+  raw` \((${abbreviation})\)`,
+  raw` \(?(${spelledZones.join('|')})\)?`,
 ];
 const zoneAt = new RegExp(raw`(?:${zones.join('|')})(?!\w)`, 'y');
 const yearAt = new RegExp(raw` ${year}(?![\w./-])`, 'y');
@@ -68,7 +95,14 @@ export function findStamp(text: string): TimestampMatch | undefined {
   // Two numbers before two more, as in "3/4 10:30", or a row of dotted numbers, may be anything.
   if (match[4] === undefined && !/\d{4}|[a-z]|\/.*\//i.test(match[1] as string)) return undefined;
   const seconds = secondsOf(Number(match[2]), match[3] ?? match[5] ?? match[7], match[4] ?? match[6]);
-  return stampOf(match, seconds === undefined ? undefined : inHalfOfDay(seconds, match[11]), fractionOf(match));
+  const halfOfDay = match[11] ?? (match[12] && (foreignAfternoon.test(match[12]) ? 'p' : 'a'));
+  return stampOf(match, seconds === undefined ? undefined : inHalfOfDay(seconds, halfOfDay), fractionOf(match));
+}
+
+export function hasSeveralStamps(bytes: Buffer, start: number, end: number): boolean {
+  const line = bytes.toString('latin1', start, Math.min(end, start + 1024));
+  const stamp = findStamp(line);
+  return stamp !== undefined && findStamp(line.slice(stamp.index + stamp.text.length)) !== undefined;
 }
 
 /**
@@ -122,7 +156,22 @@ function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDi
   }
   const nanos = nanosOf(fractionDigits);
   const text = input.slice(index, end);
-  return { index, text, date, seconds, nanos, zone: zone?.[1] ?? zone?.[2] ?? zone?.[3] ?? zone?.[4] };
+  return {
+    index,
+    text,
+    date,
+    seconds,
+    nanos,
+    zone: zone?.[1] ?? zone?.[2] ?? zone?.[3] ?? zone?.[4] ?? zone?.[5] ?? zone?.[6],
+  };
+}
+
+/** Whether a word in an unknown language may stand for PM, at the place where java.util.logging writes that. */
+export function mayBeAfternoon(head: string, { index, text, seconds = 0 }: TimestampMatch): boolean {
+  if (index > 0 || seconds < 3600 || seconds >= 13 * 3600 || !/, \d{4} \d\d?:\d\d:\d\d$/.test(text)) return false;
+  return /^ (?!INFO|WARN|ERROR|DEBUG|TRACE|FATAL)[^ ]{1,24}(?: [^ ]{1,12})? [a-z]\w*\.[\w$.]+(?: [\w$<>]+)?$/.test(
+    head.slice(text.length),
+  );
 }
 
 const weekday = new RegExp(raw`\b${weekdayName}$`, 'i');
@@ -159,10 +208,18 @@ const unknownStamp = new RegExp(
   'i',
 );
 
+/** Matches a few words or a level, numbers among which is a year, and a time of day. */
+const unknownDateAndTime = new RegExp(
+  raw`^\W{0,5}?(?:[A-Z]{4,7}\W{1,3})?((?:[A-Za-z\x80-\xff-]{2,24}[.,]{0,2} ){0,2}(?=.{0,40}(?<!\d)(?:${year}|25\d\d)\D)` +
+    raw`(?:\d{1,4}[^\d:=]{1,24}){2,4}\d\d?(?::[0-5]\d:[0-5]\d|(?:${asBytes('時|时|시')}) ?\d\d?))`,
+);
+
 /** Returns the time that begins a line, for a line whose date is missing or is in another language. The text is Latin-1. */
-export function findUnknownStamp(text: string): string | undefined {
-  const found = unknownStamp.exec(text)?.[1];
-  return found && Buffer.from(found, 'latin1').toString();
+export function findUnknownStamp(text: string, hasKnownOne: boolean): string | undefined {
+  return (
+    unknownStamp.exec(text)?.[1] ??
+    (hasKnownOne || text.startsWith('  ') ? undefined : unknownDateAndTime.exec(text)?.[1])
+  );
 }
 
 /** Whether the text holds nothing but the timestamp, a weekday, brackets and the name of its zone. */

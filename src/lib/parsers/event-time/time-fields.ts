@@ -2,6 +2,7 @@
 import { KnownKeys } from '../common/fields.js';
 import { JsonError, JsonScanner } from '../common/json-scanner.js';
 import { LogfmtPairs } from '../common/logfmt.js';
+import { decoded, findStamp } from './stamps.js';
 
 const sureKeys = [
   ...[
@@ -20,7 +21,7 @@ const sureKeys = [
   ...['eventTime', 'event_time', 'EventTime', 'asctime', 'datetime', 'dateTime', 'DateTime', 'date_time', 'log_time'],
   ...['logTime', 'timeMillis', 'timestamp_ms', 'timeUnixNano', 'time_unix_nano', 'time_iso8601', 'time_local'],
   ...['_SOURCE_REALTIME_TIMESTAMP', '__REALTIME_TIMESTAMP', 'TimeGenerated', 'TimeCreated', 'EdgeStartTimestamp'],
-  'requestReceivedTimestamp',
+  ...['requestReceivedTimestamp', 'UtcTime', 'time_utc', 'timestamp_utc'],
 ];
 /** These names also have other meanings, so a value that is not a time is not an error. */
 const unsureKeys = ['t', 'T', 'instant', 'date', 'Date', 'dt', 'start_time', 'StartUTC', 'msec', 'record'];
@@ -68,9 +69,15 @@ export function logfmtTimeFields(bytes: Buffer, start: number, end: number): Tim
     if ((!ranks.has(key) && !zoneKeys.has(key)) || key === 'record') continue;
     const valueEnd = pairs.valueEnd(index);
     // Hand-made formats leave out the quotes around a date and its time of day.
-    const behind = bytes.toString('latin1', valueEnd, Math.min(end, valueEnd + 32));
-    const clock = /^ \d\d:\d\d:\S+(?: [+-]\d{4}| [AP]M)?/.exec(behind)?.[0] ?? '';
-    fields.push(fieldOf(key, (pairs.value(index).slice(0, valueBytesMax) + clock).replace(/^'|'?[,;]$|'$/g, '')));
+    const value = pairs.value(index).slice(0, valueBytesMax);
+    const behind = bytes.toString('latin1', valueEnd, Math.min(end, valueEnd + 80));
+    const clock = /^ \d\d?:\d\d:\S+/.exec(behind)?.[0] ?? '';
+    const stamp =
+      behind.startsWith(' ') && (clock !== '' || /:\d\d[.,\d]*$/.test(value)) ? findStamp(value + behind) : undefined;
+    // The stamp is longer if a zone or PM follows.
+    const isLonger = stamp?.index === 0 && stamp.text.length > value.length + clock.length;
+    const text = isLonger ? decoded(stamp.text) : value + clock;
+    fields.push(fieldOf(key, text.replace(/^'|'?[,;]$|'$/g, '')));
   }
   return ranked(fields);
 }

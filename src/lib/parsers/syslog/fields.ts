@@ -1,23 +1,21 @@
 /** Parses the lines of the files that syslog daemons write. */
 import { fieldKey } from '../common/fields.js';
+import { LogClock } from '../common/log-clock.js';
 import { syslogAttributesOf, parseSyslog } from './parser.js';
 import { absurdity } from './time.js';
 import type { FieldParser } from '../common/fields.js';
-import type { TimeZone } from '../time/time-zone.js';
 
 // The label `host` names the machine that has the file, which may collect for others.
 const [timeKey, hostKey, appKey] = [fieldKey('time'), fieldKey('hostname'), fieldKey('app')];
 const usualKeys = new Map(['level', 'facility', 'procid', 'msgid'].map((name) => [name, fieldKey(name)]));
 
 /** The field `time` is in UTC and has its year, whatever the line leaves out. */
-export function syslogFields(pipelineZone: TimeZone, now: () => number): FieldParser {
-  return (bytes, start, end, fields, defaults) => {
-    const { zone = pipelineZone, writtenMs } = defaults ?? {};
-    const nowMs = now();
-    const message = parseSyslog(bytes.subarray(start, end), { nowMs, zone, isFromFile: true, writtenMs });
+export function syslogFields(): FieldParser {
+  return (bytes, start, end, fields, clock = new LogClock(undefined, Date.now())) => {
+    const message = parseSyslog(bytes.subarray(start, end), { clock, isFromFile: true });
     if (message === undefined) return 'the line has no syslog header';
     const { timeNanos, host, app } = message;
-    const absurd = absurdity(timeNanos, nowMs);
+    const absurd = absurdity(timeNanos, clock.nowMs);
     if (timeNanos !== undefined && absurd === undefined) fields.addText(timeKey, formatTime(timeNanos));
     if (host !== undefined) fields.addText(hostKey, host);
     if (app !== undefined) fields.addText(appKey, app);

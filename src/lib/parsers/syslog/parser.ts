@@ -107,10 +107,11 @@ export function syslogAttributesOf({
 
 function parseRfc5424(cursor: TextCursor, priority: number, context: SyslogContext): SyslogMessage | undefined {
   let timeNanos: bigint | undefined;
+  let doubt: string | undefined;
   if (!cursor.skip('-')) {
     const time = readSyslogTime(cursor.text, cursor.at, context, 'none');
     if (time?.form !== 'rfc3339') return undefined;
-    timeNanos = time.nanos;
+    ({ nanos: timeNanos, doubt } = time);
     cursor.at = time.end;
   }
   const fields = cursor.take(fieldsPattern);
@@ -125,6 +126,7 @@ function parseRfc5424(cursor: TextCursor, priority: number, context: SyslogConte
     priority,
     timeNanos,
     statesYear: true,
+    ...(doubt !== undefined && { doubt }),
     host: headerFieldOf(fields[1]),
     app: headerFieldOf(fields[2]),
     procId: headerFieldOf(fields[3]),

@@ -4,20 +4,17 @@
  */
 import { zoneOffsetsMs } from '../../base/calendar-time.js';
 import { readDate } from '../event-time/dates.js';
-import { absurdTime, latestDateMs } from '../event-time/finder.js';
+import { absurdTime } from '../event-time/finder.js';
 import { inHalfOfDay, stampAt } from '../event-time/stamps.js';
 import { TextCursor } from './cursor.js';
 import { secondsMax } from '../time/time.js';
-import type { TimeZone } from '../time/time-zone.js';
+import type { LogClock } from '../common/log-clock.js';
 
 /** The context that completes an RFC 3164 timestamp, which has no year or zone. */
 export interface SyslogContext {
-  readonly nowMs: number;
-  readonly zone: TimeZone;
+  readonly clock: LogClock;
   /** The message is a line that a syslog daemon has written: it may be old, and its header names a host. */
   readonly isFromFile?: boolean;
-  /** The modification time of that file. */
-  readonly writtenMs?: number | undefined;
 }
 
 export interface SyslogTime {
@@ -34,10 +31,7 @@ export interface SyslogTime {
 /** Selects which word after the time is its zone: none, a known abbreviation, or also any word before a colon. */
 type ZoneNames = 'none' | 'known' | 'any';
 
-const hourMs = 3_600_000;
 const dayMs = 86_400_000;
-/** Zones differ by more, so a time that is this close to the present was read in the right one. */
-const presentMs = 600_000;
 
 const halfPattern = / ([AP])M(?=[ :]|$)/y;
 const offsetPattern = /(?:[Zz]|(?: ?(?:GMT|UTC)| (?=.\d\d))?([+-])([01]?\d|2[0-3])(?::?([0-5]\d))?)(?=[ :]|$)/y;
@@ -63,7 +57,6 @@ export function readSyslogTime(
       ? 'rfc3339'
       : 'other';
   const half = takeHalf(cursor, day.midnightMs, stamp.seconds, context);
-  let { doubt } = half;
   let year = day.hasYear ? undefined : cursor.take(yearPattern)?.[1];
   const offset = cursor.take(offsetPattern);
   const name = names === 'none' ? undefined : takeZoneName(cursor, names);
@@ -73,20 +66,33 @@ export function readSyslogTime(
   if (year !== undefined) day = dayOf(`${stamp.date} ${year}`, context);
   if (day === undefined) return undefined;
   const wallMs = day.midnightMs + half.seconds * 1000;
-  let atMs = offset === undefined ? localMs(wallMs, context) : wallMs - offsetMs(offset);
-  // Huawei writes DST after the offset, which may or may not include the hour.
-  if (name !== undefined && (offset === undefined || name === 'DST')) {
-    // For a name with several meanings, such as CST, the configured zone or the present picks one.
-    const meanings = zoneOffsetsMs(name).map((aheadMs) => wallMs - aheadMs);
-    const isPresent = (tried: number): boolean => Math.abs(tried - context.nowMs) <= presentMs;
-    atMs = (meanings.length === 1 ? meanings[0] : meanings.find(isPresent)) ?? atMs;
-    if (!meanings.includes(atMs) && !isPresent(atMs))
-      doubt = `the time may be wrong: the zone ${name} is ${meanings.length === 0 ? 'unknown' : 'ambiguous'}; let the sender log in UTC`;
-  }
-  if (text[start] === '*' && Math.abs(atMs - context.nowMs) > dayMs)
-    doubt = 'the time may be wrong: the sender says with * that its clock is not set';
+  const { clock } = context;
+  clock.doubt = undefined;
+  const atMs = instantOf(wallMs, offset, name, clock);
+  const doubt =
+    text[start] === '*' && Math.abs(atMs - clock.nowMs) > dayMs
+      ? 'the time may be wrong: the sender says with * that its clock is not set'
+      : (clock.doubt ?? half.doubt);
   const nanos = BigInt(atMs) * 1_000_000n + BigInt(stamp.nanos);
   return { nanos, form, hasYear: day.hasYear, end: cursor.at, doubt };
+}
+
+function instantOf(
+  wallMs: number,
+  offset: RegExpExecArray | undefined,
+  name: string | undefined,
+  clock: LogClock,
+): number {
+  if (offset !== undefined) {
+    const atMs = wallMs - offsetMs(offset);
+    // Huawei writes DST after the offset, which may or may not include the hour.
+    if (name === 'DST' && !clock.isPresent(atMs))
+      clock.doubt = 'the time may be wrong: the zone DST is unknown; let the sender log in UTC';
+    return atMs;
+  }
+  if (name === undefined) return clock.local(wallMs);
+  const atMs = clock.named(wallMs, name);
+  return Number.isNaN(atMs) ? clock.guess(wallMs, name) : atMs;
 }
 
 interface Day {
@@ -100,9 +106,9 @@ interface Day {
 let last = { date: '', latestDays: 0, day: undefined as Day | undefined };
 
 /** Returns undefined for an impossible date, and for numbers that may be counters or have several orders. */
-function dayOf(date: string, { nowMs, isFromFile, writtenMs }: SyslogContext): Day | undefined {
+function dayOf(date: string, { clock, isFromFile }: SyslogContext): Day | undefined {
   // A message that arrives with a date some weeks ahead has a wrong clock, and is not from last year.
-  const latestDays = Math.floor((isFromFile ? latestDateMs(nowMs, writtenMs) : nowMs + 31 * dayMs) / dayMs);
+  const latestDays = Math.floor((isFromFile ? clock.latestDateMs : clock.nowMs + 31 * dayMs) / dayMs);
   if (last.date === date && last.latestDays === latestDays) return last.day;
   const [hasYear, isNamed] = [/\b\d{4}\b/.test(date), /^(?:\d{4} )?[a-z]{3}/i.test(date)];
   const [reading] = hasYear || isNamed ? readDate(date, latestDays) : [];
@@ -117,13 +123,14 @@ function takeHalf(
   cursor: TextCursor,
   midnightMs: number,
   seconds: number,
-  { zone, nowMs }: SyslogContext,
+  { clock }: SyslogContext,
 ): { seconds: number; doubt?: string } {
   const { at } = cursor;
   const half = cursor.take(halfPattern)?.[1];
   if (half === undefined) return { seconds };
   const shifted = inHalfOfDay(seconds, half);
-  const isPresent = (tried: number): boolean => Math.abs(zone(midnightMs + tried * 1000) - nowMs) <= presentMs;
+  const isPresent = (tried: number): boolean =>
+    clock.isPresent(clock.zone?.(midnightMs + tried * 1000) ?? midnightMs + tried * 1000);
   const isBeforeHost = cursor.sees(/:| [^ :]+ (?:%|[^ ]*: )| (?:[A-Z]{2,3}T|UTC|[+-]\d\d[\d:]*)(?:[ :]|$)/y);
   if (isBeforeHost || (shifted !== seconds && isPresent(shifted))) return { seconds: shifted };
   cursor.at = at;
@@ -150,13 +157,6 @@ function takeZoneName(cursor: TextCursor, names: ZoneNames): string | undefined 
   }
   cursor.at = at;
   return undefined;
-}
-
-/** Clocks show one hour twice each autumn. A message of the present says which of the two it is from. */
-function localMs(wallMs: number, { zone, nowMs }: SyslogContext): number {
-  const earlierMs = zone(wallMs);
-  if (Math.abs(earlierMs + hourMs - nowMs) > presentMs) return earlierMs;
-  return Math.max(earlierMs, zone(wallMs + hourMs) - hourMs);
 }
 
 /** Says why the time cannot be the record's. One that the receiver's own clock agrees with always can. */

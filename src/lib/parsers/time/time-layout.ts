@@ -1,18 +1,10 @@
 /** Parses times in a layout that the user names: the directives of strptime, or the name of a common layout. */
-import { parseCalendarTime } from '../../base/calendar-time.js';
 import { FormatError, skipBlanks, skipDigits } from '../common/fields.js';
 import { daysIn, daysSinceEpoch, offsetSeconds, secondsMax, TimeParser } from './time.js';
-import type { TimeZone } from './time-zone.js';
+import type { LogClock } from '../common/log-clock.js';
 
 /** Returns Unix nanoseconds, or undefined if `bytes[start, end)` does not match the layout. */
-export type TimeReader = (bytes: Buffer, start: number, end: number) => bigint | undefined;
-
-export interface TimeContext {
-  /** The zone of times that name none. */
-  readonly zone: TimeZone;
-  /** The clock that supplies a missing year. */
-  readonly nowMs: () => number;
-}
+export type TimeReader = (bytes: Buffer, start: number, end: number, clock: LogClock) => bigint | undefined;
 
 const accessLog = '%d/%b/%Y:%H:%M:%S %z';
 const syslog = '%b %d %H:%M:%S';
@@ -34,29 +26,27 @@ const synonyms: Readonly<Record<string, string>> = {
 /** The flags and widths of GNU date are accepted, and have no effect on parsing. */
 const directive = /%[-_0^:]*\d?(.?)/gs;
 const months = 'jan feb mar apr may jun jul aug sep oct nov dec'.split(' ').map((name) => wordOf(Buffer.from(name), 0));
-/** A writer's clock, or its zone, may be ahead of ours. */
-const aheadSecondsMax = 2 * 86_400;
 
 /**
  * Without a layout, the common ones are recognised.
  * @throws FormatError
  */
-export function timeReader(layout: string | undefined, context: TimeContext): TimeReader {
+export function timeReader(layout: string | undefined): TimeReader {
   const name = layout?.toLowerCase();
-  if (name === undefined || recognised.includes(name)) return anyLayout(context);
+  if (name === undefined || recognised.includes(name)) return anyLayout();
   const digits = epochUnits.get(name);
   if (digits !== undefined) return (bytes, start, end) => readEpoch(bytes.toString('latin1', start, end), digits);
-  const reader = new LayoutReader(compile(namedLayouts.get(name) ?? (layout as string)), context);
-  return (bytes, start, end) => reader.read(bytes, start, end);
+  const reader = new LayoutReader(compile(namedLayouts.get(name) ?? (layout as string)));
+  return (bytes, start, end, clock) => reader.read(bytes, start, end, clock);
 }
 
-function anyLayout(context: TimeContext): TimeReader {
-  const parser = new TimeParser(context.zone);
-  const [readAccessLog, readSyslog] = [timeReader(accessLog, context), timeReader(syslog, context)];
-  return (bytes, start, end) =>
-    readAccessLog(bytes, start, end) ??
-    readSyslog(bytes, start, end) ??
-    (parser.parse(bytes, start, end) ? parser.nanos : undefined);
+function anyLayout(): TimeReader {
+  const parser = new TimeParser();
+  const [readAccessLog, readSyslog] = [timeReader(accessLog), timeReader(syslog)];
+  return (bytes, start, end, clock) =>
+    readAccessLog(bytes, start, end, clock) ??
+    readSyslog(bytes, start, end, clock) ??
+    (parser.parse(bytes, start, end, clock) ? parser.nanos : undefined);
 }
 
 function readEpoch(text: string, digits: number): bigint | undefined {
@@ -88,7 +78,6 @@ function compile(layout: string): (string | number)[] {
 
 class LayoutReader {
   readonly #steps: readonly (string | number)[];
-  readonly #context: TimeContext;
   /** Seconds may have a fraction that the layout does not mention. */
   readonly #hasFraction: boolean;
   #bytes: Buffer = Buffer.alloc(0);
@@ -97,19 +86,18 @@ class LayoutReader {
   /** Whether the input failed to match a step. */
   #hasFailed = false;
 
-  constructor(steps: readonly (string | number)[], context: TimeContext) {
+  constructor(steps: readonly (string | number)[]) {
     this.#steps = steps;
-    this.#context = context;
     this.#hasFraction = steps.includes('f');
   }
 
-  read(bytes: Buffer, start: number, end: number): bigint | undefined {
+  read(bytes: Buffer, start: number, end: number, clock: LogClock): bigint | undefined {
     this.#bytes = bytes;
     this.#at = skipBlanks(bytes, start, end);
     this.#end = end;
     this.#hasFailed = false;
     let year: number | undefined;
-    let offset: number | undefined;
+    let zone: number | string | undefined;
     let epoch: number | undefined;
     let isAfternoon: boolean | undefined;
     let [month, day, dayOfYear, hour, minute, second, nanos] = [1, 1, 1, 0, 0, 0, 0];
@@ -123,7 +111,7 @@ class LayoutReader {
       else if (step === 'H') hour = this.#number(2, 0, 23);
       else if (step === 'M') minute = this.#number(2, 0, 59);
       else if (step === 'S') second = this.#number(2, 0, 60);
-      else if (step === 'z') offset = this.#offset();
+      else if (step === 'z') zone = this.#zone();
       else if (step === 'f') nanos = this.#fraction();
       else if (step === 'y') year = 1969 + ((this.#number(2, 0, 99) + 31) % 100);
       else if (step === 'I') hour = this.#number(2, 1, 12);
@@ -137,27 +125,33 @@ class LayoutReader {
     if (skipBlanks(bytes, this.#at, end) < end) return undefined;
     if (isAfternoon !== undefined && hour <= 12) hour = (hour % 12) + (isAfternoon ? 12 : 0);
     if (epoch === undefined) {
-      const midnight = this.#midnight(year, month, day, dayOfYear);
+      const midnight = this.#midnight(year, month, day, dayOfYear, clock);
       if (midnight === undefined) return undefined;
       const wall = midnight + hour * 3600 + minute * 60 + second;
-      epoch = offset === undefined ? this.#context.zone(wall * 1000) / 1000 : wall - offset;
+      epoch = typeof zone === 'number' ? wall - zone : instantOf(wall * 1000, zone, clock) / 1000;
     }
     return BigInt(epoch) * 1_000_000_000n + BigInt(nanos);
   }
 
   /**
-   * Returns the start of the day in seconds, as if the zone were UTC. Without a year it is the latest such day that is
-   * not in the future.
+   * Returns the start of the day in seconds, as if the zone were UTC. Without a year it is the latest such day that the
+   * clock allows.
    */
-  #midnight(year: number | undefined, month: number, day: number, dayOfYear: number): number | undefined {
+  #midnight(
+    year: number | undefined,
+    month: number,
+    day: number,
+    dayOfYear: number,
+    clock: LogClock,
+  ): number | undefined {
     if (year !== undefined) {
       if (day > daysIn(year, month) || dayOfYear > 337 + daysIn(year, 2)) return undefined;
       return (daysSinceEpoch(year, month, day) + dayOfYear - 1) * 86_400;
     }
-    const latest = this.#context.nowMs() / 1000 + aheadSecondsMax;
+    const latest = clock.latestDateMs / 1000;
     const latestYear = new Date(latest * 1000).getUTCFullYear();
     for (let tried = latestYear; tried >= latestYear - 4; tried -= 1) {
-      const midnight = this.#midnight(tried, month, day, dayOfYear);
+      const midnight = this.#midnight(tried, month, day, dayOfYear, clock);
       if (midnight !== undefined && midnight <= latest) return midnight;
     }
     return undefined;
@@ -210,11 +204,8 @@ class LayoutReader {
     return half === 'pm';
   }
 
-  /**
-   * Reads an offset or the abbreviation of a zone. Returns undefined for one that is unknown or, like CST, has several
-   * meanings.
-   */
-  #offset(): number | undefined {
+  /** Reads an offset, in seconds, or the abbreviation of a zone. */
+  #zone(): number | string | undefined {
     const bytes = this.#bytes;
     const start = this.#at;
     const letters = this.#letters();
@@ -227,10 +218,14 @@ class LayoutReader {
       return offset;
     }
     this.#hasFailed = letters === 0 || letters > 5;
-    if (this.#hasFailed) return undefined;
-    const atMs = parseCalendarTime(`1970-01-01 00:00 ${bytes.toString('latin1', start, sign)}`);
-    return typeof atMs === 'number' ? -atMs / 1000 : undefined;
+    return bytes.toString('latin1', start, sign);
   }
+}
+
+function instantOf(wallMs: number, zoneName: string | undefined, clock: LogClock): number {
+  if (zoneName === undefined) return clock.local(wallMs);
+  const atMs = clock.named(wallMs, zoneName);
+  return Number.isNaN(atMs) ? clock.guess(wallMs, zoneName) : atMs;
 }
 
 function isLetter(byte: number): boolean {

@@ -1,7 +1,7 @@
 /** Time zones, for timestamps that name none. */
+import type { TimeZone } from '../../base/calendar-time.js';
 
-/** The instant at which the zone's clocks showed a time; `wallMs` is that time read as UTC. */
-export type TimeZone = (wallMs: number) => number;
+export type { TimeZone };
 
 const dayMs = 86_400_000;
 /** Clocks are changed at whole quarters of an hour. */
@@ -28,7 +28,7 @@ export function findTimeZone(name: string): TimeZone | undefined {
   const offsetAt = (atMs: number): number => offsetMsOf(format.format(atMs));
   // Offsets are cached, because one Intl call takes longer than parsing a whole line.
   const offsets = new Map<number, number>();
-  return (wallMs) => {
+  const instantOf = (wallMs: number): number => {
     const quarter = Math.floor(wallMs / quarterMs);
     let offsetMs = offsets.get(quarter);
     if (offsetMs === undefined) {
@@ -39,6 +39,7 @@ export function findTimeZone(name: string): TimeZone | undefined {
     }
     return wallMs - offsetMs;
   };
+  return Object.assign(instantOf, { id: name });
 }
 
 /** Parses a trailing `+hh:mm`, or returns 0 if there is none. */

@@ -1,13 +1,15 @@
 /** Parses log timestamps from bytes, with nanosecond precision. */
 import { parseCalendarTime, type LocalZone } from '../../base/calendar-time.js';
 import { skipDigits } from '../common/fields.js';
-import type { TimeZone } from './time-zone.js';
+import type { LogClock } from '../common/log-clock.js';
 
 export const utc: LocalZone = { offsetMs: () => 0, initials: () => 'utc' };
 /** A signed 64-bit count of nanoseconds reaches from 1677 to 2262. */
 export const secondsMax = 9_223_372_035;
 /** Longer text is not tried as a time. */
 const textBytesMax = 80;
+/** Matches the abbreviation of a zone right after the time of day. */
+const zoneName = /(?<=(?<![+-]\d\d|:\d\d[+-]\d\d?):\d\d(?:[.,]\d+)?(?: ?[ap]m)?) (?![ap]m)([a-z]{3,5})(?= \d{4}$|$)/i;
 const powersOfTen = [1, 10, 100, 1e3, 1e4, 1e5, 1e6, 1e7, 1e8, 1e9];
 
 /**
@@ -23,28 +25,21 @@ export class TimeParser {
   /** Nanoseconds since the Unix epoch as the two words of a signed 64-bit integer, each unsigned. */
   low = 0;
   high = 0;
-  readonly #zone: TimeZone | undefined;
-
-  /** @param zone the zone of times that name none, by default UTC */
-  constructor(zone?: TimeZone) {
-    this.#zone = zone;
-  }
-
   get nanos(): bigint {
     return BigInt.asIntN(64, (BigInt(this.high) << 32n) | BigInt(this.low));
   }
 
-  /** Whether `[start, end)` of `bytes` is a time. */
-  parse(bytes: Buffer, start = 0, end: number = bytes.length): boolean {
+  /** Whether `[start, end)` of `bytes` is a time. Without a clock, one that names no zone is in UTC. */
+  parse(bytes: Buffer, start = 0, end: number = bytes.length, clock?: LogClock): boolean {
     if (end === start || end - start > textBytesMax) return false;
     return (
-      this.#parseRfc3339(bytes, start, end) ||
+      this.#parseRfc3339(bytes, start, end, clock) ||
       this.#parseEpoch(bytes, start, end) ||
-      this.#parseOther(bytes.toString('latin1', start, end))
+      this.#parseOther(bytes.toString('latin1', start, end), clock)
     );
   }
 
-  #parseRfc3339(bytes: Buffer, start: number, end: number): boolean {
+  #parseRfc3339(bytes: Buffer, start: number, end: number, clock: LogClock | undefined): boolean {
     if (end - start < 19 || bytes[start + 4] !== 0x2d || bytes[start + 7] !== 0x2d) return false;
     const separator = bytes[start + 10];
     if (separator !== 0x54 && separator !== 0x20 && separator !== 0x74) return false;
@@ -71,7 +66,7 @@ export class TimeParser {
     const offset = offsetSeconds(bytes, at, end);
     if (offset === undefined) return false;
     const wall = daysSinceEpoch(year, month, day) * 86_400 + hour * 3600 + minute * 60 + second;
-    return this.set(at === end && this.#zone !== undefined ? this.#zone(wall * 1000) / 1000 : wall - offset, nanos);
+    return this.set(at === end && clock !== undefined ? clock.local(wall * 1000) / 1000 : wall - offset, nanos);
   }
 
   #parseEpoch(bytes: Buffer, start: number, end: number): boolean {
@@ -102,13 +97,16 @@ export class TimeParser {
     return isNegative ? this.set(-seconds, -nanos) : this.set(seconds, nanos);
   }
 
-  #parseOther(text: string): boolean {
+  #parseOther(text: string, clock: LogClock | undefined): boolean {
     // Go appends its monotonic clock.
     const plain = text.replace(/ m=[+-][\d.]+$/, '');
-    let atMs = parseCalendarTime(plain, utc);
+    const name = clock && zoneName.exec(plain)?.[1];
+    let atMs = parseCalendarTime(name === undefined ? plain : plain.replace(zoneName, ''), utc);
     if (typeof atMs !== 'number') return false;
+    if (clock && name !== undefined) atMs = clock.named(atMs, name);
     // Only a time that names its zone can be read without a local one.
-    if (this.#zone !== undefined && parseCalendarTime(plain) === undefined) atMs = this.#zone(atMs);
+    else if (clock && parseCalendarTime(plain) === undefined) atMs = clock.local(atMs);
+    if (Number.isNaN(atMs)) return false;
     const belowMs = /:\d\d[.,]\d{3}(\d{1,6})/.exec(text)?.[1] ?? '';
     const seconds = Math.floor(atMs / 1000);
     return this.set(seconds, (atMs - seconds * 1000) * 1e6 + Number(belowMs.padEnd(6, '0')));

@@ -221,7 +221,10 @@ class PushDecoder {
   #timestamp(scanner: JsonScanner): void {
     const out = this.#out;
     const { times } = out;
-    if (times.read(scanner.bytes, scanner.start, scanner.end)) return out.timestampWords(times.low, times.high);
+    if (times.read(scanner.bytes, scanner.start, scanner.end)) {
+      if (times.doubt !== undefined) out.mark('time', times.doubt);
+      return out.timestampWords(times.low, times.high);
+    }
     if (/^-?\d{1,30}$/.test(scanner.text())) return writeTime(BigInt(scanner.text()), out);
     const written = times.ofWrittenDate(scanner.text());
     if (written === undefined) out.attribute('unparsed_time', scanner.text());

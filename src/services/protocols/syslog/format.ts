@@ -6,6 +6,8 @@
  */
 import { parseErrorKey } from '../../../lib/base/marks.js';
 import { assert } from '../../../lib/base/assert.js';
+import { LogClock } from '../../../lib/parsers/common/log-clock.js';
+import { textProblemOf } from '../../../lib/parsers/common/valid-text.js';
 import { syslogAttributesOf, parseSyslog } from '../../../lib/parsers/syslog/parser.js';
 import { absurdity } from '../../../lib/parsers/syslog/time.js';
 import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
@@ -54,7 +56,9 @@ export const syslogFormat: Format<{ readonly timeZone: string; readonly nowMs: n
     const zone = zones.get(timeZone) ?? findTimeZone(timeZone);
     assert(zone !== undefined, () => `the time zone ${timeZone} was not checked`);
     zones.set(timeZone, zone);
-    const writer = new MessageWriter(out, { nowMs, zone });
+    const clock = new LogClock(zone, nowMs);
+    clock.isLive = true;
+    const writer = new MessageWriter(out, { clock });
     for (let at = 0, end; at < body.length; at = end) {
       const start = at + headerBytes + body.readUInt8(at + 9);
       end = start + body.readUInt32LE(at);
@@ -84,6 +88,8 @@ class MessageWriter {
 
   write(entry: SyslogEntry): void {
     const out = this.#out;
+    // The messages come from many senders, so their order says nothing about a repeated hour.
+    this.#context.clock.memory = undefined;
     const parsed = parseSyslog(entry.message, this.#context);
     if (
       parsed === undefined ||
@@ -92,10 +98,14 @@ class MessageWriter {
       return this.#writeWhole(entry, 'not syslog');
     const labels = this.#labels(parsed.host ?? entry.peer, parsed.app);
     const attributes = syslogAttributesOf(parsed);
-    const absurd = absurdity(parsed.timeNanos, this.#context.nowMs);
+    const absurd = absurdity(parsed.timeNanos, this.#context.clock.nowMs);
     const unparsed =
       parsed.header === 'none' ? 'no header' : parsed.isStructuredDataInvalid ? 'structured data' : undefined;
-    const problem = absurd ?? parsed.doubt ?? unparsed;
+    // A cut may have split a character.
+    const isWhole = entry.missingBytes === 0 && !entry.isUnfinished;
+    const misencoded = isWhole ? textProblemOf(entry.message, 0, entry.message.length) : undefined;
+    const problem =
+      absurd ?? parsed.doubt ?? unparsed ?? (misencoded && `${misencoded}; set the sender's encoding to UTF-8`);
     if (unparsed !== undefined) attributes.push(['unparsed', unparsed]);
     if (problem !== undefined) attributes.push([parseErrorKey, problem]);
     if (entry.isUnfinished) attributes.push(unfinishedMark);

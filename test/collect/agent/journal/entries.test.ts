@@ -129,6 +129,7 @@ test.each([
   [{ time: 'auto' }, '2021-03-04 07:00:00 up', 6, false],
   [{ time: 'auto' }, 'Mar  4 07:00:00 gate up', 6, false],
   [{ time: 'auto' }, 'up', 9, false],
+  [{ time: 'auto' }, 'next run: 2021-03-04 07:00:00', 9, false],
   [{ time: 'auto' }, '04/03/2021 07:00:00 up', 9, true],
   [{}, '2021-03-04 07:00:00 up', 9, false],
 ])('%j dates %j, received at 9:00 UTC for a topic in Berlin, to %i:00', async (settings, message, hour, isMarked) => {

@@ -290,3 +290,37 @@ test.each([
   push(processor, lines.at(-1)!, out);
   expect(out.fields).toEqual([fields]);
 });
+
+test.each([
+  ['at the top of a file', ['1,a', 'Text,ID\nb,2']],
+  ['in the middle of a file', ['id,text\n1,a\ntext,id\nb,2']],
+  ['below rows without one', ['1,a\ntext,id\nb,2']],
+  ['and the file after it has none', ['1,a', 'text,id', 'b,2']],
+])('named columns follow a header that has them in another order %s', async (_, files) => {
+  expect((await processed(named, files)).fields).toEqual([
+    { id: '1', text: 'a' },
+    { id: '2', text: 'b' },
+  ]);
+});
+
+test('named columns follow a header with a further column, and mark the rows below one that lacks some', async () => {
+  expect((await processed(named, 'id,text\n1,a\nid,user,text\n2,ann,b')).fields.at(-1)).toEqual({
+    id: '2',
+    user: 'ann',
+    text: 'b',
+  });
+  const three: Parsing = { parser: { type: 'csv', columns: ['id', 'user', 'text'] } };
+  const { fields } = await processed(three, '1,ann,a\nid,text,note\n2,b,c\nid,user,text\n3,bob,d');
+  expect(fields.map((each) => 'parse_error' in each)).toEqual([false, true, true, false]);
+});
+
+test('rows are marked up to the next header if a part of the file was not searched for one', async () => {
+  const processor = (await loadProcessor(csv))(defaults);
+  const [lines, out] = [linesOf('a,b\n1,2\n3,4\na,b\n5,6'), new Collected()];
+  await processor.readHeader([lines.slice(0, 2)], true);
+  for (const line of lines.slice(2)) push(processor, line, out);
+  expect(out.fields).toEqual([
+    { a: '3', b: '4', ...marked('may have changed') },
+    { a: '5', b: '6' },
+  ]);
+});

@@ -1,7 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { expect, test } from 'vitest';
+import { loadProcessor } from '../../../../src/collect/agent/processing/load-processor.js';
+import { parsePipeline } from '../../../../src/server/pipelines/schema.js';
 import type { Parsing } from '../../../../src/server/pipelines/check-parsing.js';
-import { limits, processed } from './support.js';
+import { Collected, defaults, limits, linesOf, processed, push } from './support.js';
 
 const preset = (name: 'java' | 'python' | 'go'): Parsing => ({ multiline: { preset: name, timeoutMs: 1000 } });
 
@@ -83,4 +85,31 @@ test('a trace over the limit goes on in further records, and nothing is missing'
   const content = `failed\njava.lang.StackOverflowError${'\n\tat Shop.load(Shop.java:5)'.repeat(200)}`;
   const { texts, losses } = await processed(preset('java'), content, { limits: { ...limits, recordBytes: 2000 } });
   expect([texts.length, texts.join('\n'), losses]).toEqual([4, content, []]);
+});
+
+test.each([[['java', 'python']], ['Go, java,python'], [{ preset: ['python', 'go'] }]])(
+  'the list %j joins each trace as its own preset does, also across restarts',
+  async (multiline) => {
+    const pipeline = parsePipeline({ name: 'a', topic: 'a', files: '/a', multiline });
+    const [contents, expected]: [string[], string[]] = [[], []];
+    for (const name of [pipeline.multiline!.preset!].flat()) {
+      contents.push(`2026-01-31 next\n${readFileSync(new URL(`testdata/${name}.txt`, import.meta.url), 'utf8')}`);
+      expected.push(...(await processed(preset(name), contents.at(-1)!)).texts);
+    }
+    expect(contents.length).toBeGreaterThan(1);
+    const [create, out] = [await loadProcessor(pipeline), new Collected()];
+    let processor = create(defaults);
+    for (const line of linesOf(contents.join(''))) {
+      processor = create({ ...defaults, state: processor.state() });
+      push(processor, line, out);
+    }
+    processor.flush(out, true);
+    expect(out.texts).toEqual(expected);
+  },
+);
+
+test('in a list, a trace does not take the lines that only another preset has doubted', async () => {
+  const trace = 'Traceback (most recent call last):\n  File "a.py", line 1\nKeyError: 1';
+  const parsing: Parsing = { multiline: { preset: ['java', 'python', 'go'], timeoutMs: 1000 } };
+  expect((await processed(parsing, `up\nready\n${trace}`)).texts).toEqual(['up', `ready\n${trace}`]);
 });

@@ -177,3 +177,18 @@ test.each<[Parsing, RegExp]>([
 ])('%j is refused', (parsing, message) => {
   expect(() => checkParsing(parsing)).toThrow(message);
 });
+
+test.each<[string, Parsing]>([
+  ['no parser', {}],
+  ['logfmt', { parser: { type: 'logfmt' } }],
+  ['multiline', { multiline: { preset: 'java', timeoutMs: 1000 } }],
+])('with %s, text in another encoding is marked', async (_, parsing) => {
+  const lines = [Buffer.from('a=Köln\n'), Buffer.from('a=Köln\n', 'latin1'), Buffer.from('a=Bonn', 'utf16le')];
+  const { fields, losses } = await processed(parsing, Buffer.concat(lines));
+  expect(fields.map((each) => each['parse_error'])).toEqual([
+    undefined,
+    "the line is not valid UTF-8; set the source's encoding",
+    "the line seems to be UTF-16, not UTF-8; set the source's encoding",
+  ]);
+  expect(losses).toHaveLength(2);
+});

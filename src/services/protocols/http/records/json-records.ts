@@ -1,11 +1,12 @@
 /** Turns one JSON object into one record, by the names of its fields. */
+import { namesUtc } from '../../../../lib/parsers/common/log-clock.js';
 import type { LabelPair, EncodedLabelSet } from '../../../ingest/label-sets.js';
 import type { RecordWriter } from '../../../ingest/record-writer.js';
 import { JsonFields } from '../../../../lib/parsers/json-fields.js';
 import type { JsonScanner } from '../../../../lib/parsers/common/json-scanner.js';
 import { writeFittingValue } from '../../common/fitting.js';
 import { causeBytes, keepUnread } from '../../common/malformed.js';
-import { TimeHint, type TextOptions } from './text-body.js';
+import { encodingMarkOf, TimeHint, type TextOptions } from './text-body.js';
 
 /** Nested fields are named with dots. */
 export interface JsonOptions extends TextOptions {
@@ -44,6 +45,7 @@ export class JsonRecordMapper {
   readonly #knownLabels = new Map<number, KnownLabels>();
   readonly #fixedLabels: EncodedLabelSet;
   readonly #fixedKey: Buffer | undefined;
+  readonly #isUtc: boolean;
   #lastLabels: KnownLabels | undefined;
   #start = 0;
   #end = 0;
@@ -61,6 +63,7 @@ export class JsonRecordMapper {
     this.#firstLabelSlot = this.#firstKeySlot + keyFields.length;
     for (const [slot, { length }] of this.#names.entries()) (this.#slotsByLength[length] ??= []).push(slot);
     this.#found = new Int32Array(this.#names.length);
+    this.#isUtc = timeFields.every(namesUtc);
     this.#fixedLabels = out.labels(labels);
     this.#fixedKey = key === undefined ? undefined : Buffer.from(key);
   }
@@ -83,6 +86,8 @@ export class JsonRecordMapper {
     const labels = this.#labels();
     this.#writeFields(message);
     if (problem !== undefined) out.mark('syntax', problem);
+    const misencoded = !this.#options.isBinary && encodingMarkOf(input, this.#start, this.#end);
+    if (misencoded) out.mark('syntax', misencoded);
     this.timeHint.sample(input, this.#start, this.#end);
     const keyBytes = key < 0 ? this.#fixedKey : this.#valueOf(key);
     const excess = out.tryEnd(labels, keyBytes);
@@ -158,8 +163,12 @@ export class JsonRecordMapper {
     const fields = this.#fields;
     const { times } = out;
     const index = this.#firstFound(this.#firstTimeSlot, this.#firstKeySlot);
-    if (index >= 0 && times.read(fields.valueBytes(index), fields.valueStart(index), fields.valueEnd(index))) {
+    if (
+      index >= 0 &&
+      times.read(fields.valueBytes(index), fields.valueStart(index), fields.valueEnd(index), this.#isUtc)
+    ) {
       out.timestampWords(times.low, times.high);
+      if (times.doubt !== undefined) out.mark('time', times.doubt);
       return index;
     }
     const written = index < 0 ? undefined : times.ofWrittenDate(fields.valueText(index));

@@ -1,7 +1,7 @@
 /** Makes one record per line, in the same way as `logboom append` reads a file. */
 import { LineReader } from '../../../../lib/content/line-reader.js';
 import { writeFittingValue } from '../../common/fitting.js';
-import { encodingOfBody, resume, TimeHint, type TextFormat, type TextOptions } from './text-body.js';
+import { encodingMarkOf, encodingOfBody, resume, TimeHint, type TextFormat, type TextOptions } from './text-body.js';
 
 /** The first chunk is this short, because the reader copies the chunk in which it looks for a byte order mark. */
 const markBytesMax = 4;
@@ -37,7 +37,11 @@ export const linesFormat: TextFormat<TextOptions> = {
         writeFittingValue(out, buffer.subarray(start, end), labelSet.encoded.length, missingBytes);
       }
       if (isCut) out.mark('syntax', 'the request broke off within this line');
-      if (warning === 'invalid-encoding') out.mark('syntax', `the line is not valid ${encoding}, and keeps its bytes`);
+      const misencoded =
+        warning === 'invalid-encoding'
+          ? `the line is not valid ${encoding}, and keeps its bytes; check the charset of Content-Type`
+          : !isBinary && encodingMarkOf(buffer, start, end);
+      if (misencoded) out.mark('syntax', misencoded);
       if (warning === 'cr-line-ends') hints.push('the only line has a CR within it; if that is a line end, send LF');
       timeHint.sample(buffer, start, end);
       out.end(labelSet, keyBytes);

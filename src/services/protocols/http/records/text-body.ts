@@ -4,6 +4,7 @@ import { ContentError } from '../../../../lib/content/content-error.js';
 import { textEncodingOf } from '../../../../lib/content/encoding.js';
 import type { LineEnds } from '../../../../lib/content/line-ends.js';
 import { describeNotText } from '../../../../lib/content/not-text.js';
+import { textProblemOf } from '../../../../lib/parsers/common/valid-text.js';
 import type { EventTimeFinder } from '../../../../lib/parsers/event-time/finder.js';
 import type { JsonEventsState } from '../../../../lib/parsers/json-events.js';
 import type { Format } from '../../../ingest/format.js';
@@ -74,6 +75,12 @@ export function encodingOfBody(body: Buffer, declared: string | undefined): stri
     if (!(error instanceof ContentError)) throw error;
     throw new LogboomError('INVALID_ARGUMENT', `the body ${error.message}: convert it to UTF-8`);
   }
+}
+
+/** Returns the mark for text that is not UTF-8. */
+export function encodingMarkOf(bytes: Buffer, start: number, end: number): string | undefined {
+  const problem = textProblemOf(bytes, start, end);
+  return problem && `${problem}; name its encoding as the charset of Content-Type`;
 }
 
 const sampledRecords = 5;
