@@ -1,5 +1,5 @@
 /** The settings of alerts. */
-import { durationMs, file, labelPairs, locations, text } from './setting-kinds.js';
+import { durationMs, file, httpHeaders, labelPairs, locations, text } from './setting-kinds.js';
 
 const secretFile = (urls: string): ReturnType<typeof file> =>
   file({
@@ -17,6 +17,7 @@ export const alertSettings = {
       isSecret: true,
     },
     alertmanagerSecretFile: secretFile('alerts.alertmanagerUrls'),
+ alertmanagerHeaders: httpHeaders('Headers of each request to alerts.alertmanagerUrls, such as X-Scope-OrgID=shop for a tenant of Mimir.'),
     webhookUrls: {
       ...locations({
         default: [],
@@ -26,6 +27,7 @@ export const alertSettings = {
       isSecret: true,
     },
     webhookSecretFile: secretFile('alerts.webhookUrls'),
+ webhookHeaders: httpHeaders('Headers of each request to alerts.webhookUrls.'),
     caFile: file({
       defaultText: 'the CAs that Node.js trusts',
       description: 'PEM CA certificates for verifying Alertmanagers and webhooks, besides the CAs that Node.js trusts.',

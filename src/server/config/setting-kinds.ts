@@ -228,6 +228,34 @@ export function labelPairs(
   return make<Readonly<Record<string, string>>>('NAME=VALUE, ...', schema, options, 'none');
 }
 
+/** The sender of a request sets these headers itself. */
+const framingHeaders = ['connection', 'content-length', 'content-type', 'host', 'transfer-encoding'];
+
+/** Defines HTTP headers by lower-case name: a map in a file, `NAME=VALUE, ...` elsewhere. A value may be a secret. */
+export function httpHeaders(description: string): Setting<Readonly<Record<string, string>>> {
+  const schema = z.union([z.string(), z.record(z.string(), scalar)]).transform((raw, context) => {
+    const items = typeof raw === 'string' ? raw.split(',') : Object.entries(raw).map((pair) => pair.join('='));
+    const headers = new Map<string, string>();
+    for (const [index, item] of items.filter((each) => each.trim() !== '').entries()) {
+      const [, given, value = ''] = /^([\w.-]+) *= *([!-~][ -~]*)$/.exec(item.trim()) ?? [];
+      const name = given?.toLowerCase();
+      if (name !== undefined && !framingHeaders.includes(name) && !headers.has(name)) {
+        headers.set(name, value);
+        continue;
+      }
+      const message =
+        name === undefined
+          ? `has an item ${index + 1} that is not NAME=VALUE in printable ASCII, such as X-Scope-OrgID=shop`
+          : `sets the header ${given}, which is set already`;
+      context.addIssue({ code: 'custom', message });
+      return z.NEVER;
+    }
+    return Object.fromEntries(headers);
+  });
+  const setting = make<Readonly<Record<string, string>>>('NAME=VALUE, ...', schema, { default: {}, description }, 'none');
+  return { ...setting, isSecret: true };
+}
+
 /** A node as `cluster.nodes` names it. */
 export interface ListedNode {
   readonly id: number;

@@ -102,6 +102,8 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'alerts.alertmanagerSecretFile': ['/etc/alertmanager.token', '/etc/alertmanager.token'],
   'alerts.webhookUrls': ['https://chat.example.com/hook', ['https://chat.example.com/hook']],
   'alerts.webhookSecretFile': ['/etc/hook.token', '/etc/hook.token'],
+  'alerts.alertmanagerHeaders': ['X-Scope-OrgID=shop', { 'x-scope-orgid': 'shop' }],
+  'alerts.webhookHeaders': ['X-Key=a=, X-Team=b c', { 'x-key': 'a=', 'x-team': 'b c' }],
   'alerts.caFile': ['/etc/ca.pem', '/etc/ca.pem'],
   'alerts.sendTimeoutMs': ['3s', 3000],
   'alerts.externalUrl': ['https://logs.example.com', 'https://logs.example.com'],

@@ -15,6 +15,8 @@ export interface EndpointOptions {
   readonly kind: 'alertmanager' | 'webhook';
   readonly url: URL;
   readonly secretFile: string;
+  /** The names are in lower case. */
+  readonly headers: Readonly<Record<string, string>>;
   readonly caFile: string;
   readonly timeoutMs: number;
 }
@@ -40,6 +42,7 @@ export class Endpoint {
       'content-type': 'application/json',
       'content-length': body.length,
       'user-agent': 'Logboom',
+      ...this.#options.headers,
       ...(await this.#authorization()),
     };
     const trust = url.protocol === 'https:' ? await this.#secureContext() : {};
@@ -109,7 +112,13 @@ export class Endpoint {
   #adviceFor(status: number): string {
     if (status >= 300 && status < 400)
       return `redirects are not followed, so put the final URL into ${this.#urlSetting}`;
-    if (status === 401 || status === 403) return `check ${this.#secretSetting}, and the user in ${this.#urlSetting}`;
+    if (status === 401 || status === 403) {
+      const { kind, headers } = this.#options;
+      const advice = `check ${this.#secretSetting}, and the user in ${this.#urlSetting}`;
+      if (kind === 'alertmanager' && !('x-scope-orgid' in headers))
+        return `${advice}; Mimir also needs X-Scope-OrgID in alerts.alertmanagerHeaders`;
+      return Object.keys(headers).length === 0 ? advice : `${advice}, and alerts.${kind}Headers`;
+    }
     if (status === 404 || status === 405 || status === 410) return `check the path in ${this.#urlSetting}`;
     if (status === 413) return 'raise its limit on the size of requests';
     return 'see its log';

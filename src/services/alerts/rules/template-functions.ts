@@ -66,6 +66,24 @@ function timeOf(seconds: number): Time {
   return new Time((BigInt(Math.trunc(seconds * 1e9)) / 1_000_000n) * 1_000_000n);
 }
 
+/** Formats seconds as Go prints a duration: `1h0m1.5s`, or `250ms` below a second. */
+function goDuration(seconds: number): string {
+  if (!(Math.abs(seconds * 1e9) < 2 ** 63)) throw new TemplateError('the number is too large for a duration');
+  const nanos = BigInt(Math.trunc(Math.abs(seconds) * 1e9));
+  if (nanos === 0n) return '0s';
+  const decimal = (amount: bigint, digits: number): string => {
+    const unit = 10n ** BigInt(digits);
+    return `${amount / unit}.${String(amount % unit).padStart(digits, '0')}`.replace(/\.?0*$/, '');
+  };
+  const sign = seconds < 0 ? '-' : '';
+  if (nanos < 1000n) return `${sign}${nanos}ns`;
+  if (nanos < 1_000_000n) return `${sign}${decimal(nanos, 3)}µs`;
+  if (nanos < 1_000_000_000n) return `${sign}${decimal(nanos, 6)}ms`;
+  const minutes = nanos / 60_000_000_000n;
+  const whole = minutes >= 60n ? `${minutes / 60n}h${minutes % 60n}m` : minutes > 0n ? `${minutes}m` : '';
+  return `${sign}${whole}${decimal(nanos % 60_000_000_000n, 9)}s`;
+}
+
 function hostAndPort(address: string): { host: string; port: string } | undefined {
   const [, bracketed, plain, port] = /^(?:\[([^[\]]*)\]|([^:[\]]*)):([^:[\]]*)$/.exec(address) ?? [];
   return port === undefined ? undefined : { host: bracketed ?? plain ?? '', port };
@@ -95,6 +113,7 @@ export const alertFunctions: Functions = {
   humanizePercentage: fixed(['value'], (value, { budget }) => printf(budget, '%.4g%%', [numberOf(value) * 100])),
   humanizeTimestamp: humanizing((value) => templateTextOf(timeOf(value))),
   toTime: fixed(['value'], (value) => timeOf(numberOf(value))),
+  toDuration: fixed(['value'], (value) => goDuration(numberOf(value))),
   parseDuration: fixed(['text'], (text) => {
     const ms = text.length > 100 ? undefined : parseDurationMs(text);
     if (typeof ms !== 'number') throw new TemplateError('parseDuration: the text is not a duration');
@@ -116,3 +135,14 @@ export const alertFunctions: Functions = {
   slice: variadic('value', 1, slice),
   args: variadic('value', 0, (values) => new Map(values.map((value, index) => [`arg${index}`, value]))),
 };
+
+/** The functions that depend on `alerts.externalUrl`. */
+export function urlFunctions(externalUrl: () => string): Functions {
+  return {
+    externalURL: fixed([], externalUrl),
+    pathPrefix: fixed([], () => externalUrl().replace(/^[^/]*\/\/[^/]*/, '')),
+  };
+}
+
+/** These functions of Prometheus need its metrics, its pages or its template files. */
+export const refusedFunctions = ['query', 'first', 'label', 'value', 'strvalue', 'sortByLabel', 'graphLink', 'tableLink', 'tmpl'];

@@ -4,7 +4,7 @@ import { compilationOf } from '../../query/pipeline/stage.js';
 import { compileInDialect, type Fill } from '../../query/pipeline/templates/template.js';
 import { Budget, TemplateError, type TemplateValue } from '../../query/pipeline/templates/values.js';
 import type { LabelSet, TemplateData } from '../common/ports.js';
-import { alertFunctions } from './template-functions.js';
+import { alertFunctions, refusedFunctions, urlFunctions } from './template-functions.js';
 
 /** The template values that are the same for all alerts. */
 export interface TemplateGlobals {
@@ -12,23 +12,24 @@ export interface TemplateGlobals {
   readonly externalUrl: string;
 }
 
-const functions = new Map(Object.entries(alertFunctions));
 const variables = ['.', '$', '$labels', '$value', '$externalLabels', '$externalURL'];
 
 /** Returns why a label or an annotation is invalid, or undefined if it is valid. */
 export function fieldProblem(name: string, source: string): string | undefined {
   if (!/^[^\p{Cc}\s]+$/u.test(name) || name === '__name__' || name === '__proto__')
     return 'this name is not allowed; use letters, digits and _';
-  const compiled = compile(source);
+  const compiled = compile(source, () => '');
   return typeof compiled === 'string' ? compiled : undefined;
 }
 
 /** The returned function never throws: as in Prometheus, an error becomes the text, and the alert still fires. */
 export function compileAlertTemplate(source: string): (data: TemplateData & TemplateGlobals) => string {
   if (!source.includes('{{')) return () => source;
-  const fill = compile(source);
+  let externalUrl = '';
+  const fill = compile(source, () => externalUrl);
   if (typeof fill === 'string') return () => failureText(fill);
   return (data) => {
+    externalUrl = data.externalUrl;
     try {
       return fill(new Budget(0), valuesOf(data));
     } catch (error) {
@@ -40,18 +41,17 @@ export function compileAlertTemplate(source: string): (data: TemplateData & Temp
 
 const failureText = (problem: string): string => `<error expanding template: ${problem}>`;
 
-function compile(source: string): Fill | string {
+function compile(source: string, externalUrl: () => string): Fill | string {
   const compilation = compilationOf(source);
   const invalid = (_: number, problem: string): Error => new LogboomError('QUERY_INVALID', problem);
   try {
     return compileInDialect(source, {
-      functions,
+      functions: new Map(Object.entries({ ...alertFunctions, ...urlFunctions(externalUrl) })),
       variables,
       placeOf: (position) => ({ ...compilation, position }),
       invalid,
       unsupported(offset, what, name) {
-        const isLabel = what === 'function' && name !== 'query';
-        const advice = isLabel ? `For a label, write $labels.${name}.` : 'docs/read/alerts.md lists what is.';
+        const advice = what === 'function' ? adviceFor(name) : listAdvice;
         return invalid(offset, `The template ${what} ${name} is not supported. ${advice}`);
       },
     });
@@ -60,6 +60,14 @@ function compile(source: string): Fill | string {
     if (isLogboomError(error)) return error.message.replace(/^Line \d+, column \d+ of the query: /, '');
     throw error;
   }
+}
+
+const listAdvice = 'docs/read/alerts.md lists what is.';
+
+/** An unknown function is often a variable or a label that lacks its beginning. */
+function adviceFor(name: string): string {
+  if (variables.includes(`$${name}`)) return `For the variable, write $${name}.`;
+  return refusedFunctions.includes(name) ? listAdvice : `For a label, write $labels.${name}.`;
 }
 
 /** Fails on an unknown field, as a Go struct does. An empty text for `.app` would hide the mistake. */

@@ -99,6 +99,29 @@ test('a secret is a token, or the password of the user in the URL, and goes only
   ]);
 });
 
+test('headers go only to their kind of receiver, and a refusal without a tenant names the setting', async () => {
+  const mimir = await startWebhook();
+  mimir.answer = () => (mimir.headers['x-scope-orgid'] === 'shop' ? 200 : 401);
+  const urls = `--alerts-alertmanager-urls=${mimir.url}`;
+  await expect(send(urls, '--alerts-webhook-headers=X-Scope-OrgID=shop')).rejects.toThrow(
+    'Mimir also needs X-Scope-OrgID in alerts.alertmanagerHeaders',
+  );
+  await send(urls, '--alerts-alertmanager-headers=X-Scope-OrgID=shop, Authorization=Key a==');
+  expect(mimir.headers).toMatchObject({ authorization: 'Key a==', 'content-type': 'application/json' });
+});
+
+test.each([
+  ['X-Key: s3cret', 'item 1 that is not NAME=VALUE'],
+  ['A=b, X-Key=s3cret\r\nB: c', 'item 2 that is not NAME=VALUE'],
+  ['Content-Length=1', 'sets the header Content-Length'],
+  ['Authorization=s3cret', 'sets Authorization too'],
+])('the headers %j are refused without being quoted', (headers, message) => {
+  const configure = (): unknown =>
+    receiversOf('--alerts-webhook-urls=http://ann@127.0.0.1:1', `--alerts-webhook-headers=${headers}`);
+  expect(configure).toThrow(message);
+  expect(configure).not.toThrow('s3cret');
+});
+
 test('a private CA is trusted only when it is configured', async () => {
   const authority = new TestAuthority();
   const { url, posts } = await startWebhook(authority.issue('hook', { hosts: ['127.0.0.1'] }));

@@ -17,6 +17,8 @@ export interface Posted {
 export interface Webhook {
   readonly url: string;
   readonly posts: Posted[];
+  /** Those of the last request. */
+  headers: http.IncomingHttpHeaders;
   /** The status for a request; undefined leaves it unanswered. */
   answer: (posted: Posted) => number | undefined;
 }
@@ -26,6 +28,7 @@ export async function startWebhook(tls?: IssuedCertificate): Promise<Webhook> {
     const keep = (body: unknown): void => {
       const posted = { path: request.url!, authorization: request.headers.authorization, body: body as Posted['body'] };
       webhook.posts.push(posted);
+      webhook.headers = request.headers;
       const status = webhook.answer(posted);
       if (status !== undefined) response.writeHead(status, { location: '/moved' }).end(`about ${request.url}`);
     };
@@ -35,6 +38,6 @@ export async function startWebhook(tls?: IssuedCertificate): Promise<Webhook> {
   await once(server.listen(0, '127.0.0.1'), 'listening');
   onTestFinished(() => server.close().closeAllConnections());
   const url = `${tls ? 'https' : 'http'}://127.0.0.1:${(server.address() as AddressInfo).port}`;
-  const webhook: Webhook = { url, posts: [], answer: () => 200 };
+  const webhook: Webhook = { url, posts: [], headers: {}, answer: () => 200 };
   return webhook;
 }

@@ -9,6 +9,14 @@ test.each(templateCases)('%s', (template, text) => {
 });
 
 test.each([
+  ['{{ externalURL }}/x {{ pathPrefix }}', 'https://example.com/logs/x /logs'],
+  ['{{ toDuration 0 }} {{ toDuration 10 }} {{ toDuration "1800" }} {{ toDuration -3601.5 }}', '0s 10s 30m0s -1h0m1.5s'],
+  ['{{ toDuration 0.25 }} {{ toDuration 0.0000025 }} {{ toDuration 1e-9 }}', '250ms 2.5µs 1ns'],
+])('%s', (template, text) => {
+  expect(compileAlertTemplate(template)({ ...templateData, externalUrl: 'https://example.com/logs' })).toBe(text);
+});
+
+test.each([
   ['{{ humanize $labels.app }}', 'a number is needed'],
   ['{{ .app }}', 'for a label, write $labels.app'],
   ['{{ slice $labels.app 9 }}', 'index out of range'],
@@ -36,6 +44,9 @@ test('each series gets its own texts, and the values of its labels stay text', (
 
 test.each([
   ['{{ query "up" }}', 'The template function query is not supported'],
+  ['{{ graphLink "up" }}', 'The template function graphLink is not supported. docs/read/alerts.md lists'],
+  ['{{ value }}', 'The template function value is not supported. For the variable, write $value.'],
+  ['{{ app }}', 'The template function app is not supported. For a label, write $labels.app.'],
   ['{{ __line__ }}', 'The template function __line__ is not supported'],
   ['{{ $label.app }}', 'The template uses $label without defining it'],
   ['{{ match "(" "" }}', 'The regular expression `(`'],
