@@ -1551,6 +1551,7 @@ components:
         evaluation_ms: { type: number }
         alerts: { type: array, items: { $ref: '#/components/schemas/Alert' } }
         hidden_alerts: { type: integer }
+        warnings: { type: array, items: { type: string } }
     RuleGroupStatus:
       type: object
       description: The message RuleGroupStatus of alerts.proto, which explains its fields.

@@ -105,12 +105,16 @@ export class AlertWorkload extends Actor {
   /** Most series last long enough to fire, and some do not. */
   async #toggle(shard: number): Promise<void> {
     const { series } = this.#books;
-    for (let records = 1; this.isRunning(); records += 1) {
+    const { hasTrueClocks, forMs, intervalMs } = this.#plan;
+    const { world } = this.cluster;
+    for (let records = 1, storedMs = 0; this.isRunning(); records += 1) {
       const begins = records % 2 === 1;
       if (begins) series.begins(seriesName(shard, records));
-      else series.ends(seriesName(shard, records - 1));
+      else
+        series.ends(seriesName(shard, records - 1), hasTrueClocks && world.nowMs - storedMs > forMs + 2 * intervalMs);
       await this.#insist(() => this.#appendLevel(shardName(levelTopic, shard), records));
-      await this.sleep(begins ? this.random.between(0, 4 * this.#plan.forMs) : this.random.exponential(1500));
+      storedMs = world.nowMs;
+      await this.sleep(begins ? this.random.between(0, 4 * forMs) : this.random.exponential(1500));
     }
   }
 

@@ -52,6 +52,7 @@ export class AlertWorld {
       })),
       queries: (parts) =>
         simulatedQueries(parts, {
+          hasTrueClocks: this.#plan.hasTrueClocks,
           read: (rule, record) => this.matches.concerns(rule, record),
           seen: (series, atMs) => this.#seen(clock, series, atMs),
         }),

@@ -10,20 +10,17 @@ import type {
   RulePlan,
   ShardEnds,
 } from '../../src/services/alerts/common/queries.js';
-import {
-  erasedLsnReader,
-  pageScanner,
-  readLine,
-  type MatchBatches,
-  type MatchInput,
-} from '../../src/services/alerts/search/pages.js';
+import { shardQueries, type MatchBatches, type MatchInput } from '../../src/services/alerts/search/pages.js';
 import { replaySeries } from '../../src/services/alerts/search/replay.js';
+import { acceptCodecs, sliceOf } from '../../src/services/query/follow/pages.js';
 import { valuesOf } from '../clients/records.js';
 import type { MatchingRecord } from './match-book.js';
 import { kindOf, levelTopic, logRules, logTopics, metricRule, seriesName, type LogRule } from './rules.js';
 
 export interface QueryWatcher {
   read(rule: LogRule, record: MatchingRecord): void;
+  /** If so, a series lasts from the append time of its record to that of the next. Otherwise only the present is known. */
+  readonly hasTrueClocks: boolean;
   /** Answers the earliest time at which any node has seen the series, which stands for the time of its records. */
   seen(series: string, atMs: number): number;
 }
@@ -37,36 +34,68 @@ const batchesMax = 8;
 
 export function simulatedQueries(parts: Parts, watcher: QueryWatcher): AlertQueries {
   const match: MatchBatches = (input) => Promise.resolve(matchBatches(input, watcher));
-  const seriesOf = async (signal: AbortSignal): Promise<string[]> => {
+  const levels = new Map<string, number[]>();
+  /** Returns the series at a time, as far as the records that are stored now tell. */
+  const readLevels = async (signal: AbortSignal): Promise<(timeMs: number) => string[]> => {
     const { ends, gaps } = await listShards(parts, [levelTopic], signal);
     if (gaps[0] !== undefined) throw gaps[0].error;
-    return [...ends].flatMap(([stream, { seq }]) => (seq % 2 === 1 ? seriesName(shardIndexOf(stream), seq) : []));
+    for (const [stream, { seq }] of watcher.hasTrueClocks ? ends : []) {
+      const timesMs = levels.get(stream) ?? [];
+      levels.set(stream, timesMs);
+      await readAppendTimes(parts, { stream, timesMs, endSeq: seq }, signal);
+    }
+    return (timeMs) =>
+      [...ends].flatMap(([stream, { seq }]) => {
+        const records =
+          levels
+            .get(stream)
+            ?.slice(0, seq)
+            .filter((appendedMs) => appendedMs <= timeMs).length ?? seq;
+        return records % 2 === 1 ? seriesName(shardIndexOf(stream), records) : [];
+      });
   };
   return {
-    plan: (exprs) => Promise.resolve(exprs.map((expr) => ({ ...planOf(expr), selectors: [], pitfall: undefined }))),
+    plan: (exprs) => Promise.resolve(exprs.map((expr) => ({ ...planOf(expr), selectors: [], pitfalls: [] }))),
     narrow: (exprs, topics) => Promise.resolve(exprs.map(() => [...topics])),
     listShards: (topics, signal) => listShards(parts, topics ?? logTopics, signal),
-    scan: pageScanner(parts, match),
-    erasedLsn: erasedLsnReader(parts),
-    line: (query, sample, signal) =>
-      readLine(parts, match, { ...sample, query, stream: shardName(sample.topic, sample.shard) }, signal),
+    ...shardQueries(parts, match),
     async evaluate({ atMs }, { signal }) {
-      const names = await seriesOf(signal);
+      const names = (await readLevels(signal))(atMs);
       for (const name of names) watcher.seen(name, atMs);
       return { topics: [levelTopic], series: names.map((series) => ({ labels: { series }, value: 1 })) };
     },
     async replay(request, { signal }) {
       const { fromMs, toMs, stepMs } = request;
       const steps = Array.from({ length: 1 + (toMs - fromMs) / stepMs }, (_, index) => fromMs + index * stepMs);
-      const series = (await seriesOf(signal)).map((value) => {
-        const sinceMs = watcher.seen(value, toMs);
-        const timesUnixMs = steps.filter((timeMs) => timeMs >= sinceMs);
+      const seriesAt = await readLevels(signal);
+      const series = [...new Set(steps.flatMap(seriesAt))].map((value) => {
+        const sinceMs = watcher.hasTrueClocks ? fromMs : watcher.seen(value, toMs);
+        const timesUnixMs = steps.filter((timeMs) => timeMs >= sinceMs && seriesAt(timeMs).includes(value));
         return { labels: [{ key: 'series', value }], timesUnixMs, values: timesUnixMs.map(() => 1) };
       });
       return replaySeries(series, request);
     },
-    samples: () => Promise.resolve([]),
+    samples(query) {
+      const [, shard, records] = /series="(\d+)\.(\d+)"/.exec(query) ?? [];
+      const sample = { topic: levelTopic, shard: Number(shard), seq: Number(records) - 1, timeUnixMs: 0 };
+      return Promise.resolve(shard === undefined ? [] : [{ ...sample, line: 'level', labels: {} }]);
+    },
   };
+}
+
+/** Completes `timesMs`, which has the append time of each seq. */
+async function readAppendTimes(
+  parts: Parts,
+  { stream, timesMs, endSeq }: { stream: string; timesMs: number[]; endSeq: number },
+  signal: AbortSignal,
+): Promise<void> {
+  while (timesMs.length < endSeq) {
+    const context = { signal, deadlineUnixMs: parts.environment.clock.wallMs() + answerWithinMs };
+    const request = { stream, fromSeq: timesMs.length, limit: 1, acceptCodecs, wholeBatches: true };
+    const [batch] = (await parts.api.call('Read', request, context)).batches.map(sliceOf);
+    if (batch === undefined) throw new Error(`${stream} has no record ${request.fromSeq} yet`);
+    timesMs[batch.firstSeq] = batch.appendTimeMs;
+  }
 }
 
 function planOf(expr: string): RulePlan {

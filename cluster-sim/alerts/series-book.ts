@@ -1,10 +1,12 @@
-/** Checks that the alert of a series stays the same alert for as long as the series lasts, whichever nodes evaluate it. */
+/** Checks that the alert of a series stays the same alert for as long as the series lasts, whichever nodes evaluate it, and that a series which lasted fires even if no node was there. */
 import type { Alert } from '../../src/lib/proto/generated/logboom/v1/alerts.js';
 import type { Verdict } from '../checkers/verdict.js';
 
 interface Series {
   /** The record that ends it has been sent. */
   mayEnd: boolean;
+  /** It has lasted for long enough to fire. */
+  mustFire?: boolean;
   activeMs?: number;
   firedMs?: number;
   /** By receiver. */
@@ -29,9 +31,10 @@ export class SeriesBook {
     this.#series.set(name, { mayEnd: false, heard: new Map() });
   }
 
-  ends(name: string): void {
+  /** @param mustFire whether its ticks span `for`, whenever they are evaluated */
+  ends(name: string, mustFire: boolean): void {
     const series = this.#series.get(name);
-    if (series !== undefined) series.mayEnd = true;
+    if (series !== undefined) Object.assign(series, { mayEnd: true, mustFire });
   }
 
   /** Call it before a listing is asked for, and its result with the answer. */
@@ -61,8 +64,8 @@ export class SeriesBook {
 
   /** What the receiver has yet to hear. */
   missing(receiver: string): string | undefined {
-    for (const [name, { mayEnd, firedMs, heard }] of this.#series) {
-      const owed = !mayEnd ? 'firing' : firedMs === undefined ? undefined : 'resolved';
+    for (const [name, { mayEnd, mustFire, firedMs, heard }] of this.#series) {
+      const owed = !mayEnd ? 'firing' : firedMs === undefined && !mustFire ? undefined : 'resolved';
       if (heard.get(receiver) !== owed) return `${receiver} has not heard that series ${name} is ${owed}`;
     }
     return undefined;

@@ -1,7 +1,7 @@
 /** The invariants that the simulator checks, by name. docs/internals/simulator.md lists the names by subject. */
 export const invariants = {
   'alerts-outlast-failovers':
-    'The alert of a series neither resolves nor begins its `for` again while the series lasts. Every receiver hears that it fired, and then that it resolved.',
+    'The alert of a series neither resolves nor begins its `for` again while the series lasts. One that lasted for `for` fires, even if its ticks were missed. Every receiver hears that it fired, and then that it resolved.',
   'matching-records-raise-alerts':
     'Every receiver gets alerts that count each matching record once, and then their resolution. A record from before its rule raises none.',
   'archived-is-restorable':

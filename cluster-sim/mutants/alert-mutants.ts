@@ -4,6 +4,7 @@ import type { ProvenMutant } from './sealing-mutants.js';
 
 const follower = 'src/services/alerts/evaluation/shard-follower.ts';
 const metricRules = 'src/services/alerts/evaluation/metric-rules.ts';
+const evaluator = 'src/services/alerts/evaluation/metric-evaluator.ts';
 
 export const alertMutants = {
   'positions-advance-before-the-alert': {
@@ -32,15 +33,20 @@ export const alertMutants = {
     provenBy: 'alerts-outlast-failovers',
     patches: [
       before(
-        metricRules,
-        'const problem = await this.#evaluate(',
-        'if (schedule.dueMs === 0) await this.#clear(rule, atMs).catch(() => {});',
+        evaluator,
+        'const seriesMax = alertsMaxOf(rule);',
+        'if (!this.#presenter.values.has(rule.id)) await this.#clear(rule, atMs);',
       ),
     ],
   },
   'failover-starts-for-again': {
     description: 'only the time that the evaluating node has watched counts toward `for`',
     provenBy: 'alerts-outlast-failovers',
-    patches: [replace(metricRules, 'sinceOf.get(labelFingerprint(each.source)) ?? span.fromMs', 'watchedSinceMs')],
+    patches: [replace(evaluator, 'sinceOf.get(labelFingerprint(each.source)) ?? span.fromMs', 'watchedSinceMs')],
+  },
+  'failover-skips-missed-ticks': {
+    description: 'a new leader evaluates metric rules from the present on',
+    provenBy: 'alerts-outlast-failovers',
+    patches: [replace(metricRules, 'evaluatedUntilMs(entries, rule) ?? nowMs', 'nowMs')],
   },
 } satisfies Record<string, ProvenMutant>;

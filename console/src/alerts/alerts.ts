@@ -47,6 +47,8 @@ export interface RuleStatus {
   readonly state: 'inactive' | 'pending' | 'firing';
   readonly health: 'ok' | 'err' | 'unknown';
   readonly last_error: string;
+  /** A server before 0.4.0 has none. */
+  readonly warnings?: readonly string[];
   readonly last_evaluation_unix_ms: number;
 }
 

@@ -28,7 +28,7 @@ const columns: Column<Item>[] = [
   {
     title: 'Rule',
     class: 'rule',
-    cell: ({ rule, last_error: error }) => (
+    cell: ({ rule, last_error: error, warnings = [] }) => (
       <>
         <a href={hrefOf(['explore'], { q: rule.expr })} title="Run its query">
           <Text value={rule.alert} />
@@ -42,6 +42,11 @@ const columns: Column<Item>[] = [
             <Text value={error} />
           </small>
         )}
+        {warnings.map((warning) => (
+          <small key={warning} class="warn">
+            <Text value={warning} />
+          </small>
+        ))}
       </>
     ),
   },

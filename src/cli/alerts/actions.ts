@@ -62,7 +62,10 @@ export const list: Action = async ({ alerts }, context, _, { namespace, group, f
   if (context.format === 'json') for (const rule of rules) await printEscaped(context, rule, []);
   else if (rules.length > 0) await context.output.write(ruleTable(rules, context.columns));
   else context.note(found.groups.length > 0 && firing ? 'no rule fires' : 'no rules; see `logboom alert apply --help`');
-  for (const { name, lastError } of rules) if (lastError !== '') context.note(escapeControls(`${name}: ${lastError}`));
+  for (const { name, lastError, warnings } of rules) {
+    if (lastError !== '') context.note(escapeControls(`${name}: ${lastError}`));
+    for (const warning of warnings) context.note(escapeControls(`warning: ${name}: ${warning}`));
+  }
   noteReceivers(context, found);
 };
 

@@ -67,6 +67,7 @@ export function ruleLines(view: RuleView): string[] {
     ['applied by', view.author],
     ['state', view.state],
     ['health', view.lastError === '' ? view.health : `${view.health}: ${view.lastError}`],
+    ...view.warnings.map((warning) => ['warning', warning]),
     ['evaluated', lastEvaluationUnixMs === 0 ? '' : formatTime(lastEvaluationUnixMs)],
     [
       'not shown',

@@ -17,7 +17,9 @@ export const alertSettings = {
       isSecret: true,
     },
     alertmanagerSecretFile: secretFile('alerts.alertmanagerUrls'),
- alertmanagerHeaders: httpHeaders('Headers of each request to alerts.alertmanagerUrls, such as X-Scope-OrgID=shop for a tenant of Mimir.'),
+    alertmanagerHeaders: httpHeaders(
+      'Headers of each request to alerts.alertmanagerUrls, such as X-Scope-OrgID=shop for a tenant of Mimir.',
+    ),
     webhookUrls: {
       ...locations({
         default: [],
@@ -27,7 +29,7 @@ export const alertSettings = {
       isSecret: true,
     },
     webhookSecretFile: secretFile('alerts.webhookUrls'),
- webhookHeaders: httpHeaders('Headers of each request to alerts.webhookUrls.'),
+    webhookHeaders: httpHeaders('Headers of each request to alerts.webhookUrls.'),
     caFile: file({
       defaultText: 'the CAs that Node.js trusts',
       description: 'PEM CA certificates for verifying Alertmanagers and webhooks, besides the CAs that Node.js trusts.',

@@ -252,7 +252,12 @@ export function httpHeaders(description: string): Setting<Readonly<Record<string
     }
     return Object.fromEntries(headers);
   });
-  const setting = make<Readonly<Record<string, string>>>('NAME=VALUE, ...', schema, { default: {}, description }, 'none');
+  const setting = make<Readonly<Record<string, string>>>(
+    'NAME=VALUE, ...',
+    schema,
+    { default: {}, description },
+    'none',
+  );
   return { ...setting, isSecret: true };
 }
 

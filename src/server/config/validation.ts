@@ -118,7 +118,10 @@ function alertViolations({ alerts }: Configuration): Violation[] {
       if (url === undefined) refuse('is not of the form http://HOST:PORT/PATH or https://HOST:PORT/PATH');
       else if (url.password !== '' && alerts[`${kind}SecretFile`] !== '')
         refuse(`has a password, and alerts.${kind}SecretFile is set too: keep one of them`);
-      else if ('authorization' in alerts[`${kind}Headers`] && url.username + url.password + alerts[`${kind}SecretFile`] !== '')
+      else if (
+        'authorization' in alerts[`${kind}Headers`] &&
+        url.username + url.password + alerts[`${kind}SecretFile`] !== ''
+      )
         refuse(`has credentials, and alerts.${kind}Headers sets Authorization too: keep one of them`);
     }
   }

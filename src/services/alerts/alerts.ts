@@ -64,6 +64,7 @@ export class AlertService implements NodeService<'AlertService'> {
     });
     this.#engineParts = {
       ...{ environment, table: this.#table, language: ports.language, receivers: ports.receivers },
+      featureLevel: () => parts.cluster.featureLevel(),
       metrics: alertMetrics(environment.metrics),
       queries: ports.queries({ ...parts, authorization: () => pass.authorization }),
       stopIfBroken: (error) => this.#term.stopIfBroken(error),

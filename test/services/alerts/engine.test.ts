@@ -43,7 +43,7 @@ test('alerts that went quiet while the clock was a year ahead resolve after it i
 });
 
 describe('a metric query', () => {
-  test('is pending for `for`, fires, is sent again, is kept firing, and writes only its changes', async () => {
+  test('is pending for `for`, fires, is sent again, is kept firing, and writes only its changes and its progress', async () => {
     const world = new AlertWorld();
     const [receiver] = world.receivers;
     await world.apply([{ alert: 'M', expr, forMs: 30_000, keepFiringForMs: 30_000 }], { labels: { team: 'db' } });
@@ -59,7 +59,8 @@ describe('a metric query', () => {
     expect(await world.alerts()).toEqual(['M x db firing 1']);
     const { revision } = world.table.state;
     await world.pass(130);
-    expect(world.table.state.revision).toBe(revision);
+    // The progress is stored every 30 seconds.
+    expect(world.table.state.revision).toBe(revision + 4);
     expect(receiver.taken.map(({ endsUnixMs, atMs }) => endsUnixMs - atMs)).toEqual([240_000, 240_000, 240_000]);
     expect(receiver.taken[0]!.firedUnixMs - receiver.taken[0]!.activeUnixMs).toBe(30_000);
 
@@ -72,25 +73,34 @@ describe('a metric query', () => {
     expect(receiver.story).toEqual(['M firing', 'M resolved']);
     expect(receiver.taken.at(-1)!.endsUnixMs).toBe(receiver.taken.at(-1)!.resolvedUnixMs);
     expect(world.changes.map(({ state }) => state)).toEqual(['pending', 'inactive', 'pending', 'firing', 'resolved']);
-    expect([...world.table.state.entries.keys()].map((key) => key.split('/')[0]).sort()).toEqual(['group', 'last-id']);
+    expect([...world.table.state.entries.keys()].map((key) => key.split('/')[0]).sort()).toEqual([
+      'evaluated',
+      'group',
+      'last-id',
+      'tick',
+    ]);
   });
 
-  test('goes on through a failover, and counts unwatched time only as far as the series was there', async () => {
-    const world = new AlertWorld();
-    const startMs = world.clock.nowMs;
-    const isGap = (timeMs: number): boolean => timeMs > startMs + 40_000 && timeMs < startMs + 60_000;
-    world.seriesAt = (timeMs) => [{ app: 'steady' }, ...(isGap(timeMs) ? [] : [{ app: 'broken' }])];
-    await world.apply([{ alert: 'M', expr, forMs: 60_000 }]);
-    await world.pass(20);
-    await world.failOver(60);
-    await world.pass(1);
-    expect(await world.alerts()).toEqual(['M broken pending 1', 'M steady firing 1']);
-    await world.pass(55);
-    await world.failOver(600);
-    await world.pass(1);
-    expect(await world.alerts()).toEqual(['M broken firing 1', 'M steady firing 1']);
-    expect(world.receivers[0].story).toEqual(['M firing']);
-  });
+  test.each([3, 4])(
+    'goes on through a failover at level %i, and counts unwatched time only as far as the series was there',
+    async (level) => {
+      const world = new AlertWorld();
+      world.featureLevel = level;
+      const startMs = world.clock.nowMs;
+      const isGap = (timeMs: number): boolean => timeMs > startMs + 40_000 && timeMs < startMs + 60_000;
+      world.seriesAt = (timeMs) => [{ app: 'steady' }, ...(isGap(timeMs) ? [] : [{ app: 'broken' }])];
+      await world.apply([{ alert: 'M', expr, forMs: 60_000 }]);
+      await world.pass(20);
+      await world.failOver(60);
+      await world.pass(1);
+      expect(await world.alerts()).toEqual(['M broken pending 1', 'M steady firing 1']);
+      await world.pass(55);
+      await world.failOver(600);
+      await world.pass(1);
+      expect(await world.alerts()).toEqual(['M broken firing 1', 'M steady firing 1']);
+      expect(world.receivers[0].story).toEqual(['M firing']);
+    },
+  );
 
   test('changes no state while it fails, and is itself reported after a grace', async () => {
     const world = new AlertWorld();
@@ -124,7 +134,7 @@ describe('a metric query', () => {
     world.seriesAt = () => [{ app: 'x' }, { app: 'y' }];
     await world.pass(12);
     expect(await world.statuses()).toMatchObject([{ state: 'inactive', health: 'err' }]);
-    expect(world.receivers[0].story).toEqual(['M firing', 'M resolved']);
+    expect(world.receivers[0].story.toSorted()).toEqual(['LogboomRuleFailing firing', 'M firing', 'M resolved']);
   });
 
   test('is not held up by slow ones, which are reported as late', async () => {
@@ -132,7 +142,8 @@ describe('a metric query', () => {
     const slow = ['A', 'B', 'C', 'D'].map((alert) => ({ alert, expr: 'count_over_time({topic="slow"}[1m])' }));
     await world.apply([...slow, { alert: 'M', expr }]);
     await world.pass(120);
-    expect(world.findings()).toEqual(['ALERT_RULES_LATE']);
+    // Their windows are shorter than the time that they skip.
+    expect(world.findings()).toEqual(['ALERT_RULE_FAILING', 'ALERT_RULES_LATE']);
     const startMs = world.clock.nowMs;
     world.seriesAt = (timeMs) => (timeMs > startMs ? present() : []);
     await world.pass(11);

@@ -1,6 +1,6 @@
 import { expect, onTestFinished, test, vi } from 'vitest';
 import { InvariantViolation } from '../../../src/lib/base/assert.js';
-import { Presenter } from '../../../src/services/alerts/evaluation/presenter.js';
+import { SampleTexts } from '../../../src/services/alerts/evaluation/sample-texts.js';
 import { AlertDraft } from '../../../src/services/alerts/state/draft.js';
 import { AlertWorld } from './world.js';
 
@@ -55,7 +55,7 @@ test.each([
 
 test('an invariant that breaks while matches are labelled is reported', async () => {
   const world = await worldWithMatch();
-  const remember = vi.spyOn(Presenter.prototype, 'remember').mockImplementation(broken);
+  const remember = vi.spyOn(SampleTexts.prototype, 'remember').mockImplementation(broken);
   onTestFinished(() => remember.mockRestore());
   await world.pass(2);
   expect(world.brokenInvariants.splice(0)).toEqual(['broken']);

@@ -107,6 +107,20 @@ test('a metric rule has the samples of each series, and a broken one says why', 
   );
 });
 
+test('a record that is too large for a log rule counts as an overflow, and holds up no other', async () => {
+  const { node } = await startTestNode();
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 'web' });
+  const copies = Array.from({ length: 100 }, (_, index) => `| json a${index}="x"`);
+  await apply(call, { alert: 'Any', expr: `{topic="web"} ${copies.join(' ')}` });
+  await append(call, 'web', [JSON.stringify({ x: 'x'.repeat(100_000) }), '{"x":"small"}']);
+  await expect
+    .poll(async () =>
+      (await alertsOf(call)).map(({ labels, value }) => `${labels['alert_overflow'] ?? 'own'} ${value}`).sort(),
+    )
+    .toEqual(['own 1', 'true 1']);
+});
+
 test('groups are applied whole or not at all, and bad ones are refused by name', async () => {
   const { node } = await startTestNode();
   const call = callsOf(() => node.api);

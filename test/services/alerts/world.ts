@@ -3,10 +3,11 @@ import { setImmediate } from 'node:timers/promises';
 import { expect, onTestFinished } from 'vitest';
 import { InvariantViolation } from '../../../src/lib/base/assert.js';
 import { LogboomError } from '../../../src/lib/base/errors.js';
+import { fourthFeatureLevel } from '../../../src/lib/base/feature-level.js';
 import { sleep } from '../../../src/lib/base/ports/clock.js';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
-import { shardIndexOf, topicOfStream } from '../../../src/lib/base/shards.js';
+import { shardIndexOf, shardName, topicOfStream } from '../../../src/lib/base/shards.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import type { Init } from '../../../src/lib/proto/codec.js';
 import type { AlertRule, RuleGroup, RuleStatus } from '../../../src/lib/proto/generated/logboom/v1/alerts.js';
@@ -88,7 +89,7 @@ export class AlertWorld {
   readonly table = new MemoryTable();
   readonly receivers = [new TestReceiver('a', this.clock), new TestReceiver('b', this.clock)] as const;
   readonly changes: StateChange[] = [];
-  readonly shards = new Map<string, { firstSeq: number; lines: string[]; isAway?: boolean }>();
+  readonly shards = new Map<string, { firstSeq: number; lines: string[]; isAway?: boolean; erasedLsn?: number }>();
   /** The result of every metric query. One with the word `slow` takes 20 seconds. */
   seriesAt: (timeMs: number) => readonly LabelSet[] = () => [];
   /** A scan with this rule ends its worker. */
@@ -99,6 +100,8 @@ export class AlertWorld {
   author = '';
   readonly evaluatedMs: number[] = [];
   scans = 0;
+  featureLevel = fourthFeatureLevel;
+  retentionAgeMs = 0;
   readonly queries = this.#queries();
   /** A test fails unless it has removed these messages. */
   readonly brokenInvariants: string[] = [];
@@ -111,6 +114,7 @@ export class AlertWorld {
       environment: { clock: this.clock, random: nodeEnvironmentParts.random, logger: noLogger },
       metrics: alertMetrics(noMetrics),
       table: this.table,
+      featureLevel: () => this.featureLevel,
       receivers: this.receivers,
       queries: this.queries,
       stopIfBroken: (error) => {
@@ -151,12 +155,19 @@ export class AlertWorld {
     this.shards.set(stream, shard);
   }
 
-  async apply(rules: Init<AlertRule>[], group: Init<RuleGroup> = {}): Promise<void> {
+  erase(stream: string, text: string): void {
+    const shard = this.shards.get(stream)!;
+    shard.lines = shard.lines.map((line) => (line.includes(text) ? '' : line));
+    shard.erasedLsn = (shard.erasedLsn ?? 0) + 1;
+  }
+
+  /** Returns the warnings. */
+  async apply(rules: Init<AlertRule>[], group: Init<RuleGroup> = {}): Promise<readonly string[]> {
     const { request } = methods.ApplyRuleGroups;
     const groups = [{ name: 'g', intervalMs: 10_000, ...group, rules }];
     const caller = Object.create(context.caller, { name: { value: this.author } }) as CallContext['caller'];
     const message = request.decode(request.encode({ namespace: 'ops', groups }));
-    await applyRuleGroups(this.#parts, message, { ...context, caller });
+    return (await applyRuleGroups(this.#parts, message, { ...context, caller })).changes[0]!.warnings;
   }
 
   async deleteRules(): Promise<void> {
@@ -216,8 +227,16 @@ export class AlertWorld {
           results: rules.map((rule) => this.#match(rule, stream, from.seq, seq)),
         };
       },
-      line: async (_query, { topic, seq }) => this.shards.get(topic)?.lines[seq] ?? '',
-      erasedLsn: async () => 0,
+      read: async (_query, { topic, shard, seq }) => {
+        const line = this.shards.get(shardName(topic, shard))?.lines[seq];
+        return line ? { line, labels: { line } } : undefined;
+      },
+      shardState: async (stream) => {
+        const shard = this.shards.get(stream);
+        const fixed = { epoch: 1, createdMs: 0, shardCount: 1, retentionAgeMs: this.retentionAgeMs, retentionBytes: 0 };
+        return shard && { ...fixed, firstSeq: shard.firstSeq, erasedLsn: shard.erasedLsn ?? 0 };
+      },
+      oldestMs: async () => undefined,
       evaluate: async ({ expr, atMs }) => {
         if (expr.includes('slow')) await sleep(this.clock, 20_000);
         this.evaluatedMs.push(atMs);

@@ -28,6 +28,8 @@ export const alertLimits = {
   intervalMs: { min: 1000, max: 24 * 3_600_000 },
   /** The largest value of `for`, `keep_firing_for` and `query_offset`. */
   durationMs: 365 * 24 * 3_600_000,
+  /** Missed ticks are made up from this far back, and for this long. */
+  makeUp: { backMs: 3_600_000, forMs: 60_000 },
 } as const;
 
 export const defaultIntervalMs = 60_000;

@@ -27,8 +27,8 @@ export interface RulePlan {
 export interface RuleAnalysis extends RulePlan {
   /** The selectors of the log queries, each as a complete query. */
   readonly selectors: readonly string[];
-  /** A warning that the query may not do what its author expects. */
-  readonly pitfall: string | undefined;
+  /** Warnings that the query may not do what its author expects. */
+  readonly pitfalls: readonly string[];
 }
 
 /** The position before the record `seq` of the stream that had this epoch. */
@@ -41,6 +41,26 @@ export interface ShardEnds {
   readonly ends: ReadonlyMap<string, RulePosition>;
   /** The topics with shards that did not respond. An empty name stands for any topic. */
   readonly gaps: readonly { readonly topic: string; readonly error: Error }[];
+}
+
+/** What has happened, and will happen, to the records of a shard. */
+export interface ShardState {
+  readonly epoch: number;
+  readonly createdMs: number;
+  readonly firstSeq: number;
+  /** The LSN of the last erasure, or 0. */
+  readonly erasedLsn: number;
+  /** The topic's number of shards, if this is the first. */
+  readonly shardCount: number;
+  /** 0 sets no limit, as for the bytes. */
+  readonly retentionAgeMs: number;
+  readonly retentionBytes: number;
+}
+
+/** The text of a sample, as a log query shows it. */
+export interface SampleText {
+  readonly line: string;
+  readonly labels: LabelSet;
 }
 
 export interface ScannedRule {
@@ -116,6 +136,16 @@ export interface RuleReplay {
   readonly firings: readonly Firing[];
   readonly total: number;
   readonly stepsOverLimit: number;
+  /** See `RuleResult`. */
+  readonly skipped?: string | undefined;
+}
+
+export interface RuleResult {
+  readonly series: readonly TemplateData[];
+  /** The topics that were searched. */
+  readonly topics: readonly string[];
+  /** If a stage failed on some records, they are left out, and this describes the failure. */
+  readonly skipped?: string | undefined;
 }
 
 export interface FoundSample extends AlertSample {
@@ -134,18 +164,24 @@ export interface AlertQueries {
   listShards(topics: readonly string[] | undefined, signal: AbortSignal): Promise<ShardEnds>;
   /** Runs log queries on one page of a shard, which is read once for all of them. */
   scan(request: RuleScanRequest, signal: AbortSignal): Promise<RuleScan>;
-  /** Returns the text of a sample as the log query shows it, or an empty string if the record is gone. */
-  line(query: string, sample: Omit<AlertSample, 'line'>, signal: AbortSignal): Promise<string>;
   /**
-   * Returns the LSN of the stream's last erasure, or 0. The result covers all erasures that were acknowledged before
-   * the call.
+   * Returns undefined if the record is gone.
+   * @param query has the labels to return before the source's
    */
-  erasedLsn(stream: string, signal: AbortSignal): Promise<number>;
-  /** Returns the series and the searched topics. A result with more than `seriesMax` series may be incomplete. */
+  read(
+    query: Pick<ScannedRule, 'expr' | 'wanted'>,
+    sample: Omit<AlertSample, 'line'>,
+    signal: AbortSignal,
+  ): Promise<SampleText | undefined>;
+  /** Returns undefined if there is no such shard. The result covers all that was acknowledged before the call. */
+  shardState(stream: string, signal: AbortSignal): Promise<ShardState | undefined>;
+  /** Returns the append time of the shard's oldest record, if it has one. */
+  oldestMs(stream: string, signal: AbortSignal): Promise<number | undefined>;
+  /** A result with more than `seriesMax` series may be incomplete. */
   evaluate(
     request: { readonly expr: string; readonly atMs: number; readonly seriesMax: number },
     queryCaller: QueryCaller,
-  ): Promise<{ readonly series: readonly TemplateData[]; readonly topics: readonly string[] }>;
+  ): Promise<RuleResult>;
   replay(request: ReplayRequest, queryCaller: QueryCaller): Promise<RuleReplay>;
   /** Returns the newest few hits of a log query, oldest first. */
   samples(query: string, span: TimeSpan, queryCaller: QueryCaller): Promise<FoundSample[]>;

@@ -12,15 +12,20 @@ import type { EngineParts, TermParts } from './parts.js';
 import { Presenter } from './presenter.js';
 import { AlertSender } from './sender.js';
 import { recordChanges, reportFailures, sweepAlerts } from './upkeep.js';
+import { RuleWarnings } from './warnings.js';
+import { Withdrawals } from './withdrawals.js';
 
 const quickMs = 100;
 const tickMs = 250;
 const upkeepMs = 1000;
+const reviewMs = 10_000;
 
 export class AlertEngine {
   readonly parts: TermParts;
   readonly health = new RuleHealthTracker();
   readonly presenter: Presenter;
+  readonly withdrawals: Withdrawals;
+  readonly warnings: RuleWarnings;
   readonly metricRules: MetricRules;
   readonly senders: readonly AlertSender[];
   readonly #ended = new AbortController();
@@ -31,8 +36,12 @@ export class AlertEngine {
     setMaxListeners(0, this.#ended.signal);
     this.parts = { ...engine, signal: this.#ended.signal };
     this.presenter = new Presenter(engine);
+    this.withdrawals = new Withdrawals(this.parts);
+    this.warnings = new RuleWarnings(this.parts);
     this.metricRules = new MetricRules(this.parts, this.health, this.presenter);
-    this.senders = engine.receivers.map((receiver) => new AlertSender(this.parts, this.presenter, receiver));
+    this.senders = engine.receivers.map(
+      (receiver) => new AlertSender(this.parts, this.presenter, this.withdrawals, receiver),
+    );
   }
 
   /** Starts the loops, unless they run already. Resolves after `end`. */
@@ -52,9 +61,12 @@ export class AlertEngine {
       ),
       ...this.senders.map((sender) => this.#repeat(quickMs, () => sender.round())),
       this.#repeat(upkeepMs, (entries) => recordChanges(parts, entries)),
+      this.#repeat(upkeepMs, (entries) => metricRules.storeProgress(entries)),
+      this.#repeat(upkeepMs, (entries) => this.warnings.round(entries)),
+      this.#repeat(reviewMs, (entries) => this.withdrawals.round(entries)),
       this.#repeat(upkeepMs, async (entries) => {
         health.forgetDeleted(entries);
-        presenter.prune(entries.alerts.values());
+        presenter.samples.prune(entries.alerts.values());
         this.#measure(entries);
         await reportFailures(parts, entries, health);
         await sweepAlerts(parts, entries);

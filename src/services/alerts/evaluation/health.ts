@@ -1,4 +1,5 @@
-/** Tracks the outcome of each rule's last evaluation in memory. Only a lasting failure is stored, as an alert. */
+/** Tracks the outcome of each rule's last evaluation in memory. A failure is stored, as an alert, if it lasts or loses an evaluation. */
+import { withoutLogText } from '../common/problems.js';
 import { troubleOf } from '../state/log-step.js';
 import type { AlertEntries } from '../state/entries.js';
 
@@ -12,6 +13,8 @@ export interface RuleOutcome {
 export interface RuleHealth {
   readonly health: 'ok' | 'err' | 'unknown';
   readonly lastError: string;
+  /** The rule works again, and the alert about this error has not resolved yet. */
+  readonly recentError: string | undefined;
   readonly lastEvaluationUnixMs: number;
   readonly evaluationMs: number;
 }
@@ -41,12 +44,15 @@ export class RuleHealthTracker {
 
   of(ruleId: number, entries: AlertEntries): RuleHealth {
     const outcome = this.#outcomes.get(ruleId);
-    const stored = (trouble: 'failing' | 'missed'): string | undefined =>
-      troubleOf(entries.alertsOf(ruleId).values(), trouble)?.source['problem'];
+    const stored = (trouble: 'failing' | 'missed'): string | undefined => {
+      const alert = troubleOf(entries.alertsOf(ruleId).values(), trouble);
+      return alert && withoutLogText(alert.source['problem'] ?? '');
+    };
     const problem = (outcome === undefined ? stored('failing') : outcome.problem) ?? stored('missed');
     return {
       health: problem !== undefined ? 'err' : outcome === undefined ? 'unknown' : 'ok',
       lastError: problem ?? '',
+      recentError: problem === undefined ? stored('failing') : undefined,
       lastEvaluationUnixMs: outcome?.atMs ?? 0,
       evaluationMs: outcome?.tookMs ?? 0,
     };

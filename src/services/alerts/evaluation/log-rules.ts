@@ -1,12 +1,13 @@
 /** Runs the rules with a log query: one listing of the shards' ends for all of them, and a follower for each shard. */
 import { Semaphore } from '../../../lib/async/semaphore.js';
 import { topicOfStream } from '../../../lib/base/shards.js';
+import { problemOf } from '../common/problems.js';
 import type { ShardEnds } from '../common/queries.js';
 import { isActive, keys, type AlertEntries, type StoredAlert } from '../state/entries.js';
 import { quietUntilMs } from '../state/log-step.js';
 import { reaches, type Rule } from '../state/rule.js';
 import type { RuleHealthTracker } from './health.js';
-import { alertsPerChange, change, nowMsOf, problemOf, readableBy, type TermParts } from './parts.js';
+import { alertsPerChange, change, nowMsOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
 import { ShardFollower } from './shard-follower.js';
 

@@ -1,22 +1,17 @@
-/** Evaluates the rules with a metric query, each at its own ticks. */
-import { ifInTime } from '../../../lib/async/if-in-time.js';
+/** Schedules the rules with a metric query, each at its own ticks. Missed ticks are made up in order, or reported. */
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
-import { LogboomError } from '../../../lib/base/errors.js';
-import { bytesOfLabels, labelFingerprint, joinLabels } from '../common/labels.js';
+import { isLogboomError } from '../../../lib/base/errors.js';
+import { plural } from '../../../lib/base/format.js';
 import { alertLimits } from '../common/limits.js';
-import type { TemplateData } from '../common/ports.js';
-import type { QueryCaller } from '../common/queries.js';
-import { AlertDraft } from '../state/draft.js';
-import type { AlertEntries, StoredAlert } from '../state/entries.js';
-import { placeOf } from '../state/log-step.js';
-import { stepMetric, willFire, type RuleEvaluation, type SeenSeries } from '../state/metric-step.js';
-import { alertsMaxOf, type Rule } from '../state/rule.js';
+import { problemOf } from '../common/problems.js';
+import { isActive, type AlertEntries } from '../state/entries.js';
+import type { Rule } from '../state/rule.js';
+import { evaluatedUntilMs, storeEvaluated, tickAfter, tickOf } from '../state/ticks.js';
 import type { RuleHealthTracker } from './health.js';
-import { alertsPerChange, change, expandLabels, nowMsOf } from './parts.js';
-import { problemOf, readableBy, type TermParts } from './parts.js';
+import { MetricEvaluator } from './metric-evaluator.js';
+import { change, hasFourthLevel, nowMsOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
-import { findSamples } from './samples.js';
 
 /** This limit leaves the other slots of `query.concurrent` to users' queries. */
 const evaluationsAtOnce = 2;
@@ -29,53 +24,59 @@ const slowMs = 3000;
 const lateMs = 30_000;
 /** A failed evaluation is tried again before its next tick, which may be a day away. */
 const retry = { minMs: 2000, maxMs: 60_000 };
-/** The limits on fetching samples in one evaluation. Further alerts get their samples in the next. */
-const sampling = { alerts: 20, ms: 5000 };
-const replayStepsMax = 1000;
+/** A tick at which the query runs out of time or memory is tried this often. */
+const overloadsMax = 3;
+/** The progress of the rules is stored this often. */
+const lazyMs = 30_000;
+/** Up to this many missed ticks cost less one by one than with a range query. */
+const fewTicks = 3;
+/** The clock has been set if it moves this far against the monotonic one. */
+const leapMs = 60_000;
 
 interface Schedule {
   rule: Rule;
+  /** Every tick up to this time has been evaluated, or reported as lost. */
+  doneMs: number;
   /** The time of the next evaluation; 0 means immediately. */
   dueMs: number;
-  /** The time at which the evaluation was queued, or undefined once it has run. */
+  /** The time at which the evaluation was queued, or undefined once the rule has caught up. */
   beganMs: number | undefined;
   isSlow: boolean;
   failures: number;
+  /** The failures at the tick after `doneMs`. */
+  attempts: number;
   /** This node has evaluated every tick since then. */
   watchedSinceMs: number;
   lastMs: number;
 }
 
-interface Run {
-  readonly rule: Rule;
-  readonly atMs: number;
-  readonly queryCaller: QueryCaller;
-  /** The rule's active alerts before this evaluation. */
-  readonly active: ReadonlyMap<string, StoredAlert>;
-  readonly seen: Map<string, SeenSeries>;
-}
-
-/**
- * Returns the last tick at or before `nowMs`. The golden ratio spreads the ticks of consecutive ids evenly, the same on
- * every node.
- */
-function tickOf({ id, intervalMs }: Rule, nowMs: number): number {
-  const phaseMs = Math.floor(((id * 0.618_033_988_75) % 1) * intervalMs);
-  return Math.floor((nowMs - phaseMs) / intervalMs) * intervalMs + phaseMs;
+/** Returns whether a retry is of no use, because the records of that time cause the error. */
+function isFinal(error: unknown, attempts: number): boolean {
+  if (!isLogboomError(error)) return false;
+  const { reason, facts } = error;
+  if (reason === 'WORKER_FAILED' || facts['limit'] === 'query.timeoutMs') return attempts >= overloadsMax;
+  return ['QUERY_FAILED', 'QUERY_LIMIT_EXCEEDED', 'RULE_INVALID', 'RULE_LIMIT_REACHED'].includes(reason);
 }
 
 export class MetricRules {
   readonly #parts: TermParts;
   readonly #health: RuleHealthTracker;
   readonly #presenter: Presenter;
+  readonly #evaluator: MetricEvaluator;
   readonly #slots = new Semaphore(evaluationsAtOnce);
   readonly #slowSlots = new Semaphore(1);
   readonly #schedules = new Map<number, Schedule>();
+  #rules: AlertEntries['rules'] = new Map();
+  /** The wall clock's lead over the monotonic one. */
+  #leadMs: number;
+  #leapedMs = 0;
 
   constructor(parts: TermParts, health: RuleHealthTracker, presenter: Presenter) {
     this.#parts = parts;
     this.#health = health;
     this.#presenter = presenter;
+    this.#evaluator = new MetricEvaluator(parts, presenter);
+    this.#leadMs = nowMsOf(parts) - parts.environment.clock.monotonicMs();
   }
 
   /** The rules that miss ticks because evaluations take too long. */
@@ -87,174 +88,167 @@ export class MetricRules {
   }
 
   /** Begins the evaluations that are due. */
-  round({ rules }: AlertEntries): void {
+  round(entries: AlertEntries): void {
     const nowMs = nowMsOf(this.#parts);
+    const leadMs = nowMs - this.#parts.environment.clock.monotonicMs();
+    // The times that a clock leaps over have no records, so their ticks are not missed.
+    if (Math.abs(leadMs - this.#leadMs) > leapMs) this.#leapedMs = nowMs;
+    [this.#rules, this.#leadMs] = [entries.rules, leadMs];
     for (const id of this.#schedules.keys()) {
-      if (rules.has(id)) continue;
+      if (this.#rules.has(id)) continue;
       this.#schedules.delete(id);
       this.#presenter.values.delete(id);
     }
-    for (const rule of rules.values()) {
+    for (const rule of this.#rules.values()) {
       if (rule.plan.kind !== 'metric') continue;
-      const fresh = { rule, dueMs: 0, beganMs: undefined, isSlow: false, failures: 0, watchedSinceMs: 0, lastMs: 0 };
-      const schedule = this.#schedules.get(rule.id) ?? fresh;
+      const schedule = this.#schedules.get(rule.id) ?? {
+        ...{ rule, doneMs: evaluatedUntilMs(entries, rule) ?? nowMs, dueMs: 0, beganMs: undefined },
+        ...{ isSlow: false, failures: 0, attempts: 0, watchedSinceMs: 0, lastMs: 0 },
+      };
       this.#schedules.set(rule.id, schedule);
       if (schedule.beganMs !== undefined) continue;
+      // A new query is not evaluated at times before it was applied.
+      const sinceMs = Math.max(this.#leapedMs, schedule.rule.expr === rule.expr ? 0 : rule.appliedMs);
+      schedule.doneMs = Math.min(nowMs, Math.max(schedule.doneMs, sinceMs));
       // The rule has changed, or the clock has gone back.
       if (schedule.rule !== rule || schedule.dueMs > nowMs + rule.intervalMs)
         Object.assign(schedule, { rule, dueMs: 0 });
-      if (schedule.dueMs <= nowMs) void this.#runInSlot(schedule);
+      if (schedule.dueMs <= nowMs) void this.#catchUp(schedule);
     }
   }
 
-  async #runInSlot(schedule: Schedule): Promise<void> {
-    schedule.beganMs = this.#parts.environment.clock.monotonicMs();
-    // The wait ignores the signal, which would get thousands of listeners. After the term, each waiter releases its
-    // slot at once.
-    const release = await (schedule.isSlow ? this.#slowSlots : this.#slots).acquire(1);
-    try {
-      if (!this.#parts.signal.aborted) await this.#run(schedule);
-    } finally {
-      release();
-      schedule.beganMs = undefined;
-    }
+  /** Stores how far the rules have come, if that is due. */
+  async storeProgress({ evaluated }: AlertEntries): Promise<void> {
+    if (this.#schedules.size === 0 || !hasFourthLevel(this.#parts)) return;
+    if (Math.abs(nowMsOf(this.#parts) - (evaluated?.untilMs ?? 0)) < lazyMs) return;
+    await change(this.#parts, (draft) => storeEvaluated(draft, ({ id }) => this.#schedules.get(id)?.doneMs));
   }
 
-  async #run(schedule: Schedule): Promise<void> {
+  /** Evaluates until the rule has reached the present. Each evaluation waits for a slot, so that other rules get their turns. */
+  async #catchUp(schedule: Schedule): Promise<void> {
+    const { environment, signal } = this.#parts;
+    const { rule } = schedule;
+    const isBehind = (): boolean => schedule.dueMs <= nowMsOf(this.#parts) && this.#rules.get(rule.id) === rule;
+    schedule.beganMs = environment.clock.monotonicMs();
+    let [endMs, isLast]: [number | undefined, boolean] = [undefined, false];
+    let changesMs: readonly number[] | undefined;
+    do {
+      // The wait ignores the signal, which would get thousands of listeners. After the term, each waiter releases its
+      // slot at once.
+      const release = await (schedule.isSlow ? this.#slowSlots : this.#slots).acquire(1);
+      try {
+        if (signal.aborted) return;
+        endMs ??= environment.clock.monotonicMs() + alertLimits.makeUp.forMs;
+        isLast = environment.clock.monotonicMs() >= endMs;
+        await this.#run(schedule, isLast ? 0 : alertLimits.makeUp.backMs);
+        if (schedule.failures > 0 || !isBehind()) continue;
+        changesMs ??= await this.#findChanges(schedule);
+        await this.#skipUnchanged(schedule, changesMs);
+      } catch (error) {
+        this.#parts.stopIfBroken(error);
+        changesMs = [];
+      } finally {
+        release();
+      }
+    } while (!isLast && isBehind());
+    schedule.beganMs = undefined;
+  }
+
+  /** Evaluates the oldest open tick from `backMs` ago on, or else the present. */
+  async #run(schedule: Schedule, backMs: number): Promise<void> {
     const { environment, metrics, signal } = this.#parts;
     const { rule } = schedule;
     const [nowMs, startedMs] = [nowMsOf(this.#parts), environment.clock.monotonicMs()];
-    const isTick = schedule.dueMs > 0 && schedule.failures === 0;
-    const atMs = isTick ? tickOf(rule, nowMs) : nowMs;
-    if (isTick) metrics.delaySeconds.observe(Math.max(0, nowMs - schedule.dueMs) / 1000);
-    if (isTick && atMs > schedule.dueMs)
-      metrics.evaluations.add(Math.round((atMs - schedule.dueMs) / rule.intervalMs), { outcome: 'skipped' });
+    const atMs = Math.min(nowMs, Math.max(tickAfter(rule, schedule.doneMs), tickOf(rule, nowMs - backMs)));
+    if (schedule.dueMs > 0 && schedule.failures === 0) metrics.delaySeconds.observe((nowMs - atMs) / 1000);
     if (atMs - schedule.lastMs > rule.intervalMs) schedule.watchedSinceMs = atMs;
-    const problem = await this.#evaluate(rule, atMs, schedule.watchedSinceMs).then(
-      () => undefined,
-      (error: unknown) => {
-        this.#parts.stopIfBroken(error);
-        return problemOf(error);
-      },
-    );
+    const { problem, isDone } = await this.#attempt(schedule, atMs, backMs === 0);
     if (signal.aborted) return;
     const tookMs = environment.clock.monotonicMs() - startedMs;
     schedule.isSlow = tookMs > slowMs;
     this.#health.note(rule.id, { atMs: nowMs, tookMs, problem });
     metrics.evaluations.add(1, { outcome: problem === undefined ? 'ok' : 'failed' });
     metrics.evaluationSeconds.observe(tookMs / 1000);
-    schedule.dueMs = tickOf(rule, atMs) + rule.intervalMs;
+    schedule.attempts = isDone ? 0 : schedule.attempts + 1;
     schedule.failures = problem === undefined ? 0 : schedule.failures + 1;
-    if (problem === undefined) schedule.lastMs = atMs;
-    else schedule.dueMs = Math.min(schedule.dueMs, nowMsOf(this.#parts) + backoffMs(retry, schedule.failures));
+    if (isDone) schedule.doneMs = atMs;
+    const endedMs = nowMsOf(this.#parts);
+    schedule.dueMs = tickAfter(rule, isDone ? atMs : endedMs);
+    if (problem !== undefined) schedule.dueMs = Math.min(schedule.dueMs, endedMs + backoffMs(retry, schedule.failures));
   }
 
-  async #evaluate(rule: Rule, atMs: number, watchedSinceMs: number): Promise<void> {
-    const { queries, signal } = this.#parts;
-    const queryCaller = { signal, mayRead: readableBy(this.#parts, rule) };
-    const seriesMax = alertsMaxOf(rule);
-    const request = { expr: rule.expr, atMs: atMs - rule.queryOffsetMs, seriesMax };
-    const { series, topics } = await queries.evaluate(request, queryCaller);
-    if (series.length > seriesMax) {
-      if (seriesMax === rule.limit) await this.#clear(rule, atMs);
-      const whose = seriesMax === rule.limit ? 'the limit of its group' : 'the limit of a rule';
-      throw tooMany(`The query returns more than ${seriesMax} series, which is ${whose}. Aggregate by fewer labels.`);
+  /** A tick is done once it is evaluated, or once the alert about its loss is stored. */
+  async #attempt(
+    schedule: Schedule,
+    atMs: number,
+    isOutOfTime: boolean,
+  ): Promise<{ problem: string | undefined; isDone: boolean }> {
+    const { rule } = schedule;
+    try {
+      await this.#giveUpBefore(schedule, atMs, isOutOfTime);
+      const problem = await this.#evaluator.evaluate(rule, atMs, schedule.watchedSinceMs);
+      schedule.lastMs = atMs;
+      return { problem, isDone: true };
+    } catch (error) {
+      this.#parts.stopIfBroken(error);
+      const problem = problemOf(error);
+      if (!isFinal(error, schedule.attempts + 1)) return { problem, isDone: false };
+      const isDone = await this.#evaluator.reportLoss(rule, problem).then(
+        () => true,
+        (cause: unknown) => {
+          this.#parts.stopIfBroken(cause);
+          return false;
+        },
+      );
+      return { problem, isDone };
     }
-    const seen = await this.#identify(rule, series);
-    const draft = await this.#draft();
-    const active = draft.activeOf(rule);
-    const added = [...seen.keys()].filter((fingerprint) => !active.has(fingerprint)).length;
-    if (added > 0 && draft.activeCount + added > alertLimits.alerts)
-      throw tooMany(`The cluster would have more than ${alertLimits.alerts} alerts. Aggregate by fewer labels.`);
-    const run = { rule, atMs, queryCaller, active, seen };
-    await this.#checkUnwatched(run, watchedSinceMs);
-    const sampled = await this.#addSamples(run);
-    const lastValues = this.#presenter.values.get(rule.id) ?? new Map<string, number>();
-    await this.#store(rule, { atMs, seen, lastValues }, [...rule.plan.topics, ...topics, ...sampled]);
-    this.#presenter.values.set(rule.id, new Map([...seen].map(([fingerprint, { value }]) => [fingerprint, value])));
   }
 
-  async #identify(rule: Rule, series: readonly TemplateData[]): Promise<Map<string, SeenSeries>> {
-    const expanded = await expandLabels(this.#parts, rule, series);
-    const seen = new Map<string, SeenSeries>();
-    for (const [index, { labels: source, value }] of series.entries()) {
-      const labels = joinLabels(source, expanded[index] ?? {}, { alertname: rule.name });
-      if (Math.max(bytesOfLabels(labels), bytesOfLabels(source)) > alertLimits.labelBytes)
-        throw tooMany(`An alert has over ${alertLimits.labelBytes} bytes of labels. Aggregate by fewer labels.`);
-      seen.set(labelFingerprint(labels), { labels, source, value });
-    }
-    if (seen.size === series.length) return seen;
-    const message =
-      "Two series have the same labels once the rule's are applied. Do not override a label in which they differ.";
-    throw new LogboomError('RULE_INVALID', message);
+  async #giveUpBefore(schedule: Schedule, atMs: number, isOutOfTime: boolean): Promise<void> {
+    const { rule, doneMs } = schedule;
+    const firstMs = tickAfter(rule, doneMs);
+    if (atMs <= firstMs) return;
+    const count = Math.round((atMs - firstMs) / rule.intervalMs);
+    const period = [firstMs, atMs].map((timeMs) => new Date(timeMs).toISOString()).join(' to ');
+    const cause = isOutOfTime ? 'The rules take too long to catch up.' : 'Only those of the last hour are made up.';
+    const problem = `It missed ${plural(count, 'evaluation')} from ${period}. ${cause} \`logboom alert test\` shows what would have fired.`;
+    // The windows of a slow rule may still cover every record. ALERT_RULES_LATE is then enough.
+    const isCovered = isOutOfTime && rule.plan.leaves.every(({ rangeMs }) => rangeMs >= atMs - doneMs);
+    if (!isCovered) await this.#evaluator.reportLoss(rule, problem);
+    this.#parts.metrics.evaluations.add(count, { outcome: 'skipped' });
+    schedule.doneMs = atMs - 1;
   }
 
   /**
-   * A period without evaluations counts toward `for` only as far as the series existed, which a range query over the
-   * logs shows. If that query fails, the alert fires.
+   * Returns the missed ticks at which a series comes or goes, and then the last missed tick. One range query finds them.
+   * The list is empty if every tick must be evaluated.
    */
-  async #checkUnwatched({ rule, atMs, queryCaller, active, seen }: Run, watchedSinceMs: number): Promise<void> {
-    const fromMs = atMs - rule.forMs;
-    const due = [...seen].filter(([fingerprint, each]) => {
-      const alert = active.get(fingerprint);
-      return alert !== undefined && alert.firedMs === undefined && willFire(rule, alert, each, atMs);
+  async #findChanges({ rule, doneMs: fromMs }: Schedule): Promise<number[]> {
+    const { queries, signal } = this.#parts;
+    const { expr, intervalMs: stepMs, queryOffsetMs } = rule;
+    const toMs = tickOf(rule, nowMsOf(this.#parts));
+    if (toMs - fromMs <= fewTicks * stepMs || tickOf(rule, fromMs) !== fromMs) return [];
+    const span = { fromMs: fromMs - queryOffsetMs, toMs: toMs - queryOffsetMs, stepMs };
+    const request = { ...span, expr, forMs: 0, keepFiringForMs: 0, limit: Infinity };
+    const { firings, total, skipped } = await queries.replay(request, {
+      signal,
+      mayRead: readableBy(this.#parts, rule),
     });
-    if (due.length === 0 || watchedSinceMs <= fromMs) return;
-    const stepMs = rule.intervalMs * Math.ceil(rule.forMs / rule.intervalMs / replayStepsMax);
-    const toMs = atMs - rule.queryOffsetMs;
-    const span = { fromMs: toMs - Math.floor(rule.forMs / stepMs) * stepMs, toMs, stepMs };
-    const request = { ...span, expr: rule.expr, forMs: 0, keepFiringForMs: 0, limit: Infinity };
-    const replay = await this.#parts.queries.replay(request, queryCaller).catch(() => undefined);
-    const lasting = (replay?.firings ?? []).filter(({ resolvedMs }) => resolvedMs === undefined);
-    const sinceOf = new Map(lasting.map(({ labels, activeMs }) => [labelFingerprint(labels), activeMs]));
-    for (const [fingerprint, each] of due) {
-      const sinceMs = sinceOf.get(labelFingerprint(each.source)) ?? span.fromMs;
-      if (sinceMs > span.fromMs) seen.set(fingerprint, { ...each, sinceMs: sinceMs + rule.queryOffsetMs });
-    }
+    if (total > firings.length || skipped !== undefined) return [];
+    const timesMs = firings.flatMap(({ activeMs, resolvedMs = activeMs }) => [activeMs, resolvedMs]);
+    return [...timesMs.map((timeMs) => timeMs + queryOffsetMs), toMs].sort((a, b) => a - b);
   }
 
-  /** Returns the topics of the samples. */
-  async #addSamples({ rule, atMs, queryCaller, active, seen }: Run): Promise<string[]> {
-    const { queries, environment, signal } = this.#parts;
-    const unsampled = [...seen].filter(([fingerprint, each]) => {
-      const alert = active.get(fingerprint);
-      return alert?.samples === undefined && willFire(rule, alert, each, atMs);
-    });
-    const topics: string[] = [];
-    if (unsampled.length === 0) return topics;
-    await ifInTime(environment.clock, { ms: sampling.ms, signal }, async (limited) => {
-      for (const [fingerprint, each] of unsampled.slice(0, sampling.alerts)) {
-        const wanted = { rule, source: each.source, evaluated: { fromMs: atMs, toMs: atMs } };
-        const { samples, leaf } = await findSamples(queries, wanted, { ...queryCaller, signal: limited });
-        limited.throwIfAborted();
-        this.#presenter.remember(rule, samples);
-        topics.push(...samples.map(({ topic }) => topic));
-        seen.set(fingerprint, { ...each, found: { samples: samples.map(placeOf), leaf } });
-      }
-    });
-    return topics;
-  }
-
-  #clear(rule: Rule, atMs: number): Promise<void> {
-    return this.#store(rule, { atMs, seen: new Map(), lastValues: new Map() }, [], { ...rule, keepFiringForMs: 0 });
-  }
-
-  async #store(rule: Rule, evaluation: RuleEvaluation, topics: readonly string[], as = rule): Promise<void> {
-    const step = (draft: AlertDraft): boolean => {
-      if (draft.entries.rules.get(rule.id)?.expr !== rule.expr) return false;
-      const hasMore = stepMetric(draft, as, evaluation, alertsPerChange(this.#parts));
-      draft.addTopics(rule, topics);
-      return hasMore;
-    };
-    // Most evaluations change nothing, and then send no message.
-    const trial = await this.#draft();
-    step(trial);
-    for (let hasMore = !trial.isEmpty; hasMore;) hasMore = await change(this.#parts, step);
-  }
-
-  async #draft(): Promise<AlertDraft> {
-    return new AlertDraft(await this.#parts.table.readApplied(), nowMsOf(this.#parts), []);
+  /** While the series stay the same, a tick can only change an alert that waits for `for` or `keep_firing_for`. */
+  async #skipUnchanged(schedule: Schedule, changesMs: readonly number[]): Promise<void> {
+    const { rule } = schedule;
+    const nextMs = changesMs.find((timeMs) => timeMs > schedule.doneMs);
+    if (nextMs === undefined) return;
+    const { entries } = await this.#parts.table.readApplied();
+    const own = [...entries.alertsOf(rule.id).values()].filter(
+      (alert) => isActive(alert) && alert.trouble === undefined,
+    );
+    if (own.some(({ firedMs, quietSinceMs }) => firedMs === undefined || quietSinceMs !== undefined)) return;
+    schedule.doneMs = schedule.lastMs = nextMs - rule.intervalMs;
   }
 }
-
-const tooMany = (message: string): LogboomError => new LogboomError('RULE_LIMIT_REACHED', message);

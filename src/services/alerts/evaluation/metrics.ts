@@ -35,7 +35,7 @@ export function alertMetrics(metrics: Metrics): AlertMetrics {
     ),
     evaluations: metrics.counter(
       'logboom_alert_evaluations_total',
-      'Evaluations of rules with a metric query, by outcome: ok, failed, or skipped because earlier ones took too long.',
+      'Evaluations of rules with a metric query, by outcome: ok, failed, or skipped because they were too late to be made up.',
     ),
     evaluationSeconds: metrics.histogram(
       'logboom_alert_evaluation_duration_seconds',

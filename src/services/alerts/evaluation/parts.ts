@@ -1,5 +1,6 @@
 /** The dependencies and helpers that the components of the engine share. */
 import { LogboomError } from '../../../lib/base/errors.js';
+import { fourthFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import { hasTemplates } from '../common/labels.js';
 import type { LabelSet, Receiver, RuleLanguage, TemplateData } from '../common/ports.js';
@@ -13,6 +14,7 @@ export interface EngineParts {
   readonly environment: Pick<Environment, 'clock' | 'random' | 'logger'>;
   readonly metrics: AlertMetrics;
   readonly table: AlertTable;
+  readonly featureLevel: () => number;
   readonly queries: AlertQueries;
   readonly language: RuleLanguage;
   readonly receivers: readonly Receiver[];
@@ -73,5 +75,6 @@ export async function expandLabels(
   return (await language.expand({ labels, annotations: {} }, data, signal)).map((texts) => texts.labels);
 }
 
-export const problemOf = (error: unknown): string =>
-  (error instanceof Error ? error.message : String(error)).slice(0, 1000);
+/** Returns whether every node knows the entries of feature level 4, and reads `$labels` from the samples. */
+export const hasFourthLevel = ({ featureLevel }: Pick<EngineParts, 'featureLevel'>): boolean =>
+  featureLevel() >= fourthFeatureLevel;

@@ -9,10 +9,13 @@ import type { Rule } from '../state/rule.js';
 const leavesMax = 3;
 const minuteMs = 60_000;
 
+/** Returns the labels that tell the alert's records from others. Release 0.3.0 has stored more for a log query. */
+export const seriesLabels = ({ plan, labels }: Rule, source: LabelSet): LabelSet =>
+  plan.kind === 'log' ? onlyLabels(source, templateLabelNames(labels)) : source;
+
 /** Returns the leaf's query, narrowed to the records of one series. */
 function seriesQuery(rule: Rule, leaf: RuleLeaf, source: LabelSet): string {
-  const labels = rule.plan.kind === 'log' ? onlyLabels(source, templateLabelNames(rule.labels)) : source;
-  const own = Object.entries(labels).filter(([name]) => !rule.plan.madeLabels.includes(name));
+  const own = Object.entries(seriesLabels(rule, source)).filter(([name]) => !rule.plan.madeLabels.includes(name));
   return [leaf.query, ...own.map(([name, value]) => `${name}=${JSON.stringify(value)}`)].join(' | ');
 }
 

@@ -3,10 +3,12 @@ import { assert } from '../../../lib/base/assert.js';
 import { orAborted } from '../../../lib/async/abort.js';
 import { jitteredBackoffMs } from '../../../lib/async/backoff.js';
 import type { AlertNotification, Receiver } from '../common/ports.js';
+import { problemOf } from '../common/problems.js';
 import { isActive, isUndelivered, keys, takenBy, type AlertEntries, type AlertsState } from '../state/entries.js';
 import type { StoredAlert } from '../state/entries.js';
-import { alertsPerChange, change, nowMsOf, problemOf, type TermParts } from './parts.js';
+import { alertsPerChange, change, nowMsOf, type TermParts } from './parts.js';
 import type { Presenter, RuleAlert } from './presenter.js';
+import type { Withdrawals } from './withdrawals.js';
 
 const noticesMax = 64;
 const retry = { minMs: 250, maxMs: 15_000 };
@@ -51,6 +53,7 @@ export class AlertSender {
   lastError = '';
   readonly #parts: TermParts;
   readonly #presenter: Presenter;
+  readonly #withdrawals: Withdrawals;
   /** The time at which to resend the alerts that an earlier leader has sent. */
   readonly #firstResendMs: number;
   /** The monotonic time of the next resend, by fingerprint, because a receiver distinguishes alerts by nothing else. */
@@ -63,9 +66,10 @@ export class AlertSender {
   #retryMs = 0;
   #idle = { revision: -1, untilMs: 0 };
 
-  constructor(parts: TermParts, presenter: Presenter, receiver: Receiver) {
+  constructor(parts: TermParts, presenter: Presenter, withdrawals: Withdrawals, receiver: Receiver) {
     this.#parts = parts;
     this.#presenter = presenter;
+    this.#withdrawals = withdrawals;
     this.receiver = receiver;
     const { resendMs } = receiver;
     this.#firstResendMs = parts.environment.clock.monotonicMs() + (resendMs > forgetfulMs ? resendMs : 0);
@@ -81,7 +85,8 @@ export class AlertSender {
     while (environment.clock.monotonicMs() >= this.#retryMs) {
       if (this.#next(await table.readApplied()).length === 0) return;
       // A node that has been deposed must not send what its successor has resolved.
-      const due = this.#next(await table.read(signal));
+      const due = await this.#withdrawals.review(this.#next(await table.read(signal)), signal);
+      if (due.length === 0) return;
       const notified = due.filter(({ isSuperseded }) => !isSuperseded);
       if (notified.length === 0 || (await this.#send(notified))) await this.#store(due);
     }

@@ -4,14 +4,16 @@ import { backoffMs } from '../../../lib/async/backoff.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { plural } from '../../../lib/base/format.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
-import { templateLabelNames } from '../common/labels.js';
+import { onlyLabels, templateLabelNames } from '../common/labels.js';
+import type { LabelSet } from '../common/ports.js';
+import { problemOf } from '../common/problems.js';
 import type { RuleMatches, RulePosition, RuleScan, ScannedRule } from '../common/queries.js';
 import type { AlertDraft } from '../state/draft.js';
 import { keys, type AlertEntries } from '../state/entries.js';
 import { countMatches, raiseTrouble, type Counted } from '../state/log-step.js';
 import { byPosition, packPositions, positionKey, storedRulePosition } from '../state/positions.js';
 import { alertsMaxOf, type Rule } from '../state/rule.js';
-import { change, expandLabels, nowMsOf, problemOf, readableBy, type TermParts } from './parts.js';
+import { change, expandLabels, hasFourthLevel, nowMsOf, readableBy, type TermParts } from './parts.js';
 import type { Presenter } from './presenter.js';
 
 /** Positions that no alert depends on are stored this often. The next leader reads the records since then again. */
@@ -203,7 +205,7 @@ export class ShardFollower {
     const advances: Advance[] = [];
     for (const [index, rule] of rules.entries()) {
       const result = scan.results[index] ?? [];
-      const counted = 'problem' in result ? result.problem : await this.#label(rule, result).catch(ruleProblemOf);
+      const counted = 'problem' in result ? result.problem : await this.#label(rule, result, scan).catch(ruleProblemOf);
       if (typeof counted === 'string') this.#fail(rule, counted);
       else advances.push({ rule, counted });
     }
@@ -216,15 +218,20 @@ export class ShardFollower {
     if (scan.missed > 0) this.#parts.metrics.missedRecords.add(scan.missed);
   }
 
-  async #label(rule: Rule, all: readonly RuleMatches[]): Promise<Counted[]> {
+  async #label(rule: Rule, all: readonly RuleMatches[], { position }: RuleScan): Promise<Counted[]> {
     // The count is no part of an alert's identity.
     const expanded = await expandLabels(
       this.#parts,
       rule,
       all.map(({ labels = {} }) => ({ labels, value: 1 })),
     );
-    for (const { samples } of all) this.#presenter.remember(rule, samples);
-    return all.map((matches, index) => ({ matches, labels: matches.labels && expanded[index] }));
+    for (const matches of all) this.#presenter.samples.remember(rule, matches, position.epoch);
+    const stored = (labels: LabelSet): LabelSet =>
+      hasFourthLevel(this.#parts) ? onlyLabels(labels, scannedOf(rule).by) : labels;
+    return all.map(({ labels, ...matches }, index) => ({
+      matches: { ...matches, labels: labels && stored(labels) },
+      labels: labels && expanded[index],
+    }));
   }
 
   #pass(rules: readonly Rule[], position: RulePosition): void {

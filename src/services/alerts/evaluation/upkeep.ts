@@ -1,9 +1,16 @@
 /** The periodic maintenance of alerts. Each function does a bounded amount of work, and is called again. */
 import { alertLimits } from '../common/limits.js';
-import { isActive, isUndelivered, keys, type AlertEntries, type StateChange } from '../state/entries.js';
-import { raiseTrouble, troubleOf } from '../state/log-step.js';
+import {
+  isActive,
+  isUndelivered,
+  keys,
+  type AlertEntries,
+  type StateChange,
+  type StoredAlert,
+} from '../state/entries.js';
+import { isLossRecent, raiseTrouble, troubleOf } from '../state/log-step.js';
 import type { RuleHealthTracker } from './health.js';
-import { alertsPerChange, change, type TermParts } from './parts.js';
+import { alertsPerChange, change, nowMsOf, type TermParts } from './parts.js';
 
 const recordedAtOnce = 500;
 
@@ -13,17 +20,18 @@ export async function reportFailures(
   entries: AlertEntries,
   health: RuleHealthTracker,
 ): Promise<void> {
-  const due = [...entries.rules.keys()].filter((id) =>
-    troubleOf(entries.alertsOf(id).values(), 'failing')
-      ? health.isHealthy(id)
-      : health.lastingProblem(id) !== undefined,
-  );
+  const isOver = (alert: StoredAlert): boolean =>
+    health.isHealthy(alert.ruleId) && !isLossRecent(alert, nowMsOf(parts));
+  const due = [...entries.rules.keys()].filter((id) => {
+    const alert = troubleOf(entries.alertsOf(id).values(), 'failing');
+    return alert === undefined ? health.lastingProblem(id) !== undefined : isOver(alert);
+  });
   if (due.length === 0) return;
   await change(parts, (draft) => {
     for (const rule of due.slice(0, alertsPerChange(parts)).flatMap((id) => draft.entries.rules.get(id) ?? [])) {
       const [alert, problem] = [troubleOf(draft.activeOf(rule).values(), 'failing'), health.lastingProblem(rule.id)];
-      if (problem !== undefined) raiseTrouble(draft, rule, problem);
-      else if (alert !== undefined && health.isHealthy(rule.id)) draft.end(rule, alert);
+      if (alert === undefined && problem !== undefined) raiseTrouble(draft, rule, problem);
+      else if (alert !== undefined && isOver(alert)) draft.end(rule, alert);
     }
   });
 }

@@ -3,7 +3,8 @@ import { topicOfStream } from '../../../lib/base/shards.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/alerts.js';
 import type { CallContext } from '../../../server/api/common/context.js';
 import { topicsToList } from '../evaluation/log-rules.js';
-import { change, nowMsOf, type EngineParts } from '../evaluation/parts.js';
+import { change, hasFourthLevel, nowMsOf, type EngineParts } from '../evaluation/parts.js';
+import { ruleWarnings } from '../evaluation/warnings.js';
 import {
   applyGroups,
   removeRuleGroups,
@@ -14,8 +15,8 @@ import {
 import { AlertDraft } from '../state/draft.js';
 import { keys } from '../state/entries.js';
 import type { Starts } from '../state/positions.js';
-import { planGroups, requireNamespace } from './validation.js';
-import { missingTopics, ruleWarnings } from './warnings.js';
+import { storeEvaluated } from '../state/ticks.js';
+import { planGroups, requireNamespace, unstoredRules } from './validation.js';
 
 export async function applyRuleGroups(
   parts: EngineParts,
@@ -26,15 +27,10 @@ export async function applyRuleGroups(
   requireNamespace(namespace);
   const groups = await planGroups(parts, { namespace, groups: given }, context);
   const application = { namespace, groups, replace, author: caller.name ?? '', starts: {} };
-  const missing = await missingTopics(
-    parts,
-    groups.flatMap(({ analyses }) => analyses),
-    signal,
-  );
-  const warnings = groups.map(({ group, analyses }) =>
-    ruleWarnings(group, analyses, missing).flatMap((texts, index) =>
-      texts.map((text) => `${group.rules[index]?.alert}: ${text}`),
-    ),
+  const rules = groups.map((group) => unstoredRules(namespace, group, caller));
+  const texts = await ruleWarnings(parts, rules.flat(), signal);
+  const warnings = rules.map((own) =>
+    own.flatMap(({ rule }) => (texts.shift() ?? []).map((text) => `${rule.name}: ${text}`)),
   );
   const changes = await stoppingIfBroken(parts, store(parts, application, dryRun, signal));
   return { changes: changes.map((each, index) => ({ ...each, warnings: warnings[index] ?? [] })) };
@@ -52,9 +48,12 @@ async function store(
   if (dryRun || trial.isEmpty) return changes;
   // Existing rules need no listing, so they can be edited while a shard is unavailable.
   const hasStarts = (draft: AlertDraft): boolean => draft.finish().has(keys.starts(draft.entries.lastId + 1));
+  const hasTicks = hasFourthLevel(parts) && groups.some(({ plans }) => plans.some(({ kind }) => kind === 'metric'));
   for (let starts = hasStarts(trial) ? await startsOf(parts, groups, signal) : undefined; ;) {
     const stored = await change({ ...parts, signal }, (draft) => {
       const planned = applyGroups(draft, { ...application, starts: starts ?? {} });
+      // Without this entry, the first ticks would be lost if this node failed before it stores its progress.
+      if (hasTicks && draft.entries.evaluated === undefined) storeEvaluated(draft, () => undefined);
       if (starts !== undefined || !hasStarts(draft)) return planned;
       // A concurrent change has deleted a log rule, which is now new and needs start positions.
       draft.discard();

@@ -57,7 +57,8 @@ async function present(
   withLines: number,
   signal: AbortSignal,
 ): Promise<[RuleAlert, messages.Alert][]> {
-  const newest = all.sort((a, b) => b.alert.activeMs - a.alert.activeMs).slice(0, shownMax);
+  const sorted = all.sort((a, b) => b.alert.activeMs - a.alert.activeMs);
+  const newest = await engine.withdrawals.review(sorted.slice(0, shownMax), signal);
   const alerts = fitting(await engine.presenter.present(newest, withLines, signal));
   return alerts.map((alert, index) => [newest[index] as RuleAlert, alert]);
 }
@@ -102,11 +103,16 @@ export async function listRuleGroups(
   for (const [{ rule }, alert] of await present(engine, shown, 0, signal)) presented.get(rule)?.push(alert);
   const statusOf = (rule: Rule, definition: messages.AlertRule | undefined): messages.RuleStatus => {
     const [states, alerts] = [(own.get(rule) ?? []).map(stateOf), presented.get(rule) ?? []];
-    const health = engine.health.of(rule.id, entries);
+    const { recentError, ...health } = engine.health.of(rule.id, entries);
+    const warnings = [
+      ...(recentError === undefined ? [] : [`It has failed lately. ${recentError}`]),
+      ...engine.warnings.of(rule),
+    ];
     const isHidden = health.lastError !== '' && !mayReadAllOf(caller, rule);
     return {
       ...{ rule: definition, kind: rule.plan.kind, alerts, hiddenAlerts: states.length - alerts.length, ...health },
       state: states.includes('firing') ? 'firing' : (states[0] ?? 'inactive'),
+      warnings: mayReadAllOf(caller, rule) ? warnings : [],
       ...(isHidden && { lastError: "Only a token that may read the rule's topics is shown the error." }),
     };
   };

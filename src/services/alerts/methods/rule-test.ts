@@ -10,10 +10,10 @@ import type { Firing, FoundSample, QueryCaller, RuleAnalysis, ReplayRequest } fr
 import { expandLabels, nowMsOf, type EngineParts } from '../evaluation/parts.js';
 import { fitting, Presenter, type RuleAlert } from '../evaluation/presenter.js';
 import { findSamples } from '../evaluation/samples.js';
+import { isAboutMissingTopic, ruleWarnings, selectorWarnings, type WarnedRule } from '../evaluation/warnings.js';
 import { placeOf } from '../state/log-step.js';
-import { alertsMaxOf, reaches, rulesOf, type Rule } from '../state/rule.js';
-import { planGroups } from './validation.js';
-import { missingTopics, selectorWarnings, ruleWarnings } from './warnings.js';
+import { alertsMaxOf, reaches, type Rule } from '../state/rule.js';
+import { planGroups, unstoredRules, type CheckedGroup } from './validation.js';
 
 const stepsMax = 11_000;
 const sampling = { firings: 20, ms: 10_000, atOnce: 2 };
@@ -34,21 +34,22 @@ export async function testRule(
   if (startUnixMs <= 0 || startUnixMs >= endMs || endMs > timeMsMax)
     throw invalid('The test needs a start that is before its end.');
   const named = { ...group, name: group.name || 'test', rules: [{ ...definition, alert: definition.alert || 'Test' }] };
-  const analyses = (await planGroups(parts, { namespace, groups: [named] }, context)).flatMap((each) => each.analyses);
-  const rules = analyses.map((plan) => ({ id: 0, plan }));
-  const rule = rulesOf({ namespace, group: named, rules, author: '', appliedMs: 0 })[0] as Rule;
+  const [checked] = (await planGroups(parts, { namespace, groups: [named] }, context)) as [CheckedGroup];
+  const [warned] = unstoredRules(namespace, checked, context.caller) as [WarnedRule];
+  const { rule } = warned;
   const { signal, authorization } = context;
   const queryCaller = { signal, authorization, mayRead: (topic: string) => reaches(rule, topic) };
   const request = replayOf(rule, startUnixMs, endMs);
-  const { firings, total, stepsOverLimit } = await parts.queries.replay(request, queryCaller);
+  const { firings, total, stepsOverLimit, skipped } = await parts.queries.replay(request, queryCaller);
   const { stepMs } = request;
   const shown = fitting((await present(parts, { rule, stepMs, endMs, queryCaller }, firings)).reverse()).reverse();
-  const missing = await missingTopics(parts, analyses, signal);
-  const isUnexplained = total === 0 && missing.size === 0;
+  const [own = []] = await ruleWarnings(parts, [warned], signal);
+  const isUnexplained = total === 0 && !own.some(isAboutMissingTopic);
   const span = { fromMs: startUnixMs, toMs: endMs };
   const warnings = [
-    ...ruleWarnings(named, analyses, missing).flat(),
-    ...(isUnexplained ? await selectorWarnings(parts, analyses[0] as RuleAnalysis, span, queryCaller) : []),
+    ...own,
+    skipped !== undefined && `It would have raised LogboomRuleFailing. ${skipped}`,
+    ...(isUnexplained ? await selectorWarnings(parts, checked.analyses[0] as RuleAnalysis, span, queryCaller) : []),
     stepMs > rule.intervalMs &&
       `The rule was evaluated every ${stepMs / 1000} s, so shorter firings may be missing or joined.`,
     stepsOverLimit > 0 &&
@@ -112,7 +113,6 @@ async function present(parts: EngineParts, test: Test, firings: readonly Firing[
   );
   const alerts = firings.map((firing, index): RuleAlert => {
     const { samples = [], leaf } = found.get(firing) ?? {};
-    presenter.remember(rule, samples);
     const labels = joinLabels(isLog ? {} : firing.labels, expanded[index] ?? {}, { alertname: rule.name });
     const alert = {
       ...{
@@ -124,7 +124,7 @@ async function present(parts: EngineParts, test: Test, firings: readonly Firing[
         leaf,
         samples: samples.map(placeOf),
       },
-      source: isLog ? { ...samples[0]?.labels, ...firing.labels } : firing.labels,
+      source: firing.labels,
       value: String(isLog ? firing.sum : firing.value),
       activeMs: timeOf(firing.activeMs),
       firedMs: timeOf(firing.firedMs),

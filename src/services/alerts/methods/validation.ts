@@ -7,8 +7,10 @@ import { bytesOfLabels } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
 import type { RuleAnalysis, RulePlan } from '../common/queries.js';
 import type { EngineParts } from '../evaluation/parts.js';
+import type { WarnedRule } from '../evaluation/warnings.js';
 import { tenantOf } from '../rules/tenants.js';
 import type { PlannedGroup } from '../state/definitions.js';
+import { rulesOf } from '../state/rule.js';
 
 export interface CheckedGroup extends PlannedGroup {
   /** There is one item for each rule of the group, in the same order. */
@@ -65,6 +67,23 @@ export async function planGroups(
       caller.require({ on: 'stream', anyOf: ['read'] }, topic);
     return { group, analyses, plans: analyses.map(storedPart) };
   });
+}
+
+/** Returns the rules as they would run if the caller applied the group. */
+export function unstoredRules(
+  namespace: string,
+  { group, analyses }: CheckedGroup,
+  caller: CallContext['caller'],
+): WarnedRule[] {
+  const rules = rulesOf({
+    namespace,
+    group,
+    rules: analyses.map((plan) => ({ id: 0, plan })),
+    author: '',
+    appliedMs: 0,
+  });
+  const mayRead = (topic: string): boolean => caller.mayOn(topic, ['read']);
+  return rules.map((rule, index) => ({ rule, pitfalls: analyses[index]?.pitfalls ?? [], mayRead }));
 }
 
 function storedPart({ kind, topics, isOpen, leaves, madeLabels }: RuleAnalysis): RulePlan {

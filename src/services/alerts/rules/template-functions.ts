@@ -145,4 +145,14 @@ export function urlFunctions(externalUrl: () => string): Functions {
 }
 
 /** These functions of Prometheus need its metrics, its pages or its template files. */
-export const refusedFunctions = ['query', 'first', 'label', 'value', 'strvalue', 'sortByLabel', 'graphLink', 'tableLink', 'tmpl'];
+export const refusedFunctions = [
+  'query',
+  'first',
+  'label',
+  'value',
+  'strvalue',
+  'sortByLabel',
+  'graphLink',
+  'tableLink',
+  'tmpl',
+];

@@ -2,7 +2,7 @@
 import { getHeapStatistics } from 'node:v8';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { AlertSample } from '../../../lib/proto/generated/logboom/v1/alerts.js';
-import type { QueryBatch, PipelineEntry, QueryPipeline } from '../../query/common/records.js';
+import type { QueryBatch, PipelineEntry, QueryPipeline, RecordView } from '../../query/common/records.js';
 import { Candidates } from '../../query/scan/candidates.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
 import { cutText } from '../common/labels.js';
@@ -79,10 +79,7 @@ class RuleMatcher {
         pipeline.requirements,
         this.#input.range,
       ));
-      for (candidates.open(batch, bytes); candidates.next();) {
-        const entry = pipeline.run(candidates.reader);
-        if (entry !== undefined) this.#add(entry);
-      }
+      for (candidates.open(batch, bytes); candidates.next();) this.#match(pipeline, candidates.reader);
       return candidates.reader.bytes;
     } catch (error) {
       if (!isLogboomError(error)) throw error;
@@ -91,14 +88,25 @@ class RuleMatcher {
     }
   }
 
-  #add(entry: PipelineEntry): void {
-    const { by, matchesMax } = this.#rule;
-    const own = by.length === 0 ? '[]' : JSON.stringify(by.map((name) => entry.label(name)));
-    const key = this.#groups.has(own) || this.#groups.size < matchesMax ? own : '';
-    const timeUnixMs = Number(entry.record.timeNanos() / 1_000_000n);
+  /** A record that is too large for the query counts as an overflow. As an error it would hold up the rule for good. */
+  #match(pipeline: QueryPipeline, record: RecordView): void {
+    try {
+      const entry = pipeline.run(record);
+      if (entry === undefined) return;
+      const { by, matchesMax } = this.#rule;
+      const key = by.length === 0 ? '[]' : JSON.stringify(by.map((name) => entry.label(name)));
+      this.#add(this.#groups.has(key) || this.#groups.size < matchesMax ? key : '', record, entry);
+    } catch (error) {
+      if (!isLogboomError(error, 'QUERY_FAILED')) throw error;
+      this.#add('', record, undefined);
+    }
+  }
+
+  #add(key: string, record: RecordView, entry: PipelineEntry | undefined): void {
+    const timeUnixMs = Number(record.timeNanos() / 1_000_000n);
     let group = this.#groups.get(key);
     if (group === undefined) {
-      const labels = key === '' ? undefined : this.#labelsOf(entry);
+      const labels = key === '' || entry === undefined ? undefined : this.#labelsOf(entry);
       group = { labels, samples: [], count: 0, fromMs: timeUnixMs, toMs: timeUnixMs };
       this.#groups.set(key, group);
     }
@@ -110,14 +118,14 @@ class RuleMatcher {
     group.samples.push({
       topic,
       shard,
-      seq: entry.record.seq,
+      seq: record.seq,
       timeUnixMs,
-      line: cutText(entry.line(), alertLimits.sampleBytes),
+      line: cutText(entry?.line() ?? '', alertLimits.sampleBytes),
     });
   }
 
   /**
-   * Returns the labels to store with the alert: first those that the templates name, then the source's, up to the size
+   * Returns the labels for the templates: first those that the templates name, then the source's, up to the size
    * limit.
    */
   #labelsOf(entry: PipelineEntry): LabelSet {

@@ -1,7 +1,7 @@
 /** Implements `AlertQueries` with the node's search. Workers decode every response. */
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { shardName, topicOfStream } from '../../../lib/base/shards.js';
+import { topicOfStream } from '../../../lib/base/shards.js';
 import type { TaskName } from '../../../lib/platform/worker-pool.js';
 import type { Init } from '../../../lib/proto/codec.js';
 import { QueryRequest, type QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
@@ -14,12 +14,14 @@ import type { QueryParts } from '../../query/common/parts.js';
 import { listShards } from '../../query/fan-out/shard-listing.js';
 import { errorOfGap } from '../../query/fan-out/shards.js';
 import { alertLimits } from '../common/limits.js';
+import { problemOf } from '../common/problems.js';
 import type { AlertQueries, QueryCaller } from '../common/queries.js';
-import { erasedLsnReader, pageScanner, readLine, type MatchBatches, type PageParts } from './pages.js';
+import { shardQueries, type MatchBatches, type PageParts } from './pages.js';
 import type * as tasks from './tasks.js';
 
 const planRules: TaskName<typeof tasks.planRulesTask> = { name: 'plan-rules' };
 const narrowRules: TaskName<typeof tasks.narrowRulesTask> = { name: 'narrow-rules' };
+const skipFailures: TaskName<typeof tasks.skipFailuresTask> = { name: 'skip-rule-failures' };
 const matchRules: TaskName<typeof tasks.matchRulesTask> = { name: 'match-rules' };
 const readSeries: TaskName<typeof tasks.readSeriesTask> = { name: 'read-rule-series' };
 const replayRule: TaskName<typeof tasks.replayRuleTask> = { name: 'replay-rule' };
@@ -52,19 +54,16 @@ export function nodeQueries(parts: Parts): AlertQueries {
         gaps: gaps.map((gap) => ({ topic: gap.topic, error: withoutAdvice(errorOfGap(gap)) })),
       };
     },
-    scan: pageScanner(parts, match),
-    erasedLsn: erasedLsnReader(parts),
-    line: (query, sample, signal) =>
-      readLine(parts, match, { ...sample, query, stream: shardName(sample.topic, sample.shard) }, signal),
+    ...shardQueries(parts, match),
     async evaluate({ expr, atMs, seriesMax }, queryCaller) {
-      const { messages, topics } = await query(parts, { query: expr, endUnixNanos: nanosOf(atMs) }, queryCaller);
-      return { topics, series: await workers.run(readSeries, { messages, seriesMax }, [], queryCaller.signal) };
+      const { messages, ...rest } = await metricQuery(parts, { query: expr, endUnixNanos: nanosOf(atMs) }, queryCaller);
+      return { ...rest, series: await workers.run(readSeries, { messages, seriesMax }, [], queryCaller.signal) };
     },
     async replay(request, queryCaller) {
       const { expr, fromMs, toMs, stepMs } = request;
       const range = { startUnixNanos: nanosOf(fromMs), endUnixNanos: nanosOf(toMs), stepMs };
-      const { messages } = await query(parts, { query: expr, ...range }, queryCaller);
-      return workers.run(replayRule, { messages, request }, [], queryCaller.signal);
+      const { messages, skipped } = await metricQuery(parts, { query: expr, ...range }, queryCaller);
+      return { ...(await workers.run(replayRule, { messages, request }, [], queryCaller.signal)), skipped };
     },
     async samples(text, { fromMs, toMs }, queryCaller) {
       // A range aggregation includes its end and excludes its start.
@@ -121,6 +120,22 @@ async function query(
     throw isLogboomError(error) ? withoutAdvice(error) : error;
   });
   return { messages, topics: [...topics] };
+}
+
+/** Runs a metric query. If a stage fails on a record, it runs again without such records, so that the others still count. */
+async function metricQuery(
+  parts: Parts,
+  request: Init<QueryRequest> & { readonly query: string },
+  queryCaller: QueryCaller,
+): Promise<{ messages: Buffer[]; topics: string[]; skipped?: string }> {
+  try {
+    return await query(parts, request, queryCaller);
+  } catch (error) {
+    if (!isLogboomError(error, 'QUERY_FAILED') || error.facts['error'] === undefined) throw error;
+    const skipping = await parts.workers.run(skipFailures, request.query, [], queryCaller.signal);
+    const skipped = `Some records are not counted. ${problemOf(error)}`;
+    return { ...(await query(parts, { ...request, query: skipping }, queryCaller)), skipped };
+  }
 }
 
 /** Removes the advice to allow partial results, which a rule cannot follow. */

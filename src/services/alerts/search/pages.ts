@@ -3,7 +3,7 @@ import { encodePageToken } from '../../../core/streams/index.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { asSeq } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
-import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
+import { shardIndexOf, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import type { Api } from '../../../server/api/api.js';
 import type { QueryBatch, SeqRange } from '../../query/common/records.js';
 import { acceptCodecs, sliceOf } from '../../query/follow/pages.js';
@@ -35,7 +35,7 @@ export type MatchBatches = (input: MatchInput, signal: AbortSignal) => Promise<M
 
 const pageBytes = 1024 * 1024;
 
-export function pageScanner(parts: PageParts, match: MatchBatches): AlertQueries['scan'] {
+function pageScanner(parts: PageParts, match: MatchBatches): AlertQueries['scan'] {
   return async (request, signal) => {
     const { stream, from, end, rules } = request;
     // Unlike a seq, a token stays valid across a restore for as long as its records are the same.
@@ -77,29 +77,45 @@ function requireListed(end: RulePosition, epoch: number): number {
   return epoch;
 }
 
-export function erasedLsnReader({ api, authorization }: PageParts): AlertQueries['erasedLsn'] {
-  return async (name, signal) =>
-    (await api.call('GetStream', { name }, { authorization: authorization(), signal })).stream?.erasedLsn ?? 0;
-}
-
-/**
- * Returns the text of one record as the query shows it. The text is empty if the record is gone, or if another record
- * has its seq.
- */
-export async function readLine(
-  { api, authorization }: PageParts,
+/** Returns the queries that need no search. */
+export function shardQueries(
+  parts: PageParts,
   match: MatchBatches,
-  { query, stream, seq, timeUnixMs }: { query: string; stream: string; seq: number; timeUnixMs: number },
-  signal: AbortSignal,
-): Promise<string> {
-  const request = { stream, fromSeq: seq, limit: 1, acceptCodecs, wholeBatches: true };
-  const page = await api.call('Read', request, { authorization: authorization(), signal }).catch((error: unknown) => {
-    if (!isLogboomError(error) || error.retryable) throw error;
-  });
-  if (page === undefined || page.batches.length === 0) return '';
-  const rules = [{ expr: query, by: [], wanted: [], matchesMax: alertLimits.samples }];
-  const place = { topic: topicOfStream(stream), shard: shardIndexOf(stream), range: { fromSeq: seq, toSeq: seq + 1 } };
-  const [result = []] = (await match({ ...place, batches: page.batches.map(sliceOf), rules }, signal)).results;
-  const sample = 'problem' in result ? undefined : result[0]?.samples[0];
-  return sample?.timeUnixMs === timeUnixMs ? sample.line : '';
+): Pick<AlertQueries, 'scan' | 'read' | 'shardState' | 'oldestMs'> {
+  const { api, authorization } = parts;
+  const readOne = (stream: string, fromSeq: number | undefined, signal: AbortSignal) =>
+    api.call(
+      'Read',
+      { stream, fromSeq, limit: 1, acceptCodecs, wholeBatches: true },
+      { authorization: authorization(), signal },
+    );
+  return {
+    scan: pageScanner(parts, match),
+    async read({ expr, wanted }, { topic, shard, seq, timeUnixMs }, signal) {
+      const page = await readOne(shardName(topic, shard), seq, signal).catch((error: unknown) => {
+        if (!isLogboomError(error) || error.retryable || signal.aborted) throw error;
+      });
+      if (page === undefined || page.batches.length === 0) return undefined;
+      const rules = [{ expr, by: [], wanted, matchesMax: alertLimits.samples }];
+      const place = { topic, shard, range: { fromSeq: seq, toSeq: seq + 1 } };
+      const [result = []] = (await match({ ...place, batches: page.batches.map(sliceOf), rules }, signal)).results;
+      const [found] = 'problem' in result ? [] : result;
+      const [sample] = found?.samples ?? [];
+      // In a topic that was created again, another record has the seq.
+      return sample?.timeUnixMs === timeUnixMs ? { line: sample.line, labels: found?.labels ?? {} } : undefined;
+    },
+    async shardState(name, signal) {
+      const answer = await api
+        .call('GetStream', { name }, { authorization: authorization(), signal })
+        .catch((error: unknown) => {
+          if (!isLogboomError(error, 'STREAM_NOT_FOUND')) throw error;
+        });
+      if (answer?.stream === undefined) return undefined;
+      const { epoch, createdUnixMs: createdMs, firstSeq, erasedLsn = 0, shardCount, config } = answer.stream;
+      const { retentionAgeMs = 0, retentionBytes = 0 } = config ?? {};
+      return { epoch, createdMs, firstSeq, erasedLsn, shardCount, retentionAgeMs, retentionBytes };
+    },
+    oldestMs: async (stream, signal) =>
+      (await readOne(stream, undefined, signal)).batches.map(sliceOf)[0]?.appendTimeMs,
+  };
 }

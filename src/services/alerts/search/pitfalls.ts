@@ -1,10 +1,45 @@
-/** Detects valid metric queries that do not behave as their author expects in a rule. */
-import type { MetricQuery } from '../../query/common/syntax.js';
+/** Detects valid queries that do not behave as their author expects in a rule. */
+import type { LabelFilter, MetricQuery, Query, Stage } from '../../query/common/syntax.js';
+import { leavesOf } from '../../query/logql/leaves.js';
+import { errorLabel } from '../../query/pipeline/stage.js';
 
 const mirrored: Readonly<Record<string, string>> = { '>': '<', '>=': '<=', '==': '==' };
 
+const nouns = { number: 'a number', duration: 'a duration', bytes: 'a size' } as const;
+
+export function pitfallsOf(query: Query): string[] {
+  if (query.type === 'log') return [...new Set(unreadableValues(query.stages, false))];
+  const ofLeaves = leavesOf(query).flatMap(({ log, unwrap }) =>
+    unreadableValues([...log.stages, ...(unwrap?.filters ?? [])], true),
+  );
+  return [...new Set([operatorPitfall(query), ...ofLeaves])].filter((text) => text !== undefined);
+}
+
+const conditionsOf = (filter: LabelFilter): LabelFilter[] =>
+  'left' in filter ? [...conditionsOf(filter.left), ...conditionsOf(filter.right)] : [filter];
+
+/** A record passes a comparison that cannot convert its value, unless a later filter looks at the error before it is dropped. */
+function unreadableValues(stages: readonly Stage[], isCounted: boolean): string[] {
+  const warnings: string[] = [];
+  let unchecked: string[] = [];
+  const warn = (effect: string): void => {
+    for (const what of unchecked.splice(0))
+      warnings.push(`A line whose ${what} ${effect}. Add | ${errorLabel}="" after the comparison.`);
+  };
+  for (const stage of stages) {
+    if (stage.type === 'drop' && stage.labels.includes(errorLabel)) warn('passes the comparison');
+    for (const condition of stage.type === 'label-filter' ? conditionsOf(stage.filter) : []) {
+      if (condition.type === 'text' && condition.name === errorLabel) unchecked = [];
+      else if (condition.type === 'number' || condition.type === 'duration' || condition.type === 'bytes')
+        unchecked.push(`${condition.name} is not ${nouns[condition.type]}`);
+    }
+  }
+  warn(isCounted ? 'raises LogboomRuleFailing' : 'passes the comparison, and fires the alert');
+  return warnings;
+}
+
 /** Checks only the outermost operator, because an expression around a comparison may fix the problem. */
-export function pitfallOf(query: MetricQuery): string | undefined {
+function operatorPitfall(query: MetricQuery): string | undefined {
   if (query.type !== 'binary') return undefined;
   if (query.returnsBool)
     return 'With `bool` a series stays when the comparison is false, and fires with the value 0. Remove `bool`.';

@@ -7,6 +7,7 @@ import { topicLabel } from '../../query/common/records.js';
 import type { LogQuery, MetricQuery } from '../../query/common/syntax.js';
 import { formatQuery } from '../../query/logql/format.js';
 import { leavesOf } from '../../query/logql/leaves.js';
+import { errorLabel } from '../../query/pipeline/stage.js';
 import { planTask } from '../../query/scan/tasks.js';
 import { cutText } from '../common/labels.js';
 import { alertLimits } from '../common/limits.js';
@@ -14,7 +15,7 @@ import type { TemplateData } from '../common/ports.js';
 import type { FoundSample, RuleLeaf, RuleAnalysis, RuleReplay, ReplayRequest } from '../common/queries.js';
 import { matchBatches } from './match-task.js';
 import type { MatchInput, MatchOutput } from './pages.js';
-import { pitfallOf } from './pitfalls.js';
+import { pitfallsOf } from './pitfalls.js';
 import { labelsOf, replaySeries } from './replay.js';
 
 type Planned = Awaited<ReturnType<typeof planTask.run>>;
@@ -47,7 +48,7 @@ function planOf(expr: string): RuleAnalysis {
         : ranges.map((each) => leafOf(each.log, msOf(each.rangeNanos), msOf(each.offsetNanos))),
     madeLabels: query.type === 'log' ? [] : madeLabelsOf(query),
     selectors: [...new Set(logs.map((log) => leafOf({ ...log, stages: [] }).query))],
-    pitfall: query.type === 'log' ? undefined : pitfallOf(query),
+    pitfalls: pitfallsOf(query),
   };
 }
 
@@ -77,6 +78,22 @@ export const narrowRulesTask: Task<
 > = {
   name: 'narrow-rules',
   run: ({ exprs, topics }) => exprs.map((expr) => planned(expr, topics).topics.flat()),
+};
+
+/** Rewrites a metric query so that it leaves out the records on which a stage fails. */
+export const skipFailuresTask: Task<string, string> = {
+  name: 'skip-rule-failures',
+  run(expr) {
+    // The parsed query is cached, so a copy is changed.
+    const query = structuredClone(planned(expr, []).query);
+    const filter = { type: 'text', name: errorLabel, operator: '=', value: '' } as const;
+    const stage = { type: 'label-filter', filter, position: 0 } as const;
+    for (const { log, unwrap } of query.type === 'log' ? [] : leavesOf(query)) {
+      if (unwrap === undefined) Object.assign(log, { stages: [...log.stages, stage] });
+      else Object.assign(unwrap, { filters: [...unwrap.filters, stage] });
+    }
+    return formatQuery(query);
+  },
 };
 
 export const matchRulesTask: Task<MatchInput, MatchOutput> = { name: 'match-rules', run: matchBatches };
@@ -128,6 +145,7 @@ export const readSamplesTask: Task<EncodedResponse, FoundSample[]> = {
 export const alertTasks = [
   planRulesTask,
   narrowRulesTask,
+  skipFailuresTask,
   matchRulesTask,
   readSeriesTask,
   replayRuleTask,

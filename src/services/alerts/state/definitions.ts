@@ -96,6 +96,7 @@ function storeGroups(draft: AlertDraft, next: ReadonlyMap<string, StoredRuleGrou
     draft.set(key, next.get(key));
     for (const rule of before === undefined ? [] : rulesOf(before)) {
       if (!ids.has(rule.id)) draft.retire(rule);
+      if (!ids.has(rule.id) && draft.entries.tickOf(rule.id) !== undefined) draft.set(keys.tick(rule.id), undefined);
       if (rule.starts !== undefined && !starts.has(rule.starts)) draft.set(keys.starts(rule.starts), undefined);
     }
   }

@@ -22,13 +22,16 @@ export interface StoredAlert {
   /** This field is set if the server has raised the alert about the rule itself. */
   readonly trouble?: 'failing' | 'missed' | undefined;
   readonly labels: LabelSet;
-  /** The value of `$labels`. If `trouble` is set, the key `problem` has its description. */
+  /**
+   * The labels of the series. For a log query, only those that `labels` are made of count: the other `$labels` are read
+   * from the samples. If `trouble` is set, the key `problem` has its description.
+   */
   readonly source: LabelSet;
   /** The value is stored as text, because JSON has no infinity. */
   readonly value: string;
   readonly activeMs: number;
   readonly firedMs?: number | undefined;
-  /** The time at which the series disappeared, or at which a record last matched. */
+  /** The time at which the series disappeared, at which a record last matched, or at which an evaluation was lost. */
   readonly quietSinceMs?: number | undefined;
   readonly resolvedMs?: number | undefined;
   /** The samples are undefined until they have been searched for. */
@@ -49,6 +52,13 @@ export interface RuleState {
   readonly deleted?: Rule | undefined;
 }
 
+/** How far the ticks of the metric rules have been evaluated. It needs feature level 4. */
+export interface EvaluatedTicks {
+  readonly untilMs: number;
+  /** The rules that had not come so far, by id. */
+  readonly behind: Readonly<Record<number, number>>;
+}
+
 /** A record for the change topic. It has nothing that comes from a log. */
 export interface StateChange {
   readonly timeMs: number;
@@ -61,7 +71,14 @@ export interface StateChange {
 }
 
 export type AlertTableValue =
-  StoredRuleGroup | StoredAlert | RuleState | StoredRulePositions | Starts | readonly StateChange[] | number;
+  | StoredRuleGroup
+  | StoredAlert
+  | RuleState
+  | StoredRulePositions
+  | Starts
+  | EvaluatedTicks
+  | readonly StateChange[]
+  | number;
 
 export const keys = {
   group: (namespace: string, name: string): string => `group/${JSON.stringify([namespace, name])}`,
@@ -70,6 +87,8 @@ export const keys = {
   starts: (id: number): string => `starts/${id}`,
   shard: (stream: string): string => `shard/${stream}`,
   changes: (revision: number): string => `changes/${revision}`,
+  tick: (id: number): string => `tick/${id}`,
+  evaluated: 'evaluated/',
   lastId: 'last-id/',
 } as const;
 
@@ -110,6 +129,15 @@ export class AlertEntries implements TableEntries<AlertTableValue> {
 
   get lastId(): number {
     return (this.get(keys.lastId) as number | undefined) ?? 0;
+  }
+
+  get evaluated(): EvaluatedTicks | undefined {
+    return this.get(keys.evaluated) as EvaluatedTicks | undefined;
+  }
+
+  /** Returns the time of the last evaluation that changed the rule's alerts. */
+  tickOf(ruleId: number): number | undefined {
+    return this.get(keys.tick(ruleId)) as number | undefined;
   }
 
   /** The streams that have stored positions. */

@@ -9,6 +9,8 @@ import { alertsMaxOf, type Rule } from './rule.js';
 
 /** How long the alert about missed records fires. */
 const missedMs = 15 * 60_000;
+/** How long the alert about a lost evaluation fires at least. Alertmanager drops one that ends within its `group_wait`. */
+const lostMs = 2 * 60_000;
 const troubleNames = { failing: 'LogboomRuleFailing', missed: 'LogboomRuleMissedRecords' } as const;
 
 export interface Counted {
@@ -93,3 +95,15 @@ export function raiseTrouble(draft: AlertDraft, rule: Rule, problem: string, mis
   });
   draft.add(rule, { ...now, trouble, labels, fingerprint: labelFingerprint(labels), activeMs: nowMs, firedMs: nowMs });
 }
+
+/** Raises the alert about a failing rule, and keeps it up even if the next evaluation works. */
+export function raiseLoss(draft: AlertDraft, rule: Rule, problem: string): void {
+  const alertOf = (): StoredAlert | undefined => troubleOf(draft.activeOf(rule).values(), 'failing');
+  // A rule that fails at every tick writes only now and then.
+  if (Math.abs(draft.nowMs - (alertOf()?.quietSinceMs ?? 0)) < lostMs / 2) return;
+  raiseTrouble(draft, rule, problem);
+  draft.update(rule, { ...(alertOf() as StoredAlert), quietSinceMs: draft.nowMs });
+}
+
+export const isLossRecent = ({ quietSinceMs = 0 }: StoredAlert, nowMs: number): boolean =>
+  Math.abs(nowMs - quietSinceMs) < lostMs;

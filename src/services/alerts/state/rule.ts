@@ -29,6 +29,7 @@ export interface Rule extends StoredRule, RuleTexts {
   readonly group: string;
   readonly name: string;
   readonly author: string;
+  readonly appliedMs: number;
   readonly expr: string;
   readonly forMs: number;
   readonly keepFiringForMs: number;
@@ -47,13 +48,13 @@ export function rulesOf(stored: StoredRuleGroup): readonly Rule[] {
   return rules;
 }
 
-function ruleOf({ namespace, group, author }: StoredRuleGroup, stored: StoredRule, index: number): Rule {
+function ruleOf({ namespace, group, author, appliedMs }: StoredRuleGroup, stored: StoredRule, index: number): Rule {
   const { alert, expr, forMs, keepFiringForMs, labels, annotations } = group.rules[index] as AlertRule;
   // A receiver tells alerts apart by their labels alone, and tenants often have the same rules.
   const tenant = tenantOf(namespace)?.join('|');
   return {
     ...stored,
-    ...{ namespace, group: group.name, name: alert, author, expr, forMs, annotations },
+    ...{ namespace, group: group.name, name: alert, author, appliedMs, expr, forMs, annotations },
     labels: { ...(tenant && { rule_tenant: tenant }), ...group.labels, ...labels },
     keepFiringForMs: keepFiringForMs || (stored.plan.kind === 'log' ? defaultQuietMs : 0),
     intervalMs: group.intervalMs || defaultIntervalMs,

@@ -55,8 +55,9 @@ async function write({ api, queryWorkers }: ListenerParts, exchange: Exchange): 
   const { namespace = '' } = namesOf(exchange);
   const body = await exchange.readBody(bodyBytesMax);
   const groups = await queryWorkers.run(readRulesTask, { body, namespace }, [], exchange.signal);
-  await api.call('ApplyRuleGroups', { namespace, groups }, exchange.context);
-  exchange.json(202, accepted);
+  const { changes } = await api.call('ApplyRuleGroups', { namespace, groups }, exchange.context);
+  const warnings = changes.flatMap((change) => change.warnings);
+  exchange.json(202, { ...accepted, ...(warnings.length > 0 && { warnings }) });
 }
 
 async function remove({ api }: ListenerParts, exchange: Exchange): Promise<void> {

@@ -27,7 +27,14 @@ export async function rulesState({ api }: ListenerParts, exchange: Exchange): Pr
     .filter(({ namespace, group }) => isAmong(namespaces, namespace) && isAmong(groupNames, group?.name))
     .map((group) => ({ ...group, rules: group.rules.filter(({ rule }) => isAmong(ruleNames, rule?.alert)) }))
     .filter(({ rules }) => type === 'alert' && (rules.length > 0 || ruleNames.length === 0));
-  exchange.json(200, { status: 'success', data: { groups: groups.map(groupState) } });
+  const warnings = groups
+    .flatMap(({ rules }) => rules)
+    .flatMap(({ rule, warnings: own }) => own.map((text) => `${rule?.alert}: ${text}`));
+  exchange.json(200, {
+    status: 'success',
+    data: { groups: groups.map(groupState) },
+    ...(warnings.length > 0 && { warnings }),
+  });
 }
 
 export async function alertsState({ api }: ListenerParts, exchange: Exchange): Promise<void> {

@@ -113,6 +113,8 @@ export interface RuleStatus {
   readonly alerts: readonly Alert[];
   /** Alerts that are left out: they come from topics that the caller may not read, or the answer has too many. */
   readonly hiddenAlerts: number;
+  /** What is likely a mistake, as in RuleGroupChange, at most 30 seconds old. Also a recent failure of a rule that works again. */
+  readonly warnings: readonly string[];
 }
 
 export interface RuleGroupStatus {
@@ -1180,6 +1182,7 @@ function createBaseRuleStatus(): RuleStatus {
     evaluationMs: 0,
     alerts: [],
     hiddenAlerts: 0,
+    warnings: [],
   };
 }
 
@@ -1211,6 +1214,9 @@ export const RuleStatus: MessageFns<RuleStatus> = {
     }
     if (message.hiddenAlerts !== 0) {
       writer.uint32(72).uint32(message.hiddenAlerts);
+    }
+    for (const v of message.warnings) {
+      writer.uint32(82).string(v!);
     }
     return writer;
   },
@@ -1300,6 +1306,14 @@ export const RuleStatus: MessageFns<RuleStatus> = {
             message.hiddenAlerts = reader.uint32();
             continue;
           }
+          case 10: {
+            if (tag !== 82) {
+              break;
+            }
+
+            message.warnings.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -1326,6 +1340,7 @@ export const RuleStatus: MessageFns<RuleStatus> = {
     message.evaluationMs = object.evaluationMs ?? 0;
     message.alerts = object.alerts?.map((e) => Alert.fromPartial(e)) || [];
     message.hiddenAlerts = object.hiddenAlerts ?? 0;
+    message.warnings = object.warnings?.map((e) => e) || [];
     return message;
   },
 };
