@@ -74,6 +74,12 @@ function withOverrides(
   return {
     location: repository.location,
     firstCheck: repository.firstCheck,
+    get seenId() {
+      return repository.seenId;
+    },
+    get isPinned() {
+      return repository.isPinned;
+    },
     get verifiedId() {
       return overrides.verifiedId ?? repository.verifiedId;
     },
@@ -85,6 +91,7 @@ function withOverrides(
       return repository.problem;
     },
     archive: overrides.archive ?? ((partitionId) => repository.archive(partitionId)),
+    readable: (partitionId) => repository.readable(partitionId),
     takeSlot: (signal) => repository.takeSlot(signal),
   };
 }

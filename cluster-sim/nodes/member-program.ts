@@ -129,9 +129,9 @@ export class MemberProgram implements ServerProgram {
       erasureSearch: () => simulatedSearch,
       storeProvider: new NodeStores({ provider: stores, disk, mutant }),
       segmentCodec: this.#segmentCodec(environment),
-      connectRepository: (clusterId) =>
+      connectRepository: (clusterId, pin) =>
         repository && {
-          connection: repository.connect(environment, clock, clusterId),
+          connection: repository.connect(environment, clock, clusterId, pin),
           stop: () => repository.stop(),
         },
       dataDirectory,

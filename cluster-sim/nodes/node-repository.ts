@@ -7,6 +7,7 @@ import {
   RepositoryConnection,
   type ArchivingOptions,
   type RepositoryAccess,
+  type RepositoryPin,
 } from '../../src/core/partition/index.js';
 import { SnapshotRepository, type SnapshotSizes } from '../../src/core/snapshot/index.js';
 import { encodeRepository, parseRepository } from '../../src/core/snapshot/repository.js';
@@ -157,7 +158,12 @@ export class NodeRepository {
   }
 
   /** For a process that starts. */
-  connect(environment: Environment, nodeClock: NodeClock, clusterId: string): RepositoryAccess {
+  connect(
+    environment: Environment,
+    nodeClock: NodeClock,
+    clusterId: string,
+    pin?: () => RepositoryPin,
+  ): RepositoryAccess {
     const { mutant } = this.#cluster;
     const { isBlind } = this;
     const inProcess = (callback: () => void): void => nodeClock.inProcess(callback);
@@ -169,6 +175,7 @@ export class NodeRepository {
     const { graceMs, checkEveryMs } = this.#plan;
     const connection = new RepositoryConnection(environment, {
       clusterId,
+      pin,
       open: (signal) =>
         SnapshotRepository.open(
           {

@@ -5,6 +5,7 @@ import type {
   ReplicaObserver,
   ReplicaStart,
   RepositoryAccess,
+  RepositoryPin,
 } from '../../src/core/partition/index.js';
 import type { WireMessage } from '../../src/core/raft/types.js';
 import type { StreamsResult } from '../../src/core/streams/index.js';
@@ -49,7 +50,12 @@ export interface Machine {
         /** The repository that its process has seen last. */
         readonly recordedId: string;
         whyUnseen(partitionId: number, lsn: number): string | undefined;
-        connect(environment: Environment, clock: NodeClock, clusterId: string): RepositoryAccess;
+        connect(
+          environment: Environment,
+          clock: NodeClock,
+          clusterId: string,
+          pin?: () => RepositoryPin,
+        ): RepositoryAccess;
         stop(): Promise<void>;
       }
     | undefined;

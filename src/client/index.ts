@@ -21,6 +21,7 @@ export type { CheckpointChange, CheckpointEdit } from './wire/checkpoint-change.
 export type { Labels } from './append/labels.js';
 export type {
   Cause,
+  AdoptedRepository,
   Cluster,
   ClusterInfo,
   ClusterSetting,

@@ -290,7 +290,7 @@ class NodeProcess implements RunningNode {
       makeGrpcClient,
       storeProvider: new LevelDbProvider(environment, new TableCheck(environment)),
       segmentCodec: workerSegmentCodec({ builders: this.#indexWorkers, readers: this.#sealedWorkers }),
-      connectRepository: (clusterId) => connectRepository(environment, configuration, clusterId),
+      connectRepository: (clusterId, pin) => connectRepository(environment, configuration, clusterId, pin),
       dataDirectory: this.dataDirectory,
       holder: { pid: process.pid, hostname: hostname() },
       name: this.name,

@@ -30,6 +30,7 @@ import type { OrderedStoreProvider } from '../core/state-store/index.js';
 import type { MakeLinks } from '../core/transport/index.js';
 import type { LinkSecurity } from '../server/cluster/peers/cluster-links.js';
 import type { Configuration } from '../server/config/index.js';
+import type { ClusterRepository } from '../server/cluster/common/cluster-view.js';
 import type { DataDirectory, DataDirectoryOptions } from '../server/cluster/common/data-directory.js';
 import type { ManagerOptions, MemberOptions } from '../server/cluster/common/partition-options.js';
 import type { NodeManager, OwnStreamsReplica } from '../server/cluster/common/replicas.js';
@@ -44,7 +45,7 @@ export interface NodeStorageParts {
   /** Without a codec, the node seals nothing. */
   readonly segmentCodec?: SegmentCodec;
   /** Returns undefined if no repository is configured. */
-  readonly connectRepository: (clusterId: string) => NodeRepository | undefined;
+  readonly connectRepository: (clusterId: string, pin: () => ClusterRepository) => NodeRepository | undefined;
   /** The path must be absolute. */
   readonly dataDirectory: string;
   readonly holder: DataDirectoryOptions['holder'];
@@ -229,7 +230,7 @@ export class NodeStorage {
       this.#parts;
     const { adjust = (options) => options } = this.#parts;
     const options = partitionManagerOptions(configuration, identity.nodeId, storeProvider, onReplay, membership);
-    const repository = connectRepository(membership.clusterId);
+    const repository = connectRepository(membership.clusterId, () => opened(this.#member).view.repository);
     this.#repository = repository;
     this.#stops.push(() => repository?.stop());
     const manager: NodeManager = await PartitionManager.open(

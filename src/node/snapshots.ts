@@ -5,6 +5,7 @@ import { onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import type { Configuration } from '../server/config/index.js';
 import type { NodeFacts } from '../server/api/admin/cluster-service.js';
+import type { ClusterRepository } from '../server/cluster/common/cluster-view.js';
 import { WriteCheck } from './repository-write-check.js';
 
 const secondMs = 1000;
@@ -13,6 +14,7 @@ const retryMs = { min: secondMs, max: 60 * secondMs };
 /** A node that has just started is not degraded while it connects. */
 const connectGraceMs = 10 * secondMs;
 const clustersNamedMax = 5;
+const notShared = 'the nodes see different snapshot repositories';
 const besideOthers = 'this cluster is new to a repository that has snapshots of other clusters';
 const emptyBesideOthers = 'this cluster has no streams, and its repository has snapshots of other clusters';
 
@@ -33,6 +35,7 @@ export function connectRepository(
   environment: Environment,
   { snapshots }: Configuration,
   clusterId: string,
+  pin?: () => ClusterRepository,
 ): NodeRepository | undefined {
   if (snapshots.repository === '') return undefined;
   const location = parseObjectStoreLocation('snapshots.repository', snapshots.repository, process.cwd());
@@ -50,6 +53,7 @@ export function connectRepository(
   const writes = new WriteCheck(environment);
   const connection = new RepositoryConnection(environment, {
     clusterId,
+    pin,
     location: snapshots.repository,
     open: async (signal) => {
       store ??= await onObjectStore(snapshots.repository, () => openObjectStore(location, environment, { signal }));
@@ -72,8 +76,10 @@ export function connectRepository(
     connection,
     problem: () => {
       if (connection.isConnecting && clock.monotonicMs() - startedMs < connectGraceMs) return undefined;
+      if (connection.mismatch !== '') return { code: 'MISMATCH', message: connection.mismatch, details: {} };
       if (connection.problem !== '') return { code: 'UNUSABLE', message: connection.problem, details: {} };
       if (writes.problem !== '') return { code: 'UNUSABLE', message: writes.problem, details: {} };
+      if (pin?.().isPrivate === true) return { code: 'PRIVATE', message: notShared, details: {} };
       return others?.isNew === true ? causeOf('OTHER_CLUSTERS', besideOthers, others) : undefined;
     },
     problemIfEmpty: () => causeOf('EMPTY_BESIDE_OTHERS', emptyBesideOthers, others),

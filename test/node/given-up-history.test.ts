@@ -112,6 +112,8 @@ test.each([
   const node = await start(directory, moved);
   const { archivedLsn } = await node.replica();
   await node.seal(30, 50);
+  await expect(node.snapshot()).rejects.toMatchObject({ reason: 'REPOSITORY_MISMATCH' });
+  await node.client.cluster.adoptRepository({ allowEmpty: leftOut === undefined });
   await expect(node.snapshot()).rejects.toThrow(new RegExp(`copy its ${node.prefix}/ here.*Moving the repository`));
   await expect(node.read()).rejects.toThrow('seqs 0 to 9');
   await someRounds();
@@ -127,6 +129,55 @@ test.each([
   await expect.poll(async () => (await node.replica()).trimPoint).toBe(snapshot.archivedLsn);
   await node.stop();
   expect(await (await start(directory, moved)).read()).toEqual(linesOf(0, 50));
+});
+
+const findingsOf = async ({ client }: { client: LogboomClient }) =>
+  (await client.cluster.diagnose()).findings.filter(({ code }) => /^(REPOSITORY|SEGMENT)_/.test(code));
+
+test('a node that starts before its mount gives nothing to the empty directory, and resumes when it is there', async () => {
+  const { directory, repository, node: before } = await withGivenUpFiles();
+  await before.stop();
+  await rename(repository, `${directory}/unmounted`);
+  const node = await start(directory, repository);
+  const { archivedLsn } = await node.replica();
+  await node.seal(30, 50);
+  await expect(node.snapshot()).rejects.toMatchObject({ reason: 'REPOSITORY_MISMATCH' });
+  await expect(node.read()).rejects.toMatchObject({ reason: 'REPOSITORY_UNAVAILABLE' });
+  await expect(node.client.cluster.adoptRepository()).rejects.toThrow('has no snapshot of this cluster');
+  await someRounds();
+  expect(await findingsOf(node)).toMatchObject([{ code: 'REPOSITORY_MISMATCH', severity: 'degraded', nodes: [1] }]);
+  expect([(await node.files()).length, (await node.replica()).archivedLsn]).toEqual([2, archivedLsn]);
+  expect(await namesIn(`${repository}/${node.prefix}`)).toEqual([]);
+
+  await cp(`${directory}/unmounted`, repository, { recursive: true });
+  await expect.poll(() => findingsOf(node)).toEqual([]);
+  await node.snapshot();
+  await expect.poll(node.files).toEqual([]);
+  expect(await node.read()).toEqual(linesOf(0, 50));
+});
+
+test('a repository that is swapped under a running node takes no snapshot, and no segment counts as lost', async () => {
+  const { directory, repository, node } = await withGivenUpFiles();
+  await rename(repository, `${directory}/unmounted`);
+  await mkdir(`${repository}/.staging`, { recursive: true });
+  await node.seal(30, 40);
+  await expect(node.snapshot()).rejects.toMatchObject({ reason: 'REPOSITORY_MISMATCH' });
+  await expect(node.read()).rejects.toMatchObject({ reason: 'REPOSITORY_UNAVAILABLE' });
+  expect([(await node.files()).length, await namesIn(`${repository}/${node.prefix}`)]).toEqual([1, []]);
+});
+
+test('during a move, history is read from the copy before the cluster has adopted it', async () => {
+  const { directory, repository, node: before } = await withGivenUpFiles();
+  await before.stop();
+  await rm(`${repository}/repository.json`);
+  const node = await start(directory, repository);
+  expect(await node.read()).toEqual(linesOf(0, 30));
+  const { repositoryId, previousRepositoryId } = await node.client.cluster.adoptRepository();
+  expect(previousRepositoryId).toMatch(/^[0-9a-f]{32}$/);
+  expect(repositoryId).not.toBe(previousRepositoryId);
+  expect(await node.client.cluster.adoptRepository()).toEqual({ repositoryId, previousRepositoryId: repositoryId });
+  await node.snapshot();
+  expect(await findingsOf(node)).toEqual([]);
 });
 
 test('a trickle into many streams makes no small objects, although its records are beyond the limits', async () => {

@@ -29,6 +29,7 @@ Examples:
     );
   addCreate(snapshot, io);
   addList(snapshot, io);
+  addAdopt(snapshot, io);
   addVerifyCommand(snapshot, io);
   addRestoreCommand(snapshot, io);
 }
@@ -176,6 +177,43 @@ class SnapshotWatch {
       totalBytes: snapshot.bytesTotal || undefined,
     };
   }
+}
+
+function addAdopt(snapshot: Command, io: CommandIo): void {
+  const command = snapshot
+    .command('adopt-repository')
+    .description('use the repository that the nodes see now, after a move or a loss')
+    .option('--allow-empty', 'even if it has no snapshot of this cluster')
+    .addHelpText(
+      'after',
+      `
+A cluster writes only to the repository that it has pinned. Run this when all
+nodes have the new location, and then take snapshots. Do not run it if the old
+repository is merely not mounted: mount it, and the nodes resume by themselves.
+
+Examples:
+  logboom snapshot adopt-repository && logboom snapshot create --all
+  logboom snapshot adopt-repository --allow-empty
+`,
+    )
+    .action((options: AdoptOptions) => adopt(io, options));
+  withCommonOptions(command, io, ['text', 'json']);
+}
+
+interface AdoptOptions extends CommonOptions {
+  readonly allowEmpty?: boolean;
+}
+
+async function adopt(io: CommandIo, options: AdoptOptions): Promise<void> {
+  const { signal, format, output } = makeContext(io, options.output);
+  await withClient(options, async (client) => {
+    const adopted = await client.cluster.adoptRepository({ signal, allowEmpty: options.allowEmpty });
+    const { repositoryId, previousRepositoryId } = adopted;
+    if (format === 'json') await output.write(toJsonLine({ repositoryId, previousRepositoryId }));
+    else if (repositoryId === previousRepositoryId)
+      await output.write(`the cluster uses repository ${repositoryId} already\n`);
+    else await output.write(`the cluster uses repository ${repositoryId} now; run \`logboom snapshot create --all\`\n`);
+  });
 }
 
 function addList(snapshot: Command, io: CommandIo): void {

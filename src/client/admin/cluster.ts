@@ -18,6 +18,7 @@ export type Growth = messages.DescribeGrowthResponse;
 export type SnapshotInfo = messages.Snapshot;
 export type CreatedSnapshot = messages.CreateSnapshotResponse;
 export type SnapshotList = messages.ListSnapshotsResponse;
+export type AdoptedRepository = messages.AdoptRepositoryResponse;
 export type LeadershipTransfer = messages.TransferLeadershipResponse;
 export type TrimOutcome = messages.TrimResponse;
 
@@ -175,6 +176,19 @@ export class Cluster {
         idempotent: true,
       },
     );
+  }
+
+  /**
+   * Makes the snapshot repository that the nodes see now the cluster's own, after a move or a loss. One that has no
+   * snapshot of this cluster needs `allowEmpty`.
+   *
+   * @throws LogboomError REPOSITORY_MISMATCH
+   */
+  async adoptRepository(
+    options: CallOptions & { readonly allowEmpty?: boolean | undefined } = {},
+  ): Promise<AdoptedRepository> {
+    const { allowEmpty = false, ...call } = options;
+    return this.#connection.unary(methods.AdoptRepository, { allowEmpty }, { ...call, idempotent: true });
   }
 
   /** Trims a partition's Raft log as far as is safe now. With `dryRun`, the call only reports what it would do. */

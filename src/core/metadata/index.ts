@@ -32,6 +32,7 @@ export type * from './commands/commands.js';
 export { expectApplied, MetadataMachine, tableTopic } from './metadata-machine.js';
 
 export { presentNodes } from './present-nodes.js';
+export { hasPrivateRepositories, repositoryOfCluster } from './repository-pin.js';
 export { isNeededForQuorum } from './commands/replica-edits.js';
 export { clusterSettings, settingRules } from './common/settings.js';
 export { initialSlotPattern, partitionsOfSlots } from './common/slots.js';

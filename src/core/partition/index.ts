@@ -10,7 +10,12 @@ export type * from './common/types.js';
 export type { TrimHoldCode } from './common/trim-holds.js';
 export type { ArchiveState } from './common/archive-state.js';
 export type { ReplicaObserver, ReplicaStart } from './common/observer.js';
-export { RepositoryConnection, repositoryProblemOf, type RepositoryAccess } from './archive/repository-access.js';
+export {
+  RepositoryConnection,
+  repositoryProblemOf,
+  type RepositoryAccess,
+  type RepositoryPin,
+} from './archive/repository-access.js';
 export { defaultArchivingOptions, type ArchivingOptions } from './common/snapshot-options.js';
 export { beginLogs, restoreReplica, type RestoredLog, type RestoredReplica } from './install/restored-replica.js';
 export { segmentTarget } from './install/segment-target.js';

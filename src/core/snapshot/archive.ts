@@ -20,10 +20,22 @@ import { SnapshotWriter, type WriteSnapshotParts } from './write/writer.js';
  * scans may run at any time. Different processes may do anything concurrently.
  */
 export class PartitionArchive extends ArchivedObjects {
+  /**
+   * Reads the repository's id again, because a file system can be unmounted or swapped at any time.
+   *
+   * @throws LogboomError REPOSITORY_MISMATCH if the location holds another repository now, or none
+   */
+  readonly requireSameRepository: (options: ObjectOptions) => Promise<void>;
   readonly #fresh: FreshChunks;
 
-  constructor(tools: SnapshotTools, clusterId: string, partitionId: PartitionId) {
+  constructor(
+    tools: SnapshotTools,
+    clusterId: string,
+    partitionId: PartitionId,
+    requireSameRepository: PartitionArchive['requireSameRepository'],
+  ) {
     super(tools, clusterId, partitionId);
+    this.requireSameRepository = requireSameRepository;
     this.#fresh = new FreshChunks(tools);
   }
 

@@ -63,7 +63,17 @@ export class SnapshotRepository {
   }
 
   partition(clusterId: string, partitionId: PartitionId): PartitionArchive {
-    return new PartitionArchive({ ...this.#tools, repositoryId: this.id }, clusterId, partitionId);
+    const tools = { ...this.#tools, repositoryId: this.id };
+    return new PartitionArchive(tools, clusterId, partitionId, (options) => this.#requireSame(options));
+  }
+
+  async #requireSame({ signal }: ObjectOptions): Promise<void> {
+    if ((await readId(this.#tools, signal)) === this.id) return;
+    throw new LogboomError(
+      'REPOSITORY_MISMATCH',
+      `${this.description} is no longer the snapshot repository ${this.id}: its ${repositoryName} is gone or has another id`,
+      { facts: { repository: this.description } },
+    );
   }
 
   /** Ids of the clusters that have any object in the repository. */

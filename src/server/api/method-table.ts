@@ -421,6 +421,11 @@ export const methodTable: MethodTable = {
     route: routes.anyReplica,
     handle: ({ snapshots }, request, context) => snapshots.list(request, context),
   },
+  AdoptRepository: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: true }),
+    handle: ({ repository }, request, context) => repository.adopt(request, context),
+  },
   Trim: {
     requires: onCluster('admin'),
     route: routes.partitionLeader({ isIdempotent: true }),

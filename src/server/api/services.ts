@@ -17,6 +17,7 @@ import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
 import { DiagnoseMethod, type DiagnoseParts } from './admin/diagnose-method.js';
 import { GrowthMethod } from './admin/growth-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
+import { RepositoryMethods } from './admin/repository-methods.js';
 import { SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
 import { StreamGrowth } from './admin/stream-growth.js';
 import { TransferMethod, type TransferredReplica } from './admin/transfer-method.js';
@@ -133,6 +134,7 @@ interface AdminServices {
   readonly streamGrowth: StreamGrowth;
   readonly growth: GrowthMethod;
   readonly snapshots: SnapshotMethods;
+  readonly repository: RepositoryMethods;
   readonly transfers: TransferMethod;
   readonly verification: VerifyMethod;
   readonly membership: MembershipMethods;
@@ -309,6 +311,7 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
     }),
     diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, serviceFindings }),
     snapshots: new SnapshotMethods(parts),
+    repository: new RepositoryMethods({ ...parts, membership: parts.cluster.membership }),
     transfers: new TransferMethod({
       clock: environment.clock,
       nodeId,

@@ -113,7 +113,8 @@ export function formationRecordOf(plan: RestorePlan): FormationRecord {
       linkAddress,
       softwareVersion: '',
       featureLevel: supportedFeatureLevel,
-      repositoryId: '',
+      // The new cluster pins the repository from which it was restored, whatever its nodes see when they start.
+      repositoryId: plan.repositoryId,
     })),
   };
 }

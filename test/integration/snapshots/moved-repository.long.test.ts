@@ -5,6 +5,7 @@
 import { cpSync, existsSync, readFileSync, renameSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { isLogboomError } from '../../../src/lib/base/errors.js';
 import { pause } from '../support/cluster-hosts.js';
 import { testSeed } from '../support/random.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
@@ -29,6 +30,10 @@ function copyLive(from: string, to: string): void {
   }
 }
 
+function unlessMismatch(error: unknown): void {
+  if (!isLogboomError(error, 'REPOSITORY_MISMATCH')) throw error;
+}
+
 test.runIf(isSoak).each([
   ['to an empty place', false],
   ['by a copy that has its identity', true],
@@ -48,10 +53,13 @@ test.runIf(isSoak).each([
     await running.during(host.process.started());
     await running.settled();
     if (moved === 2) break;
-    for (const id of [1, 2]) await running.during(client.cluster.createSnapshot(id));
+    // A leader that sees a repository with another id takes no snapshot there.
+    for (const id of [1, 2]) await running.during(client.cluster.createSnapshot(id).catch(unlessMismatch));
     await running.during(
       until(client, 'trimming is held', ({ replicas }) =>
-        replicas.some(({ trimHeldBecause }) => trimHeldBecause.includes('has not proved that it sees')),
+        replicas.some(({ trimHeldBecause }) =>
+          /has not proved that it sees|is not this cluster's/.test(trimHeldBecause),
+        ),
       ),
     );
     const heldAt = await trimPoints(running);
@@ -63,6 +71,8 @@ test.runIf(isSoak).each([
   renameSync(from, `${from}.gone`);
   const identity = (place: string): string => readFileSync(path.join(place, 'repository.json'), 'utf8');
   expect(identity(to) === identity(`${from}.gone`)).toBe(isCopied);
+  await running.during(client.cluster.adoptRepository({ allowEmpty: !isCopied }));
+  await running.during(pause(1000));
   // The last step of the move. A node that is killed before the metadata names its new repository rightly holds every trim, and it
   // reports that once a second, when it has seen an archived snapshot there.
   await running.snapshotAndTrim();

@@ -119,6 +119,7 @@ const expected: Readonly<
   RemoveNode: { cluster: ['admin'] },
   ReplaceNode: { cluster: ['admin'] },
   MovePartition: { cluster: ['admin'] },
+  AdoptRepository: { cluster: ['admin'] },
   SetClusterSetting: { cluster: ['admin'] },
 };
 
@@ -204,6 +205,7 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   RemoveNode: () => ({ node: 1 }),
   ReplaceNode: () => ({ node: 1 }),
   MovePartition: () => ({ partition: 1, fromNode: 1, toNode: 2 }),
+  AdoptRepository: () => ({}),
   SetClusterSetting: () => ({ name: 'moves-max', value: '1' }),
 };
 

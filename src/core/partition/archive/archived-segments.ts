@@ -132,11 +132,11 @@ export class ArchivedSegments {
     await this.#inProgress;
   }
 
-  /** @throws LogboomError REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE */
+  /** The archive to read from. @throws LogboomError REPOSITORY_NOT_CONFIGURED, REPOSITORY_UNAVAILABLE */
   get archive(): PartitionArchive {
     const { repository, partitionId } = this.#parts;
     if (repository === undefined) throw noRepository(partitionId);
-    return repository.archive(partitionId);
+    return repository.readable(partitionId);
   }
 
   /**
@@ -183,11 +183,13 @@ export class ArchivedSegments {
   }
 
   async #repair(segment: ManifestSegment): Promise<void> {
-    const { environment, segments, committed, signal } = this.#parts;
+    const { partitionId, environment, repository, segments, committed, signal } = this.#parts;
     if (await this.archive.isSound(segment, signal)) return;
     if (await this.isRetired(segment.id, committed.state.archivedLsn, signal)) return;
+    const own = repository?.archive(partitionId);
+    await own?.requireSameRepository({ signal });
     const bytes = await segments.load(segment, signal);
-    await this.archive.repairSegment(segment, bytes, signal);
+    await own?.repairSegment(segment, bytes, signal);
     environment.logger.warn('a damaged or missing segment in the snapshot repository was repaired', {
       object: segment.name,
     });

@@ -214,6 +214,7 @@ export class Archiver {
     const release = await repository.takeSlot(signal);
     const unpin = this.#parts.segments.files.pin(replica.raftStatus.applied);
     try {
+      await archive.requireSameRepository({ signal });
       this.#hasAskedForCheckpoint = true;
       const checkpoint = await this.#parts.checkpoint();
       const { state, lsn, term, confState } = checkpoint;
@@ -248,6 +249,7 @@ export class Archiver {
         await state.close();
       }
       const manifest = await archive.readBack(name, { signal });
+      await archive.requireSameRepository({ signal });
       await this.#parts.agreement.confirmState(lsn, signal);
       // Confirm before committing the archived LSN, so that a confirmed snapshot covers every trimmed entry.
       await archive.confirm(manifest, name, { signal });

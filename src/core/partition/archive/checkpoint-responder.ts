@@ -32,7 +32,7 @@ export class CheckpointResponder {
       if (replica.raftStatus.leader === from) replica.fail(noMajority(partitionId, message.lsn));
     } else if (message?.type === 'report') {
       // Accept reports from members only, so that the group's size bounds the stored reports.
-      if (replica.isLeader && membersOf(replica.confState).includes(from))
+      if (membersOf(replica.confState).includes(from))
         this.#parts.agreement.reports.add(from, message, environment.clock.monotonicMs());
     } else if (message?.type === 'short-of-space' || message?.type === 'purging') {
       if (membersOf(replica.confState).includes(from))

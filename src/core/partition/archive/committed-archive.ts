@@ -81,6 +81,7 @@ export class CommittedArchive {
   async verify(repository: RepositoryAccess, { archivedLsn, manifest }: ArchiveState): Promise<Manifest> {
     const { signal } = this.#parts;
     const archived = repository.archive(this.#parts.partitionId);
+    await archived.requireSameRepository({ signal });
     try {
       const found = await archived.readBack(manifest, { signal });
       // The group has committed that this snapshot was confirmed, so a lost confirmation may be written again.

@@ -10,10 +10,12 @@ import type { RemoteSegments } from '../segments/remote-segments.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import type { ArchivedSegments } from './archived-segments.js';
 import type { ArchivingContext } from './archiving-context.js';
+import type { EvictionProof } from './eviction-proof.js';
 
 export interface RemoteReadsParts extends ArchivingContext {
   readonly archived: ArchivedSegments;
   readonly segments: Pick<ReplicaSegments, 'fetch'>;
+  readonly proof: Pick<EvictionProof, 'covers'>;
 }
 
 export class RemoteReads implements RemoteSegments {
@@ -45,11 +47,11 @@ export class RemoteReads implements RemoteSegments {
   }
 
   async isKept(segment: PlacedSegment, signal: AbortSignal): Promise<boolean> {
-    const { committed, archived } = this.#parts;
+    const { committed, archived, proof } = this.#parts;
     if (segment.sealLsn > committed.state.archivedLsn || committed.isLost) return false;
     const object = (await archived.names.current(archived.archive, signal)).get(segment.id);
     if (object === undefined) return false;
-    if (await archived.archive.isSound(object, signal)) return true;
+    if (await archived.archive.isSound(object, signal)) return proof.covers(segment.sealLsn, signal);
     archived.suspect(segment.id);
     return false;
   }
@@ -88,6 +90,8 @@ export class RemoteReads implements RemoteSegments {
       return await segments.fetch(segment, signal);
     } catch (error) {
       if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE')) throw error;
+      // Another repository than the cluster's proves no loss.
+      await this.#requireOwnRepository(segment, signal);
       if (await archived.isRetired(segment.id, segment.sealLsn, signal).catch(() => false)) {
         const facts = { partition: partitionId, ...factsOf(segment) };
         const message = `${recordsOf(segment)} have just been rewritten or deleted; try again.`;
@@ -100,6 +104,15 @@ export class RemoteReads implements RemoteSegments {
           `${error.message}. See "An object is lost" in docs/operate/tiering.md.`,
         { facts: { partition: partitionId, ...factsOf(segment) } },
       );
+    }
+  }
+
+  async #requireOwnRepository(segment: PlacedSegment, signal: AbortSignal): Promise<void> {
+    const { repository, partitionId } = this.#parts;
+    try {
+      await repository?.archive(partitionId).requireSameRepository({ signal });
+    } catch (error) {
+      throw isLogboomError(error) && !signal.aborted ? this.unavailable(segment, problemOf(error), error) : error;
     }
   }
 

@@ -1,4 +1,7 @@
-/** A node's access to the snapshot repository. It connects when it can, and periodically rechecks the id. */
+/**
+ * A node's access to the snapshot repository. It connects when it can, and periodically rechecks the id. A repository
+ * that is not the cluster's is only read (safety rule "A cluster knows its repository").
+ */
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
@@ -10,11 +13,15 @@ import type { PartitionArchive, SnapshotRepository } from '../../snapshot/index.
 export interface RepositoryAccess {
   /** The location for display, without secrets; empty if it is not known yet. */
   readonly location: string;
-  /** The id of the repository to which the node has recently verified access; empty if there is none. */
+  /** The id of the repository that the node has recently reached, even if it is not the cluster's; otherwise empty. */
+  readonly seenId: string;
+  /** This equals `seenId` while there is no `problem`, and is empty otherwise. */
   readonly verifiedId: string;
+  /** Whether the cluster has pinned the repository of `verifiedId`. */
+  readonly isPinned: boolean;
   /**
    * The repository id to record in the metadata, where it counts while this node is unreachable. It equals
-   * `verifiedId`, but is empty while the repository lacks a snapshot that one of the node's groups relies on. The id
+   * `seenId`, but is empty while the repository lacks a snapshot that one of the node's groups relies on. The id
    * alone proves too little, because a copy of the repository has the same id.
    */
   readonly recordableId: string;
@@ -24,14 +31,29 @@ export interface RepositoryAccess {
   readonly problem: string;
   /** Resolves when the first check after the start has succeeded or failed. */
   readonly firstCheck: Promise<unknown>;
-  /** @throws LogboomError REPOSITORY_UNAVAILABLE */
+  /** @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_MISMATCH */
   archive(partitionId: PartitionId): PartitionArchive;
+  /**
+   * Like `archive`, but the repository need not be the cluster's, so the caller must not write or delete. A segment is
+   * checked against its hash, and may therefore come from a copy, as it does during a move.
+   *
+   * @throws LogboomError REPOSITORY_UNAVAILABLE
+   */
+  readable(partitionId: PartitionId): PartitionArchive;
   /** Waits for one of the node's snapshot slots, and returns its release function. Rejects when `signal` aborts. */
   takeSlot(signal: AbortSignal): Promise<() => void>;
 }
 
+/** What the cluster's metadata says about its repository. */
+export interface RepositoryPin {
+  /** The id is empty while the cluster has no repository, or this node has no metadata. */
+  readonly repositoryId: string;
+}
+
 export interface RepositoryConnectionOptions {
   readonly clusterId: string;
+  /** Replicas that run without a cluster's metadata have no pin, and keep to the first repository that they reach. */
+  readonly pin?: (() => RepositoryPin) | undefined;
   /** Names the repository until it has been reached. */
   readonly location?: string;
   /** Opens the repository again and reads its id. */
@@ -64,6 +86,7 @@ export class RepositoryConnection implements RepositoryAccess {
   readonly #archives = new Map<PartitionId, PartitionArchive>();
   readonly #missing = new Set<PartitionId>();
   #problem = notReachedYet;
+  #loggedMismatch = '';
   #reachedMs = 0;
   #loop: Promise<void> | undefined;
 
@@ -86,12 +109,27 @@ export class RepositoryConnection implements RepositoryAccess {
     return this.#repository?.description ?? this.#options.location ?? '';
   }
 
+  get seenId(): string {
+    return this.#outage === '' ? (this.#repository?.id ?? '') : '';
+  }
+
   get verifiedId(): string {
-    return this.problem === '' ? (this.#repository?.id ?? '') : '';
+    return this.problem === '' ? this.seenId : '';
+  }
+
+  get isPinned(): boolean {
+    return this.verifiedId !== '' && this.#options.pin?.().repositoryId !== '';
+  }
+
+  /** Describes how the repository that the node has reached differs from the cluster's; empty if it does not. */
+  get mismatch(): string {
+    const [seenId, pinnedId] = [this.seenId, this.#options.pin?.().repositoryId ?? ''];
+    if (seenId === '' || pinnedId === '' || seenId === pinnedId) return '';
+    return `${this.location} is not this cluster's snapshot repository: its id is ${seenId}, and not ${pinnedId}`;
   }
 
   get recordableId(): string {
-    return this.#missing.size === 0 ? this.verifiedId : '';
+    return this.#missing.size === 0 ? this.seenId : '';
   }
 
   noteArchived(partitionId: PartitionId, isThere: boolean): void {
@@ -100,6 +138,10 @@ export class RepositoryConnection implements RepositoryAccess {
   }
 
   get problem(): string {
+    return this.#outage || this.mismatch;
+  }
+
+  get #outage(): string {
     if (this.#problem !== '') return this.#problem;
     // A hung check reports no failure, so the last successful check must expire.
     const sinceMs = this.#environment.clock.monotonicMs() - this.#reachedMs;
@@ -108,7 +150,13 @@ export class RepositoryConnection implements RepositoryAccess {
   }
 
   archive(partitionId: PartitionId): PartitionArchive {
-    const { problem } = this;
+    const { mismatch } = this;
+    if (mismatch === '') return this.readable(partitionId);
+    throw new LogboomError('REPOSITORY_MISMATCH', mismatch, { facts: { repository: this.location } });
+  }
+
+  readable(partitionId: PartitionId): PartitionArchive {
+    const problem = this.#outage;
     if (this.#repository === undefined || problem !== '') {
       throw new LogboomError('REPOSITORY_UNAVAILABLE', problem, { retryAfterMs: this.#options.retryMsMin });
     }
@@ -137,13 +185,11 @@ export class RepositoryConnection implements RepositoryAccess {
     while (!signal.aborted) {
       const check = this.#check();
       if (this.isConnecting) this.firstCheck = check;
-      const isReachable = await check;
-      failures = isReachable ? 0 : failures + 1;
-      await sleep(
-        clock,
-        isReachable ? checkEveryMs : backoffMs({ minMs: retryMsMin, maxMs: retryMsMax }, failures),
-        signal,
-      );
+      // A mismatch is checked again as soon as a failure is, because the right file system may be about to be mounted.
+      const isWell = (await check) && !this.#logMismatch();
+      failures = isWell ? 0 : failures + 1;
+      const retryMs = (): number => backoffMs({ minMs: retryMsMin, maxMs: retryMsMax }, failures);
+      await sleep(clock, isWell ? checkEveryMs : retryMs(), signal);
     }
   }
 
@@ -153,15 +199,15 @@ export class RepositoryConnection implements RepositoryAccess {
     try {
       const repository = await this.#options.open(signal);
       const before = this.#repository;
-      if (before !== undefined && before.id !== repository.id) {
-        // A different repository is now at this location, and it lacks the archived snapshots.
-        this.#reportProblem(
-          `the id of the snapshot repository has changed from ${before.id} to ${repository.id}; if its file ` +
-            'system was not mounted yet when this node started, restart the node',
-        );
-        return false;
+      if (before?.id !== repository.id) {
+        if (before !== undefined && this.#options.pin === undefined) {
+          this.#reportProblem(`the id of the snapshot repository has changed from ${before.id} to ${repository.id}`);
+          return false;
+        }
+        this.#repository = repository;
+        this.#archives.clear();
+        this.#missing.clear();
       }
-      this.#repository ??= repository;
       if (this.#problem !== '') logger.info('snapshot repository reached', { repository: repository.id });
       this.#problem = '';
       this.#reachedMs = this.#environment.clock.monotonicMs();
@@ -170,6 +216,15 @@ export class RepositoryConnection implements RepositoryAccess {
       if (!signal.aborted) this.#reportProblem(repositoryProblemOf(error));
       return false;
     }
+  }
+
+  /** Returns whether there is a mismatch, and logs it if it is new. */
+  #logMismatch(): boolean {
+    const { mismatch } = this;
+    if (mismatch !== '' && mismatch !== this.#loggedMismatch)
+      this.#environment.logger.warn('the snapshot repository cannot be used', { problem: mismatch });
+    this.#loggedMismatch = mismatch;
+    return mismatch !== '';
   }
 
   #reportProblem(problem: string): void {

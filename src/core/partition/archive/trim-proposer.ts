@@ -4,8 +4,6 @@
  * snapshot back once more before it proposes.
  */
 import { asLsn, type Lsn, type ReplicaId } from '../../../lib/base/ids.js';
-import { sleep } from '../../../lib/base/ports/clock.js';
-import { askEveryMs } from '../checkpoint/state-agreement.js';
 import { holdsText, trimHolds, type TrimHold } from '../common/trim-holds.js';
 import type { Archiver } from './archiver.js';
 import type { ArchivingContext } from './archiving-context.js';
@@ -13,27 +11,14 @@ import type { BootstrapHolds } from './bootstrap-holds.js';
 import type { RepositoryAccess } from './repository-access.js';
 import type { SpacePressure } from './space-pressure.js';
 import { proposeTrim, withArchived, type ArchivedAt, type TrimProposal } from './trim.js';
+import { silenceMs, type HeardOf, type VoterAccess } from './voter-access.js';
 
 export interface TrimProposerParts extends ArchivingContext {
   readonly archiver: Pick<Archiver, 'holds'>;
   readonly bootstrapHolds: BootstrapHolds;
   readonly pressure: Pick<SpacePressure, 'isOn' | 'neededLsn'>;
-  /** The repository id that the metadata records for another replica's node; empty if there is none. */
-  readonly recordedRepository: (replica: ReplicaId) => string;
+  readonly voters: VoterAccess;
 }
-
-/**
- * Selects the reports that count: those on the snapshot of `lsn`, received since `sinceMs`. With `isAway`, a node
- * without such a report is considered unreachable, and its record in the metadata is used instead.
- */
-interface HeardOf {
-  readonly lsn: Lsn;
-  readonly sinceMs: number;
-  readonly isAway: boolean;
-}
-
-/** How long a leader waits for a node's report before it considers the node unreachable. */
-const silenceMs = 5000;
 
 export class TrimProposer {
   readonly #parts: TrimProposerParts;
@@ -146,7 +131,7 @@ export class TrimProposer {
     let failed = trimHolds.snapshotNotReadable;
     try {
       // Earlier reports may be out of date, so ask again.
-      const heard = await this.#askAgain(repository.verifiedId, archive.archivedLsn);
+      const heard = await this.#parts.voters.ask(repository.verifiedId, archive.archivedLsn);
       // A newer snapshot may have been archived meanwhile. No node has reported on it, so trim at most to `heard.lsn`.
       const relied = this.#parts.committed.state;
       const proposed = this.#decideTrim(repository, this.#unverified(repository.verifiedId, heard));
@@ -171,21 +156,6 @@ export class TrimProposer {
     }
   }
 
-  /** Resolves when the nodes of all voters report access to the repository, or after `silenceMs`. */
-  async #askAgain(repositoryId: string, lsn: Lsn): Promise<HeardOf> {
-    const { clock } = this.#parts.environment;
-    const { signal } = this.#parts;
-    const sinceMs = clock.monotonicMs();
-    for (;;) {
-      const isAway = clock.monotonicMs() - sinceMs >= silenceMs;
-      const heard = { lsn, sinceMs, isAway };
-      if (isAway || this.#unverified(repositoryId, heard).length === 0) return heard;
-      this.#parts.agreement.ask(lsn, undefined);
-      await sleep(clock, askEveryMs, signal);
-      signal.throwIfAborted();
-    }
-  }
-
   get #heardBefore(): HeardOf {
     const ledMs = this.#parts.environment.clock.monotonicMs() - this.#leadershipMs;
     return {
@@ -196,14 +166,6 @@ export class TrimProposer {
   }
 
   #unverified(repositoryId: string, heard = this.#heardBefore): readonly ReplicaId[] {
-    const { replica, recordedRepository } = this.#parts;
-    const { voters, votersOutgoing } = replica.confState;
-    // A node's own report takes precedence. Its record in the metadata counts only after it has had time to report.
-    const repositoryOf = (voter: ReplicaId): string | undefined =>
-      this.#parts.agreement.reports.repositoryOf(voter, heard.lsn, heard.sinceMs) ??
-      (heard.isAway ? recordedRepository(voter) : undefined);
-    const isVerified = (voter: ReplicaId): boolean =>
-      repositoryId !== '' && (voter === replica.replicaId || repositoryOf(voter) === repositoryId);
-    return [...new Set([...voters, ...votersOutgoing])].filter((voter) => !isVerified(voter));
+    return this.#parts.voters.unverified(repositoryId, heard);
   }
 }

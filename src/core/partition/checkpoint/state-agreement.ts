@@ -245,7 +245,7 @@ function judgeCheckpoint(
  */
 const checkpointsMax = 6;
 
-/** The newest reports of each replica, kept by the leader. The size of the group bounds their number. */
+/** The newest reports of each replica, kept by the one that has asked. The size of the group bounds their number. */
 class CheckpointReports {
   readonly #heard = new Map<ReplicaId, Map<Lsn, { readonly report: CheckpointReport; readonly atMs: number }>>();
 

@@ -386,6 +386,7 @@ const messageOf = (error: unknown): string => (error instanceof Error ? error.me
 const unusableReasons: readonly Reason[] = ['SNAPSHOT_CORRUPT', 'SNAPSHOT_NOT_FOUND', 'SNAPSHOT_VERSION_UNSUPPORTED'];
 /** The repository has no usable snapshot, or cannot be accessed. */
 const noRepositoryReasons: readonly Reason[] = [
+  'REPOSITORY_MISMATCH',
   ...unusableReasons,
   'REPOSITORY_NOT_CONFIGURED',
   'REPOSITORY_UNAVAILABLE',

@@ -17,11 +17,13 @@ import type { ArchivingContext } from '../archive/archiving-context.js';
 import { BootstrapHolds } from '../archive/bootstrap-holds.js';
 import { CheckpointResponder } from '../archive/checkpoint-responder.js';
 import { CommittedArchive } from '../archive/committed-archive.js';
+import { EvictionProof } from '../archive/eviction-proof.js';
 import { GarbageCollection } from '../archive/garbage-collection.js';
 import { SnapshotSchedule } from '../archive/snapshot-schedule.js';
 import { SpacePressure } from '../archive/space-pressure.js';
 import { TrimProposer } from '../archive/trim-proposer.js';
 import { UnarchivedAge } from '../archive/unarchived-age.js';
+import { VoterAccess } from '../archive/voter-access.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import { archivingMetrics } from '../common/archiving-metrics.js';
 import { Bootstrap } from '../install/bootstrap.js';
@@ -129,7 +131,9 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     });
     this.#responder = new CheckpointResponder({ ...context, pressure: this.#pressure });
     this.#archivedSegments = new ArchivedSegments({ ...context, segments });
-    this.remoteSegments = new RemoteReads({ ...context, segments, archived: this.#archivedSegments });
+    const voters = new VoterAccess({ ...context, recordedRepository: parts.recordedRepository });
+    const proof = new EvictionProof({ ...context, voters });
+    this.remoteSegments = new RemoteReads({ ...context, segments, proof, archived: this.#archivedSegments });
     this.#archiver = new Archiver({
       ...context,
       segments,
@@ -146,7 +150,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       archiver: this.#archiver,
       pressure: this.#pressure,
       bootstrapHolds: this.#bootstrapHolds,
-      recordedRepository: parts.recordedRepository,
+      voters,
     });
     this.purge = new ArchivePurge({
       ...context,

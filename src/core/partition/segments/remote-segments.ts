@@ -14,8 +14,8 @@ export interface RemoteSegments {
   /** Reads the file and checks its hash. A damaged or missing object is replaced if another replica still has the file. */
   readWhole(segment: PlacedSegment, signal: AbortSignal): Promise<Uint8Array>;
   /**
-   * Whether an archived snapshot names the segment, and its object was read back just now. Only then may a replica
-   * delete its file.
+   * Whether an archived snapshot in the cluster's repository names the segment, all voters can read that snapshot, and
+   * the object was read back just now. Only then may a replica delete its file.
    */
   isKept(segment: PlacedSegment, signal: AbortSignal): Promise<boolean>;
   /** Returns the REPOSITORY_UNAVAILABLE error for a reader that has timed out. */

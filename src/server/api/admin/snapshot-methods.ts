@@ -47,9 +47,9 @@ export class SnapshotMethods {
     const id = asPartitionId(partition);
     const { archivedManifest } = replicaOf(id).status;
     if (repository === undefined) throw noRepository(id);
-    const manifests = await orAborted(repository.archive(id).manifests(), signal);
+    const manifests = await orAborted(repository.readable(id).manifests(), signal);
     return {
-      repositoryId: repository.verifiedId,
+      repositoryId: repository.seenId,
       snapshots: manifests.map(({ name, lsn, term }) => ({
         manifest: name,
         lsn,

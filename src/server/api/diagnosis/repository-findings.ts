@@ -2,6 +2,8 @@
 import type { Cause, Node } from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import { finding, type Finding } from './finding.js';
 
+const meanwhile = 'Until then appends go on, but no log is trimmed and no history leaves the disks.';
+
 /** Nodes with the same problem share one finding. */
 export function repositoryFindings(nodes: readonly Node[]): Finding[] {
   const hasStreams = nodes.some(({ streamCount }) => streamCount > 0);
@@ -23,6 +25,28 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         what: `${reporters.map(({ name }) => name).join(', ')} cannot use the snapshot repository: ${message}`,
         action:
           'Fix the cause; see docs/operate/object-storage.md. Nodes retry automatically. Snapshots and trimming wait until then.',
+        nodes,
+        details: { cause: message },
+      });
+    case 'MISMATCH':
+      return finding({
+        code: 'REPOSITORY_MISMATCH',
+        severity: 'degraded',
+        what: `${reporters.map(({ name }) => name).join(', ')}: ${message}`,
+        action:
+          'Mount the cluster’s repository, or correct snapshots.repository. If you have moved it or it is lost, run ' +
+          `\`logboom snapshot adopt-repository\` once all nodes see the new one. ${meanwhile}`,
+        nodes,
+        details: { cause: message },
+      });
+    case 'PRIVATE':
+      return finding({
+        code: 'REPOSITORY_MISMATCH',
+        severity: 'degraded',
+        what: message,
+        action:
+          'Set snapshots.repository on every node to the same storage. Local directories on different machines are not, even with ' +
+          `the same path. ${meanwhile}`,
         nodes,
         details: { cause: message },
       });

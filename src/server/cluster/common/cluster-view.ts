@@ -1,11 +1,17 @@
 /** This node's view of the cluster: the newest table, replica locations and leaders. Any of it may be outdated. */
 import { firstFeatureLevel } from '../../../lib/base/feature-level.js';
-import { partitionsOfSlots, presentNodes } from '../../../core/metadata/index.js';
+import {
+  hasPrivateRepositories,
+  partitionsOfSlots,
+  presentNodes,
+  repositoryOfCluster,
+} from '../../../core/metadata/index.js';
 import { appliedState } from './local-replicas.js';
 import { settledOn } from './own-replicas.js';
 import { metadataPartition } from './replicas.js';
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { ClusterState, NodeView, PartitionView } from '../../../core/metadata/index.js';
+import type { RepositoryPin } from '../../../core/partition/index.js';
 import type { LocalReplicas } from './local-replicas.js';
 import type { ReplicaDirectory } from './replica-directory.js';
 
@@ -24,11 +30,17 @@ export interface ClusterViewParts {
   };
 }
 
+export interface ClusterRepository extends RepositoryPin {
+  /** Whether none is pinned because the nodes see different ones. */
+  readonly isPrivate: boolean;
+}
+
 export class ClusterView {
   readonly #parts: ClusterViewParts;
   #state: ClusterState | undefined;
   #slotPartitions: readonly PartitionId[] = [];
   #settled: ReadonlySet<PartitionId> = new Set();
+  #repository: ClusterRepository = { repositoryId: '', isPrivate: false };
 
   constructor(parts: ClusterViewParts) {
     this.#parts = parts;
@@ -39,6 +51,11 @@ export class ClusterView {
     if (state.slots !== this.#state?.slots) this.#slotPartitions = partitionsOfSlots(state.slots);
     this.#state = state;
     this.#settled = settledOn(state, this.#parts.nodeId);
+    this.#repository = { repositoryId: repositoryOfCluster(state), isPrivate: hasPrivateRepositories(state) };
+  }
+
+  get repository(): ClusterRepository {
+    return this.#repository;
   }
 
   /** The newest table, from this node's replica or from another node; undefined before there is one. */

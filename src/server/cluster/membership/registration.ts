@@ -4,6 +4,7 @@
 import * as z from 'zod';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
+import { repositoryOfCluster } from '../../../core/metadata/index.js';
 import { nodeDescriptionSchema } from '../common/formation-record.js';
 import { notMetadataLeader } from '../common/metadata-proposals.js';
 import type { NodeId } from '../../../lib/base/ids.js';
@@ -68,6 +69,7 @@ export function registrationHandler(parts: () => Omit<RegistrationParts, 'self'>
         throw new LogboomError('INVALID_ARGUMENT', 'the request describes a node other than its sender');
       }
       const { repositoryOfVersion } = node;
+      await pinRepository(known);
       await known.proposals.propose(
         repositoryOfVersion === undefined
           ? { type: 'register-node', clusterId: known.clusterId, node }
@@ -109,6 +111,7 @@ export async function registerRepository(
   known: NodeView,
 ): Promise<void> {
   if (proposals.isLeader) {
+    await pinRepository({ proposals, view });
     await proposals.propose(repositoryUpdate(known, known.version));
     return;
   }
@@ -116,6 +119,18 @@ export async function registerRepository(
   // A leader of an older build reads the whole description.
   const request = { ...known, repositoryOfVersion: known.version };
   if (nodeId !== undefined) await call(nodeId, new TextEncoder().encode(JSON.stringify(request)));
+}
+
+/**
+ * On the metadata leader, pins the repository that all nodes have recorded, if none is pinned yet. It must run before a
+ * record is changed, so that a cluster that is upgraded pins the repository that it had, and not an empty mount point.
+ *
+ * @throws LogboomError NOT_LEADER; REPOSITORY_MISMATCH if this node's table is out of date
+ */
+export async function pinRepository({ proposals, view }: Pick<RegistrationParts, 'proposals' | 'view'>): Promise<void> {
+  if (!proposals.isLeader || view.state?.repositoryId !== '') return;
+  const repositoryId = repositoryOfCluster(view.state);
+  if (repositoryId !== '') await proposals.propose({ type: 'set-repository', repositoryId, expectedRepositoryId: '' });
 }
 
 function repositoryUpdate({ id, repositoryId }: NodeDescription, expectedVersion: number): UpdateNodeCommand {

@@ -12,7 +12,7 @@
  */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { sleep, untilNextRoundMs } from '../../../lib/base/ports/clock.js';
-import { registerRepository, type RegistrationParts } from './registration.js';
+import { pinRepository, registerRepository, type RegistrationParts } from './registration.js';
 import type { RepositoryAccess } from '../../../core/partition/index.js';
 
 const checkEveryMs = 1000;
@@ -37,7 +37,7 @@ export function verifiedRepository({ recorded, seen, unreachableForMs }: Reposit
   return unreachableForMs < withdrawAfterMs ? recorded : '';
 }
 
-/** Ends when `parts.signal` aborts. */
+/** Also pins the cluster's repository while this node leads the metadata. Ends when `parts.signal` aborts. */
 export async function keepRepositoryVerified(
   parts: RegistrationParts,
   repository: Pick<RepositoryAccess, 'recordableId'> | undefined,
@@ -55,11 +55,12 @@ export async function keepRepositoryVerified(
       const repositoryId = verifiedRepository({ recorded: known.repositoryId, seen, unreachableForMs });
       try {
         if (repositoryId !== known.repositoryId) await registerRepository(parts, { ...known, repositoryId });
+        await pinRepository(parts);
         problem = '';
       } catch (error) {
         if (!isLogboomError(error)) throw error;
-        // The node's entry has changed meanwhile. The next check uses the new one.
-        const isOutdated = error.reason === 'METADATA_VERSION_MISMATCH';
+        // The table has changed meanwhile. The next check uses the new one.
+        const isOutdated = error.reason === 'METADATA_VERSION_MISMATCH' || error.reason === 'REPOSITORY_MISMATCH';
         if (!error.retryable && !isOutdated && error.message !== problem)
           logger.warn('snapshot repository report rejected by the metadata leader', { error: error.message });
         problem = error.message;

@@ -18,7 +18,7 @@ test('a former leader learns from later snapshots that a lost object is back', a
     jitter: 1,
     signal: new AbortController().signal,
     replica: { isLeader: false },
-    repository: { problem: '', archive: () => ({ read: async (name: string) => manifests[name] }) },
+    repository: { problem: '', readable: () => ({ read: async (name: string) => manifests[name] }) },
     committed,
   } as unknown as ArchivedSegmentsParts);
   const lostAfter = async (manifest: string): Promise<number[]> => {

@@ -76,4 +76,42 @@ describe('the record of which repository a node sees', () => {
     stopping.abort();
     await kept;
   });
+
+  /** Runs node 1, the metadata leader, in a cluster whose nodes have these records. Returns the pin and its record. */
+  async function pinAfter(records: readonly string[], seen: string): Promise<unknown[]> {
+    const cluster = new Cluster();
+    const nodes = records.map((repositoryId, at) => describeNode(at + 1, { repositoryId }));
+    cluster.accept(initialize(nodes));
+    const propose = async (command: MetadataCommand) => expectApplied(cluster.apply(command));
+    const [clock, stopping] = [new ManualClock(), new AbortController()];
+    const parts = {
+      environment: { clock, logger: noLogger },
+      clusterId,
+      self: nodes[0]!,
+      view: {
+        get state() {
+          return cluster.state;
+        },
+        metadataLeader: asNodeId(1),
+      },
+      proposals: { isLeader: true, propose } as unknown as MetadataProposals,
+      call: () => expect.unreachable('the leader calls nobody'),
+      signal: stopping.signal,
+    };
+    const kept = keepRepositoryVerified(parts, { recordableId: seen });
+    await clock.advance(2000);
+    stopping.abort();
+    await kept;
+    return [cluster.state.repositoryId, cluster.state.nodes.get(asNodeId(1))?.repositoryId];
+  }
+
+  it('pins the repository once all nodes see it', async () => {
+    expect(await pinAfter(['', shared, shared], shared)).toEqual([shared, shared]);
+    expect(await pinAfter(['', shared, ''], shared)).toEqual(['', shared]);
+    expect(await pinAfter(['', shared, shared], other)).toEqual(['', other]);
+  });
+
+  it('pins the repository that an older release has recorded, although the upgraded node sees another', async () => {
+    expect(await pinAfter([shared], other)).toEqual([shared, other]);
+  });
 });

@@ -231,6 +231,17 @@ export interface ListSnapshotsResponse {
   readonly repositoryId: string;
 }
 
+export interface AdoptRepositoryRequest {
+  /** Accepts a repository that has no snapshot of this cluster. */
+  readonly allowEmpty: boolean;
+}
+
+export interface AdoptRepositoryResponse {
+  readonly repositoryId: string;
+  /** Empty if the cluster had none, and equal to `repository_id` if nothing has changed. */
+  readonly previousRepositoryId: string;
+}
+
 export interface Snapshot {
   readonly manifest: string;
   readonly lsn: number;
@@ -318,7 +329,7 @@ export interface Node {
   /** How much longer retention by age is paused because the node's clock jumped; 0 if it is not paused. */
   readonly retentionPausedMs: number;
   /**
-   * What the node has found in checking its snapshot repository: UNUSABLE, OTHER_CLUSTERS or EMPTY_BESIDE_OTHERS.
+   * What the node has found in checking its snapshot repository: UNUSABLE, MISMATCH and others.
    * Not set: nothing.
    */
   readonly repositoryProblem:
@@ -2960,6 +2971,128 @@ export const ListSnapshotsResponse: MessageFns<ListSnapshotsResponse> = {
     const message = createBaseListSnapshotsResponse() as any;
     message.snapshots = object.snapshots?.map((e) => Snapshot.fromPartial(e)) || [];
     message.repositoryId = object.repositoryId ?? "";
+    return message;
+  },
+};
+
+function createBaseAdoptRepositoryRequest(): AdoptRepositoryRequest {
+  return { allowEmpty: false };
+}
+
+export const AdoptRepositoryRequest: MessageFns<AdoptRepositoryRequest> = {
+  encode(message: AdoptRepositoryRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.allowEmpty !== false) {
+      writer.uint32(8).bool(message.allowEmpty);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AdoptRepositoryRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAdoptRepositoryRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.allowEmpty = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<AdoptRepositoryRequest>): AdoptRepositoryRequest {
+    return AdoptRepositoryRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AdoptRepositoryRequest>): AdoptRepositoryRequest {
+    const message = createBaseAdoptRepositoryRequest() as any;
+    message.allowEmpty = object.allowEmpty ?? false;
+    return message;
+  },
+};
+
+function createBaseAdoptRepositoryResponse(): AdoptRepositoryResponse {
+  return { repositoryId: "", previousRepositoryId: "" };
+}
+
+export const AdoptRepositoryResponse: MessageFns<AdoptRepositoryResponse> = {
+  encode(message: AdoptRepositoryResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.repositoryId !== "") {
+      writer.uint32(10).string(message.repositoryId);
+    }
+    if (message.previousRepositoryId !== "") {
+      writer.uint32(18).string(message.previousRepositoryId);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): AdoptRepositoryResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseAdoptRepositoryResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.repositoryId = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.previousRepositoryId = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<AdoptRepositoryResponse>): AdoptRepositoryResponse {
+    return AdoptRepositoryResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<AdoptRepositoryResponse>): AdoptRepositoryResponse {
+    const message = createBaseAdoptRepositoryResponse() as any;
+    message.repositoryId = object.repositoryId ?? "";
+    message.previousRepositoryId = object.previousRepositoryId ?? "";
     return message;
   },
 };
@@ -5817,6 +5950,15 @@ export const ClusterServiceDefinition = {
       requestType: ListSnapshotsRequest as typeof ListSnapshotsRequest,
       requestStream: false,
       responseType: ListSnapshotsResponse as typeof ListSnapshotsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /** Makes the snapshot repository that the nodes see now the cluster's own, after a move or a loss. */
+    adoptRepository: {
+      name: "AdoptRepository",
+      requestType: AdoptRepositoryRequest as typeof AdoptRepositoryRequest,
+      requestStream: false,
+      responseType: AdoptRepositoryResponse as typeof AdoptRepositoryResponse,
       responseStream: false,
       options: {},
     },

@@ -1,0 +1,56 @@
+/**
+ * Proves, on any replica, that the archived snapshot may hold the only copy of its segments. This takes what a trim
+ * takes: every voter's node can read the snapshot, and it has just been read back. The cluster must also have pinned the
+ * repository.
+ */
+import { orAborted } from '../../../lib/async/abort.js';
+import type { Lsn } from '../../../lib/base/ids.js';
+import { unlessUnusable } from '../../snapshot/index.js';
+import type { ArchivingContext } from './archiving-context.js';
+import type { RepositoryAccess } from './repository-access.js';
+import { silenceMs, type VoterAccess } from './voter-access.js';
+
+export interface EvictionProofParts extends ArchivingContext {
+  readonly voters: VoterAccess;
+}
+
+/** The outcome of an attempt is reused for a while, because a proof lists all objects and many files may be due. */
+interface Outcome {
+  readonly repositoryId: string;
+  readonly lsn: Lsn;
+  readonly isProved: boolean;
+  readonly untilMs: number;
+}
+
+export class EvictionProof {
+  readonly #parts: EvictionProofParts;
+  #last: Outcome | undefined;
+
+  constructor(parts: EvictionProofParts) {
+    this.#parts = parts;
+  }
+
+  /** Whether the proof holds for a snapshot of that LSN or a later one. @throws LogboomError if the repository fails */
+  async covers(lsn: number, signal: AbortSignal): Promise<boolean> {
+    const { repository, environment } = this.#parts;
+    if (repository?.isPinned !== true) return false;
+    const last = this.#last;
+    const isRecent = last?.repositoryId === repository.verifiedId && environment.clock.monotonicMs() < last.untilMs;
+    if (isRecent && last.lsn >= lsn) return last.isProved;
+    this.#last = await orAborted(this.#prove(repository), signal);
+    return this.#last.isProved && this.#last.lsn >= lsn;
+  }
+
+  async #prove(repository: RepositoryAccess): Promise<Outcome> {
+    const { partitionId, environment, options, committed, voters, signal } = this.#parts;
+    const { archivedLsn: lsn, manifest } = committed.state;
+    const repositoryId = repository.verifiedId;
+    const heard = await voters.ask(repositoryId, lsn);
+    const archive = repository.archive(partitionId);
+    await archive.requireSameRepository({ signal });
+    const isWhole = (await archive.readBack(manifest, { signal }).catch(unlessUnusable)) !== undefined;
+    const isProved = isWhole && repository.isPinned && voters.unverified(repositoryId, heard).length === 0;
+    const untilMs = environment.clock.monotonicMs() + (isProved ? options.verifyAccessMs : silenceMs);
+    return { repositoryId, lsn, isProved, untilMs };
+  }
+}

@@ -1,0 +1,62 @@
+/**
+ * Finds out whether the nodes of all voters can read a snapshot, in the same repository as this node. A snapshot that
+ * only one node can read is useless to the others, so a log is trimmed and a file is given up only with this proof.
+ */
+import type { Lsn, ReplicaId } from '../../../lib/base/ids.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import { askEveryMs } from '../checkpoint/state-agreement.js';
+import type { ArchivingContext } from './archiving-context.js';
+
+export interface VoterAccessParts extends ArchivingContext {
+  /** The repository id that the metadata records for another replica's node; empty if there is none. */
+  readonly recordedRepository: (replica: ReplicaId) => string;
+}
+
+/**
+ * Selects the reports that count: those on the snapshot of `lsn`, received since `sinceMs`. With `isAway`, a node
+ * without such a report is considered unreachable, and its record in the metadata is used instead.
+ */
+export interface HeardOf {
+  readonly lsn: Lsn;
+  readonly sinceMs: number;
+  readonly isAway: boolean;
+}
+
+/** How long a replica waits for a node's report before it considers the node unreachable. */
+export const silenceMs = 5000;
+
+export class VoterAccess {
+  readonly #parts: VoterAccessParts;
+
+  constructor(parts: VoterAccessParts) {
+    this.#parts = parts;
+  }
+
+  /** Resolves when the nodes of all voters report access to the repository, or after `silenceMs`. */
+  async ask(repositoryId: string, lsn: Lsn): Promise<HeardOf> {
+    const { clock } = this.#parts.environment;
+    const { signal } = this.#parts;
+    const sinceMs = clock.monotonicMs();
+    for (;;) {
+      const isAway = clock.monotonicMs() - sinceMs >= silenceMs;
+      const heard = { lsn, sinceMs, isAway };
+      if (isAway || this.unverified(repositoryId, heard).length === 0) return heard;
+      this.#parts.agreement.ask(lsn, undefined);
+      await sleep(clock, askEveryMs, signal);
+      signal.throwIfAborted();
+    }
+  }
+
+  /** Returns the voters whose nodes have not proved their access. */
+  unverified(repositoryId: string, heard: HeardOf): readonly ReplicaId[] {
+    const { replica, recordedRepository } = this.#parts;
+    const { voters, votersOutgoing } = replica.confState;
+    // A node's own report takes precedence. Its record in the metadata counts only after it has had time to report.
+    const repositoryOf = (voter: ReplicaId): string | undefined =>
+      this.#parts.agreement.reports.repositoryOf(voter, heard.lsn, heard.sinceMs) ??
+      (heard.isAway ? recordedRepository(voter) : undefined);
+    const isVerified = (voter: ReplicaId): boolean =>
+      repositoryId !== '' && (voter === replica.replicaId || repositoryOf(voter) === repositoryId);
+    return [...new Set([...voters, ...votersOutgoing])].filter((voter) => !isVerified(voter));
+  }
+}
