@@ -4,11 +4,7 @@
  */
 import { byteProbeWasm } from './compiled.js';
 import { WasmInstance } from './wasm.js';
-
-/** byte-probe.wat documents this function. */
-interface Functions {
-  probe(at: number, end: number, fold: number, a: number, b: number, c: number, toB: number, toC: number): number;
-}
+import { probeWithoutSimd } from './without-simd.js';
 
 export interface Probe {
   /** Bits that are set in each byte before it is compared. */
@@ -21,7 +17,7 @@ export interface Probe {
 
 export const distanceMax = 31;
 
-const wasm = new WasmInstance<Functions>(byteProbeWasm);
+const wasm = new WasmInstance(byteProbeWasm, probeWithoutSimd);
 const { functions } = wasm;
 /** The last SIMD loads may read this far beyond the bytes. */
 const slackBytes = 16 + distanceMax;

@@ -8,12 +8,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import { keysWasm } from './compiled.js';
 import { WasmInstance } from './wasm.js';
-
-/** keys.wat documents these functions. */
-interface Functions {
-  readonly sample: (at: number, end: number, out: number) => number;
-  readonly insert: (at: number, end: number, table: number, mask: number, out: number) => number;
-}
+import { keysWithoutSimd } from './without-simd.js';
 
 const gramBytes = 8;
 /** A window that contains a given byte extends at most this far to each side of it. */
@@ -34,7 +29,7 @@ const textAt = chunkAt + chunkGrams + slackBytes;
 /** The table is at most half full before the waiting keys come in, and they must not fill it. */
 const tableBytes = { small: 8 * chunkGrams * keyBytes, large: 2 ** 19 };
 
-const wasm = new WasmInstance<Functions>(keysWasm);
+const wasm = new WasmInstance(keysWasm, keysWithoutSimd);
 const { sample, insert } = wasm.functions;
 for (let choice = 0; choice < 16; choice += 1) {
   const lanes = [0, 1, 2, 3].filter((lane) => (choice >> lane) & 1);
