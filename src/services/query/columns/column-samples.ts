@@ -132,7 +132,7 @@ export class ColumnSamples {
   }
 }
 
-/** A record with an error fails the query, with a message that only the record itself can give. */
+/** A record with an error may fail the query, with a message that only the record itself can give. */
 function leaveFailed(rows: BlockRows, run: Run, errors: Column): void {
   if (errors === '') return;
   if (typeof errors !== 'object') return rows.change(run, passed, unsure);

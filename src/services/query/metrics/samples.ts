@@ -4,7 +4,7 @@ import { isLokiMode } from '../common/loki-mode.js';
 import { topicLabel } from '../common/records.js';
 import type { PipelineEntry, SourceCount, TimeRange } from '../common/records.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
-import type { Grouping, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
+import type { Grouping, LabelFilter, MetricQuery, RangeAggregation, Stage, Unwrap } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
 import { partlyRead } from '../pipeline/json.js';
@@ -21,6 +21,8 @@ import type { Interval } from './windows.js';
 
 const stagesWithoutErrors: readonly Stage['type'][] = ['line-filter', 'drop', 'keep', 'decolorize'];
 const stagesWithoutConditions: readonly Stage['type'][] = [...stagesWithoutErrors, 'json', 'logfmt', 'unpack'];
+
+const parserErrors: readonly string[] = ['JSONParserErr', 'LogfmtParserErr'];
 
 export const unwrapConversions: Record<
   Unwrap['conversion'],
@@ -50,8 +52,10 @@ export class SampleCollector {
   readonly #shard: number;
   readonly table: SampleTable;
   readonly countsBytes: boolean;
-  /** Whether a record that still has an error after the last stage fails the query. */
+  /** Whether a record that still has an error after the last stage may fail the query. */
   readonly mayFail: boolean;
+  /** As in Loki, a query that filters or groups by `__error__` counts the lines that do not parse. */
+  readonly #asksForErrors: boolean;
   readonly #implied: ImpliedNames | undefined;
   readonly #unwrapFilters: readonly ReturnType<typeof compileLabelFilter>[];
   /** The interval of the previous record, which nearly always contains the next record too. */
@@ -76,6 +80,11 @@ export class SampleCollector {
     const isTotal = grouping.mode === 'by' && grouping.names.length === 0 && range.unwrap === undefined;
     const harmless = isTotal && isLokiMode(text) ? stagesWithoutConditions : stagesWithoutErrors;
     this.mayFail = range.log.stages.some((stage) => !harmless.includes(stage.type));
+    this.#asksForErrors =
+      (grouping.mode === 'by' && grouping.names.includes(errorLabel)) ||
+      [...range.log.stages, ...(range.unwrap?.filters ?? [])].some(
+        (stage) => stage.type === 'label-filter' && namesError(stage.filter),
+      );
     this.#implied = impliedNamesOf(text);
     this.#unwrapFilters = range.unwrap?.filters.map((stage) => compileLabelFilter(text, stage)) ?? [];
   }
@@ -87,7 +96,7 @@ export class SampleCollector {
     let value: number | undefined = this.countsBytes ? entry.lineBytes() : 1;
     if (unwrap !== undefined) value = this.#unwrapped(entry, unwrap);
     if (value === undefined) return;
-    if (this.mayFail && entry.label(errorLabel) !== '' && entry.label(errorDetailsLabel) !== partlyRead.details) {
+    if (this.mayFail && this.#hasFailed(entry)) {
       const advice = `Add | ${errorLabel}="" to skip such records, or | drop ${errorLabel} to count them.`;
       throw this.#failure(entry, entry.label(errorLabel), entry.label(errorDetailsLabel), advice);
     }
@@ -140,6 +149,12 @@ export class SampleCollector {
       this.#interval = intervalAt(this.#leaf, this.#steps, nanos);
     }
     return this.#interval;
+  }
+
+  #hasFailed(entry: PipelineEntry): boolean {
+    const error = entry.label(errorLabel);
+    if (error === '' || (this.#asksForErrors && parserErrors.includes(error))) return false;
+    return entry.label(errorDetailsLabel) !== partlyRead.details;
   }
 
   /** Returns undefined for a record that lacks the label, or that a filter after `unwrap` rejects. */
@@ -216,4 +231,8 @@ export class SampleCollector {
     }
     return child;
   }
+}
+
+function namesError(filter: LabelFilter): boolean {
+  return 'left' in filter ? namesError(filter.left) || namesError(filter.right) : filter.name === errorLabel;
 }

@@ -79,6 +79,11 @@ describe('a dashboard or an alert', () => {
     expect(await total('| json | __error__=""')).toEqual([': 2']);
     expect(await total('| json | app > 1 | __error__!="LabelFilterErr" | code="500"')).toEqual([]);
     expect(await total('| json')).toEqual([': 5']);
+    expect(await total('| json | __error__!=""')).toEqual([': 3']);
+    expect(await instant(cut, 'sum by (__error__) (count_over_time({} | json [1m]))')).toEqual([
+      ': 2',
+      '__error__=JSONParserErr: 3',
+    ]);
     const grouped = await cut.fetch('query', {
       query: 'sum by (code) (rate({} |= "panic" | json [1m]))',
       time: at(60),

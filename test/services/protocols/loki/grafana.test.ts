@@ -223,6 +223,16 @@ describe('the label browser and completion', () => {
     expect(await volume('volume', { targetLabels: 'host' })).toEqual([of({ host: 'a' }, a), of({ host: 'b' }, b)]);
     expect(await volume('volume', { query: '{}' })).toEqual([of({ topic: 'shop' }, a + b + slow.length)]);
     expect(await volume('volume', { targetLabels: 'host', aggregateBy: 'labels' })).toEqual([of({ host: '' }, a + b)]);
+    const all = a + b + slow.length;
+    const bytesByName = { app: all, service_name: all, topic: all, host: a + b };
+    for (const path of ['volume', 'volume_range']) {
+      const found = (await volume(path, { aggregateBy: 'labels', step: '20s' })).map(({ metric, value, values }) => [
+        Object.keys(metric).join(),
+        (values ?? [value]).reduce((sum, sample) => sum + Number(sample?.[1]), 0),
+      ]);
+      expect(Object.fromEntries(found), path).toEqual(bytesByName);
+      expect(await volume(path, { aggregateBy: 'labels', query: '{app="none"}' })).toEqual([]);
+    }
     expect(await volume('volume_range', { step: '20s', limit: 1 })).toEqual([
       {
         metric: { app: 'web' },

@@ -29,6 +29,9 @@ describe('errors of stages', () => {
     ['sum by (app) (rate({} | json [1m]))', /JSONParserErr.*\| __error__=""/],
     ['sum_over_time({} | json | unwrap v [1m])', /SampleExtractionErr \(v="many" is not a number\).*after the unwrap/],
     ['sum_over_time({} | json | unwrap v | topic > 1 [1m])', /LabelFilterErr.*after the unwrap/],
+    ['sum(count_over_time({} | json | __error__="" | v > 0 [1m]))', /LabelFilterErr/],
+    ['sum without (__error__) (count_over_time({} | json [1m]))', /JSONParserErr/],
+    ['sum(rate({} | json | __error__!="" [1m])) / sum by (v) (rate({} | json [1m]))', /JSONParserErr/],
   ])('fail %s', async (text, message) => {
     await expect(run(text, records, stepsOf(60))).rejects.toMatchObject({
       reason: 'QUERY_FAILED',
@@ -40,6 +43,11 @@ describe('errors of stages', () => {
     ['sum(count_over_time({} | json | __error__="" [1m]))', [': 2']],
     ['sum(count_over_time({} | json | drop __error__ [1m]))', [': 3']],
     ['sum(count_over_time({} | json [1s]))', []],
+    ['sum(count_over_time({} | json | __error__!="" [1m]))', [': 1']],
+    ['sum(bytes_over_time({} | json | v="1" or __error__=~"JSON.*" [1m]))', [': 14']],
+    ['sum by (__error__) (count_over_time({} |= "plain" | json [1m]))', ['__error__=JSONParserErr: 1']],
+    ['count(sum by (__error__) (count_over_time({} | json [1m])))', [': 2']],
+    ['sum(count_over_time({} |= "many" | logfmt --strict | __error__="LogfmtParserErr" [1m]))', [': 1']],
   ])('do not fail %s', async (text, expected) => {
     expect(await run(text, records, stepsOf(60))).toEqual(expected);
   });

@@ -161,7 +161,9 @@ export function overTime(range: Range): Metric {
       const rows = range.log.rows(records, whole).sort((one, other) => inOrder(one.record, other.record));
       const samples = rows.flatMap((row) => {
         const value = valueOf(row);
-        const hasFailed = row.get('__error__') !== '' && !row.isPartlyRead && !(row.isAsInLoki && needsNoParser);
+        const isAskedFor = range.log.filtersByError && row.get('__error__').endsWith('ParserErr');
+        const hasFailed =
+          row.get('__error__') !== '' && !row.isPartlyRead && !isAskedFor && !(row.isAsInLoki && needsNoParser);
         return value === undefined ? [] : [{ value, hasFailed, labels: row.values(), timeNanos: row.record.timeNanos }];
       });
       return (timeMs) => {

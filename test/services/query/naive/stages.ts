@@ -7,6 +7,7 @@ export interface Step {
   readonly text: string;
   /** May change the row. False drops it. */
   readonly passes: (row: Row) => boolean;
+  readonly filtersByError?: boolean;
 }
 
 export interface LogQuery {
@@ -14,6 +15,7 @@ export interface LogQuery {
   readonly stages: string;
   /** Its stages filter lines or parse JSON and logfmt, and none uses a field. */
   readonly usesNoField: boolean;
+  readonly filtersByError: boolean;
   /** @param whole the text that is sent, which it is a part of */
   readonly rows: (records: readonly StoredRecord[], whole: string) => Row[];
 }
@@ -44,6 +46,7 @@ export function logQuery(matchers: readonly Step[], stages: readonly Step[]): Lo
     selector,
     stages: rest,
     usesNoField: stages.every((step) => step !== pattern && /^[|!]([=~>]| json| logfmt| decolorize)/.test(step.text)),
+    filtersByError: stages.some((step) => step.filtersByError === true),
     rows(records, whole) {
       const naming = namingOf(whole, selector);
       return records.map((record) => new Row(record, naming)).filter((row) => steps.every((step) => step.passes(row)));
@@ -175,7 +178,7 @@ export function both(left: Step, word: ' and ' | ', ' | ' ', right: Step): Step 
 }
 
 export function labelFilter({ text, passes }: Step): Step {
-  return { text: `| ${text}`, passes };
+  return { text: `| ${text}`, passes, filtersByError: text.includes('__error__') };
 }
 
 const isObject = (value: unknown): value is Record<string, unknown> =>

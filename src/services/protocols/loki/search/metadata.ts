@@ -10,7 +10,14 @@ import { write } from '../../http/server/sending.js';
 import type { lokiFieldsTask } from './fields-task.js';
 import type { lokiPatternsTask } from './patterns-task.js';
 import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
-import type { lokiSelectorTask, lokiSourcesTask, lokiVolumeTask, SourcesJob, VolumeJob } from './sources-tasks.js';
+import type {
+  lokiNamesTask,
+  lokiSelectorTask,
+  lokiSourcesTask,
+  lokiVolumeTask,
+  SourcesJob,
+  VolumeJob,
+} from './sources-tasks.js';
 import { lokiWarningsOf } from './warnings.js';
 
 type Sources = EncodedResult<ListSourcesResponse>;
@@ -69,13 +76,19 @@ export async function volumeRange(searches: Searches, request: LokiRequest): Pro
   const bytes = `bytes_over_time(${request.query()}\n[${stepMs}ms])`;
   const startNanos = range.startNanos + nanosOfMs(stepMs);
   const endNanos = range.endNanos > range.startNanos ? range.endNanos + nanosOfMs(stepMs) - 1n : startNanos;
+  const windows = { startNanos: range.startNanos, endNanos: endNanos + 1n };
+  const all = by.length > 0 ? undefined : await sourcesOf(searches, request, windows, { namesOnly: true });
+  const names =
+    all === undefined
+      ? by
+      : await searches.run<typeof lokiNamesTask>(request.exchange, 'loki-names', { messages: all.messages });
   const { messages, rest } = await searches.query(request.exchange, {
-    query: inLokiMode(`sum by (${by.join(', ')}) (${bytes})`),
+    query: inLokiMode(`sum by (${names.join(', ')}) (${bytes})`),
     ...request.tenants,
     ...rangeFields({ startNanos, endNanos }),
     stepMs,
   });
-  const warnings = lokiWarningsOf(rest.gaps) ?? [];
+  const warnings = [...new Set([...(lokiWarningsOf(rest.gaps) ?? []), ...((all && warningsOfSources([all])) ?? [])])];
   await sendVolume(searches, request, { ...aggregation, messages, timeMs: undefined, warnings });
 }
 
@@ -135,6 +148,7 @@ function sourcesOf(
   return searches.sources(request.exchange, { ...request.tenants, ...rangeFields(range), ...more, selector });
 }
 
+/** An empty `by` stands for all labels of the matching streams. */
 async function aggregationOf(
   searches: Searches,
   request: LokiRequest,
@@ -145,8 +159,9 @@ async function aggregationOf(
     throw badParameter('aggregateBy', 'must be series or labels');
   const targets = parameters.list('targetLabels').map(labelName);
   const names = await searches.run<typeof lokiSelectorTask>(exchange, 'loki-selector', { selector: request.query() });
-  const by = [targets, names].find(({ length }) => length > 0) ?? [topicLabel];
-  return { by, targets, isByName: aggregateBy === 'labels', limit: request.limit('limit', 100) };
+  const isByName = aggregateBy === 'labels';
+  const by = isByName ? targets : ([targets, names].find(({ length }) => length > 0) ?? [topicLabel]);
+  return { by, targets, isByName, limit: request.limit('limit', 100) };
 }
 
 function warningsOfSources(found: readonly Sources[]): string[] | undefined {

@@ -45,6 +45,12 @@ const lists: Record<SourcesJob['list'], (response: ListSourcesResponse) => objec
   }),
 };
 
+/** Returns the label names of a ListSources response. */
+export const lokiNamesTask = {
+  name: 'loki-names',
+  run: ({ messages }: Messages): readonly string[] => ListSourcesResponse.decode(Buffer.concat(messages)).labelNames,
+} as const;
+
 /** Returns the names of the labels in a selector. */
 export const lokiSelectorTask = {
   name: 'loki-selector',

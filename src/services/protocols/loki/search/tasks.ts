@@ -2,12 +2,13 @@
 import { lokiFieldsTask } from './fields-task.js';
 import { lokiPatternsTask } from './patterns-task.js';
 import { lokiResultTask } from './result-task.js';
-import { lokiSelectorTask, lokiSourcesTask, lokiVolumeTask } from './sources-tasks.js';
+import { lokiNamesTask, lokiSelectorTask, lokiSourcesTask, lokiVolumeTask } from './sources-tasks.js';
 import { lokiFormatTask, lokiTopicTask } from './text-tasks.js';
 
 export const lokiTasks = [
   lokiResultTask,
   lokiSourcesTask,
+  lokiNamesTask,
   lokiSelectorTask,
   lokiVolumeTask,
   lokiFieldsTask,
