@@ -11,6 +11,10 @@ export function isTransient(error: unknown): boolean {
   return retryable || status === GrpcStatus.unavailable || reason === 'INTERNAL' || reason === 'CANCELLED';
 }
 
+export function isRateLimited(error: unknown): error is LogboomError {
+  return isLogboomError(error, 'QUEUE_FULL') && error.facts['limit'] === 'rate_limit';
+}
+
 export function bodyTooLarge(bytesMax: number, state: '' | 'decompressed ' = ''): LogboomError {
   return new LogboomError(
     'REQUEST_TOO_LARGE',

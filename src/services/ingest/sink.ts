@@ -113,7 +113,12 @@ export class Sink {
     this.#metrics = new IngestMetrics(parts.environment);
     // The queue needs no limit, because the listeners' limits on connections bound the number of waiters.
     this.#budget = new Semaphore(parts.inFlightBytes);
-    this.#retry = { environment: parts.environment, waitMs: parts.waitMs, stop: this.#stop.signal };
+    this.#retry = {
+      environment: parts.environment,
+      waitMs: parts.waitMs,
+      stop: this.#stop.signal,
+      isMemoryAwaited: () => this.isMemoryAwaited,
+    };
     this.#queues = new WriteQueues({ ...parts, ...this.#retry });
     this.#throttles = new Throttles(parts.environment.clock);
     setMaxListeners(0, this.#stop.signal);
@@ -143,6 +148,11 @@ export class Sink {
   waitForRateLimit(topic: string, context: RequestContext): Promise<void> | undefined {
     // An error is ignored here, because the next write meets it too and reports it.
     return this.#throttles.isEmpty ? undefined : this.#awaitThrottleEnd(topic, context).catch(() => {});
+  }
+
+  /** Whether the sender has been throttled lately, so that `waitForRateLimit` may take long. */
+  isThrottled(topic: string, token: string | undefined): boolean {
+    return this.#throttles.has({ topic, token });
   }
 
   /** Records a throttle that a listener received from an append that bypassed the sink. */

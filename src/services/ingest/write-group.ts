@@ -9,7 +9,7 @@ import { Codec } from '../../lib/base/ports/compressor.js';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { shardName } from '../../lib/base/shards.js';
 import { freeBytes } from '../../lib/platform/free-bytes.js';
-import { isTransient } from './errors.js';
+import { isRateLimited, isTransient } from './errors.js';
 import { retrying, type RetryParts } from './retrying.js';
 import type { Api, RequestContext } from '../../server/api/api.js';
 import type { Semaphore } from '../../lib/async/semaphore.js';
@@ -209,7 +209,13 @@ export class WriteGroup {
       deadlineUnixMs,
       ownBatch: { contentCrc },
     };
-    const stored = await retrying(this.#parts, context, (attempt) => this.#parts.api.call('Append', request, attempt));
+    const stored = await retrying(this.#parts, context, (attempt) =>
+      this.#parts.api.call('Append', request, attempt).catch((error: unknown) => {
+        // The debt is beyond the leader's credit. Later requests then wait, or are refused, before they take memory.
+        if (isRateLimited(error)) onThrottled(error.retryAfterMs ?? 0);
+        throw error;
+      }),
+    );
     if (stored.throttleMs) onThrottled(stored.throttleMs);
     return stored.repeated;
   }

@@ -47,9 +47,11 @@ export class WriteQueues {
   readonly #queues = new Map<string, Queue>();
 
   constructor(parts: QueuesParts) {
+    const growth = new Semaphore(parts.inFlightBytes);
     this.#parts = {
       ...parts,
-      growth: new Semaphore(parts.inFlightBytes),
+      growth,
+      isMemoryAwaited: () => growth.isAwaited || parts.isMemoryAwaited(),
       sendAgain: (writes) => void this.#send(writes),
     };
     this.#workerPermits = new Semaphore(parts.workerThreads);

@@ -189,3 +189,23 @@ test('a body waits for memory, and is refused by name when none comes', async ()
   await sink.drain();
   expect((await failureOf(sink.reserve(1))).reason).toBe('SHUTTING_DOWN');
 });
+
+test('a write beyond the credit of a rate limit gives up when others need its memory, and later ones are refused', async () => {
+  const { node } = await startTestNode();
+  let refusals = 0;
+  const call: Api['call'] = (name, request, context) => {
+    if (name !== 'Append' || (request as RequestInit<'Append'>).stream !== 'slow')
+      return node.api.call(name, request, context);
+    refusals += 1;
+    const facts = { limit: 'rate_limit' };
+    return Promise.reject(new LogboomError('QUEUE_FULL', 'beyond the credit', { facts, retryAfterMs: 10_000_000 }));
+  };
+  const { sink, write } = sinkOn({ call } as Api, [], { waitMs: 10_000_000 });
+  const release = await sink.reserve(1000);
+  const slow = failureOf(write('slow', 'a')).finally(release);
+  await expect.poll(() => refusals).toBeGreaterThan(1);
+  expect((await failureOf(write('slow', 'b'))).message).toContain('the rate limit of topic slow');
+  await sink.reserve(1000);
+  expect(await write('other', 'c')).toMatchObject({ accepted: 1 });
+  expect(isTransient(await slow)).toBe(true);
+});

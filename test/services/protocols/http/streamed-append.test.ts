@@ -157,3 +157,29 @@ it("leaves connections to other senders, follows the topic's time setting, and r
     accepted: 1,
   });
 });
+
+it('unpacks the streams of other topics while those of one wait for its rate limit', async () => {
+  const { node, open, records } = await start();
+  await node.api.call('CreateTopic', { name: 'slow', config: { rateLimit: 100 } }, {});
+  const slowed = Array.from({ length: 8 }, () => open('slow'));
+  for (const { sender } of slowed) sender.write(gzipSync('a\n'));
+  await expect.poll(async () => (await records('slow')).length).toBe(8);
+  for (const { sender } of slowed) sender.write(gzipSync(`${'x'.repeat(100_000)}\n`));
+  await expect.poll(async () => (await records('slow')).length).toBeGreaterThan(8);
+
+  const sendOther = async (): Promise<unknown> => {
+    const { sender, answer } = open('other');
+    const before = (await records('other')).length;
+    sender.write(gzipSync('b\n'));
+    // Only a body that is still open counts as a stream.
+    let isAnswered = false;
+    void answer.then(() => (isAnswered = true));
+    await expect.poll(async () => isAnswered || (await records('other')).length > before).toBe(true);
+    sender.end();
+    return (await answer).status;
+  };
+  await expect.poll(sendOther).toBe(200);
+  await node.api.call('UpdateTopic', { name: 'slow', rateLimit: 0 }, {});
+  for (const { sender } of slowed) sender.end();
+  for (const { answer } of slowed) expect(await answer).toMatchObject({ status: 200, body: { accepted: 2 } });
+});

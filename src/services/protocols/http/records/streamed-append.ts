@@ -30,7 +30,10 @@ export interface HttpAppendTotals {
 /** The semaphores that all streamed requests of a listener share. */
 export interface StreamSlots {
   readonly requests: Semaphore;
+  /** A stream gives its slot here up when a rate limit slows it, because it would keep other topics out for long. */
   readonly decompressors: Semaphore;
+  /** These slots bound the slowed streams. They are kept by the token or the topic whose limit may apply. */
+  readonly decompressorsByLimit: Map<string, Semaphore>;
   readonly overdraft: Semaphore;
 }
 
@@ -45,6 +48,7 @@ export function streamSlots(connectionsMax: number): StreamSlots {
   return {
     requests: new Semaphore(Math.ceil(connectionsMax / 2)),
     decompressors: new Semaphore(decompressorsMax),
+    decompressorsByLimit: new Map(),
     overdraft: new Semaphore(1),
   };
 }
@@ -68,6 +72,7 @@ export class StreamedAppend {
   /** The exchange still has the memory of the first chunks, which may be all of the budget. */
   #isInHead = true;
   #hasWriteFailed = false;
+  #decompressor: { readonly token: string | undefined; readonly release: () => void } | undefined;
   /** The signal aborts when the bytes that have come since the last piece have waited long enough. */
   #due: { readonly signal: AbortSignal; readonly timer: Timer } | undefined;
 
@@ -129,8 +134,7 @@ export class StreamedAppend {
     const checked = (chunk: Buffer): Buffer => {
       if (first.length >= headBytes || compressionOf(first) !== undefined) return chunk;
       first = Buffer.concat([first, chunk.subarray(0, headBytes)]);
-      if (compressionOf(first) !== undefined)
-        this.#takeSlot(this.#slots.decompressors, `the node is unpacking ${decompressorsMax} streamed requests`);
+      if (compressionOf(first) !== undefined) this.#takeDecompressor();
       return chunk;
     };
     // The parts are copies, so that nothing keeps the whole head in memory.
@@ -201,6 +205,7 @@ export class StreamedAppend {
     this.#memory.release();
     this.#reservedBytes = 0;
     const context = { authorization: this.#exchange.context.authorization, signal: this.#stop.signal };
+    if (this.#parts.sink.isThrottled(this.#request.topic, this.#decompressor?.token)) this.#decompressor?.release();
     // The head holds memory that other senders need, so it is stored without waiting for a rate limit.
     if (!this.#isInHead) await this.#parts.sink.waitForRateLimit(this.#request.topic, context);
     await this.#reserve();
@@ -231,10 +236,29 @@ export class StreamedAppend {
     totals.hints = [...new Set([...totals.hints, ...hints])];
   }
 
-  #takeSlot(slots: Semaphore, why: string): void {
-    const release = slots.tryAcquire(1);
-    if (release === undefined) throw new LogboomError('QUEUE_FULL', `${why}; try again later, or at another node`);
+  #takeDecompressor(): void {
+    const { decompressors, decompressorsByLimit: byLimit } = this.#slots;
+    const { topic } = this.#request;
+    const { name: token, rateLimit } = this.#parts.sink.authorize(topic, this.#exchange.context);
+    const why = `the node is unpacking ${decompressorsMax} streamed requests`;
+    this.#decompressor = { token, release: this.#takeSlot(decompressors, why) };
+    const owner = rateLimit ? `token ${token}` : `topic ${topic}`;
+    const own = byLimit.get(owner) ?? new Semaphore(decompressorsMax);
+    byLimit.set(owner, own);
+    this.#takeSlot(own, `${why} of ${owner}`);
+    this.#releases.push(() => void (own.used === 0 && byLimit.delete(owner)));
+  }
+
+  /** Returns the function that releases the slot before the request ends. */
+  #takeSlot(slots: Semaphore, why: string): () => void {
+    let held = slots.tryAcquire(1);
+    if (held === undefined) throw new LogboomError('QUEUE_FULL', `${why}; try again later, or at another node`);
+    const release = (): void => {
+      held?.();
+      held = undefined;
+    };
     this.#releases.push(release);
+    return release;
   }
 
   #withTotals(error: LogboomError): LogboomError {
