@@ -1,6 +1,8 @@
 import { expect, test } from 'vitest';
 import * as messages from '../../../../src/services/protocols/kafka/cluster/messages.js';
 import { describeTopic } from '../../../../src/services/protocols/kafka/cluster/metadata.js';
+import { configsOf } from '../../../../src/services/protocols/kafka/cluster/topic-configs.js';
+import type { Configuration } from '../../../../src/server/config/index.js';
 import { ErrorCode } from '../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { startKafkaNode } from './support/kafka-node.js';
 import type { KafkaClient } from './support/kafka-client.js';
@@ -79,6 +81,16 @@ test('a partition whose leader is unknown or no live broker is given to a live b
     { leaderId: 2, leaderEpoch: 5 },
     { leaderId: -1, errorCode: ErrorCode.leaderNotAvailable },
   ]);
+});
+
+test.each([
+  [1, '1'],
+  [2, '2'],
+  [3, '2'],
+  [5, '3'],
+])('min.insync.replicas of %i replicas is their majority', (replicas, value) => {
+  const configs = configsOf({ limits: { batchBytes: 1 } } as Configuration, replicas);
+  expect(configs).toContainEqual(expect.objectContaining({ name: 'min.insync.replicas', value }));
 });
 
 test('a topic is created, described, grown and deleted', async () => {

@@ -25,7 +25,7 @@ interface Alteration {
 export function configHandlers(parts: KafkaClusterParts): Handler[] {
   return [
     handler(describeConfigs, async ({ resources, includeSynonyms }, call) => ({
-      results: await eachResource(resources, call, async (resource) => {
+      results: await eachResource(parts, resources, call, async (resource) => {
         const keys = resource.configurationKeys ?? [];
         const all = await describe(parts, resource, call.context);
         const configs = all.filter(({ name }) => keys.length === 0 || keys.includes(name));
@@ -38,13 +38,18 @@ export function configHandlers(parts: KafkaClusterParts): Handler[] {
 }
 
 function eachResource<Each extends Resource>(
+  parts: KafkaClusterParts,
   resources: readonly Each[],
   call: KafkaCall,
   serve: (resource: Each) => Promise<object>,
 ): Promise<Resource[]> {
   return eachTopic(resources, keyOf, call, async (resource) => {
     const { resourceType, resourceName } = resource;
-    return { resourceType, resourceName, ...(await serve(resource).catch(topicErrorOf)) };
+    return {
+      resourceType,
+      resourceName,
+      ...(await serve(resource).catch((error: unknown) => topicErrorOf(parts, error))),
+    };
   });
 }
 
@@ -66,7 +71,8 @@ async function describe(
   if (resourceType !== resourceTypes.topic) {
     throw new KafkaRefusal(ErrorCode.invalidRequest, 'only topics and brokers have configs');
   }
-  return configsOf(parts.configuration, (await findTopic(parts, resourceName, context)).config);
+  const { config } = await findTopic(parts, resourceName, context);
+  return configsOf(parts.configuration, parts.cluster.placementOf(resourceName).replicas.length, config);
 }
 
 async function alter(
@@ -77,7 +83,7 @@ async function alter(
 ): Promise<{ responses: Resource[] }> {
   const counts = new Map<string, number>();
   for (const key of resources.map(keyOf)) counts.set(key, (counts.get(key) ?? 0) + 1);
-  const responses = await eachResource(resources, call, async (resource) => {
+  const responses = await eachResource(parts, resources, call, async (resource) => {
     const { resourceType, resourceName: name, configs } = resource;
     if (resourceType !== resourceTypes.topic) {
       throw new KafkaRefusal(

@@ -29,6 +29,7 @@ export function logDirsHandler(parts: KafkaClusterParts): Handler {
       }));
       return { results: [{ logDir, topics: topics.filter(({ partitions }) => partitions.length > 0) }] };
     } catch (error) {
+      parts.faults.note(error, 'topic');
       return { results: [{ logDir, errorCode: errorCodeOf(error, 'topic') }] };
     }
   });

@@ -103,6 +103,7 @@ function namedTopics(
       try {
         return { name, shardCount: await findOrCreate(name) };
       } catch (error) {
+        parts.faults.note(error, 'topic');
         const errorCode = isTransient(error) ? ErrorCode.leaderNotAvailable : errorCodeOf(error, 'topic');
         return { name, shardCount: 0, errorCode };
       }

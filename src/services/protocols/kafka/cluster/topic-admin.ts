@@ -25,21 +25,24 @@ import type { KafkaClusterParts } from './topics.js';
 export function topicAdminHandlers(parts: KafkaClusterParts): Handler[] {
   return [
     handler(createTopics, async ({ topics, validateOnly }, call) => ({
-      topics: await outcomes(topics, call, (topic) => create(parts, topic, validateOnly, call.context)),
+      topics: await outcomes(parts, topics, call, (topic) => create(parts, topic, validateOnly, call.context)),
     })),
     handler(createPartitions, async ({ topics, validateOnly }, call) => ({
-      results: await outcomes(topics, call, (topic) => grow(parts, topic, validateOnly, call.context)),
+      results: await outcomes(parts, topics, call, (topic) => grow(parts, topic, validateOnly, call.context)),
     })),
     handler(deleteTopics, async (request, call) => {
       const { named, unknown } = await byName(parts, request.topics, call.context);
       const topics = [...named, ...request.topicNames.map((name) => ({ name }))];
-      const deleted = await outcomes(topics, call, (topic) => parts.api.call('DeleteTopic', topic, call.context));
+      const deleted = await outcomes(parts, topics, call, (topic) =>
+        parts.api.call('DeleteTopic', topic, call.context),
+      );
       return { responses: [...deleted.map((each) => ({ ...each, topicId: topicIdOf(each.name) })), ...unknown] };
     }),
   ];
 }
 
 function outcomes<Topic extends { readonly name: string }>(
+  parts: KafkaClusterParts,
   topics: readonly Topic[],
   call: KafkaCall,
   change: (topic: Topic) => Promise<object>,
@@ -48,7 +51,10 @@ function outcomes<Topic extends { readonly name: string }>(
     topics,
     ({ name }) => name,
     call,
-    async (topic) => ({ name: topic.name, ...(await change(topic).catch(topicErrorOf)) }),
+    async (topic) => ({
+      name: topic.name,
+      ...(await change(topic).catch((error: unknown) => topicErrorOf(parts, error))),
+    }),
   );
 }
 
@@ -84,7 +90,7 @@ async function create(
     topicId: topicIdOf(name),
     numPartitions: shards,
     replicationFactor: replicas,
-    configs: configsOf(parts.configuration, answer?.topic?.config ?? { ...defaults, ...config }),
+    configs: configsOf(parts.configuration, replicas, answer?.topic?.config ?? { ...defaults, ...config }),
   };
 }
 

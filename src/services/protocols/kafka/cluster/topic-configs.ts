@@ -143,10 +143,12 @@ function entry(name: string, value: string | number | boolean, configSource: num
 }
 
 /** No config is marked read-only, because tools send back the configs that they received, and that is accepted. */
-export function configsOf({ limits }: Configuration, settings: KafkaSettings = {}): ConfigEntry[] {
+export function configsOf({ limits }: Configuration, replicas: number, settings: KafkaSettings = {}): ConfigEntry[] {
   const variable = [
     ...kafkaSettingNames.map((name) => settingEntry(name, settings)),
     entry('max.message.bytes', limits.batchBytes, sources.default),
+    // A batch is acknowledged when a majority has it, whatever a client has set.
+    entry('min.insync.replicas', Math.floor(replicas / 2) + 1, sources.default),
     entry(switchName, isTiered(settings), isTiered(settings) ? sources.topic : sources.default),
   ].sort((left, right) => (left.name < right.name ? -1 : 1));
   return [...[...fixed].map(([name, value]) => entry(name, value, sources.default)), ...variable];

@@ -107,7 +107,11 @@ export function eachTopic<Item, Result>(
   );
 }
 
-export function topicErrorOf(error: unknown): { readonly errorCode: ErrorCode; readonly errorMessage: string } {
+export function topicErrorOf(
+  { faults }: KafkaParts,
+  error: unknown,
+): { readonly errorCode: ErrorCode; readonly errorMessage: string } {
+  faults.note(error, 'topic');
   return { errorCode: errorCodeOf(error, 'topic'), errorMessage: errorMessageOf(error) };
 }
 

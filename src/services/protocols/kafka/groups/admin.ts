@@ -24,22 +24,22 @@ const nativeProtocolName = 'logboom';
 export function adminHandlers(parts: KafkaParts, coordinator: ClassicCoordinator): Handler[] {
   return [
     handler(describeGroups, async (request, { context }) => ({
-      groups: await forEachGroup(request.groups, context, (name) => describe(parts, coordinator, name, context)),
+      groups: await forEachGroup(parts, request.groups, context, (name) => describe(parts, coordinator, name, context)),
     })),
     handler(listGroups, (request, { context }) =>
       list(parts, coordinator, request, context).catch((error: unknown) => ({
         // Clients do not expect NOT_COORDINATOR here.
-        errorCode: groupErrorCode(error, { NOT_LEADER: ErrorCode.coordinatorNotAvailable }),
+        errorCode: groupErrorCode(parts, error, { NOT_LEADER: ErrorCode.coordinatorNotAvailable }),
       })),
     ),
     handler(deleteGroups, async (request, { context }) => ({
-      results: await forEachGroup(request.groupsNames, context, (group) =>
+      results: await forEachGroup(parts, request.groupsNames, context, (group) =>
         parts.api.call('DeleteGroup', { group }, coordinator.bounded(context)),
       ),
     })),
     handler(offsetDelete, (request, { context }) =>
       deleteOffsets(parts, request, coordinator.bounded(context)).catch((error: unknown) => ({
-        errorCode: groupErrorCode(error),
+        errorCode: groupErrorCode(parts, error),
       })),
     ),
   ];
@@ -51,7 +51,7 @@ const deletionCodes = {
 };
 
 async function deleteOffsets(
-  { groups }: KafkaParts,
+  parts: KafkaParts,
   { groupId, topics }: KafkaRequestOf<typeof offsetDelete>,
   context: RequestContext,
 ): Promise<ResponseInit<typeof offsetDelete>> {
@@ -59,10 +59,11 @@ async function deleteOffsets(
     topic: name,
     shards: partitions.map((each) => each.partitionIndex),
   }));
-  const refusals = await groups.removeCheckpoints(groupId, asked, context);
+  const refusals = await parts.groups.removeCheckpoints(groupId, asked, context);
   return {
     topics: topics.map(({ name, partitions }, index) => {
-      const errorCode = refusals[index] === undefined ? ErrorCode.none : groupErrorCode(refusals[index], deletionCodes);
+      const errorCode =
+        refusals[index] === undefined ? ErrorCode.none : groupErrorCode(parts, refusals[index], deletionCodes);
       return { name, partitions: partitions.map(({ partitionIndex }) => ({ partitionIndex, errorCode })) };
     }),
   };

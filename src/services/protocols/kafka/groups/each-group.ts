@@ -2,10 +2,12 @@
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import type { RequestContext } from '../../../../server/api/api.js';
 import { ErrorCode } from '../wire/error-codes.js';
+import type { KafkaParts } from '../wire/handler.js';
 import { groupErrorCode } from './refusal.js';
 
 /** Serves the groups one at a time, and each name once, so that a small request cannot ask for much memory. */
 export async function forEachGroup<Response extends object>(
+  parts: KafkaParts,
   names: Iterable<string>,
   context: RequestContext,
   serve: (name: string) => Promise<Response>,
@@ -18,7 +20,7 @@ export async function forEachGroup<Response extends object>(
     try {
       responses.push({ ...(await serve(groupId)), groupId });
     } catch (error) {
-      responses.push({ groupId, errorCode: groupErrorCode(error, { GROUP_IN_USE: ErrorCode.nonEmptyGroup }) });
+      responses.push({ groupId, errorCode: groupErrorCode(parts, error, { GROUP_IN_USE: ErrorCode.nonEmptyGroup }) });
     }
   }
   return responses;

@@ -43,6 +43,7 @@ async function find(parts: KafkaParts, keyType: number, signal: AbortSignal): Pr
     const { id, host, port } = await findBroker(parts, signal);
     return { nodeId: id, host, port };
   } catch (error) {
+    parts.faults.note(error, 'group');
     return { errorCode: ErrorCode.coordinatorNotAvailable, errorMessage: errorMessageOf(error) };
   }
 }

@@ -20,7 +20,7 @@ export function groupHandlers(parts: KafkaParts): Handler[] {
   return [
     findCoordinatorHandler(parts),
     ...offsetHandlers(parts, coordinator),
-    ...membershipHandlers(coordinator),
+    ...membershipHandlers(parts, coordinator),
     ...adminHandlers(parts, coordinator),
   ];
 }

@@ -1,7 +1,7 @@
 /** Handles JoinGroup, SyncGroup, Heartbeat and LeaveGroup. */
 import { ErrorCode, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
-import type { Handler, KafkaCall } from '../wire/handler.js';
+import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
 import type { ClassicGroup, GenerationIdentity } from './classic-group.js';
 import { consumerProtocolType, decodeSubscription } from './consumer-protocol.js';
@@ -12,8 +12,8 @@ import type { Profile } from './member.js';
 import { heartbeat, joinGroup, leaveGroup, syncGroup } from './messages.js';
 import { groupErrorCode } from './refusal.js';
 
-export function membershipHandlers(coordinator: ClassicCoordinator): Handler[] {
-  const failed = (error: unknown): { errorCode: ErrorCode } => ({ errorCode: groupErrorCode(error) });
+export function membershipHandlers(parts: KafkaParts, coordinator: ClassicCoordinator): Handler[] {
+  const failed = (error: unknown): { errorCode: ErrorCode } => ({ errorCode: groupErrorCode(parts, error) });
   return [
     handler(joinGroup, (request, call) =>
       join(coordinator, request, call).catch((error: unknown) => ({ ...failed(error), memberId: request.memberId })),
@@ -29,7 +29,9 @@ export function membershipHandlers(coordinator: ClassicCoordinator): Handler[] {
         .then(() => ({}), failed),
     ),
     handler(leaveGroup, (request, { context, version }) =>
-      coordinator.withGroup(request.groupId, [], context, (group) => leave(group, request, version)).catch(failed),
+      coordinator
+        .withGroup(request.groupId, [], context, (group) => leave(parts, group, request, version))
+        .catch(failed),
     ),
   ];
 }
@@ -119,6 +121,7 @@ async function sync(
 }
 
 function leave(
+  parts: KafkaParts,
   group: ClassicGroup,
   request: KafkaRequestOf<typeof leaveGroup>,
   version: number,
@@ -133,7 +136,7 @@ function leave(
       group.leave({ memberId, instanceId: groupInstanceId });
       return { memberId, groupInstanceId };
     } catch (error) {
-      return { memberId, groupInstanceId, errorCode: groupErrorCode(error) };
+      return { memberId, groupInstanceId, errorCode: groupErrorCode(parts, error) };
     }
   });
   return { members };

@@ -52,7 +52,7 @@ export function offsetHandlers(parts: KafkaParts, coordinator: ClassicCoordinato
     handler(offsetFetch, async (request, { context, version }) => {
       if (version < 8) return fetchOffsets(parts, request, coordinator.bounded(context));
       const asked = new Map(request.groups.map(({ groupId, topics }) => [groupId, topics]));
-      const groups = await forEachGroup(asked.keys(), context, (groupId) =>
+      const groups = await forEachGroup(parts, asked.keys(), context, (groupId) =>
         fetchOffsets(parts, { groupId, topics: asked.get(groupId) ?? null }, coordinator.bounded(context)),
       );
       return { groups };
@@ -66,10 +66,12 @@ const commitCodes = {
   GROUP_LIMIT_REACHED: ErrorCode.invalidCommitOffsetSize,
 };
 
-function codeOfResult(result: CommitResult | undefined): ErrorCode {
+function codeOfResult(parts: KafkaParts, result: CommitResult | undefined): ErrorCode {
   if (result === undefined) return ErrorCode.unknownServerError;
   const { reason, message } = result;
-  return reason === '' ? ErrorCode.none : groupErrorCode(new LogboomError(reason as Reason, message), commitCodes);
+  return reason === ''
+    ? ErrorCode.none
+    : groupErrorCode(parts, new LogboomError(reason as Reason, message), commitCodes);
 }
 
 /** Returns an error code for a partition or offset that no checkpoint can hold. */
@@ -111,9 +113,9 @@ async function commit(
     const some = valid.slice(codes.length, codes.length + commitsAtOnce);
     try {
       const results = await store(parts, coordinator, request, some, context);
-      codes.push(...some.map((_, index) => codeOfResult(results[index])));
+      codes.push(...some.map((_, index) => codeOfResult(parts, results[index])));
     } catch (error) {
-      const code = groupErrorCode(error, commitCodes);
+      const code = groupErrorCode(parts, error, commitCodes);
       while (codes.length < valid.length) codes.push(code);
     }
   }
@@ -145,11 +147,8 @@ function tooLarge({ topics }: CommitRequest): ResponseInit<typeof offsetCommit> 
  * offset from before a restore goes back to where the restore truncated the shard, so that the group skips none of the
  * records that came after it.
  */
-async function resolveOffsets(
-  { api, stopped }: KafkaParts,
-  all: readonly ShardCommit[],
-  context: RequestContext,
-): Promise<void> {
+async function resolveOffsets(parts: KafkaParts, all: readonly ShardCommit[], context: RequestContext): Promise<void> {
+  const { api, stopped } = parts;
   const open = all.filter(
     ({ code, checkpoint, leaderEpoch }) =>
       code === undefined && (checkpoint.nextSeq === earliest || isOwnEpoch(leaderEpoch)),
@@ -165,7 +164,7 @@ async function resolveOffsets(
           : truncationOf(leaderEpochs, leaderEpoch, checkpoint.nextSeq)?.endOffset;
       if (nextSeq !== undefined) each.checkpoint = { ...checkpoint, nextSeq };
     } catch (error) {
-      each.code = groupErrorCode(error);
+      each.code = groupErrorCode(parts, error);
     }
   });
 }
@@ -220,7 +219,7 @@ async function fetchOffsets(
       })),
     };
   } catch (error) {
-    const code = groupErrorCode(error);
+    const code = groupErrorCode(parts, error);
     // Older Java clients retry only NOT_COORDINATOR here.
     const errorCode = code === ErrorCode.coordinatorNotAvailable ? ErrorCode.notCoordinator : code;
     const topics = [...(asked ?? [])].map(([name, shards]) => ({

@@ -1,6 +1,7 @@
 /** Maps the failures of group requests to Kafka's error codes. */
 import { isLogboomError } from '../../../../lib/base/errors.js';
 import { ErrorCode, errorCodeOf } from '../wire/error-codes.js';
+import type { KafkaParts } from '../wire/handler.js';
 
 const byReason: Readonly<Record<string, ErrorCode>> = {
   GROUP_NAME_INVALID: ErrorCode.invalidGroupId,
@@ -13,7 +14,12 @@ const byReason: Readonly<Record<string, ErrorCode>> = {
 };
 
 /** @param ownCodes the codes that this type of request overrides, by error reason */
-export function groupErrorCode(error: unknown, ownCodes: Readonly<Record<string, ErrorCode>> = {}): ErrorCode {
+export function groupErrorCode(
+  { faults }: KafkaParts,
+  error: unknown,
+  ownCodes: Readonly<Record<string, ErrorCode>> = {},
+): ErrorCode {
+  faults.note(error, 'group');
   const known = isLogboomError(error) ? (ownCodes[error.reason] ?? byReason[error.reason]) : undefined;
   return known ?? errorCodeOf(error, 'group');
 }

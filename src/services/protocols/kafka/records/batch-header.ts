@@ -79,6 +79,17 @@ export function readKafkaHeader(batch: Buffer): KafkaBatchHeader {
   return { codec: attributes & bits.codec, recordCount, baseTimestamp, sequence: readSequence(batch) };
 }
 
+/**
+ * Returns what stays the same when a client sends a batch again, even if it adds records: the first sequence, or else
+ * the first timestamp. The batch need not be valid.
+ */
+export function beginningOf(batch: Buffer | null): { readonly mark: string; readonly sequence?: number } {
+  if (batch === null || batch.length < kafkaHeaderBytes) return { mark: '' };
+  if (batch.readBigInt64BE(at.producerId) < 0n)
+    return { mark: batch.toString('hex', at.baseTimestamp, at.maxTimestamp) };
+  return { mark: batch.toString('hex', at.producerId, at.recordCount), sequence: batch.readInt32BE(at.baseSequence) };
+}
+
 function readSequence(batch: Buffer): Sequence | undefined {
   const producerId = batch.readBigInt64BE(at.producerId);
   if (producerId < 0n) return undefined;

@@ -16,7 +16,7 @@ export interface AskedPartition {
 
 /** A failure becomes the error code of its partition. */
 export async function eachPartition<Asked extends AskedPartition>(
-  { environment, stopped }: KafkaParts,
+  { environment, stopped, faults }: KafkaParts,
   call: KafkaCall,
   topics: readonly { readonly name: string; readonly partitions: readonly Asked[] }[],
   serve: (stream: string, asked: Asked, context: RequestContext) => Promise<object | undefined>,
@@ -29,6 +29,7 @@ export async function eachPartition<Asked extends AskedPartition>(
     try {
       return { partitionIndex, ...(await serve(streamOf(name, partitionIndex), asked, context)) };
     } catch (error) {
+      faults.note(error, 'partition');
       return { partitionIndex, errorCode: codeOf(error) };
     }
   });

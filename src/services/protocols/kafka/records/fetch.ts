@@ -65,6 +65,7 @@ export function fetchHandler(parts: KafkaParts): Handler {
       longPoll(all, { minBytes: request.minBytes, untilMs, authorization, signal }, watches, clock),
     );
     await loader.load(all, request.maxBytes, call);
+    for (const { failure } of all) if (failure !== undefined) parts.faults.note(failure, 'partition');
     return { responses: topics.map(({ topic, wanted }) => ({ topic, partitions: wanted.map(responseOf) })) };
   });
 }

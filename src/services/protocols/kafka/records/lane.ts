@@ -69,6 +69,11 @@ export class ProduceLane {
     }
   }
 
+  /** Notes a batch that was refused before it came to the lane, so that no later one begins the numbering. */
+  skip(sequence: number | undefined): void {
+    this.#failedSequence ??= sequence;
+  }
+
   async #noteRefusal(batch: Promise<ProducedBatch>): Promise<ProducedBatch> {
     try {
       return await batch;

@@ -5,14 +5,16 @@ import { linkAbort, orAborted } from '../../../../lib/async/abort.js';
 import { nextIdentity } from '../../../../lib/base/ports/random.js';
 import { ErrorCode, errorMessageOf, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
+import { beginningOf } from './batch-header.js';
 import { ProduceLane } from './lane.js';
 import { initProducerIdApi, produceApi } from './messages.js';
 import { AppendPipeline } from './pipeline.js';
-import { Throttling } from './throttling.js';
+import { rateLimited, Throttling } from './throttling.js';
 import { codeOf, noTransactions } from './refusal.js';
 import { streamOf } from './shards.js';
 import type { Handler, KafkaCall, KafkaParts } from '../wire/handler.js';
 import type { KafkaRequestOf, ResponseInit } from '../wire/schema.js';
+import type { PartitionBatch } from './backlog.js';
 import type { ProducedBatch } from './from-kafka.js';
 import type { ProduceJob, Transcoded } from './tasks.js';
 
@@ -20,12 +22,6 @@ type Request = KafkaRequestOf<typeof produceApi>;
 type Response = ResponseInit<typeof produceApi>;
 type TopicResponse = NonNullable<Response['responses']>[number];
 type PartitionResponse = NonNullable<TopicResponse['partitionResponses']>[number];
-
-interface Batch {
-  readonly topic: string;
-  readonly index: number;
-  readonly records: Buffer | null;
-}
 
 const protocol = 'kafka';
 const versions = { recordBatches: 3, zstd: 7 } as const;
@@ -79,42 +75,51 @@ class Connection {
 
   /** Lets the next request begin when all batches are queued in their lanes, unless a rate limit may apply. */
   async produce(request: Request, call: KafkaCall): Promise<Response> {
-    const { environment, configuration, sink } = this.#parts;
+    const { environment, configuration, sink, faults } = this.#parts;
     const { clock } = environment;
     if (this.#lanes.size > lanesMax) {
       for (const [stream, lane] of this.#lanes) if (lane.users === 0 && !lane.awaitsRetry) this.#lanes.delete(stream);
     }
+    const batches = request.topicData.flatMap(({ name, partitionData }) =>
+      partitionData.map(({ index, records }) => ({ topic: name, index, records })),
+    );
+    const throttled = { acks: request.acks, timeoutMs: Math.max(timeoutMsMin, request.timeoutMs), batches };
+    const isUnlimited = this.#throttling.isUnlimited(throttled);
+    const refused = await this.#throttling.admit(throttled, call);
     const startedMs = clock.monotonicMs();
     const over = new AbortController();
     setMaxListeners(0, over.signal);
     const unlink = linkAbort(over, call.context.signal);
-    const timeoutMs = Math.min(Math.max(timeoutMsMin, request.timeoutMs), configuration.ingest.waitMs);
+    const timeoutMs = Math.min(throttled.timeoutMs, configuration.ingest.waitMs);
     const timer = clock.setTimer(timeoutMs, () => over.abort(timedOut(timeoutMs)));
     const context = { ...call.context, signal: over.signal };
 
-    const throttles = new Map<string, number>();
+    const throttles = new Map<PartitionBatch, number | undefined>();
 
-    const store = async ({ topic, index, records }: Batch, transcoding: Transcoding): Promise<PartitionResponse> => {
+    const store = async (batch: PartitionBatch, transcoding: Transcoding): Promise<PartitionResponse> => {
+      const { topic, index, records } = batch;
       try {
         check(request, call.version);
         const sender = sink.authorize(topic, context);
         const lane = this.#laneOf(streamOf(topic, index));
+        if (refused.has(batch)) {
+          lane.skip(beginningOf(records).sequence);
+          throw rateLimited(topic);
+        }
         const bodyBytes = records?.length ?? 0;
         const appending = lane.append(transcoding.add(records ?? Buffer.alloc(0)), context);
         const { firstSeq, lastSeq, repeated, throttleMs } = await orAborted(appending, over.signal);
-        if (throttleMs !== undefined) throttles.set(topic, Math.max(throttleMs, throttles.get(topic) ?? 0));
+        throttles.set(batch, throttleMs);
         if (throttleMs) sink.throttled(topic, sender.name, throttleMs);
         const seconds = (clock.monotonicMs() - startedMs) / 1000;
         sink.stored({ protocol, topic, bodyBytes, seconds }, repeated ? 0 : lastSeq - firstSeq + 1);
         return { index, baseOffset: firstSeq };
       } catch (error) {
         sink.refused(protocol, error);
+        faults.note(error, 'partition');
         return { index, errorCode: codeOf(error), errorMessage: errorMessageOf(error) };
       }
     };
-    const batches = request.topicData.flatMap(({ name, partitionData }) =>
-      partitionData.map(({ index, records }) => ({ topic: name, index, records })),
-    );
     const responses: PartitionResponse[] = [];
     while (responses.length < batches.length) {
       if (responses.length > 0) await nextTurn();
@@ -122,12 +127,13 @@ class Connection {
       const isLast = end >= batches.length;
       const transcoding = new Transcoding(this.#parts, call.version, isLast);
       const storing = batches.slice(responses.length, end).map((batch) => store(batch, transcoding));
-      if (isLast && this.#throttling.mayPipeline) call.startNext();
+      if (isLast && isUnlimited) call.startNext();
       responses.push(...(await Promise.all(storing)));
     }
     timer.cancel();
     unlink();
-    return { responses: byTopic(request, responses), throttleTimeMs: this.#throttling.apply(call, throttles) };
+    const throttleTimeMs = this.#throttling.settle(throttled, call, throttles);
+    return { responses: byTopic(request, responses), throttleTimeMs };
   }
 
   #laneOf(stream: string): ProduceLane {

@@ -209,10 +209,11 @@ export class RecordLoader {
     logger.error('Kafka fetch found a corrupt batch', { stream, seq: wanted.offset, error });
   }
 
+  /** The estimate is rounded, because the limits of reads and the shares of memory derive from it. */
   #expectedBytes(wanted: PartitionFetch): number {
     const { shard, offset, bytesMax } = wanted;
     if (shard === undefined) return 0;
-    return Math.max(1, Math.min(bytesMax, (shard.nextSeq - offset) * this.#recordBytesOf(wanted, shard)));
+    return Math.max(1, Math.min(bytesMax, Math.ceil((shard.nextSeq - offset) * this.#recordBytesOf(wanted, shard))));
   }
 
   #recordBytesOf({ offset }: PartitionFetch, shard: KafkaShardState): number {

@@ -12,6 +12,7 @@ import { metadataHandlers } from '../cluster/metadata.js';
 import { topicAdminHandlers } from '../cluster/topic-admin.js';
 import { groupHandlers } from '../groups/index.js';
 import { recordHandlers } from '../records/index.js';
+import { FaultLog } from '../wire/fault-log.js';
 import { KafkaMetrics } from './kafka-metrics.js';
 import { requestMemory } from './request-memory.js';
 import { KafkaSession } from './session.js';
@@ -49,7 +50,7 @@ export class KafkaListener implements Listener {
     const [draining, stopped] = [this.#draining.signal, this.#stopped.signal];
     setMaxListeners(0, draining, stopped);
     this.#brokers = new BrokerDirectory(node.cluster, configuration);
-    const parts = { ...node, brokers: this.#brokers, draining, stopped };
+    const parts = { ...node, brokers: this.#brokers, faults: new FaultLog(environment), draining, stopped };
     const metrics = new KafkaMetrics(environment.metrics);
     const shared = { parts, handlers: makeHandlers(parts), metrics, memory: requestMemory(parts) };
     const { connections, receiveTimeoutMs } = configuration.ingest;

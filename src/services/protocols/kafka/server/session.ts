@@ -47,6 +47,7 @@ export class KafkaSession {
   #mayStart: Promise<void> = Promise.resolve();
   /** If the client has exceeded a rate limit, the next request also waits for this promise. */
   #throttleEnd: Promise<unknown> | undefined;
+  #headsRead = 0;
   #wake: (() => void) | undefined;
   #lastProduce: Promise<void> | undefined;
   #failure: unknown;
@@ -93,6 +94,7 @@ export class KafkaSession {
       // poll is noticed.
       const head = await this.#frames.head(sasl.isAdmitted);
       if (head === undefined) return;
+      this.#headsRead += 1;
       await this.#untilClosed(this.#mayStart);
       const throttleEnd = this.#throttleEnd;
       this.#throttleEnd = undefined;
@@ -119,8 +121,10 @@ export class KafkaSession {
     let startNext = (): void => {};
     const started = new Promise<void>((resolve) => (startNext = resolve));
     let delay: Promise<unknown> | undefined;
+    const headsRead = this.#headsRead;
     const response = this.#respond(bytes, {
       startNext,
+      hasNext: () => this.#headsRead > headsRead,
       throttle: (throttleEnd, responseDelay) => void ([this.#throttleEnd, delay] = [throttleEnd, responseDelay]),
       afterSent: (callback) => (isSent ? callback() : void callbacks.push(callback)),
     });
@@ -136,7 +140,7 @@ export class KafkaSession {
 
   async #respond(
     bytes: Buffer,
-    flow: Pick<KafkaCall, 'startNext' | 'throttle' | 'afterSent'>,
+    flow: Pick<KafkaCall, 'startNext' | 'hasNext' | 'throttle' | 'afterSent'>,
   ): Promise<EncodedResponse> {
     if (this.#sasl.awaitsBareToken) {
       this.#sasl.authenticate(bytes);

@@ -111,13 +111,23 @@ const byReason: Readonly<Record<string, ErrorCode>> = {
 };
 
 /**
- * A transient failure gets a code that every client retries. For a partition that is NOT_LEADER_OR_FOLLOWER, which also
+ * Whether the error is a fault of the node. The listener checks what clients say of a partition, so an invalid argument
+ * there is one of its own.
+ */
+export function isInternal(error: unknown, scope: ErrorScope): boolean {
+  if (!isLogboomError(error)) return true;
+  if (error instanceof KafkaRefusal) return false;
+  return error.status === GrpcStatus.internal || (scope === 'partition' && error.reason === 'INVALID_ARGUMENT');
+}
+
+/**
+ * A transient or internal failure gets a code that every client retries. For a partition that is NOT_LEADER_OR_FOLLOWER, which also
  * makes the client ask for metadata; for a group, COORDINATOR_NOT_AVAILABLE or NOT_COORDINATOR, which make it find the
  * coordinator.
  */
 export function errorCodeOf(error: unknown, scope: ErrorScope): ErrorCode {
   if (error instanceof KafkaRefusal) return error.kafkaCode;
-  if (isTransient(error) || !isLogboomError(error)) {
+  if (!isLogboomError(error) || isTransient(error) || isInternal(error, scope)) {
     if (scope === 'topic') return ErrorCode.requestTimedOut;
     if (scope === 'partition') return ErrorCode.notLeaderOrFollower;
     return isLogboomError(error, 'NOT_LEADER') ? ErrorCode.notCoordinator : ErrorCode.coordinatorNotAvailable;

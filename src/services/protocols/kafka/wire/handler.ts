@@ -1,6 +1,7 @@
 /** The contract between the listener and the handler of a Kafka API. */
 import type { RequestContext } from '../../../../server/api/api.js';
 import type { ListenerParts } from '../../common/listener.js';
+import type { FaultLog } from './fault-log.js';
 import type { AnyApi, KafkaRequestOf, ResponseInit } from './schema.js';
 
 /** A node, as Kafka's clients know it. */
@@ -20,6 +21,7 @@ export interface Brokers {
 export interface KafkaParts extends ListenerParts {
   readonly featureLevel: () => number;
   readonly brokers: Brokers;
+  readonly faults: FaultLog;
   /**
    * This signal aborts when the node begins to shut down. Requests that wait, such as long polls and joins, must then
    * be answered at once.
@@ -45,11 +47,13 @@ export interface KafkaCall {
    * sent in the order of the requests.
    */
   startNext(): void;
+  /** Whether the connection's next request has begun to arrive. */
+  hasNext(): boolean;
   /**
    * Slows the client down: no further request is read before `throttleEnd`, and this request's response waits for
    * `responseDelay`. Neither promise may reject.
    */
-  throttle(throttleEnd: Promise<unknown>, responseDelay: Promise<unknown> | undefined): void;
+  throttle(throttleEnd: Promise<unknown> | undefined, responseDelay: Promise<unknown> | undefined): void;
   /** Calls back once, when the response is sent or abandoned, so that its memory can be released. */
   afterSent(callback: () => void): void;
 }
