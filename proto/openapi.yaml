@@ -1293,6 +1293,7 @@ components:
         topics: { type: array, items: { $ref: '#/components/schemas/ErasedTopic' } }
         start_unix_nanos: { type: string }
         end_unix_nanos: { type: string }
+        remains: { type: array, items: { type: string } }
         exports:
           type: array
           items:

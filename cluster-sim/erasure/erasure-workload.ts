@@ -93,7 +93,9 @@ export class ErasureWorkload extends ErasureActor {
       const share = random.pick([0.03, 0.15]);
       return records.filter((_, at) => random.chance(at >= records.length - 3 ? 0.5 : share));
     });
-    const firstSeq = streams.includes(expiring) ? (await client.streams.get(expiring)).firstSeq : 0;
+    // An erasure removes expired records only from a partition in which it has a match.
+    const isInExpiring = erased.some(({ stream }) => stream === expiring);
+    const firstSeq = isInExpiring ? (await client.streams.get(expiring)).firstSeq : 0;
     const expired = book.recordsOf(expiring).filter(({ seq }) => seq < firstSeq);
     for (const record of erased) record.isAsked = true;
     const { id } = await client.erasures.erase(queryOf(streams, erased, book), { deadlineMs });

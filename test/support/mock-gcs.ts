@@ -31,14 +31,20 @@ export const gcsRefusal = (status: number, message: string, reason = ''): GcsAns
 const checksumOf = (content: Buffer): string =>
   Buffer.from(crc32c(content).toString(16).padStart(8, '0'), 'hex').toString('base64');
 
-/** The store may give fewer than it is asked for. */
-const namesAPage = 300;
+const softDeleted = { hardDeleteTime: '2025-01-08T00:00:00.000Z' };
 
 export class MockGcs {
   readonly bucket = 'logs_bucket';
   readonly objects = new Map<string, Stored>();
   readonly tokens = new Set<string>();
   tokenSeconds = 3600;
+  /** The most names in one answer. The store may give fewer than it is asked for. */
+  namesAPage = 300;
+  hasVersions = false;
+  hasSoftDelete = false;
+  /** What the bucket keeps of deleted objects. */
+  kept: { name: string; generation: string; timeDeleted?: string; hardDeleteTime?: string }[] = [];
+  #generation = 0;
   /** Of the one service account. */
   publicKey: KeyObject | undefined;
   /** Each takes the place of one answer of the store. `handle` does what was asked. Undefined: the connection breaks. */
@@ -117,10 +123,20 @@ export class MockGcs {
     if (upload) return this.#insert(query, String(headers['content-type']), body);
     if (encoded === undefined) return this.#list(query);
     const name = decodeURIComponent(encoded);
+    if (method === 'DELETE' && query.has('generation')) {
+      this.kept = this.kept.flatMap((old) => {
+        if (old.name !== name || old.generation !== query.get('generation')) return old;
+        return this.hasSoftDelete ? { ...old, ...softDeleted } : [];
+      });
+      return { status: 204 };
+    }
     const stored = this.objects.get(name);
     if (!stored) return { status: 404, body: `No such object: ${bucket}/${name}` };
     if (method === 'DELETE') {
       this.objects.delete(name);
+      const old = { name, generation: String(++this.#generation) };
+      if (this.hasVersions) this.kept.push({ ...old, timeDeleted: '2025-01-01T00:00:00.000Z' });
+      else if (this.hasSoftDelete) this.kept.push({ ...old, ...softDeleted });
       return { status: 204 };
     }
     if (query.get('alt') !== 'media') return { status: 200, body: { kind: 'storage#object', name } };
@@ -150,11 +166,19 @@ export class MockGcs {
   }
 
   #list(query: URLSearchParams): GcsAnswer {
+    const isSoft = query.has('softDeleted');
+    if (isSoft && !this.hasSoftDelete) return gcsRefusal(400, 'The bucket has no policy of soft delete.');
+    if (isSoft || query.has('versions')) {
+      const current = isSoft ? [] : [...this.objects.keys()].map((name) => ({ name, generation: '0' }));
+      const all = [...current, ...this.kept.filter((old) => 'hardDeleteTime' in old === isSoft)];
+      const items = all.filter(({ name }) => name.startsWith(query.get('prefix') ?? ''));
+      return { status: 200, body: { kind: 'storage#objects', items } };
+    }
     const from = query.get('pageToken') ?? query.get('startOffset') ?? '';
     const names = [...this.objects.keys()]
       .filter((name) => name.startsWith(query.get('prefix') ?? '') && name >= from)
       .sort();
-    const count = Math.min(Number(query.get('maxResults') ?? Infinity), namesAPage);
+    const count = Math.min(Number(query.get('maxResults') ?? Infinity), this.namesAPage);
     const items = names.slice(0, count).map((name) => ({
       name,
       size: String(this.objects.get(name)!.content.length),

@@ -8,7 +8,7 @@ import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { plural } from '../common/format.js';
 import { isGlob, topicNames } from '../search/logql.js';
 import { expandGlobs } from '../search/run-search.js';
-import { exportsText, erasureListText, othersText, previewJson, previewText } from './views.js';
+import { erasureListText, leftoversText, othersText, previewJson, previewText } from './views.js';
 
 export interface EraseFlags extends CommonOptions {
   readonly topic?: string;
@@ -31,7 +31,8 @@ type Action = (
 const pollMs = 500;
 const bytesGone = 'no node and no snapshot has the bytes';
 const noMatchHint =
-  'Nothing matched. Check the topic and the times. |= looks only at lines: for a label or an attribute, write {} | name="value".';
+  'Nothing matched. Check the topic and the times. |= looks only at lines: for a label or an attribute, write |= anywhere "TEXT". ' +
+  'If the records were deleted or have expired, `logboom erase purge TOPIC` removes their bytes.';
 
 const nanosOf = (ms: number | undefined): bigint | undefined =>
   ms === undefined ? undefined : BigInt(Math.round(ms)) * 1_000_000n;
@@ -68,9 +69,9 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   // A user who has mistyped the query must not be told that the secret is gone.
   const isMiss = erasure.records === 0;
   if (isMiss) context.note(noMatchHint);
-  const done = isMiss ? 'nothing matched, so only what was deleted or had expired is gone' : bytesGone;
+  const done = isMiss ? 'nothing matched, so nothing was removed' : bytesGone;
   if (erasure.others !== undefined) context.note(othersText(erasure.others));
-  await report(client, context, erasure, { begun: `hid ${what}`, done, wait: flags.wait });
+  await report(client, context, erasure, { begun: `hid ${what}`, done, wait: flags.wait, isRemoving: !isMiss });
 };
 
 export const purge: Action = async (client, context, topics, { wait, searchDeadlineMs: deadlineMs }) => {
@@ -97,7 +98,10 @@ async function topicsOf(client: LogboomClient, context: CommandContext, given: s
 }
 
 async function confirm({ io, signal }: CommandContext, preview: ErasurePreview): Promise<ErasurePreview> {
-  const question = preview.records === 0 ? 'Purge what was deleted or has expired?' : 'Erase them for good?';
+  const question =
+    preview.records === 0
+      ? 'Record an erasure of nothing?'
+      : 'Erase them for good, and delete the older snapshots of their partitions?';
   io.stderr.write(`${previewText(preview)}${question} [y/N] `);
   const lines = createInterface({ input: io.stdin, terminal: false, signal });
   const answer = await new Promise<string>((resolve) => lines.once('line', resolve).once('close', () => resolve('')));
@@ -106,18 +110,27 @@ async function confirm({ io, signal }: CommandContext, preview: ErasurePreview):
   throw new CommandError('NOT_CONFIRMED', 'nothing was erased');
 }
 
+interface Report {
+  readonly begun: string;
+  readonly done: string;
+  readonly wait: boolean | undefined;
+  readonly isRemoving?: boolean;
+}
+
 async function report(
   client: LogboomClient,
   context: CommandContext,
   erasure: Erasure,
-  { begun, done, wait }: { readonly begun: string; readonly done: string; readonly wait: boolean | undefined },
+  { begun, done, wait, isRemoving = true }: Report,
 ): Promise<void> {
   const { output, format } = context;
   if (format !== 'json') await output.write(`erasure ${erasure.id} ${begun}\n`);
-  if (!wait) context.note('The bytes are being removed; `logboom erase list` shows when that is done.');
+  if (!wait && isRemoving) context.note('The bytes are being removed; `logboom erase list` shows when that is done.');
   const last = wait ? await untilDone(client, context, erasure) : erasure;
+  const outcome =
+    last.remains.length === 0 ? `is done: ${done}` : 'is done on the nodes, but the bucket may still have the bytes';
   if (format === 'json') await output.write(toJsonLine({ ...erasure, ...last }));
-  else if (wait) await output.write(`erasure ${last.id} is done: ${done}\n${exportsText(last)}`);
+  else if (wait) await output.write(`erasure ${last.id} ${outcome}\n${leftoversText(last)}`);
 }
 
 /** Polls until the erasure is done, and keeps waiting through elections and restarts. */

@@ -14,7 +14,8 @@ const overview = `
 Shows how many records the log query finds, with samples, and asks. It then
 hides them from every reader at once, and removes their bytes from all nodes
 and snapshots in the background. This cannot be undone. It also deletes the
-older snapshots of every partition, so no earlier state can be restored.
+older snapshots of each partition that has a match, so no earlier state of
+those can be restored.
 
 It covers all history unless you give --since or --until, but no record that
 is appended after it has counted. It needs the right "erase" on the topics.
@@ -29,7 +30,8 @@ Examples:
 
 const purgeHelp = `
 Deleting a topic and retention free their space later, and leave the records in
-files until then. This erases no further record, and removes those now.
+files until then. This erases no further record, and removes those now. It
+covers all deleted topics, and deletes the older snapshots of every partition.
 
 Examples:
   logboom topic delete web

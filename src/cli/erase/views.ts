@@ -44,22 +44,31 @@ export function previewJson({ records, topics, samples, others }: ErasurePreview
 }
 
 export function erasureListText(erasures: readonly Erasure[], columns: number | undefined): string {
-  const rows = erasures.map(({ id, state, askedUnixMs, token, records, topics }) => [
-    ...[id, state, formatTime(askedUnixMs), token || '-', records ?? '-'],
+  const rows = erasures.map(({ id, state, askedUnixMs, token, records, topics, remains }) => [
+    ...[
+      id,
+      remains.length > 0 ? `${state}, with remains` : state,
+      formatTime(askedUnixMs),
+      token || '-',
+      records ?? '-',
+    ],
     escapeControls(topics.map(({ topic }) => topic).join(',')) || '-',
   ]);
   const notes = erasures.map(
-    (erasure) => (erasure.waitsFor && `${erasure.id}: ${escapeControls(erasure.waitsFor)}\n`) + exportsText(erasure),
+    (erasure) => (erasure.waitsFor && `${erasure.id}: ${escapeControls(erasure.waitsFor)}\n`) + leftoversText(erasure),
   );
   const table = formatTable(['ID', 'STATE', 'ASKED', 'TOKEN', 'RECORDS', 'TOPICS'], rows, columns);
   return [table, ...notes.filter((note) => note !== '')].join('\n');
 }
 
-export function exportsText({ id, exports }: Erasure): string {
+/** Names the copies that a finished erasure has not removed. */
+export function leftoversText({ id, exports, remains }: Erasure): string {
   const lines = exports.flatMap(({ name, location, files, problem }) => [
     `${id}: export ${name} was not changed, and may have the records in ${location}:`,
     ...files.map((file) => `  ${file}`),
     ...(problem === '' ? [] : [`  and perhaps in others: ${problem}`]),
   ]);
-  return lines.map((line) => `${escapeControls(line)}\n`).join('');
+  return [...remains.map((sentence) => `${id}: ${sentence}`), ...lines]
+    .map((line) => `${escapeControls(line)}\n`)
+    .join('');
 }

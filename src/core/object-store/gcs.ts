@@ -23,6 +23,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type OldVersion,
   type PutOptions,
 } from './types.js';
 
@@ -39,14 +40,27 @@ export interface GcsOptions {
   readonly variables?: Variables;
 }
 
+interface Item {
+  readonly name: string;
+  readonly size: string;
+  readonly updated: string;
+  readonly generation: string;
+  /** Only a version that is not the current one has this time. */
+  readonly timeDeleted?: string;
+  /** Only a soft-deleted object has this time. */
+  readonly hardDeleteTime?: string;
+}
+
 interface Page {
   readonly kind: string;
-  readonly items: readonly { readonly name: string; readonly size: string; readonly updated: string }[];
+  readonly items: readonly Item[];
   readonly nextPageToken: string;
 }
 
 export class GcsObjectStore implements ObjectStore {
   readonly description: string;
+  /** A page after the first begins with the last name of the page before. */
+  readonly pageObjects: number = namesPerPage - 1;
   readonly #options: GcsOptions;
   readonly #http = new HttpClient();
   readonly #tokens: GoogleTokens;
@@ -126,13 +140,7 @@ export class GcsObjectStore implements ObjectStore {
     });
     for (;;) {
       const { items = [], nextPageToken } = await attempts.run(
-        async (abortSignal) => {
-          const url = `${this.#objectsUrl}?${query.toString()}`;
-          const page = documentOf<Page>(await this.#send({ method: 'GET', url }, abortSignal));
-          // Without this check, any other response would look like an empty bucket.
-          if (page.kind !== 'storage#objects') throw new Error('the answer is not a list of objects');
-          return page;
-        },
+        (abortSignal) => this.#page(query, abortSignal),
         (error) => this.#judge(`list ${prefix}`, error),
       );
       for (const item of items) {
@@ -157,6 +165,21 @@ export class GcsObjectStore implements ObjectStore {
     );
   }
 
+  async oldVersions(folder: string, { signal }: ObjectOptions = {}): Promise<OldVersion[]> {
+    checkNameBeginning('prefix', folder);
+    const found: OldVersion[] = [];
+    for (const kind of ['versions', 'softDeleted'] as const) {
+      for await (const item of this.#itemsOf(folder, kind, signal)) {
+        const name = item.name.slice(this.#namePrefix.length);
+        if (item.hardDeleteTime !== undefined)
+          found.push({ name, keptUntilUnixMs: Date.parse(item.hardDeleteTime), discard: () => Promise.resolve() });
+        else if (item.timeDeleted !== undefined)
+          found.push({ name, discard: (options) => this.#discardVersion(name, item.generation, options?.signal) });
+      }
+    }
+    return found;
+  }
+
   close(): Promise<void> {
     this.#http.close();
     return Promise.resolve();
@@ -165,6 +188,42 @@ export class GcsObjectStore implements ObjectStore {
   #begin(signal: AbortSignal | undefined): Attempts {
     signal?.throwIfAborted();
     return new Attempts({ ...this.#options, limits: { ...defaultAttemptLimits, ...this.#options.limits }, signal });
+  }
+
+  async #page(query: URLSearchParams, signal: AbortSignal): Promise<Partial<Page>> {
+    const url = `${this.#objectsUrl}?${query.toString()}`;
+    const page = documentOf<Page>(await this.#send({ method: 'GET', url }, signal));
+    // Without this check, any other response would look like an empty bucket.
+    if (page.kind !== 'storage#objects') throw new Error('the answer is not a list of objects');
+    return page;
+  }
+
+  async *#itemsOf(folder: string, kind: 'versions' | 'softDeleted', signal?: AbortSignal): AsyncGenerator<Item> {
+    const query = new URLSearchParams({
+      prefix: this.#namePrefix + folder,
+      [kind]: 'true',
+      fields: 'kind,items(name,generation,timeDeleted,hardDeleteTime),nextPageToken',
+    });
+    for (;;) {
+      const page = await this.#begin(signal).run(
+        (abortSignal) =>
+          this.#page(query, abortSignal).catch((error: unknown) => {
+            // A bucket without a policy of soft delete refuses that list.
+            if (kind !== 'softDeleted' || !(error instanceof GcsRefusal) || error.status !== 400) throw error;
+          }),
+        (error) => this.#judge(`list the old versions in ${folder}`, error),
+      );
+      yield* page?.items ?? [];
+      if (!page?.nextPageToken) return;
+      query.set('pageToken', page.nextPageToken);
+    }
+  }
+
+  async #discardVersion(name: string, generation: string, signal: AbortSignal | undefined): Promise<void> {
+    await this.#begin(signal).run(
+      (abortSignal) => this.#ask('DELETE', name, abortSignal, `?generation=${generation}`),
+      (error) => this.#judge(`delete an old version of ${name}`, error),
+    );
   }
 
   #urlOf(name: string): string {
@@ -187,9 +246,9 @@ export class GcsObjectStore implements ObjectStore {
   }
 
   /** @returns whether there was such an object */
-  async #ask(method: 'GET' | 'DELETE', name: string, signal: AbortSignal): Promise<boolean> {
+  async #ask(method: 'GET' | 'DELETE', name: string, signal: AbortSignal, query = ''): Promise<boolean> {
     try {
-      await this.#send({ method, url: this.#urlOf(name) }, signal);
+      await this.#send({ method, url: this.#urlOf(name) + query }, signal);
       return true;
     } catch (error) {
       if (error instanceof GcsRefusal && error.meaning.code === 'NOT_FOUND') return false;

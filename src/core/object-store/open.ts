@@ -2,8 +2,8 @@ import type { Environment } from '../../lib/base/ports/environment.js';
 import { FileObjectStore } from './file.js';
 import { GcsObjectStore, type GcsOptions } from './gcs.js';
 import type { FileLocation, GcsLocation, ObjectStoreLocation, S3Location } from './location.js';
-import { probePutIfAbsent } from './probe.js';
-import type { S3Options } from './s3.js';
+import { probeName, probePutIfAbsent } from './probe.js';
+import type { S3ObjectStore, S3Options } from './s3.js';
 import { isObjectStoreError, ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
 import { UnprobedObjectStore } from './unprobed.js';
 
@@ -88,11 +88,34 @@ async function makeS3(
   environment: ObjectStoreEnvironment,
   { s3, probePrefix }: OpeningOptions,
 ): Promise<ProbedStore> {
-  const { S3ObjectStore } = await import('./s3.js');
-  const store = new S3ObjectStore({ location, ...environment, ...s3 });
+  const sdk = await import('./s3.js');
+  const store = new sdk.S3ObjectStore({ location, ...environment, ...s3 });
   const probe = async (request: ObjectOptions): Promise<void> => {
     await probePutIfAbsent(store, environment.random, request, probePrefix);
-    await probePutIfAbsent(store.inParts(), environment.random, request, probePrefix);
+    if (!(await takesParts(store, environment, request, probePrefix))) store.avoidParts();
   };
   return { store, probe };
+}
+
+/**
+ * A multipart upload needs a put-if-absent of its own, which older gateways of Ceph lack. And an erasure must be able to
+ * find the parts that a killed node has left.
+ */
+async function takesParts(
+  store: S3ObjectStore,
+  { random }: ObjectStoreEnvironment,
+  request: ObjectOptions,
+  prefix: string | undefined,
+): Promise<boolean> {
+  try {
+    await probePutIfAbsent(store.inParts(), random, request, prefix);
+    return await store.listsUploads(probeName(random, prefix), request).catch((error: unknown) => {
+      // Only an erasure needs the permission to list uploads, and it asks for it.
+      if (!isObjectStoreError(error, 'DENIED')) throw error;
+      return true;
+    });
+  } catch (error) {
+    if (!isObjectStoreError(error, 'INVALID') && !isObjectStoreError(error, 'NOT_FOUND')) throw error;
+    return false;
+  }
 }

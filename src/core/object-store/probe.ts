@@ -5,6 +5,9 @@ import { ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.
 
 const racers = 4;
 
+export const probeName = (random: Random, prefix = 'logboom-probe/'): string =>
+  `${prefix}${nextIdentity(random).toString(36)}${nextIdentity(random).toString(36)}`;
+
 /**
  * Puts different contents under one random name below `prefix`: several concurrently, and then one more. The store must
  * return `created` at most once, refuse the last put, and keep the content. The probe then deletes its object.
@@ -15,9 +18,9 @@ export async function probePutIfAbsent(
   store: ObjectStore,
   random: Random,
   options: ObjectOptions = {},
-  prefix = 'logboom-probe/',
+  prefix?: string,
 ): Promise<void> {
-  const name = `${prefix}${nextIdentity(random).toString(36)}${nextIdentity(random).toString(36)}`;
+  const name = probeName(random, prefix);
   const contents = Array.from({ length: racers + 1 }, (_, index) => Uint8Array.of(1 + index));
   const put = (content: Uint8Array): Promise<'created' | 'exists'> => store.putIfAbsent(name, [content], options);
   try {

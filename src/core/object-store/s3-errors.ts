@@ -39,6 +39,13 @@ const byCode: Readonly<Record<string, S3ErrorMeaning>> = {
     advice: 'create the bucket first, or correct its name in the URL; Logboom does not create it',
   },
   InvalidBucketName: invalid,
+  InvalidObjectState: {
+    code: 'NEEDS_RESTORE',
+    isTransient: false,
+    advice:
+      'the object is in an archive class: remove the lifecycle or tiering rule that has moved it there, restore it, ' +
+      'and copy it onto itself in a class with instant reads',
+  },
   AccessDenied: denied,
   AllAccessDisabled: denied,
   AccountProblem: denied,

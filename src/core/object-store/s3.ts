@@ -1,6 +1,6 @@
 /**
  * An {@link ObjectStore} in a bucket of S3, or of a compatible store that has put-if-absent (`If-None-Match: *`) for
- * PutObject and CompleteMultipartUpload. This file loads the SDK, so import it only when such a store is used.
+ * PutObject. This file loads the SDK, so import it only when such a store is used.
  *
  * A put whose response was lost is retried, finds its own object, and returns `exists`, which is true. The CRC-32 of
  * the content is stored as object metadata, and every get of a whole object verifies it. The SDK and the store verify
@@ -11,16 +11,19 @@ import {
   AbortMultipartUploadCommand,
   CompleteMultipartUploadCommand,
   CreateMultipartUploadCommand,
+  DeleteObjectCommand,
   DeleteObjectsCommand,
   GetObjectCommand,
   HeadObjectCommand,
   ListMultipartUploadsCommand,
   ListObjectsV2Command,
+  ListObjectVersionsCommand,
   PutObjectCommand,
   S3Client,
   UploadPartCommand,
   type CompletedPart,
   type GetObjectCommandOutput,
+  type ObjectVersion,
   type S3ClientConfig,
 } from '@aws-sdk/client-s3';
 import type { Clock } from '../../lib/base/ports/clock.js';
@@ -45,6 +48,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type OldVersion,
   type PutOptions,
   type UnfinishedUpload,
 } from './types.js';
@@ -57,6 +61,8 @@ const namesPerDeletion = 1000;
 const rangeNotSatisfiable = 416;
 /** The HTTP status of a store that does not implement a request. */
 const notImplemented = 501;
+/** The storage classes whose objects must be restored before a read. */
+const archiveClasses: readonly (string | undefined)[] = ['GLACIER', 'DEEP_ARCHIVE'];
 /** S3 refuses smaller parts, except for the last. */
 const partBytesMin = 5 * 1024 * 1024;
 /** S3 refuses a request whose time is a quarter of an hour off. */
@@ -73,6 +79,8 @@ export const defaultS3Limits: S3Limits = {
   connectTimeoutMs: 5_000,
   partBytes: 8 * 1024 * 1024,
 };
+
+type ListedVersion = Pick<ObjectVersion, 'Key' | 'VersionId'>;
 
 export interface S3Options {
   readonly location: S3Location;
@@ -93,7 +101,7 @@ export class S3ObjectStore implements ObjectStore {
   readonly #keyPrefix: string;
   readonly #options: S3Options;
   readonly #limits: S3Limits;
-  readonly #multipartAboveBytes: number;
+  #multipartAboveBytes: number;
 
   constructor(options: S3Options, client = makeClient(options), multipartAboveBytes?: number) {
     const { bucket, prefix, endpoint } = options.location;
@@ -115,6 +123,25 @@ export class S3ObjectStore implements ObjectStore {
    */
   inParts(): S3ObjectStore {
     return new S3ObjectStore(this.#options, this.#client, 0);
+  }
+
+  /** From now on, uploads every object in one request. */
+  avoidParts(): void {
+    this.#multipartAboveBytes = Infinity;
+  }
+
+  /**
+   * Whether `unfinished` finds an upload by its folder, which this method tries with an upload of the given name. MinIO
+   * finds one only by its whole name.
+   */
+  async listsUploads(name: string, options: ObjectOptions = {}): Promise<boolean> {
+    const uploadId = await this.#beginUpload(this.#begin(options.signal), name, {});
+    try {
+      const uploads = await this.unfinished(name.slice(0, name.lastIndexOf('/') + 1), options);
+      return uploads.some((upload) => upload.name === name);
+    } finally {
+      await this.#abortUpload(name, uploadId);
+    }
   }
 
   async putIfAbsent(
@@ -177,10 +204,12 @@ export class S3ObjectStore implements ObjectStore {
           ),
         (error) => this.#judge(`list ${prefix}`, error),
       );
-      for (const { Key = '', Size = 0, LastModified } of page.Contents ?? []) {
+      for (const { Key = '', Size = 0, LastModified, StorageClass } of page.Contents ?? []) {
         const name = Key.slice(this.#keyPrefix.length);
         // Other programs may write to the bucket, so names that are not valid object names are skipped.
-        if (isObjectName(name)) entries.push({ name, bytes: Size, modifiedUnixMs: LastModified?.getTime() ?? 0 });
+        if (!isObjectName(name)) continue;
+        const entry = { name, bytes: Size, modifiedUnixMs: LastModified?.getTime() ?? 0 };
+        entries.push(archiveClasses.includes(StorageClass) ? { ...entry, needsRestore: true } : entry);
       }
       continuation = page.IsTruncated === true ? page.NextContinuationToken : undefined;
     } while (continuation !== undefined && entries.length < limit);
@@ -230,6 +259,40 @@ export class S3ObjectStore implements ObjectStore {
       if (page?.IsTruncated !== true) return found;
       after = { KeyMarker: page.NextKeyMarker, UploadIdMarker: page.NextUploadIdMarker };
     }
+  }
+
+  /** A delete marker is left out while its object has a version, which deleting the marker would bring back. */
+  async oldVersions(folder: string, { signal }: ObjectOptions = {}): Promise<OldVersion[]> {
+    checkNameBeginning('prefix', folder);
+    const noncurrent: ListedVersion[] = [];
+    const markers: ListedVersion[] = [];
+    const keysWithVersions = new Set<string | undefined>();
+    let after = {};
+    for (;;) {
+      const input = { Bucket: this.#bucket, Prefix: this.#keyPrefix + folder, ...after };
+      const page = await this.#begin(signal).run(
+        (abortSignal) =>
+          this.#client.send(new ListObjectVersionsCommand(input), { abortSignal }).catch((error: unknown) => {
+            // A store without this request has no versions.
+            if (describeS3Error(error).status !== notImplemented) throw error;
+          }),
+        (error) => this.#judge(`list the versions in ${folder} (s3:ListBucketVersions)`, error),
+      );
+      for (const version of page?.Versions ?? []) {
+        keysWithVersions.add(version.Key);
+        if (version.IsLatest === false) noncurrent.push(version);
+      }
+      markers.push(...(page?.DeleteMarkers ?? []));
+      if (page?.IsTruncated !== true) break;
+      after = { KeyMarker: page.NextKeyMarker, VersionIdMarker: page.NextVersionIdMarker };
+    }
+    const oldVersionOf = ({ Key = '', VersionId }: ListedVersion): OldVersion[] => {
+      const name = Key.slice(this.#keyPrefix.length);
+      if (VersionId === undefined || !Key.startsWith(this.#keyPrefix + folder)) return [];
+      return [{ name, discard: (options) => this.#discardVersion(name, VersionId, options?.signal) }];
+    };
+    const alone = markers.filter(({ Key }) => !keysWithVersions.has(Key)).flatMap(oldVersionOf);
+    return [...noncurrent.flatMap(oldVersionOf), ...alone.map((marker) => ({ ...marker, isMarker: true as const }))];
   }
 
   close(): Promise<void> {
@@ -430,6 +493,18 @@ export class S3ObjectStore implements ObjectStore {
           if (!describeS3Error(error).codes.includes('NoSuchUpload')) throw error;
         }),
       (error) => this.#judge(`abort the upload of ${name}`, error),
+    );
+  }
+
+  /** Each version takes a request of its own, because some stores refuse a whole batch for one locked version. */
+  async #discardVersion(name: string, VersionId: string, signal: AbortSignal | undefined): Promise<void> {
+    const command = new DeleteObjectCommand({ ...this.#object(name), VersionId });
+    await this.#begin(signal).run(
+      (abortSignal) =>
+        this.#client.send(command, { abortSignal }).catch((error: unknown) => {
+          if (describeS3Error(error).status !== 404) throw error;
+        }),
+      (error) => this.#judge(`delete an old version of ${name} (s3:DeleteObjectVersion)`, error),
     );
   }
 

@@ -50,7 +50,26 @@ export interface ObjectStore {
    * bytes no listing shows. A store that keeps no such bytes omits this method.
    */
   unfinished?(folder: string, options?: ObjectOptions): Promise<UnfinishedUpload[]>;
+  /**
+   * Returns what the store still keeps of the deleted and replaced objects in a folder. A store that keeps nothing
+   * omits this method.
+   */
+  oldVersions?(folder: string, options?: ObjectOptions): Promise<OldVersion[]>;
   close(): Promise<void>;
+}
+
+/** A noncurrent version of an object, a soft-deleted one, or the delete marker of an object that has no version left. */
+export interface OldVersion {
+  readonly name: string;
+  readonly isMarker?: true;
+  /** When the store will delete a soft-deleted object, which nobody can do earlier. */
+  readonly keptUntilUnixMs?: number;
+  /**
+   * Deletes this version, and leaves the current object or its absence as it is. A version that is gone is not an error.
+   *
+   * @throws ObjectStoreError DENIED or INVALID if a permission is missing, or a lock protects the version
+   */
+  discard(options?: ObjectOptions): Promise<void>;
 }
 
 export interface UnfinishedUpload {
@@ -89,14 +108,17 @@ export interface ObjectEntry {
   readonly bytes: number;
   /** This time is from the store's clock, which may be wrong, so safety must not depend on it. */
   readonly modifiedUnixMs: number;
+  /** The object is in an archive class, so it can be read only while it is restored. */
+  readonly needsRestore?: true;
 }
 
 /**
  * `UNAVAILABLE` is transient: the store was unreachable, is overloaded, or timed out. `DENIED`, `INVALID` (no such
- * bucket, an invalid name, a missing feature) and `FULL` last until an operator intervenes.
+ * bucket, an invalid name, a missing feature), `FULL` and `NEEDS_RESTORE` (the object is in an archive class) last
+ * until an operator intervenes.
  */
 export type ObjectStoreErrorCode =
-  'NOT_FOUND' | 'TOO_LARGE' | 'UNAVAILABLE' | 'DENIED' | 'INVALID' | 'FULL' | 'CORRUPT';
+  'NOT_FOUND' | 'TOO_LARGE' | 'UNAVAILABLE' | 'DENIED' | 'INVALID' | 'FULL' | 'CORRUPT' | 'NEEDS_RESTORE';
 
 export class ObjectStoreError extends Error {
   override readonly name = 'ObjectStoreError';

@@ -5,6 +5,7 @@ import {
   type ObjectEntry,
   type ObjectOptions,
   type ObjectStore,
+  type OldVersion,
   type PutOptions,
   type UnfinishedUpload,
 } from './types.js';
@@ -59,6 +60,10 @@ export class UnprobedObjectStore implements ObjectStore {
 
   async unfinished(folder: string, options: ObjectOptions = {}): Promise<UnfinishedUpload[]> {
     return this.#store.unfinished?.(folder, options) ?? [];
+  }
+
+  async oldVersions(folder: string, options: ObjectOptions = {}): Promise<OldVersion[]> {
+    return this.#store.oldVersions?.(folder, options) ?? [];
   }
 
   close(): Promise<void> {

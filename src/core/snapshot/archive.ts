@@ -8,7 +8,7 @@ import {
   type CollectionReport,
 } from './gc/collector.js';
 import { confirmationOf, encodeConfirmation } from './format/confirmation.js';
-import { onObject } from './common/failures.js';
+import { corrupt, onObject } from './common/failures.js';
 import { FreshChunks } from './write/fresh-chunks.js';
 import type { SnapshotTools } from './common/options.js';
 import type { Manifest, ManifestEntry, ManifestSegment, WrittenSnapshot } from './common/types.js';
@@ -26,6 +26,8 @@ export class PartitionArchive extends ArchivedObjects {
    * @throws LogboomError REPOSITORY_MISMATCH if the location holds another repository now, or none
    */
   readonly requireSameRepository: (options: ObjectOptions) => Promise<void>;
+  /** The objects of segments that the last `readBack` found in an archive class, by their names in the manifest. */
+  inArchiveClass: ReadonlySet<string> | undefined;
   readonly #fresh: FreshChunks;
 
   constructor(
@@ -72,7 +74,13 @@ export class PartitionArchive extends ArchivedObjects {
    */
   async readBack(name: string, options: ObjectOptions = {}): Promise<Manifest> {
     const manifest = await this.read(name, options);
-    await this.requireObjects(`${this.prefixes.manifests}${name}`, manifest, options);
+    const { manifests, chunks, segments } = this.prefixes;
+    const objects = await this.requireObjects(`${manifests}${name}`, manifest, options);
+    // The next snapshot writes such a chunk again.
+    const chunk = objects.find((object) => object.startsWith(chunks));
+    if (chunk !== undefined)
+      throw corrupt(chunk, 'is in an archive class; remove the rule of the bucket that moves it');
+    this.inArchiveClass = new Set(objects.map((object) => object.slice(segments.length)));
     return manifest;
   }
 

@@ -1,8 +1,9 @@
-export { onObjectStore } from './common/failures.js';
+export { needsRestore, onObjectStore } from './common/failures.js';
 export { PartitionArchive } from './archive.js';
 export { unlessUnusable } from './read/archived-objects.js';
 export type { ChunkSource } from './read/chunk-source.js';
 export { CollectionMemory } from './gc/collector.js';
+export { removeOldVersions } from './gc/old-versions.js';
 export { needsSweep, sweep, takeInventory } from './gc/sweep.js';
 export { defaultSnapshotSizes, type SnapshotOptions } from './common/options.js';
 export {

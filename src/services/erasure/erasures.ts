@@ -53,6 +53,7 @@ export class ErasureService implements NodeService<'ErasureService'> {
     const methodParts: MethodParts = {
       ...{ environment, table, search, clusterId: parts.clusterId },
       coordinator: () => this.#term.require(),
+      partitionOf: (stream) => services.router.partitionOf(stream),
       audit: services.audit,
     };
     this.methods = {

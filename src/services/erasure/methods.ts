@@ -16,6 +16,7 @@ export interface MethodParts extends Pick<ErasureCoordinatorParts, 'environment'
   readonly search: ErasureSearch | undefined;
   /** @throws LogboomError NOT_LEADER, SHUTTING_DOWN */
   readonly coordinator: () => ErasureCoordinator;
+  readonly partitionOf: (stream: string) => number;
   readonly audit: Pick<Audit, 'record'>;
 }
 
@@ -41,7 +42,7 @@ export async function erase(
   // Skipping matches that the caller can see would leave it believing that they are gone.
   for (const { topic } of topics) caller.require(eraseRight, topic);
   const shards = found.shards.filter(({ stream }) => caller.mayOn(stream, eraseRight.anyOf));
-  // An erasure without a match still needs the permission, because it causes work on every node.
+  // An erasure without a match still needs the permission, because it is stored and audited.
   if (named.length + shards.length === 0) caller.require(eraseRight, topicOfStream(found.shards[0]?.stream ?? '*'));
   const records = topics.reduce((sum, topic) => sum + topic.records, 0);
   // Even the list of topics with a match, or a count of zero, reveals something of their content.
@@ -55,7 +56,7 @@ export async function erase(
   if (request.dryRun) return { ...counts, samples: found.samples, scopeToken: found.scopeToken };
 
   signal.throwIfAborted();
-  const chunks = inChunks(shards);
+  const chunks = inChunks(request.purgeOnly ? shards : inPartitionsWithMatches(parts, shards));
   const erasure: StoredErasure = {
     id: nextIdentity(environment.random).toString(16).padStart(14, '0'),
     token: caller.name ?? '',
@@ -65,6 +66,7 @@ export async function erase(
     startUnixNanos: request.startUnixNanos,
     endUnixNanos: request.endUnixNanos,
     chunks: chunks.length,
+    isNarrow: !request.purgeOnly,
   };
   const coordinator = parts.coordinator();
   const event = {
@@ -102,6 +104,12 @@ function requireErasable(caller: Caller, topic: string): void {
   caller.require(eraseRight, topic);
 }
 
+/** A shard without a match stays in such a partition, whose removal then covers what retention has deleted from it. */
+function inPartitionsWithMatches({ partitionOf }: MethodParts, shards: readonly ShardPositions[]): ShardPositions[] {
+  const touched = new Set(shards.filter(({ ranges }) => ranges.length > 0).map(({ stream }) => partitionOf(stream)));
+  return shards.filter(({ stream }) => touched.has(partitionOf(stream)));
+}
+
 /** Counts the matches in each topic that is named or has a match. */
 function countsOf(named: readonly string[], shards: readonly ShardPositions[]): TopicCount[] {
   const counts = new Map(named.map((topic) => [topic.slice(0, 255), 0]));
@@ -125,8 +133,8 @@ function shownCounts(
 }
 
 function messageOf(coordinator: ErasureCoordinator, caller: Caller, erasure: StoredErasure): Init<messages.Erasure> {
-  const { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports } = erasure;
-  const fields = { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports };
+  const { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports, remains } = erasure;
+  const fields = { id, token, askedUnixMs, finishedUnixMs, startUnixNanos, endUnixNanos, exports, remains };
   return { ...fields, ...shownCounts(caller, erasure), ...stateOf(coordinator, erasure) };
 }
 

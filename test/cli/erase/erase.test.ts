@@ -1,6 +1,8 @@
 /** `logboom erase` against a node. */
 import { Readable } from 'node:stream';
 import { expect, test } from 'vitest';
+import { erasureListText } from '../../../src/cli/erase/views.js';
+import { Erasure } from '../../../src/lib/proto/generated/logboom/v1/erasures.js';
 import type { CommandResult } from '../command-runner.js';
 import { ServedCommands } from '../served-commands.js';
 
@@ -67,4 +69,11 @@ test('it says that a search still finds the text, without repeating it', async (
   });
   const rest = await run(['erase', '{topic="escaped"} |= anywhere "a&b"', '--yes']);
   expect([rest.text, rest.errors.includes('logboom search')]).toEqual([expect.stringContaining('hid 1 record'), false]);
+});
+
+test('the list calls no erasure done without naming what the bucket keeps', () => {
+  const erasure = Erasure.fromPartial({ id: 'e1', state: 'done', remains: ['The bucket keeps 1 old version.'] });
+  expect(erasureListText([erasure], undefined)).toMatch(
+    /e1 +done, with remains .*\ne1: The bucket keeps 1 old version\.\n$/s,
+  );
 });

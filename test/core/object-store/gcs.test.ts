@@ -5,6 +5,7 @@ import path from 'node:path';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { openObjectStore, parseObjectStoreLocation } from '../../../src/core/object-store/index.js';
 import type { ObjectStore } from '../../../src/core/object-store/index.js';
+import { listAll } from '../../../src/core/snapshot/common/listing.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import { objectStoreContract } from '../../contracts/object-store.js';
 import { gcsRefusal, MockGcs } from '../../support/mock-gcs.js';
@@ -34,6 +35,36 @@ objectStoreContract('Google Cloud Storage', {
     await work(store, () => open(mock));
   },
 });
+
+test('a long listing takes one request for each page', async () => {
+  const { mock, store } = await withStore();
+  mock.namesAPage = 1000;
+  for (let at = 0; at < 3500; at++) mock.objects.set(`cluster/a/x/${at}`, { content: Buffer.alloc(0), crc32c: '' });
+  let [requests, names] = [0, 0];
+  for (let at = 0; at < 10; at++) mock.faults.push((handle) => (requests++, handle()));
+  for await (const { name } of listAll(store, 'x/', {})) names += Number(name.startsWith('x/'));
+  expect([names, requests]).toEqual([3500, 4]);
+});
+
+test.each([
+  [false, false, [], []],
+  [true, false, [undefined], []],
+  [false, true, [1_736_294_400_000], [1_736_294_400_000]],
+  [true, true, [undefined], [1_736_294_400_000]],
+])(
+  'with versions %s and soft delete %s, a deleted object is kept until %j, and once discarded %j',
+  async (hasVersions, hasSoftDelete, before, after) => {
+    const { mock, store } = await withStore();
+    Object.assign(mock, { hasVersions, hasSoftDelete });
+    for (const name of ['a/deleted', 'a/current', 'b/deleted']) await store.putIfAbsent(name, content);
+    await store.delete(['a/deleted', 'b/deleted']);
+    const versions = await store.oldVersions!('a/');
+    expect(versions.map(({ keptUntilUnixMs }) => keptUntilUnixMs)).toEqual(before);
+    for (const version of versions) await version.discard();
+    expect((await store.oldVersions!('a/')).map(({ keptUntilUnixMs }) => keptUntilUnixMs)).toEqual(after);
+    expect(await store.list('a/', { limit: 5 })).toMatchObject([{ name: 'a/current' }]);
+  },
+);
 
 describe('answers', () => {
   test('an upload is sent again when it was damaged, throttled, or its answer was lost', async () => {

@@ -12,7 +12,7 @@ import {
   type ObjectStoreErrorCode,
 } from '../../../src/core/object-store/index.js';
 import type { S3Location } from '../../../src/core/object-store/location.js';
-import { S3ObjectStore } from '../../../src/core/object-store/s3.js';
+import { defaultS3Limits, S3ObjectStore } from '../../../src/core/object-store/s3.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import { TestAuthority } from '../../support/certificates.js';
 
@@ -84,6 +84,7 @@ test.each([
   [403, 'InvalidAccessKeyId', 'DENIED', 2, 'InvalidAccessKeyId'],
   [400, 'ExpiredToken', 'DENIED', 2, 'ExpiredToken'],
   [403, 'SomethingNew', 'DENIED', 1, 'SomethingNew'],
+  [403, 'InvalidObjectState', 'NEEDS_RESTORE', 1, 'archive class'],
   [404, 'NoSuchBucket', 'INVALID', 1, 'create the bucket first, or correct its name'],
   [404, 'SomethingElse', 'INVALID', 1, 'SomethingElse'],
   [400, 'AuthorizationHeaderMalformed', 'INVALID', 1, 'parameter `region`'],
@@ -236,7 +237,7 @@ test('a store that ignores the condition is refused, with the reason', async () 
   );
 });
 
-test('a store that ignores the condition of uploads in parts only is refused', async () => {
+test('a store that ignores the condition of uploads in parts only gets whole objects', async () => {
   const objects = new Set<string>();
   const { location } = await serve((request) => {
     const [path = '', query = ''] = (request.url ?? '').split('?');
@@ -259,8 +260,13 @@ test('a store that ignores the condition of uploads in parts only is refused', a
       return { status: 200, headers: xml, body: '<CompleteMultipartUploadResult></CompleteMultipartUploadResult>' };
     return { status: 200, headers: xml, body: '<DeleteResult></DeleteResult>' };
   });
-  await expectCode(openObjectStore(location, nodeEnvironmentParts, { s3: options }), 'INVALID', '4 of 4');
-  expect(objects.size).toBe(1);
+  const store = await openObjectStore(location, nodeEnvironmentParts, { s3: options });
+  onTestFinished(() => store.close());
+  const large = [new Uint8Array(defaultS3Limits.partBytes + 1)];
+  expect([await store.putIfAbsent('large', large), await store.putIfAbsent('large', large)]).toEqual([
+    'created',
+    'exists',
+  ]);
 });
 
 test('an upload in parts that met another one begins anew, and is aborted each time', async () => {
@@ -316,4 +322,36 @@ test('a list leaves out what is no object of ours, and fills up from further pag
   expect(requests[0]).toContain('start-after=prefix%2Fname');
   expect(requests[1]).toContain('continuation-token=more');
   expect(requests).toHaveLength(2);
+});
+
+const xmlAnswer = (body: string): Answer => ({ status: 200, headers: { 'content-type': 'application/xml' }, body });
+
+test('a listing marks the objects that must be restored before a read', async () => {
+  const contents = ['STANDARD', 'GLACIER_IR', 'GLACIER', 'DEEP_ARCHIVE'].map(
+    (name) => `<Contents><Key>prefix/${name}</Key><StorageClass>${name}</StorageClass></Contents>`,
+  );
+  const { store } = await serve(() => xmlAnswer(`<ListBucketResult>${contents.join('')}</ListBucketResult>`));
+  const entries = await store.list('', { limit: 10 });
+  expect(entries.filter(({ needsRestore }) => needsRestore).map(({ name }) => name)).toEqual([
+    'GLACIER',
+    'DEEP_ARCHIVE',
+  ]);
+});
+
+test('the old versions are those of all pages that are not current, and the markers that hide nothing', async () => {
+  const entry = (tag: string, id: string, isLatest: boolean, name = 'b'): string =>
+    `<${tag}><Key>prefix/a/${name}</Key><VersionId>${id}</VersionId><IsLatest>${isLatest}</IsLatest></${tag}>`;
+  const more =
+    '<IsTruncated>true</IsTruncated><NextKeyMarker>k</NextKeyMarker><NextVersionIdMarker>v</NextVersionIdMarker>';
+  const { store, requests } = await serve(({ method, url = '' }) => {
+    if (method === 'DELETE') return failure(404, 'NoSuchVersion');
+    if (url.includes('other')) return failure(501, 'NotImplemented');
+    const page = url.includes('version-id-marker=v')
+      ? entry('DeleteMarker', '2', false) + entry('Version', '1', false) + entry('DeleteMarker', '5', true, 'c')
+      : more + entry('Version', '4', true) + entry('Version', '3', false);
+    return xmlAnswer(`<ListVersionsResult>${page}</ListVersionsResult>`);
+  });
+  for (const version of await store.oldVersions('a/')) await version.discard();
+  expect(requests.flatMap((request) => /^DELETE .*versionId=(\d)/.exec(request)?.[1] ?? [])).toEqual(['3', '1', '5']);
+  expect(await store.oldVersions('other/')).toEqual([]);
 });

@@ -8,7 +8,7 @@ import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { RandomStream } from '../../../cluster-sim/engine/random.js';
 import type { Clock } from '../../../src/lib/base/ports/clock.js';
 import { openObjectStore, type ObjectStore } from '../../../src/core/object-store/index.js';
-import { defaultS3Limits } from '../../../src/core/object-store/s3.js';
+import { defaultS3Limits, type S3ObjectStore } from '../../../src/core/object-store/s3.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 
 interface Request {
@@ -52,7 +52,7 @@ function skippingClock(): Clock {
 
 function operationOf(method: string | undefined, query: URLSearchParams): string {
   if (query.has('delete')) return 'delete';
-  if (query.has('uploads')) return 'begin';
+  if (query.has('uploads')) return method === 'POST' ? 'begin' : 'uploads';
   if (query.has('partNumber')) return 'part';
   if (query.has('uploadId')) return method === 'POST' ? 'complete' : 'abort';
   return String(method).toLowerCase();
@@ -107,6 +107,10 @@ class Bucket {
       case 'delete':
         this.objects.delete(key);
         return [200, '<DeleteResult></DeleteResult>'];
+      case 'uploads': {
+        const { key: begun } = this.requests.findLast((request) => request.operation === 'begin')!;
+        return [200, `<Result><Upload><Key>${begun}</Key></Upload></Result>`];
+      }
       case 'abort':
         return [204];
       default:
@@ -168,7 +172,22 @@ test.each([
 ])('501 to a %s with %j points to %j', async (refused, more, expected) => {
   const error = await new Bucket()
     .open(({ operation }) => (operation === refused ? refusal(501, 'NotImplemented', more) : undefined))
+    // A store that refuses uploads in parts can be opened.
+    .then((store) => (store as S3ObjectStore).inParts().putIfAbsent('name', [Uint8Array.of(1)]))
     .catch((reason: unknown) => reason);
   expect(error).toMatchObject({ code: 'INVALID' });
   expect(['put-if-absent', 'WHEN_REQUIRED'].filter((advice) => String(error).includes(advice))).toEqual(expected);
+});
+
+test.each([
+  ['lists them', undefined, 'complete'],
+  ['denies the list', refusal(403, 'AccessDenied'), 'complete'],
+  ['finds none by their folder, as MinIO does', [200, '<Result></Result>'], 'put'],
+  ['lacks the list', refusal(501, 'NotImplemented'), 'put'],
+] as const)('unfinished uploads: a store that %s', async (_, answer, last) => {
+  const bucket = new Bucket();
+  const store = await bucket.open(({ operation }) => (operation === 'uploads' ? answer : undefined));
+  expect(bucket.requests.at(-1)?.operation).toBe('abort');
+  await store.putIfAbsent('large', [new Uint8Array(defaultS3Limits.partBytes + 1)]);
+  expect(bucket.requests.at(-1)?.operation).toBe(last);
 });

@@ -22,6 +22,7 @@ export class S3Server {
   readonly port: number;
   readonly #directory: string;
   readonly #accessLog: string;
+  #versions: string | undefined;
   #process: ChildProcess | undefined;
   #output = '';
 
@@ -32,8 +33,9 @@ export class S3Server {
   }
 
   /** Running, with an empty bucket; stopped after the test. */
-  static async start(): Promise<S3Server> {
+  static async start({ allowsVersions = false } = {}): Promise<S3Server> {
     const server = new S3Server(await freePorts(1), temporaryDirectory());
+    if (allowsVersions) server.#versions = temporaryDirectory();
     // A bucket is a directory.
     mkdirSync(path.join(server.#directory, server.bucket));
     onTestFinished(() => server.stop());
@@ -64,6 +66,11 @@ export class S3Server {
     return path.join(this.#directory, this.bucket, key);
   }
 
+  /** The directories of the current objects and of the old versions. */
+  get directories(): string[] {
+    return [this.#directory, this.#versions ?? []].flat();
+  }
+
   /** Requests that it refused with that code. */
   refused(code: string): number {
     return readFileSync(this.#accessLog, 'utf8').split(` ${code} `).length - 1;
@@ -73,7 +80,8 @@ export class S3Server {
   async run(): Promise<void> {
     if (s3ServerBinary === undefined) throw new Error('the S3 server is not installed');
     const listen = ['--quiet', '--access-log', this.#accessLog, '--port', `127.0.0.1:${this.port}`];
-    const child = spawn(s3ServerBinary, [...listen, 'posix', this.#directory], {
+    const versions = this.#versions === undefined ? [] : ['--versioning-dir', this.#versions];
+    const child = spawn(s3ServerBinary, [...listen, 'posix', ...versions, this.#directory], {
       env: {
         PATH: process.env['PATH'],
         ROOT_ACCESS_KEY: this.accessKeyId,

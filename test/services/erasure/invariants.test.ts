@@ -7,6 +7,7 @@ import { ErasureCoordinator, type ErasureCoordinatorParts } from '../../../src/s
 import { Removal } from '../../../src/services/erasure/removal/removal.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { startTestNode } from '../../support/test-node.js';
+import { append, search } from '../alerts/support.js';
 import { callsOf } from '../groups/support.js';
 
 const erasure: StoredErasure = { id: 'e', token: '', askedUnixMs: 0, records: 3, topics: [], chunks: 0 };
@@ -29,7 +30,7 @@ function coordinatorOf(
     node: { id: 1, name: 'one' },
     clusterId: () => 'cluster',
     table: { read, readApplied: read, change: async () => {}, ...faults.table },
-    steps: { advance: done, purge: done, forget: done, catchUp: done, ...faults.steps },
+    steps: { advance: done, purge: done, purgeVersions: done, forget: done, catchUp: done, ...faults.steps },
     stopIfBroken: (error: unknown) => error instanceof InvariantViolation && violations.push(error.message),
   };
   return { coordinator: new ErasureCoordinator(parts as unknown as ErasureCoordinatorParts), violations };
@@ -81,4 +82,21 @@ test.each([
   plant();
   await call('Erase', { topics: ['web'], purgeOnly: true });
   await expect.poll(() => fail.mock.calls, { timeout: 30_000 }).toEqual([[new InvariantViolation('broken')]]);
+});
+
+test('late positions of a deleted topic hit no new topic of its name', async () => {
+  onTestFinished(() => void vi.restoreAllMocks());
+  const { node } = await startTestNode();
+  const call = callsOf(() => node.api);
+  await call('CreateTopic', { name: 'web' });
+  await append(call, 'web', ['hunter2']);
+  const begin = vi.spyOn(ErasureCoordinator.prototype, 'begin');
+  begin.mockImplementationOnce(async function (this: ErasureCoordinator, ...given) {
+    await call('DeleteTopic', { name: 'web' });
+    await call('CreateTopic', { name: 'web' });
+    await append(call, 'web', ['innocent']);
+    return this.begin(...given);
+  });
+  expect((await call('Erase', { query: '{topic="web"} |= "hunter2"' })).records).toBe(1);
+  expect(await search(node.api, '{topic="web"}')).toEqual(['innocent']);
 });

@@ -2,6 +2,7 @@
 import { access } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { eventually } from '../../support/patience.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
 import { append, search } from '../alerts/support.js';
@@ -40,6 +41,30 @@ test('it erases all pages of what the dry run saw, and neither they nor the quer
   expect(await filesWith(directory, 'hunter2')).toEqual([]);
   expect(await search(node.api, '{topic="web"} != "kept"')).toEqual(['first', 'last']);
   expect(await metrics()).toContain('logboom_erasure_open');
+});
+
+test('it leaves the snapshots of the partitions without a match, and a purge does not', async () => {
+  const repository = await temporaryDirectory();
+  const { node } = await startTestNode({ flags: [`--snapshots-repository=${repository}`] });
+  const call = callsOf(() => node.api);
+  const byPartition = new Map<number, string>();
+  for (let at = 0; byPartition.size < 2; at += 1) {
+    const name = `topic-${at}`;
+    await call('CreateTopic', { name });
+    byPartition.set((await call('GetStream', { name })).stream!.partition, name);
+  }
+  const [[partition, deleted], [, leaky]] = [...byPartition] as [[number, string], [number, string]];
+  await append(call, deleted, ['only-copy']);
+  await append(call, leaky, ['hunter2']);
+  await eventually(() => call('CreateSnapshot', { partition }));
+  await call('DeleteTopic', { name: deleted });
+  await call('CreateTopic', { name: deleted });
+  for (const text of ['nowhere', 'hunter2'])
+    await untilDone(call, (await call('Erase', { query: `{} |= "${text}"` })).erasure?.id);
+  expect(await filesWith(repository, 'hunter2')).toEqual([]);
+  expect(await filesWith(repository, 'only-copy')).not.toEqual([]);
+  await untilDone(call, (await call('Erase', { purgeOnly: true, topics: [deleted] })).erasure?.id);
+  expect(await filesWith(repository, 'only-copy')).toEqual([]);
 });
 
 test('it refuses what it cannot erase, and stores nothing then', async () => {

@@ -5,8 +5,8 @@
  */
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
-import { needsSweep, sweep, takeInventory } from '../../snapshot/index.js';
+import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/purge.js';
+import { needsSweep, removeOldVersions, sweep, takeInventory } from '../../snapshot/index.js';
 import { leadershipLost } from '../common/errors.js';
 import { holdsText } from '../common/trim-holds.js';
 import type { ReplicaStatus } from '../common/types.js';
@@ -47,11 +47,15 @@ export class ArchivePurge {
   readonly #parts: ArchivePurgeParts;
   readonly #ofLeader: PurgeRounds;
   readonly #ofLateUploads: PurgeRounds;
+  readonly #ofVersions: PurgeRounds;
+  /** The result of the last round of `#ofVersions`. */
+  #remains = '';
 
   constructor(parts: ArchivePurgeParts) {
     this.#parts = parts;
     this.#ofLeader = new PurgeRounds(parts, (_, report) => this.#replaceSnapshots(report));
     this.#ofLateUploads = new PurgeRounds(parts, (lsn, report) => this.#sweepAgain(lsn, report));
+    this.#ofVersions = new PurgeRounds(parts, (lsn, report) => this.#removeVersions(lsn, report));
   }
 
   /** See `PartitionReplica.purgeArchive`. */
@@ -76,9 +80,19 @@ export class ArchivePurge {
     return this.#parts.repository === undefined ? { isDone: true, waitsFor: '' } : this.#ofLateUploads.progress(lsn);
   }
 
+  /** See `PartitionReplica.purgeVersions`. */
+  ofVersions(lsn: Lsn): VersionsProgress {
+    const { repository, partitionId } = this.#parts;
+    const hasNone =
+      repository === undefined ||
+      (repository.problem === '' && repository.archive(partitionId).tools.store.oldVersions === undefined);
+    if (hasNone) return { isDone: true, waitsFor: '', remains: '' };
+    return { ...this.#ofVersions.progress(lsn), remains: this.#remains };
+  }
+
   /** Resolves when nothing is in progress any more, after the signal has aborted. */
   async ended(): Promise<void> {
-    await Promise.all([this.#ofLeader.ended(), this.#ofLateUploads.ended()]);
+    await Promise.all([this.#ofLeader.ended(), this.#ofLateUploads.ended(), this.#ofVersions.ended()]);
   }
 
   async #replaceSnapshots(report: (waitsFor: string) => void): Promise<Lsn> {
@@ -126,6 +140,16 @@ export class ArchivePurge {
       await this.#pause();
     }
     await sweep(archive, inventory, rule, await archive.readBack(committed.state.manifest, { signal }));
+    return lsn;
+  }
+
+  async #removeVersions(lsn: Lsn, report: (waitsFor: string) => void): Promise<Lsn> {
+    const { partitionId, committed, signal } = this.#parts;
+    report('is deleting the old versions of its objects');
+    const archive = this.#repository.archive(partitionId);
+    const { archivedLsn, manifest } = committed.state;
+    const archived = archivedLsn === 0 ? undefined : await archive.read(manifest, { signal });
+    this.#remains = await removeOldVersions(archive, { keptLsn: lsn, signal }, archived);
     return lsn;
   }
 

@@ -28,6 +28,8 @@ export class ArchivedSegments {
   readonly #lost = new Map<number, string>();
   /** The ids of the segments that could not be read. */
   readonly #suspects = new Set<number>();
+  /** The objects in an archive class that were suspected already. */
+  #inArchiveClass: ReadonlySet<string> = new Set();
   /** The segments that the current scrub has yet to check. */
   #left: ManifestSegment[] = [];
   #pauseMs = 0;
@@ -39,7 +41,10 @@ export class ArchivedSegments {
     this.#parts = parts;
     const { environment, options, jitter, committed, signal } = parts;
     this.names = new ArchivedNames(committed, signal, (names, before) => this.#takeMarks(names, before));
-    committed.onRead = (name, manifest) => this.names.note(name, manifest);
+    committed.onRead = (name, manifest) => {
+      this.names.note(name, manifest);
+      this.#suspectArchiveClass(manifest.segments);
+    };
     this.#scrubAtMs = environment.clock.monotonicMs() + jitter * Math.min(firstScrubMs, options.scrubIntervalMs);
   }
 
@@ -61,6 +66,15 @@ export class ArchivedSegments {
     }
     this.#lost.set(id, problem);
     this.#suspects.add(id);
+  }
+
+  /** An object keeps its class while it is restored, so only a read shows whether it is usable. One read is enough. */
+  #suspectArchiveClass(segments: readonly ManifestSegment[]): void {
+    const { inArchiveClass = new Set<string>() } = this.archive;
+    if (inArchiveClass.size > 0)
+      for (const { id, name } of segments)
+        if (inArchiveClass.has(name) && !this.#inArchiveClass.has(name)) this.suspect(id);
+    this.#inArchiveClass = inArchiveClass;
   }
 
   #takeMarks(names: SegmentObjects, before: SegmentObjects): void {
@@ -157,7 +171,7 @@ export class ArchivedSegments {
     }
     const segment = this.#left.pop();
     this.#scrubAtMs = environment.clock.monotonicMs() + this.#pauseMs;
-    if (segment !== undefined && !(await this.archive.isSound(segment, signal))) this.#suspects.add(segment.id);
+    if (segment !== undefined && !(await this.archive.isReadable(segment, signal))) this.#suspects.add(segment.id);
   }
 
   /**
@@ -184,7 +198,7 @@ export class ArchivedSegments {
 
   async #repair(segment: ManifestSegment): Promise<void> {
     const { partitionId, environment, repository, segments, committed, signal } = this.#parts;
-    if (await this.archive.isSound(segment, signal)) return;
+    if (await this.archive.isReadable(segment, signal)) return;
     if (await this.isRetired(segment.id, committed.state.archivedLsn, signal)) return;
     const own = repository?.archive(partitionId);
     await own?.requireSameRepository({ signal });

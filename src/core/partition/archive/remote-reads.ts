@@ -5,7 +5,7 @@
 import { orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PlacedSegment } from '../../../lib/base/ports/segment-codec.js';
-import { unlessUnusable, type ManifestSegment, type PartitionArchive } from '../../snapshot/index.js';
+import { needsRestore, unlessUnusable, type ManifestSegment, type PartitionArchive } from '../../snapshot/index.js';
 import type { RemoteSegments } from '../segments/remote-segments.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import type { ArchivedSegments } from './archived-segments.js';
@@ -51,12 +51,12 @@ export class RemoteReads implements RemoteSegments {
     if (segment.sealLsn > committed.state.archivedLsn || committed.isLost) return false;
     const object = (await archived.names.current(archived.archive, signal)).get(segment.id);
     if (object === undefined) return false;
-    if (await archived.archive.isSound(object, signal)) return proof.covers(segment.sealLsn, signal);
+    if (await archived.archive.isReadable(object, signal)) return proof.covers(segment.sealLsn, signal);
     archived.suspect(segment.id);
     return false;
   }
 
-  /** Returns undefined if the object is missing or damaged. */
+  /** Returns undefined if the object is missing, damaged or in an archive class. */
   async #fromObject(
     segment: PlacedSegment,
     signal: AbortSignal,
@@ -78,6 +78,7 @@ export class RemoteReads implements RemoteSegments {
       if (named === undefined) names.guess(object);
       return await read(archive, object).catch(unlessUnusable);
     } catch (error) {
+      if (needsRestore(error)) return undefined;
       if (signal.aborted || !isLogboomError(error) || error.reason === 'SHUTTING_DOWN') throw error;
       throw this.unavailable(segment, problemOf(error), error);
     }

@@ -1,7 +1,7 @@
 /** The server's view of a partition replica. */
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
-import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
+import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/purge.js';
 import type { ColdSegments, SegmentReader, SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import type { WireMessage, Role } from '../../raft/types.js';
@@ -218,6 +218,11 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
    * unreferenced or that only older snapshots referenced.
    */
   purgeArchive(lsn: Lsn): PurgeProgress;
+  /**
+   * Deletes the old versions that a bucket keeps of the purged objects, as far as it may. Poll it on the leader, after
+   * every node has purged.
+   */
+  purgeVersions(lsn: Lsn): VersionsProgress;
   /** Stops the replica, after a broken invariant. */
   fail(error: unknown): void;
 }

@@ -1,7 +1,7 @@
 /** A replica's interface to the node. replica-assembly.ts builds the components to which it delegates. */
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
-import type { PurgeProgress } from '../../../lib/base/ports/purge.js';
+import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/purge.js';
 import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import type { ConfChange, ConfState, RaftStatus, WireMessage } from '../../raft/types.js';
 import type { StateStore, StateStoreStats } from '../../state-store/index.js';
@@ -319,6 +319,10 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
 
   purgeArchive(lsn: Lsn): PurgeProgress {
     return this.#components.snapshots.purge.onLeader(lsn, this.status);
+  }
+
+  purgeVersions(lsn: Lsn): VersionsProgress {
+    return this.#components.snapshots.purge.ofVersions(lsn);
   }
 
   /** See {@link ArchivePurge.onReplica}. */

@@ -1,5 +1,5 @@
 /** Converts the errors of an object store to LogboomErrors. */
-import { LogboomError, type ErrorFacts, type Reason } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError, type ErrorFacts, type Reason } from '../../../lib/base/errors.js';
 import { isObjectStoreError, type ObjectStore, type ObjectStoreErrorCode } from '../../object-store/types.js';
 
 /** @param object its name in the repository, or, if it came from elsewhere, a description that contains spaces */
@@ -43,6 +43,10 @@ export async function onObjectStore<Value>(description: string, open: () => Prom
   }
 }
 
+/** Whether an object is in an archive class. It is not damaged then, so nothing may be deleted because of it. */
+export const needsRestore = (error: unknown): boolean =>
+  isLogboomError(error, 'REPOSITORY_REFUSED') && error.facts['code'] === 'NEEDS_RESTORE';
+
 function reasonOf(code: ObjectStoreErrorCode): Reason {
   switch (code) {
     case 'UNAVAILABLE':
@@ -50,6 +54,7 @@ function reasonOf(code: ObjectStoreErrorCode): Reason {
     case 'DENIED':
     case 'INVALID':
     case 'FULL':
+    case 'NEEDS_RESTORE':
       return 'REPOSITORY_REFUSED';
     case 'NOT_FOUND':
       return 'SNAPSHOT_NOT_FOUND';

@@ -79,7 +79,7 @@ export async function sweep(
 }
 
 /** Returns the full names of the objects to delete. */
-async function findGarbage(
+export async function findGarbage(
   archive: ArchivedObjects,
   inventory: Inventory,
   { keptLsn, signal }: SweepRule,

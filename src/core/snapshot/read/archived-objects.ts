@@ -5,7 +5,7 @@ import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import type { ChunkSource } from './chunk-source.js';
 import { confirmationBytesMax, confirmationOf, requireConfirmation } from '../format/confirmation.js';
-import { corrupt, onObject } from '../common/failures.js';
+import { corrupt, needsRestore, onObject } from '../common/failures.js';
 import { listAll } from '../common/listing.js';
 import { manifestBytesMax, parseManifestInSteps } from '../format/manifest.js';
 import {
@@ -112,6 +112,14 @@ export class ArchivedObjects implements ChunkSource {
     for (const copy of await this.copiesOf(segment, { signal }))
       bytes ??= await this.readSegment(copy, signal).catch(unlessUnusable);
     return bytes;
+  }
+
+  /** Like `isSound`, but false instead of an error for an object in an archive class. */
+  isReadable(segment: ManifestSegment, signal: AbortSignal): Promise<boolean> {
+    return this.isSound(segment, signal).catch((error: unknown) => {
+      if (!needsRestore(error)) throw error;
+      return false;
+    });
   }
 
   /** The objects whose names say that they hold the segment, whether or not a snapshot names them. */
@@ -247,19 +255,20 @@ export class ArchivedObjects implements ChunkSource {
    * Checks that each chunk and segment exists in the repository with the right size, unless it is marked as missing.
    *
    * @param owner the manifest that references them, for errors
+   * @returns the full names of those that are in an archive class
    * @throws LogboomError SNAPSHOT_CORRUPT
    */
   async requireObjects(
     owner: string,
     { chunks, segments }: Pick<Manifest, 'chunks' | 'segments'>,
     options: ObjectOptions,
-  ): Promise<void> {
+  ): Promise<string[]> {
     const chunkSizes = new Map(chunks.map(({ name, storedBytes }) => [name, storedBytes]));
-    await this.#requireBelow(this.prefixes.chunks, owner, chunkSizes, options);
-    if (segments.length === 0) return;
+    const ofChunks = await this.#requireBelow(this.prefixes.chunks, owner, chunkSizes, options);
+    if (segments.length === 0) return ofChunks;
     const segmentSizes = new Map<string, number>();
     for (const { name, fileBytes, place } of segments) if (place !== 'missing') segmentSizes.set(name, fileBytes);
-    await this.#requireBelow(this.prefixes.segments, owner, segmentSizes, options);
+    return ofChunks.concat(await this.#requireBelow(this.prefixes.segments, owner, segmentSizes, options));
   }
 
   async #requireBelow(
@@ -267,14 +276,17 @@ export class ArchivedObjects implements ChunkSource {
     owner: string,
     expected: Map<string, number>,
     options: ObjectOptions,
-  ): Promise<void> {
-    for await (const { name, bytes } of listAll(this.tools.store, prefix, options)) {
+  ): Promise<string[]> {
+    const inArchiveClass: string[] = [];
+    for await (const { name, bytes, needsRestore: isInArchiveClass } of listAll(this.tools.store, prefix, options)) {
       const rest = name.slice(prefix.length);
       const storedBytes = expected.get(rest);
       if (storedBytes === undefined) continue;
       if (storedBytes !== bytes) throw corrupt(name, `has ${bytes} bytes; ${owner} says ${storedBytes}`);
+      if (isInArchiveClass) inArchiveClass.push(name);
       expected.delete(rest);
     }
     for (const name of expected.keys()) throw corrupt(`${prefix}${name}`, `is missing; ${owner} names it`);
+    return inArchiveClass;
   }
 }

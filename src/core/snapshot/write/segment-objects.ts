@@ -145,7 +145,7 @@ export async function keepSegment(
   const isHopeless = wasEvicted && found.wasMissing && !found.hasCopy && hasFile?.(segment) !== true;
   if (loadSegment === undefined || isHopeless) return 'missing';
   await admit();
-  if (found.state === 'unchecked' && (await archive.isSound(segment, signal))) return 'found';
+  if (found.state === 'unchecked' && (await archive.isReadable(segment, signal))) return 'found';
   let bytes: Uint8Array;
   try {
     bytes = await loadSegment(segment, signal);
@@ -187,7 +187,7 @@ export async function storeSegment(
   const object = `${archive.prefixes.segments}${segment.name}`;
   for (const isRepair of [false, true]) {
     await onObject(store, object, () => store.putIfAbsent(object, [bytes], { signal, isRepair }));
-    if (await archive.isSound(segment, signal)) return;
+    if (await archive.isReadable(segment, signal)) return;
   }
   throw corrupt(object, `was stored, but is not given back as it was (${store.description})`);
 }

@@ -188,9 +188,11 @@ export class SnapshotWriter {
     const { prefixes, tools } = this.#archive;
     const expected = new Map(manifest.chunks.map((chunk) => [chunk.name, chunk]));
     const present = new Set<ManifestChunk>();
-    for await (const { name, bytes } of listAll(tools.store, prefixes.chunks, { signal: this.#abort.signal })) {
+    for await (const { name, bytes, needsRestore } of listAll(tools.store, prefixes.chunks, {
+      signal: this.#abort.signal,
+    })) {
       const chunk = expected.get(name.slice(prefixes.chunks.length));
-      if (chunk?.storedBytes === bytes) present.add(chunk);
+      if (chunk?.storedBytes === bytes && !needsRestore) present.add(chunk);
     }
     for (const chunk of present) this.#earlier.set(contentHashOf(chunk), chunk);
     return manifest.chunks.filter((chunk) => present.has(chunk));

@@ -10,6 +10,7 @@ export const limits = {
   /** The limits on listed topics and files keep an erasure within one entry of the table. */
   listedTopicsMax: 50,
   listedFilesMax: 100,
+  listedRemainsMax: 8,
   /** The count of other records with the query's text stops here. */
   othersMax: 1000,
 } as const;

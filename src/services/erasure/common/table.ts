@@ -21,12 +21,18 @@ export interface StoredErasure {
   readonly startUnixNanos?: string | undefined;
   readonly endUnixNanos?: string | undefined;
   readonly chunks: number;
+  /**
+   * Whether the removal covers only the partitions of its positions. A purge covers all, because the shards of a deleted
+   * topic are not known any more. So does an erasure that release 0.3.0 has stored.
+   */
+  readonly isNarrow?: boolean;
   /** Whether some of the erasure's chunks were never stored. */
   readonly isInterrupted?: boolean;
   /** The cluster in which all of its records were hidden. A restore forms another one, whose snapshots may be older than the marks. */
   readonly hiddenIn?: string;
   readonly finishedUnixMs?: number;
   readonly exports?: readonly ErasureExport[];
+  readonly remains?: readonly string[];
 }
 
 /** Each item fits one command. */

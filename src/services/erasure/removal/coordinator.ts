@@ -6,6 +6,7 @@ import { assert } from '../../../lib/base/assert.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { LogboomError, outcomeUnknown } from '../../../lib/base/errors.js';
+import { plural } from '../../../lib/base/format.js';
 import type { NodeId, PartitionId } from '../../../lib/base/ids.js';
 import { limitReached, limits } from '../common/limits.js';
 import type { ExportedFiles, ShardPositions } from '../common/ports.js';
@@ -106,16 +107,29 @@ export class ErasureCoordinator {
     // at once only while an absent node blocks all of them anyway.
     const current = this.#removal;
     const isOutrun = current?.awaitsOnlyAbsent === true && ids.some((id) => !current.ids.has(id));
-    const removal = current === undefined || isOutrun ? new Removal(this.#parts, this.#parts.steps, ids) : current;
+    // Without a table, an erasure of all partitions would have none to wait for.
+    if (this.#parts.cluster.nodes.partitions.length === 0) return;
+    const removal =
+      current === undefined || isOutrun
+        ? new Removal(this.#parts, this.#parts.steps, ids, this.#partitionsOf(entries, open))
+        : current;
     this.#removal = removal;
     if (!(await removal.round(signal))) return;
     try {
-      for (const id of removal.ids) await this.#finish(id);
+      for (const id of removal.ids) await this.#finish(id, removal);
       this.#removal = undefined;
     } catch (error) {
       this.#parts.stopIfBroken(error);
       removal.waitsFor = `The bytes are removed, but the result cannot be stored yet: ${problemOf(error)}`;
     }
+  }
+
+  /** A removal deletes older snapshots, so it leaves every other partition alone. */
+  #partitionsOf(entries: Entries, erasures: readonly StoredErasure[]): PartitionId[] {
+    const { cluster, services } = this.#parts;
+    if (erasures.some(({ isNarrow }) => isNarrow !== true)) return cluster.nodes.partitions.map(({ id }) => id);
+    const positions = erasures.flatMap((erasure) => positionsOf(entries, erasure));
+    return [...new Set(positions.map(({ stream }) => services.router.partitionOf(stream)))];
   }
 
   async #storeAndHide(erasure: StoredErasure, chunks: readonly Chunk[]): Promise<void> {
@@ -198,7 +212,7 @@ export class ErasureCoordinator {
     });
   }
 
-  async #finish(id: string): Promise<void> {
+  async #finish(id: string, removal: Removal): Promise<void> {
     const { table, environment, exportedFiles } = this.#parts;
     const { signal } = this.#ending;
     const { entries } = await table.read(signal);
@@ -214,17 +228,26 @@ export class ErasureCoordinator {
       // Others can write to the files of an export, so no failure to read them may stop the partition.
       throw new Error(problemOf(cause), { cause });
     });
+    const remains = listed(this.#partitionsOf(entries, [erasure]).map((each) => removal.remains.get(each) ?? ''));
     await table.change(signal, (state) => {
       const finished = erasuresOf(state.entries)
         .filter((each) => !isOpen(each))
         .toSorted((a, b) => (b.finishedUnixMs ?? 0) - (a.finishedUnixMs ?? 0));
       const dropped = [...chunkKeys(erasure), ...finished.slice(limits.finishedMax - 1).map((each) => each.id)];
       const edits = new Map<string, ErasureTableValue | undefined>(dropped.map((key) => [key, undefined]));
-      edits.set(id, { ...erasure, exports, finishedUnixMs: Math.floor(environment.clock.wallMs()) });
+      edits.set(id, { ...erasure, exports, remains, finishedUnixMs: Math.floor(environment.clock.wallMs()) });
       return { edits, result: undefined };
     });
-    environment.logger.info('the bytes of an erasure are removed', { erasure: id });
+    if (remains.length === 0) environment.logger.info('the bytes of an erasure are removed', { erasure: id });
+    else environment.logger.warn('an erasure has ended, but the bucket may keep its bytes', { erasure: id, remains });
   }
+}
+
+function listed(sentences: readonly string[]): string[] {
+  const all = sentences.filter((sentence) => sentence !== '').map((sentence) => sentence.slice(0, 1000));
+  const more = all.length - limits.listedRemainsMax;
+  if (more <= 0) return all;
+  return [...all.slice(0, -more), `The bucket may also keep the records of ${plural(more, 'further partition')}.`];
 }
 
 function requireCapacity(entries: Entries, chunks: number): void {

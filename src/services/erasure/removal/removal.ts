@@ -1,6 +1,6 @@
 /**
- * A removal deletes the bytes of all records that were hidden before it began. It has no durable state: the next
- * coordinator begins a new removal with current LSNs, so a restore needs no special handling either.
+ * A removal deletes from some partitions the bytes of all records that were hidden before it began. It has no durable state:
+ * the next coordinator begins a new removal with current LSNs, so a restore needs no special handling either.
  */
 import { assert } from '../../../lib/base/assert.js';
 import { ifInTime } from '../../../lib/async/if-in-time.js';
@@ -44,11 +44,20 @@ export class Removal {
   absent: readonly NodeId[] = [];
   /** Whether all nodes except the absent ones were done in the last round. */
   awaitsOnlyAbsent = false;
+  /** For each partition, a sentence on what its bucket still keeps, or ''. */
+  readonly remains: Map<PartitionId, string> = new Map();
+  readonly #partitions: readonly PartitionId[];
   readonly #parts: ErasureStepParts;
   readonly #steps: ErasureSteps;
   readonly #lsns = new Map<PartitionId, PartitionLsns>();
 
-  constructor(parts: ErasureStepParts, steps: ErasureSteps, ids: readonly string[]) {
+  constructor(
+    parts: ErasureStepParts,
+    steps: ErasureSteps,
+    ids: readonly string[],
+    partitions: readonly PartitionId[],
+  ) {
+    this.#partitions = partitions;
     this.#parts = parts;
     this.#steps = steps;
     this.ids = new Set(ids);
@@ -58,8 +67,8 @@ export class Removal {
   async round(signal: AbortSignal): Promise<boolean> {
     const { nodes } = this.#parts.cluster;
     const { tableVersion } = nodes;
-    const partitions = nodes.partitions.map(({ id }) => id);
-    if (partitions.length === 0) return false;
+    const partitions = this.#partitions;
+    if (partitions.length === 0) return true;
     const ofPartitions = await inParallel(partitions, { width: callsAtOnce, signal }, (...call) =>
       this.#advance(call[0], call[1]),
     );
@@ -68,6 +77,11 @@ export class Removal {
       return false;
     }
     if (this.#waits(await this.#purgeNodes(signal))) return false;
+    // The nodes' sweeps leave old versions too, so these go last.
+    const ofVersions = await inParallel(partitions, { width: callsAtOnce, signal }, (id, lane) =>
+      this.#purgeVersions(id, lane),
+    );
+    if (this.#waits(ofVersions)) return false;
     // A replica may have moved to a node after that node had responded.
     if (this.#waits([nodes.tableVersion === tableVersion ? '' : 'Replicas are moving.'])) return false;
     const ofMarks = await inParallel(partitions, { width: callsAtOnce, signal }, async (id, lane) => {
@@ -103,6 +117,17 @@ export class Removal {
       limited.throwIfAborted();
       this.#lsns.set(id, lsns);
       if (!isDone) sentence = `Partition ${id}: ${waitsFor}`;
+    });
+    return failure === undefined ? sentence : `Partition ${id} does not answer: ${failure}.`;
+  }
+
+  async #purgeVersions(id: PartitionId, signal: AbortSignal): Promise<string> {
+    let sentence = '';
+    const failure = await tryStep(this.#parts, signal, async (limited) => {
+      const { isDone, waitsFor, remains } = await this.#steps.purgeVersions(id, this.#lsns.get(id) ?? {}, limited);
+      const unchecked = `If the repository is a bucket with versions, old ones of partition ${id} may have the records: its leader runs an older release.`;
+      if (isDone) this.remains.set(id, remains ?? unchecked);
+      else sentence = `Partition ${id}: ${waitsFor}`;
     });
     return failure === undefined ? sentence : `Partition ${id} does not answer: ${failure}.`;
   }

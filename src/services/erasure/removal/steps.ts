@@ -43,6 +43,12 @@ export interface ErasureSteps {
   /** Reports whether the partition's segments are rewritten, and once they are, purges the repository. */
   advance(partition: PartitionId, known: PartitionLsns, signal: AbortSignal): Promise<PartitionLsns & PurgeProgress>;
   purge(node: NodeId, lsns: Lsns, signal: AbortSignal): Promise<PurgeProgress>;
+  /** The leader of release 0.3.0 does not know this step, and answers without `remains`. */
+  purgeVersions(
+    partition: PartitionId,
+    known: PartitionLsns,
+    signal: AbortSignal,
+  ): Promise<PurgeProgress & { readonly remains?: string | undefined }>;
   forget(partition: PartitionId, lsn: number, signal: AbortSignal): Promise<unknown>;
 }
 
@@ -73,10 +79,14 @@ export function serveSteps(parts: ErasureStepParts): ErasureSteps {
   });
   const advance = serveLeaderCall(cluster, {
     name: 'erasure-advance',
-    request: lsnsSchema.extend({ partition }),
-    answer: lsnsSchema.extend(progressSchema.shape),
+    request: lsnsSchema.extend({ partition, isOfVersions: z.boolean().optional() }),
+    answer: lsnsSchema.extend({ ...progressSchema.shape, remains: z.string().optional() }),
     handle: (request, signal) =>
-      onLeader(parts, request.partition, signal, (replica) => advanceHere(parts, replica, request)),
+      onLeader(parts, request.partition, signal, (replica) =>
+        request.isOfVersions === true && request.purgeLsn !== undefined
+          ? replica.purgeVersions(asLsn(request.purgeLsn))
+          : advanceHere(parts, replica, request),
+      ),
   });
   const forget = serveLeaderCall(cluster, {
     name: 'erasure-forget',
@@ -97,6 +107,7 @@ export function serveSteps(parts: ErasureStepParts): ErasureSteps {
   return {
     mark: (positions, signal) => mark(services.router.partitionOf(positions.stream), positions, signal),
     advance: (id, { markLsn, purgeLsn }, signal) => advance(id, { partition: id, markLsn, purgeLsn }, signal),
+    purgeVersions: (id, known, signal) => advance(id, { partition: id, ...known, isOfVersions: true }, signal),
     forget: (id, lsn, signal) => forget(id, { partition: id, lsn }, signal),
     ...serveNodeSteps(parts),
   };

@@ -89,7 +89,7 @@ function boundOf(request: LokiRequest, name: 'start' | 'end'): bigint | undefine
  * Describes an erasure as Loki's delete request, with times in seconds. The query is empty, because an erasure does not
  * keep it.
  */
-function deleteRequestOf({ id, state, askedUnixMs, startUnixNanos = '0', endUnixNanos }: Erasure): object {
+function deleteRequestOf({ id, state, askedUnixMs, startUnixNanos = '0', endUnixNanos, remains }: Erasure): object {
   const seconds = (nanos: string): number => Number(BigInt(nanos) / 1_000_000n) / 1000;
   return {
     request_id: id,
@@ -98,5 +98,6 @@ function deleteRequestOf({ id, state, askedUnixMs, startUnixNanos = '0', endUnix
     query: '',
     status: { done: 'processed', interrupted: 'interrupted' }[state] ?? 'received',
     created_at: askedUnixMs / 1000,
+    ...(remains.length > 0 && { remains }),
   };
 }

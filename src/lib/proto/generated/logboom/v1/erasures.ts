@@ -15,7 +15,8 @@ export interface ErasedTopic {
 export interface Erasure {
   readonly id: string;
   /**
-   * hiding: some matches can still be read. removing: all are hidden. done: no node and no snapshot has their bytes.
+   * hiding: some matches can still be read. removing: all are hidden. done: no node and no snapshot has their bytes, but see
+   * `remains`.
    * interrupted: the request was not stored whole, and must be made again.
    */
   readonly state: string;
@@ -39,6 +40,11 @@ export interface Erasure {
     | undefined;
   /** When it is finished: the exports that have positions of its records. Their files are not changed. */
   readonly exports: readonly ErasureExport[];
+  /**
+   * When it is finished: sentences that name the old versions and soft-deleted objects of the repository's bucket which may still have
+   * the records. Empty if there are none.
+   */
+  readonly remains: readonly string[];
 }
 
 export interface ErasureExport {
@@ -70,7 +76,7 @@ export interface EraseRequest {
   readonly scopeToken: string;
   /**
    * In place of a query: erases no record, but removes the bytes of deleted topics, and of what retention has deleted from `topics`.
-   * These need not exist. Every other erasure does this too.
+   * These need not exist. It deletes the older snapshots of every partition, and an erasure only those of partitions with a match.
    */
   readonly purgeOnly: boolean;
 }
@@ -192,6 +198,7 @@ function createBaseErasure(): Erasure {
     startUnixNanos: undefined,
     endUnixNanos: undefined,
     exports: [],
+    remains: [],
   };
 }
 
@@ -229,6 +236,9 @@ export const Erasure: MessageFns<Erasure> = {
     }
     for (const v of message.exports) {
       ErasureExport.encode(v!, writer.uint32(90).fork()).join();
+    }
+    for (const v of message.remains) {
+      writer.uint32(98).string(v!);
     }
     return writer;
   },
@@ -334,6 +344,14 @@ export const Erasure: MessageFns<Erasure> = {
             message.exports.push(ErasureExport.decode(reader, reader.uint32()));
             continue;
           }
+          case 12: {
+            if (tag !== 98) {
+              break;
+            }
+
+            message.remains.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -362,6 +380,7 @@ export const Erasure: MessageFns<Erasure> = {
     message.startUnixNanos = object.startUnixNanos ?? undefined;
     message.endUnixNanos = object.endUnixNanos ?? undefined;
     message.exports = object.exports?.map((e) => ErasureExport.fromPartial(e)) || [];
+    message.remains = object.remains?.map((e) => e) || [];
     return message;
   },
 };
