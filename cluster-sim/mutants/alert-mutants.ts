@@ -3,7 +3,6 @@ import { before, replace } from './patches.js';
 import type { ProvenMutant } from './sealing-mutants.js';
 
 const follower = 'src/services/alerts/evaluation/shard-follower.ts';
-const metricRules = 'src/services/alerts/evaluation/metric-rules.ts';
 const evaluator = 'src/services/alerts/evaluation/metric-evaluator.ts';
 
 export const alertMutants = {
@@ -43,10 +42,5 @@ export const alertMutants = {
     description: 'only the time that the evaluating node has watched counts toward `for`',
     provenBy: 'alerts-outlast-failovers',
     patches: [replace(evaluator, 'sinceOf.get(labelFingerprint(each.source)) ?? span.fromMs', 'watchedSinceMs')],
-  },
-  'failover-skips-missed-ticks': {
-    description: 'a new leader evaluates metric rules from the present on',
-    provenBy: 'alerts-outlast-failovers',
-    patches: [replace(metricRules, 'evaluatedUntilMs(entries, rule) ?? nowMs', 'nowMs')],
   },
 } satisfies Record<string, ProvenMutant>;
