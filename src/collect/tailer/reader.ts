@@ -9,8 +9,13 @@ import type { TailedFile } from './common/tailed-file.js';
 
 export interface LineConsumer {
   readonly isFull: boolean;
-  /** When this throws, the position stays before the line. */
-  take(line: LineReader, record: GenerationRecord): void;
+  /**
+   * When this throws, the position stays before the line.
+   * @param isUnfinished whether the line lacks its line feed
+   */
+  take(line: LineReader, record: GenerationRecord, isUnfinished: boolean): void;
+  /** Receives the empty rest of a line that was taken without its line feed. */
+  onLineFeed?(line: LineReader): void;
   /** Receives the file that the next lines come from. */
   onFile?(file: TailedFile): void;
   /** Receives the size of each chunk, before its lines. */
@@ -110,10 +115,7 @@ export class GenerationReader {
       [this.#before, this.#chunk] = [this.#behind, noEdges.tail];
       this.#lines?.release();
       if (endsLine && this.incompleteBytes > 0 && (await this.file.endsAt(this.#behind.offset)))
-        if (this.#lines?.finish()) {
-          this.#take(consumer, this.#lines);
-          record.lacksLineFeed = true;
-        }
+        if (this.#lines?.finish()) this.#take(consumer, this.#lines, true);
       return 'end';
     } finally {
       this.#savePosition();
@@ -154,13 +156,13 @@ export class GenerationReader {
     this.#lines.push(chunk.subarray(start));
   }
 
-  #take(consumer: LineConsumer, line: LineReader): void {
+  #take(consumer: LineConsumer, line: LineReader, isUnfinished = false): void {
     const record = this.#record;
     if (!record.lacksLineFeed || line.end > line.start) {
-      consumer.take(line, record);
+      consumer.take(line, record, isUnfinished);
       record.lines += 1;
-    }
-    record.lacksLineFeed = false;
+    } else consumer.onLineFeed?.(line);
+    record.lacksLineFeed = isUnfinished;
     this.#takenOffset = line.offset;
   }
 

@@ -26,7 +26,7 @@ export type MatchSpan = readonly [start: number, end: number];
 export class UserRegexp {
   /** The numbers of the named groups, from the left. */
   readonly groups: ReadonlyMap<string, number>;
-  readonly #source: string;
+  readonly source: string;
   readonly #linear: RE2JS;
   /**
    * This is compiled on first use, so that validating a pattern sets no V8 flags. Null means that V8 cannot run the
@@ -47,7 +47,7 @@ export class UserRegexp {
       insteadOfLookAround: 'Say what must be there: ^\\S for ^(?!\\s).',
       onUnicodeClasses,
     });
-    this.#source = source;
+    this.source = source;
     this.#linear = RE2JS.compile(source, RE2JS.DOTALL);
     if (this.#linear.groupCount() > groupsMax)
       throw invalid(`has more than ${groupsMax} groups. Write (?:...) for those that only group.`);
@@ -89,7 +89,7 @@ export class UserRegexp {
    * characters.
    */
   #natively<Found>(text: string, find: (native: RegExp) => Found): Found | undefined {
-    if (this.#native === undefined) this.#native = nativeOf(this.#source);
+    if (this.#native === undefined) this.#native = nativeOf(this.source);
     if (this.#native === null || text.length > nativeLengthMax || /[\ud800-\udbff]/.test(text)) return undefined;
     if (this.#linearTexts > 0) {
       this.#linearTexts -= 1;

@@ -16,6 +16,14 @@ export interface SourceLine {
   readonly timeNanos?: bigint | undefined;
 }
 
+/** Describes a line that its source has cut. */
+export interface LineCut {
+  /** It continues the previous line. If it is empty, only the line feed had been missing. */
+  readonly isRest: boolean;
+  /** Its line feed has not come. */
+  readonly isUnfinished: boolean;
+}
+
 /** Turns the lines of one source into records: container format, multiline, parser, event time. It reports cuts and parse failures. */
 export interface LineProcessor {
   /**
@@ -47,14 +55,20 @@ export interface LineProcessor {
   /** Sets the modification time of the current file, for dates without a year. */
   setWrittenMs(writtenMs: number): void;
   /** A CR at the end of the line is dropped. */
-  push(line: SourceLine, out: RecordOutput): void;
+  push(line: SourceLine, out: RecordOutput, cut?: LineCut): void;
+  /**
+   * Declares that text is missing before the next line. With masks or drops, what may continue that text is withheld.
+   * @param isLineCut whether the next line itself may lack its beginning
+   */
+  skip(out: RecordOutput, isLineCut: boolean): void;
   /** The idle time after which `flush` is due. Undefined while only a final flush would write anything. */
   readonly flushAfterMs: number | undefined;
   /**
    * Writes the buffered records.
    * @param isEnd whether the input has ended, so that a container's partial line is written too
+   * @param silentMs the time since the last line
    */
-  flush(out: RecordOutput, isEnd: boolean): void;
+  flush(out: RecordOutput, isEnd: boolean, silentMs?: number): void;
   /**
    * Returns the buffered data and parser state for the checkpoint, if any. The Buffer is the same object until they
    * change.
@@ -67,6 +81,8 @@ export interface LineProcessorOptions {
   /** With `docker` and `cri`, records also get the label `stream`. */
   readonly format: 'plain' | 'docker' | 'cri';
   readonly limits: SourceRecordLimits;
+  /** Whether the pieces of a line are joined even if the pipeline neither drops nor masks. */
+  readonly joinsPieces?: boolean;
   /** An earlier result of `state()`. No buffered data is lost, even if the configuration has changed since. */
   readonly state: Buffer | undefined;
 }

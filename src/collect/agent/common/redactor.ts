@@ -2,6 +2,7 @@
 import { isUtf8 } from '../../../lib/base/protobuf.js';
 import type { UserRegexp, MatchSpan } from '../../../lib/parsers/pattern.js';
 import type { CompiledRedaction } from '../../../server/pipelines/check-parsing.js';
+import { partialPattern } from './partial-match.js';
 import type { Labels } from './source.js';
 
 export interface RedactionCounts {
@@ -13,6 +14,25 @@ export interface Masked {
   readonly bytes: Buffer;
   /** The number of additional bytes removed from the end of a text that was already cut. */
   readonly cutBytes: number;
+  /** The number of bytes that were masked only because they are a partial match. */
+  readonly withheldBytes: number;
+}
+
+/** Describes a text that has only a part of its record to send. */
+export interface Piece {
+  /** The text before this offset was sent already, and is left out. */
+  readonly start: number;
+  /** The text that comes between this and the rest, if the record may continue. */
+  readonly joint: string | undefined;
+}
+
+type MaskRules = CompiledRedaction['mask'];
+
+/** The rules for partial matches. */
+interface PartialRules {
+  readonly drop: readonly UserRegexp[];
+  readonly fromStart: MaskRules;
+  readonly fromSecret: MaskRules;
 }
 
 /** `start` and `end` are byte offsets. */
@@ -24,11 +44,16 @@ interface Replacement {
 
 /** A cut may fall inside a secret, whose first part then matches no pattern. So this much before a cut is left out too. */
 const cutMarginBytes = 8 * 1024;
+const leadingWildcard = /^(\(\?\w+\))?\^?\.\*\??/;
+/** The first bytes of a UTF-8 character, as Latin-1. */
+const splitCharacter = /(?:[\xc0-\xff]|[\xe0-\xff][\x80-\xbf]|[\xf0-\xff][\x80-\xbf]{2})$/;
+const whole: Piece = { start: 0, joint: undefined };
 
 export class Redactor {
   readonly counts: RedactionCounts;
   readonly #rules: CompiledRedaction;
   readonly #labels = new WeakMap<Labels, Labels>();
+  #partialRules: PartialRules | undefined;
 
   constructor(rules: CompiledRedaction, counts: RedactionCounts) {
     this.#rules = rules;
@@ -37,19 +62,53 @@ export class Redactor {
 
   /** Counts the record if it is to be dropped. */
   drops(bytes: Buffer): boolean {
-    const isDropped = this.#isDropped(bytes);
+    const isDropped = this.isDropped(bytes);
     if (isDropped) this.counts.droppedRecords += 1;
     return isDropped;
   }
 
+  isDropped(bytes: Buffer): boolean {
+    if (this.#rules.drop.length === 0) return false;
+    const text = plainTextOf(bytes);
+    return this.#rules.drop.some((pattern) => pattern.test(text));
+  }
+
   /** Whether a record with this text would be dropped or masked. The counters do not change. */
   matches(bytes: Buffer): boolean {
-    return this.#isDropped(bytes) || this.#find(bytes).length > 0;
+    return this.isDropped(bytes) || this.#find(bytes).length > 0;
+  }
+
+  /** Whether the patterns find more in two texts when these are joined. */
+  matchesAcross(first: Buffer, second: Buffer): boolean {
+    const joined = Buffer.concat([first, second]);
+    if (this.isDropped(joined) && !this.isDropped(second)) return true;
+    const shifted = (one: Replacement): Replacement => ({
+      ...one,
+      start: one.start + first.length,
+      end: one.end + first.length,
+    });
+    return uncovered(this.#find(joined), [...this.#find(first), ...this.#find(second).map(shifted)]).length > 0;
+  }
+
+  /** Whether a match has begun that may hide more of the text from `start` on, if `joint` and further text follow. */
+  isUndecided(bytes: Buffer, start: number, joint: string): boolean {
+    const text = plainTextOf(bytes) + joint;
+    const hasBegun = (pattern: UserRegexp): boolean =>
+      pattern.spans(text).some(([span]) => span?.[1] === text.length && span[0] < text.length - joint.length);
+    return this.#partial().drop.some(hasBegun) || this.#doubtful(bytes, this.#find(bytes), { start, joint }).length > 0;
+  }
+
+  /** Returns the end of the text from the first mask on that more text may complete or extend. */
+  partialMatch(bytes: Buffer): Buffer {
+    const starts = this.#find(wholeCharactersOf(bytes), this.#partial().fromStart, matchesAtEnd).map(
+      ({ start }) => start,
+    );
+    return bytes.subarray(Math.min(bytes.length, ...starts));
   }
 
   /** Returns the same Buffer if nothing is replaced. */
-  mask(bytes: Buffer, isCut = false): Masked {
-    return this.#replace(bytes, this.#find(bytes), isCut);
+  mask(bytes: Buffer, isCut = false, piece: Piece = whole): Masked {
+    return this.#replace(bytes, this.#find(bytes), isCut, piece);
   }
 
   maskText(text: string): string {
@@ -61,7 +120,7 @@ export class Redactor {
    * the usual spellings, such as `name=value`.
    */
   maskField(name: string, value: Buffer, isCut = false): Masked {
-    if (this.#rules.mask.length === 0) return { bytes: value, cutBytes: 0 };
+    if (this.#rules.mask.length === 0) return { bytes: value, cutBytes: 0, withheldBytes: 0 };
     const spellings = [
       ['', ''],
       [`${name}=`, ''],
@@ -95,20 +154,35 @@ export class Redactor {
     return masked;
   }
 
-  #isDropped(bytes: Buffer): boolean {
-    if (this.#rules.drop.length === 0) return false;
-    const text = bytes.toString().replaceAll('\0', '');
-    return this.#rules.drop.some((pattern) => pattern.test(text));
+  /** The rules are compiled on first use, because most records are never cut. */
+  #partial(): PartialRules {
+    const masks = (from: 'start' | 'secret'): MaskRules =>
+      this.#rules.mask.map((rule) => ({ ...rule, pattern: partialPattern(rule.pattern.source, from) }));
+    return (this.#partialRules ??= {
+      // A leading `.*` changes nothing for a drop, but would make every text a partial match.
+      drop: this.#rules.drop.map(({ source }) => partialPattern(source.replace(leadingWildcard, '$1'), 'start')),
+      fromStart: masks('start'),
+      fromSecret: masks('secret'),
+    });
+  }
+
+  /** Returns the ranges that are not masked yet, but may be once the record continues. */
+  #doubtful(bytes: Buffer, found: readonly Replacement[], { start, joint }: Piece): Replacement[] {
+    if (joint === undefined) return [];
+    const text = joint === '' ? wholeCharactersOf(bytes) : Buffer.concat([bytes, Buffer.from(joint)]);
+    const partial = this.#find(text, this.#partial().fromSecret, secretsAtEnd);
+    const extended = partial.map((one) => (one.end === text.length ? { ...one, end: bytes.length } : one));
+    return uncovered(within(extended, start, bytes.length), found);
   }
 
   /** Every pattern sees the original text, so that one mask cannot remove the text that another matches on. */
-  #find(bytes: Buffer): Replacement[] {
-    if (this.#rules.mask.length === 0) return [];
+  #find(bytes: Buffer, rules: MaskRules = this.#rules.mask, spansOf: SpanFinder = secretsIn): Replacement[] {
+    if (rules.length === 0) return [];
     const text = bytes.toString();
     // UTF-16 that is taken for UTF-8 has a NUL beside each letter.
     const plain = text.replaceAll('\0', '');
-    const found = this.#rules.mask.flatMap(({ pattern, replacement }) =>
-      secretsIn(plain, pattern).map(([start, end]) => ({ start, end, text: replacement })),
+    const found = rules.flatMap(({ pattern, replacement }) =>
+      spansOf(plain, pattern).map(([start, end]) => ({ start, end, text: replacement })),
     );
     if (found.length === 0 || (plain.length === bytes.length && isUtf8(bytes, 0, bytes.length))) return found;
     const { starts, ends } = offsetsOf(text, bytes);
@@ -116,33 +190,74 @@ export class Redactor {
   }
 
   /** Matches that overlap become one. */
-  #replace(bytes: Buffer, found: Replacement[], isCut: boolean): Masked {
-    const cutBytes = isCut && this.#rules.mask.length > 0 ? Math.min(cutMarginBytes, bytes.length >> 1) : 0;
-    if (found.length === 0 && cutBytes === 0) return { bytes, cutBytes };
-    let keptEnd = bytes.length - cutBytes;
+  #replace(bytes: Buffer, sure: Replacement[], isCut: boolean, piece: Piece = whole): Masked {
+    const hasMargin = isCut && this.#rules.mask.length > 0;
+    const doubtful = this.#doubtful(bytes, sure, isCut ? { ...piece, joint: '' } : piece);
+    const found = within(isCut ? sure : [...sure, ...doubtful], piece.start, bytes.length);
+    if (found.length === 0 && !hasMargin)
+      return { bytes: piece.start === 0 ? bytes : bytes.subarray(piece.start), cutBytes: 0, withheldBytes: 0 };
+    const marginStart = Math.max(piece.start, bytes.length - Math.min(cutMarginBytes, bytes.length >> 1));
+    let keptEnd = hasMargin ? Math.min(marginStart, ...doubtful.map(({ start }) => start)) : bytes.length;
     // The margin must not split a UTF-8 character.
     for (let steps = 0; steps < 3 && ((bytes[keptEnd] ?? 0) & 0xc0) === 0x80; steps += 1) keptEnd += 1;
     const parts: Buffer[] = [];
-    let at = 0;
+    let at = piece.start;
+    let isAfterMatch = false;
     for (const { start, end, text } of found.sort((left, right) => left.start - right.start)) {
       if (start >= keptEnd) break;
-      if (start >= at) {
+      if (start > at || (start === at && !(isAfterMatch && doubtful.length > 0))) {
         parts.push(bytes.subarray(at, start), Buffer.from(text));
         this.counts.maskedMatches += 1;
       }
       at = Math.max(at, end);
+      isAfterMatch = true;
     }
     parts.push(bytes.subarray(at, Math.max(at, keptEnd)));
-    return { bytes: Buffer.concat(parts), cutBytes: bytes.length - keptEnd };
+    const withheldBytes = isCut ? 0 : doubtful.reduce((sum, { start, end }) => sum + end - start, 0);
+    return { bytes: Buffer.concat(parts), cutBytes: bytes.length - keptEnd, withheldBytes };
   }
 }
 
+const plainTextOf = (bytes: Buffer): string => bytes.toString().replaceAll('\0', '');
+
+function wholeCharactersOf(bytes: Buffer): Buffer {
+  const split = splitCharacter.exec(bytes.toString('latin1', Math.max(0, bytes.length - 3)))?.[0] ?? '';
+  return bytes.subarray(0, bytes.length - split.length);
+}
+
+type SpanFinder = (text: string, pattern: UserRegexp) => MatchSpan[];
+type Match = ReturnType<UserRegexp['spans']>[number];
+
+const secretsIn: SpanFinder = (text, pattern) => secretsOf(pattern.spans(text), pattern);
+const secretsAtEnd: SpanFinder = (text, pattern) => secretsOf(reachingEnd(text, pattern), pattern);
+const matchesAtEnd: SpanFinder = (text, pattern) => reachingEnd(text, pattern).map(([span]) => span as MatchSpan);
+
+function reachingEnd(text: string, pattern: UserRegexp): Match[] {
+  return pattern.spans(text).filter(([span]) => span?.[1] === text.length && span[0] < text.length);
+}
+
 /** Returns the named groups of each match, or the whole match if no named group took part. */
-function secretsIn(text: string, pattern: UserRegexp): MatchSpan[] {
+function secretsOf(matches: readonly Match[], pattern: UserRegexp): MatchSpan[] {
   const named = [...pattern.groups.values()];
-  return pattern.spans(text).flatMap((groups) => {
+  return matches.flatMap((groups) => {
     const chosen = named.map((number) => groups[number]).filter((span) => span !== undefined);
     return (chosen.length > 0 ? chosen : [groups[0] as MatchSpan]).filter(([start, end]) => start < end);
+  });
+}
+
+function within(ranges: readonly Replacement[], from: number, to: number): Replacement[] {
+  return ranges
+    .map(({ start, end, text }) => ({ start: Math.max(start, from), end: Math.min(end, to), text }))
+    .filter(({ start, end }) => start < end);
+}
+
+/** Returns the ranges from their first byte on that `covers` does not have. */
+function uncovered(ranges: readonly Replacement[], covers: readonly Replacement[]): Replacement[] {
+  const sorted = covers.toSorted((left, right) => left.start - right.start);
+  return ranges.flatMap((range) => {
+    let { start } = range;
+    for (const cover of sorted) if (cover.start <= start) start = Math.max(start, cover.end);
+    return start < range.end ? [{ ...range, start }] : [];
   });
 }
 

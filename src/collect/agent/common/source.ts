@@ -39,7 +39,8 @@ export interface RecordOutput {
 /** An entry of the loss ledger. */
 export interface Loss {
   readonly labels: Labels;
-  readonly cause: 'truncated' | 'deleted' | 'damaged' | 'unreadable' | 'cut' | 'unparsed' | 'dropped' | 'repeated';
+  readonly cause:
+    'truncated' | 'deleted' | 'damaged' | 'unreadable' | 'cut' | 'unparsed' | 'dropped' | 'repeated' | 'withheld';
   /** The number of bytes known to be missing. For `unparsed` and `repeated`, this is the size of the record. */
   readonly bytes: number;
   readonly file?: string | undefined;

@@ -89,7 +89,7 @@ export class SliceOutput implements RecordOutput {
 
   loss(loss: Loss): void {
     const { losses } = this;
-    const maySum = isMarkedOnRecord(loss.cause) || losses.length >= lossesMax;
+    const maySum = isMarkedOnRecord(loss.cause) || loss.cause === 'withheld' || losses.length >= lossesMax;
     const index = maySum ? losses.findLastIndex(({ cause, file }) => cause === loss.cause && file === loss.file) : -1;
     const sum = losses[index];
     if (sum === undefined) losses.push({ ...loss, count: 1 });

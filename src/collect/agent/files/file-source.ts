@@ -201,6 +201,8 @@ export class FileSource implements AgentSource {
         processor,
         limits,
         holdsRepeat: false,
+        gaps: [],
+        splitsLines: format !== 'plain',
         reading,
         writer,
         saved: filesOf(saved, path),
@@ -286,6 +288,7 @@ export class FileSource implements AgentSource {
     }
 
     const consumer = new ProcessorFeed(run, out, labels, this.#sliceBytes);
+    run.gaps.push(...follower.losses.gaps);
     consumer.catchUp();
     const read = processor.isBehind ? 'full' : await run.reading.readAll(tracker, consumer);
     const outcome = processor.isBehind && read !== 'stale' ? 'full' : read;
@@ -309,7 +312,8 @@ export class FileSource implements AgentSource {
       // A line that waits for its line feed may belong to the unfinished record.
       const mayTimeOut = isDrained || this.#options.format !== 'plain';
       if (this.#isAtRest) consumer.flush(true);
-      else if (mayTimeOut && this.#silenceMs(processor) <= 0) consumer.flush(false);
+      else if (run.gaps.length > 0) consumer.passGaps(Infinity);
+      else if (mayTimeOut && this.#silenceMs(processor) <= 0) consumer.flush(false, performance.now() - this.#lineAtMs);
       if (processor.isBehind) this.#hasEnded = false;
       else if (isFlushDue && !this.#isFinished) this.#isFlushDue = false;
       waitMs = Math.min(

@@ -50,6 +50,13 @@ export class Losses {
     return this.#pending.length === 0 && this.#passed.length === 0;
   }
 
+  /** The ids of the generations whose pending losses leave a gap in the text. A mere truncation most likely leaves none. */
+  get gaps(): number[] {
+    return this.#pending.flatMap(({ loss: { cause, bytes }, record }) =>
+      record && cause !== 'damaged' && (bytes > 0 || cause === 'deleted') ? record.id : [],
+    );
+  }
+
   add({ file, cause, bytes, offset, detail }: TailerLoss, record: GenerationRecord | undefined): void {
     const loss = {
       file,

@@ -3,7 +3,7 @@ import { mayBeRepeat, repeatMark } from '../../tailer/tracking/generation.js';
 import type { GenerationRecord } from '../../tailer/tracking/generation.js';
 import type { TailedFile } from '../../tailer/common/tailed-file.js';
 import type { LineConsumer } from '../../tailer/reader.js';
-import type { LineProcessor } from '../common/line-processor.js';
+import type { LineCut, LineProcessor } from '../common/line-processor.js';
 import type { Labels, Loss, SourceRecordLimits, RecordOutput } from '../common/source.js';
 import { dropByteOrderMark } from './start.js';
 
@@ -13,6 +13,10 @@ export interface Processing {
   readonly limits: SourceRecordLimits;
   /** The processor holds back a line that may be a repeat. */
   holdsRepeat: boolean;
+  /** The ids of the generations whose ends are lost, until the processor has been told. */
+  gaps: number[];
+  /** Whether the log's files may begin within a line, as a container's do. */
+  readonly splitsLines: boolean;
 }
 
 const markValue = Buffer.from(repeatMark.value);
@@ -48,26 +52,42 @@ export class ProcessorFeed implements LineConsumer {
     this.#bytesLeft -= bytes;
   }
 
-  take(line: LineReader, record: GenerationRecord): void {
-    const { processor, holdsRepeat } = this.#processing;
+  take(line: LineReader, record: GenerationRecord, isUnfinished: boolean): void {
+    const { processor, holdsRepeat, gaps } = this.#processing;
+    if (gaps.length > 0) this.passGaps(record.id);
     if (record.lines === 0) {
       processor.beginFile();
       dropByteOrderMark(line);
     } else if (line.holeBytes > 0) {
       const { holeBytes: bytes, offset } = line;
       this.#out.loss({ labels: this.#labels, cause: 'damaged', bytes, file: record.path, offset, detail: holeDetail });
+      this.#release((_, out) => processor.skip(out, true));
     }
-    if (holdsRepeat || mayBeRepeat(record, line.offset)) this.#pushMarked(line, record);
-    else processor.push(line, this.#out);
+    const isRest = record.lacksLineFeed === true;
+    const cut = isRest || isUnfinished ? { isRest, isUnfinished } : undefined;
+    if (holdsRepeat || mayBeRepeat(record, line.offset)) this.#pushMarked(line, record, cut);
+    else processor.push(line, this.#out, cut);
     this.hasTaken = true;
+  }
+
+  onLineFeed(line: LineReader): void {
+    this.#release((processor, out) => processor.push(line, out, { isRest: true, isUnfinished: false }));
+  }
+
+  /** Tells the processor of the gaps that come before this generation. */
+  passGaps(id: number): void {
+    const { gaps, splitsLines } = this.#processing;
+    if (!gaps.some((lost) => lost < id)) return;
+    this.#processing.gaps = gaps.filter((lost) => lost >= id);
+    this.#release((processor, out) => processor.skip(out, splitsLines));
   }
 
   catchUp(): void {
     this.#release((processor, out) => processor.catchUp(out));
   }
 
-  flush(isEnd: boolean): void {
-    this.#release((processor, out) => processor.flush(out, isEnd));
+  flush(isEnd: boolean, silentMs?: number): void {
+    this.#release((processor, out) => processor.flush(out, isEnd, silentMs));
   }
 
   #release(write: (processor: LineProcessor, out: RecordOutput) => void): void {
@@ -76,7 +96,7 @@ export class ProcessorFeed implements LineConsumer {
     this.#processing.holdsRepeat &&= holdsLines(processor);
   }
 
-  #pushMarked(line: LineReader, record: GenerationRecord): void {
+  #pushMarked(line: LineReader, record: GenerationRecord, cut: LineCut | undefined): void {
     const { processor, limits } = this.#processing;
     const [bytes, offset] = [line.end - line.start, line.offset];
     const isRepeat = mayBeRepeat(record, offset);
@@ -90,7 +110,7 @@ export class ProcessorFeed implements LineConsumer {
         detail: repeatDetail,
       });
     const out = new MarkingOutput(this.#out, limits);
-    processor.push(line, out);
+    processor.push(line, out, cut);
     this.#processing.holdsRepeat = (isRepeat || !out.hasWritten) && holdsLines(processor);
   }
 }

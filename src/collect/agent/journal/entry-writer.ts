@@ -8,6 +8,7 @@ import { levelOfLine } from '../../../lib/parsers/level-of-line.js';
 import { severityNames } from '../../../lib/parsers/syslog/parser.js';
 import type { JournaldSource } from '../../../server/pipelines/pipeline.js';
 import { fieldOverheadBytes } from '../../../services/protocols/common/fitting.js';
+import type { LineProcessor, SourceLine } from '../common/line-processor.js';
 import type { PreparedPipeline } from '../common/parts.js';
 import type { Redactor } from '../common/redactor.js';
 import type { Labels, Loss, SourceRecordLimits, RecordOutput, TopicTime } from '../common/source.js';
@@ -23,6 +24,33 @@ const labelSetsMax = 1000;
 /** However long a message is, it leaves the fields this share of a record. */
 const fieldShare = 1 / 8;
 const noMessage: JournalField = { name: 'MESSAGE', value: Buffer.alloc(0), cutBytes: 0 };
+
+/** What an entry gives its record besides the message. It is masked already. */
+export interface EntryOrigin {
+  readonly labels: Labels;
+  readonly fields: readonly JournalField[];
+  /** The time that journalctl shows. */
+  readonly timeMicros: number | undefined;
+  readonly receivedMicros: number;
+}
+
+const nanosOf = (micros: number | undefined): bigint | undefined =>
+  micros === undefined ? undefined : BigInt(micros) * 1000n;
+const messageOf = (entry: JournalEntry): JournalField => entry.find(({ name }) => name === 'MESSAGE') ?? noMessage;
+
+export function messageLineOf(entry: JournalEntry, { timeMicros }: EntryOrigin): SourceLine {
+  const { value: buffer, cutBytes } = messageOf(entry);
+  const oversizeBytes = cutBytes > 0 ? buffer.length + cutBytes : 0;
+  return {
+    buffer,
+    start: 0,
+    end: buffer.length,
+    offset: 0,
+    oversizeBytes,
+    warning: undefined,
+    timeNanos: nanosOf(timeMicros),
+  };
+}
 
 export class EntryWriter {
   readonly limits: SourceRecordLimits;
@@ -43,39 +71,54 @@ export class EntryWriter {
     return Math.round(this.#bytes / this.#count);
   }
 
+  get redacts(): boolean {
+    return this.#pipeline.redactor !== undefined;
+  }
+
   /** @param receivedMicros the time at which journald received the entry */
   write(entry: JournalEntry, receivedMicros: number, out: RecordOutput): void {
-    const message = entry.find(({ name }) => name === 'MESSAGE') ?? noMessage;
+    const { redactor } = this.#pipeline;
+    const origin = this.originOf(entry, receivedMicros);
+    // Neighbours in a journal come from different programs, so no processor sees two lines.
+    const { processor, joined } = this.open(origin, undefined, out);
+    const droppedBefore = redactor?.counts.droppedRecords;
+    processor.push(messageLineOf(entry, origin), joined);
+    processor.flush(joined, true);
+    const { value: buffer, cutBytes } = messageOf(entry);
+    if (joined.hasWritten || redactor?.counts.droppedRecords !== droppedBefore || redactor?.drops(buffer)) return;
+    const value = redactor?.mask(buffer, cutBytes > 0).bytes ?? buffer;
+    joined.write(origin.labels, value, 0, value.length);
+  }
+
+  originOf(entry: JournalEntry, receivedMicros: number): EntryOrigin {
+    const message = messageOf(entry);
     const { redactor } = this.#pipeline;
     const fields = attributesOf(redactor ? maskedFields(entry, message, redactor) : entry, message);
-    const fieldBytes = sizeOf(fields);
-    const { value: buffer, cutBytes } = message;
     this.#count += 1;
-    this.#bytes += fieldBytes + buffer.length;
+    this.#bytes += sizeOf(fields) + message.value.length;
+    return { labels: this.#labelsOf(entry), fields, timeMicros: timeOf(entry, receivedMicros), receivedMicros };
+  }
 
+  /**
+   * Returns a processor for the message of one line, and the output that it must write to.
+   * @param origin may be missing if the processor has no text to send
+   */
+  open(
+    origin: EntryOrigin | undefined,
+    state: Buffer | undefined,
+    out: RecordOutput,
+  ): { processor: LineProcessor; joined: JoinedOutput } {
+    const { labels = this.#ownLabels, fields = [], timeMicros, receivedMicros = 0 } = origin ?? {};
     const { recordBytes, attributes, attributeBytes } = this.limits;
-    const reservedBytes = Math.min(fieldBytes + cutMarkBytes, Math.floor(attributeBytes * fieldShare));
+    const reservedBytes = Math.min(sizeOf(fields) + cutMarkBytes, Math.floor(attributeBytes * fieldShare));
     const limits = {
       recordBytes: recordBytes - reservedBytes,
       attributeBytes: attributeBytes - reservedBytes,
       attributes: attributes - Math.min(fields.length + 1, attributes >> 1),
     };
-    const labels = this.#labelsOf(entry);
-    const timeNanos = timeOf(entry, receivedMicros);
-    const joined = new JoinedOutput(out, fields, timeNanos, this.limits);
-    // Neighbours in a journal come from different programs, so no processor sees two entries.
-    const processor = this.#pipeline.processor({ labels, format: 'plain', limits, state: undefined });
+    const processor = this.#pipeline.processor({ labels, format: 'plain', limits, state, joinsPieces: true });
     processor.setWrittenMs(receivedMicros / 1000);
-    const droppedBefore = redactor?.counts.droppedRecords;
-    const oversizeBytes = cutBytes > 0 ? buffer.length + cutBytes : 0;
-    processor.push(
-      { buffer, start: 0, end: buffer.length, offset: 0, oversizeBytes, warning: undefined, timeNanos },
-      joined,
-    );
-    processor.flush(joined, true);
-    if (joined.hasWritten || redactor?.counts.droppedRecords !== droppedBefore || redactor?.drops(buffer)) return;
-    const value = redactor?.mask(buffer, cutBytes > 0).bytes ?? buffer;
-    joined.write(labels, value, 0, value.length);
+    return { processor, joined: new JoinedOutput(out, fields, nanosOf(timeMicros), this.limits) };
   }
 
   #labelsOf(entry: JournalEntry): Labels {
@@ -109,11 +152,9 @@ function maskedFields(entry: JournalEntry, message: JournalField, redactor: Reda
   });
 }
 
-/** The time that journalctl shows. */
-function timeOf(entry: JournalEntry, receivedMicros: number): bigint | undefined {
+function timeOf(entry: JournalEntry, receivedMicros: number): number | undefined {
   const sentMicros = Number(fieldTextOf(entry, '_SOURCE_REALTIME_TIMESTAMP'));
-  const micros = [sentMicros, receivedMicros].find((each) => Number.isSafeInteger(each) && each > 0);
-  return micros === undefined ? undefined : BigInt(micros) * 1000n;
+  return [sentMicros, receivedMicros].find((each) => Number.isSafeInteger(each) && each > 0);
 }
 
 /**

@@ -23,6 +23,7 @@ import { cursorOf, Journalctl } from './journalctl.js';
 import { planReading, positionsAtEnd, rollBack, unfinishedFile } from './positions.js';
 import type { JournalCursor, JournalPosition, JournalRange } from './positions.js';
 import { entrySelector } from './selection.js';
+import { SplitLines } from './split-lines.js';
 
 export interface JournalOptions {
   readonly program: string;
@@ -51,8 +52,8 @@ interface FailedRun {
   readonly retryAtMs: number;
 }
 
-/** The other entries of the checkpoint are positions. This one also shows that the pipeline has run before. */
-const versionKey = 'version';
+/** The other entries of the checkpoint are positions. The version also shows that the pipeline has run before. */
+const [versionKey, splitLinesKey] = ['version', 'lines'];
 const version = Buffer.from('1');
 /** A time limit ends the slice even if the pipeline selects no entries. */
 const sliceMsMax = 200;
@@ -74,6 +75,8 @@ export class JournalSource implements AgentSource {
   #positions = new Map<string, JournalPosition>();
   readonly #failedRuns = new Map<string, FailedRun>();
   #writer: EntryWriter | undefined;
+  #splitLines: SplitLines | undefined;
+  #isFinished = false;
   /** The first listing, which is kept so that `start: end` does not move while the server is unavailable. */
   #filesAtStart: readonly JournalFile[] | undefined;
   #listing: JournalListing = { paths: [], files: [], invalidPaths: [] };
@@ -101,7 +104,8 @@ export class JournalSource implements AgentSource {
     this.#writer = new EntryWriter(this.#pipeline, this.#labels, limits);
     if (saved.get(versionKey)?.equals(version) === false)
       throw new Error('a newer agent stored the position in this journal; upgrade this one, or rename the pipeline');
-    const entries = [...saved].filter(([key]) => key !== versionKey);
+    this.#splitLines = new SplitLines(this.#writer, this.#selects, saved.get(splitLinesKey));
+    const entries = [...saved].filter(([key]) => key !== versionKey && key !== splitLinesKey);
     this.#positions =
       saved.size === 0 && this.#pipeline.source.start === 'end'
         ? positionsAtEnd((this.#filesAtStart ??= (await this.#files.list()).files))
@@ -113,7 +117,7 @@ export class JournalSource implements AgentSource {
     const untilMs = performance.now() + sliceMsMax;
     while (!out.isFull && performance.now() < untilMs) {
       const run = (this.#run ??= this.#nextRun());
-      if (run === undefined) return this.#endRound();
+      if (run === undefined) return this.#endRound(out);
       try {
         await this.#advance(run, out);
       } catch (error) {
@@ -126,7 +130,9 @@ export class JournalSource implements AgentSource {
   }
 
   checkpoint(): SourceCheckpoint {
-    const checkpoint = new Map([[versionKey, version]]);
+    const checkpoint = new Map<string, Buffer>([[versionKey, version]]);
+    const splitLines = this.#splitLines?.save();
+    if (splitLines !== undefined) checkpoint.set(splitLinesKey, splitLines);
     for (const [sequence, position] of this.#positions) checkpoint.set(sequence, Buffer.from(JSON.stringify(position)));
     return checkpoint;
   }
@@ -137,6 +143,10 @@ export class JournalSource implements AgentSource {
       if (!isGone) unreadEntries += Math.max(0, last - done);
     const unreadBytes = unreadEntries * (this.#writer?.meanEntryBytes ?? 0);
     return { pipeline: this.#pipeline.name, labels: this.#labels, unreadBytes, problem: this.#problem.text };
+  }
+
+  finish(): void {
+    this.#isFinished = true;
   }
 
   close(): Promise<void> {
@@ -151,6 +161,7 @@ export class JournalSource implements AgentSource {
     const { ranges, gaps } = planReading(this.#positions, this.#listing.files, wasWatching);
     const file = this.#pipeline.source.directory;
     for (const detail of gaps) out.loss({ labels: this.#labels, cause: 'deleted', bytes: 0, file, detail });
+    if (gaps.length > 0) this.#splitLines?.skip(out);
     for (const sequence of this.#failedRuns.keys())
       if (!ranges.some((range) => range.sequence === sequence)) this.#failedRuns.delete(sequence);
     this.#ranges = ranges.filter((range) => {
@@ -200,7 +211,10 @@ export class JournalSource implements AgentSource {
         if (run.isMixed) return this.#repeatRun(run);
         const file = unfinishedFile(run.range, cursor.number)?.path;
         const detail = `journalctl could not read all entries of the file${run.journalctl.stderrNote}`;
-        if (file !== undefined) out.loss({ labels: this.#labels, cause: 'damaged', bytes: 0, file, detail });
+        if (file !== undefined) {
+          out.loss({ labels: this.#labels, cause: 'damaged', bytes: 0, file, detail });
+          this.#splitLines?.skip(out);
+        }
       }
       this.#take(run.range, entry, cursor, out);
     }
@@ -222,7 +236,7 @@ export class JournalSource implements AgentSource {
     const isStored =
       position.isRolledBack && before && cursor.number <= before.number && cursor.micros <= before.micros;
     if (cursor.number <= last && !isStored) {
-      if (this.#selects(entry)) this.#writer?.write(entry, cursor.micros, out);
+      this.#splitLines?.take(entry, cursor.micros, out);
       position.cursor = cursor;
       position.isRolledBack = false;
     }
@@ -260,8 +274,9 @@ export class JournalSource implements AgentSource {
     this.#needsListing = true;
   }
 
-  #endRound(): SliceOutcome {
+  #endRound(out: RecordOutput): SliceOutcome {
     if (this.#needsListing) return 'more';
+    this.#splitLines?.flush(out, this.#isFinished);
     this.#needsListing = true;
     this.#updateProblem();
     return 'idle';

@@ -8,6 +8,7 @@ import { nodeClock } from '../../../lib/platform/node-clock.js';
 import { LumberjackListener } from '../../../services/protocols/lumberjack/lumberjack-listener.js';
 import { SyslogListener } from '../../../services/protocols/syslog/syslog-listener.js';
 import { watchCertificate } from './listener-certificate.js';
+import { Continuations } from './continuations.js';
 import { ListenerSink, receiverLimits } from './listener-sink.js';
 import type { ListenerSource } from '../../../server/pipelines/pipeline.js';
 import type { Task, Workers } from '../../../lib/platform/worker-pool.js';
@@ -77,9 +78,11 @@ export class ListenerCollector implements SourceCollector<ListenerPipeline> {
     const sink = new ListenerSink(this.#parts, `${source.type}:${source.listen}`, pipeline);
     const parts = { ...receiverLimits, clock: nodeClock, workers: mainThread, sink, host, port, tls, drainMs };
     const { udp = 'auto', timeZone = 'local' } = source;
+    const continuations = pipeline.redactor && new Continuations(pipeline.redactor, (bytes) => sink.withheld(bytes));
+    const newFilter = continuations && (() => continuations.filter());
     const listener =
       source.type === 'syslog'
-        ? new SyslogListener(parts, { udp, timeZone, messageBytes, queueBytes })
+        ? new SyslogListener(parts, { udp, timeZone, messageBytes, queueBytes, newFilter })
         : new LumberjackListener(parts);
     const stop = async (): Promise<void> => {
       listener.stop();

@@ -24,6 +24,8 @@ const ownCauses: Partial<Record<Reason, string>> = {
   DEADLINE_EXCEEDED: 'the sender was too slow to finish a message or window that it had begun',
 };
 
+const withheldCause = 'they may be the rest of a message that a mask or drop matches';
+
 export class ListenerSink implements ReceiverSink {
   readonly bodyBytes = receiverLimits.bodyBytes;
   readonly #parts: CollectorParts;
@@ -82,9 +84,11 @@ export class ListenerSink implements ReceiverSink {
   dropped(messages: number, bytes: number, error: LogboomError): void {
     const cause =
       error.reason === 'QUEUE_FULL' ? 'listeners.queueBytes is full, and UDP cannot wait' : this.#masked(error.message);
-    const before = this.#drops.get(cause) ?? { messages: 0, bytes: 0 };
-    this.#drops.set(cause, { messages: before.messages + messages, bytes: before.bytes + bytes });
-    this.#dropTimer ??= nodeClock.setTimer(reportMs, () => this.#reportDrops());
+    this.#countDrops(cause, messages, bytes);
+  }
+
+  withheld(bytes: number): void {
+    this.#countDrops(withheldCause, 1, bytes);
   }
 
   async close(): Promise<void> {
@@ -93,12 +97,18 @@ export class ListenerSink implements ReceiverSink {
     this.#parts.registry.forget(this.#source.id);
   }
 
+  #countDrops(cause: string, messages: number, bytes: number): void {
+    const before = this.#drops.get(cause) ?? { messages: 0, bytes: 0 };
+    this.#drops.set(cause, { messages: before.messages + messages, bytes: before.bytes + bytes });
+    this.#dropTimer ??= nodeClock.setTimer(reportMs, () => this.#reportDrops());
+  }
+
   #reportDrops(): void {
     const { registry, logger } = this.#parts;
     const source = this.#source.id;
     for (const [cause, { messages, bytes }] of this.#drops) {
       const detail = `${source}: ${messages} ${messages === 1 ? 'message' : 'messages'}: ${cause}`;
-      registry.loss({ labels: this.#labels, cause: 'dropped', bytes, detail });
+      registry.loss({ labels: this.#labels, cause: cause === withheldCause ? 'withheld' : 'dropped', bytes, detail });
       logger.warn('messages were dropped', { source, messages, cause });
     }
     this.#drops.clear();

@@ -11,6 +11,8 @@ export interface MessageRecord {
   timeNanos: bigint | undefined;
   readonly attributes: LabelPair[];
   cutBytes: number;
+  /** See `Masked.withheldBytes`. */
+  withheldBytes?: number;
   /** The reason why the message did not parse. */
   unparsed: string | undefined;
 }
@@ -107,7 +109,8 @@ export class MessageRecords implements MessageOutput {
 export function redacted(record: MessageRecord, redactor: Redactor, ownLabels: Labels): MessageRecord | undefined {
   if (redactor.drops(record.value)) return undefined;
   const isCut = (bytes: Buffer): boolean => record.cutBytes > 0 && bytes.length > uncutBytesMax;
-  const value = redactor.mask(record.value, record.cutBytes > 0);
+  const isUnfinished = record.attributes.some(([key, text]) => key === 'unfinished' && text === 'true');
+  const value = redactor.mask(record.value, record.cutBytes > 0, { start: 0, joint: isUnfinished ? '' : undefined });
   let cutBytes = record.cutBytes + value.cutBytes;
   const attributes = record.attributes.map(([key, text]): LabelPair => {
     if (key === cutKey && record.cutBytes > 0) return [key, text];
@@ -122,13 +125,21 @@ export function redacted(record: MessageRecord, redactor: Redactor, ownLabels: L
     value: value.bytes,
     attributes: attributes.map((pair) => (pair[0] === cutKey && cutBytes > 0 ? [cutKey, `${cutBytes}`] : pair)),
     cutBytes,
+    withheldBytes: value.withheldBytes,
     unparsed: record.unparsed && redactor.maskText(record.unparsed),
   };
 }
 
 /** @param origin names the listener in the ledger */
 export function writeRecord(record: MessageRecord, origin: string, out: RecordOutput): void {
-  const { labels, value, cutBytes, unparsed } = record;
+  const { labels, value, cutBytes, withheldBytes = 0, unparsed } = record;
+  if (withheldBytes > 0)
+    out.loss({
+      labels,
+      cause: 'withheld',
+      bytes: withheldBytes,
+      detail: `${origin}: the message was cut within a possible secret`,
+    });
   if (cutBytes > 0) out.loss({ labels, cause: 'cut', bytes: cutBytes, detail: origin });
   if (unparsed !== undefined)
     out.loss({ labels, cause: 'unparsed', bytes: value.length, detail: `${origin}: ${unparsed}` });

@@ -38,10 +38,11 @@ import {
   widthOf,
 } from './csv-header.js';
 import type { Cells, HashedNames } from './csv-header.js';
-import { HeldEntry } from './entry.js';
+import { headless, HeldEntry } from './entry.js';
 import type { TextEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
 import type { RecordEmitter } from './record-emitter.js';
+import type { Joint } from './record-pieces.js';
 
 export interface CsvOptions {
   readonly columns: readonly FieldKey[] | undefined;
@@ -79,6 +80,7 @@ const isDoubted = 256;
  */
 const shapeShift = 10;
 
+const openQuote = 'not CSV: a quote is not closed';
 const mayBeRow = 'the line is taken for the header, but may be a row; name the columns';
 
 export class CsvRows implements Joiner {
@@ -135,8 +137,13 @@ export class CsvRows implements Joiner {
 
   push(line: TextEntry, out: RecordOutput): void {
     const row = this.#row;
-    if (this.#phase & fileHasEnded || (row.isOpen && !row.canTakeLine(line, this.#writer.joinedBytesMax)))
+    if (this.#phase & fileHasEnded) this.flush(out);
+    else if (row.isOpen && !row.canTakeLine(line, this.#writer.joinedBytesMax)) {
+      // The quote is given up as a stray one. With masks or drops, the line must also look like a row.
+      const isRow = this.#namedCount > 1 && this.#fits(this.#ownCells(textOf(line)));
+      if (this.#writer.redactor !== undefined && !isRow) return this.#continueCell(line, out);
       this.flush(out);
+    }
     // Files joined with `cat` have a byte order mark at the start of each part.
     if (!row.isOpen && hasAt(line.buffer, line.start, line.end, byteOrderMark)) line.start += byteOrderMark.length;
     if (!row.isOpen && (this.#isDeclared || isComment(line))) return this.#take(line, out);
@@ -150,12 +157,12 @@ export class CsvRows implements Joiner {
     row.close();
   }
 
-  flush(out: RecordOutput): void {
+  flush(out: RecordOutput, joint?: Joint): void {
     const hasEnded = (this.#phase & fileHasEnded) !== 0;
     if (this.#candidate.isOpen) this.#settle(undefined, out);
     if (this.#row.isOpen) {
-      this.#row.problem ??= 'not CSV: a quote is not closed';
-      this.#writer.write(this.#row, undefined, out);
+      this.#row.problem ??= openQuote;
+      this.#writer.write(this.#row, undefined, out, joint);
       this.#row.close();
     }
     if (hasEnded) this.beginFile();
@@ -171,9 +178,18 @@ export class CsvRows implements Joiner {
     return { held, phase, memory, rememberedLine: this.#header };
   }
 
+  standInFor({ text }: TextEntry): string {
+    const isOpenAfter = (more: string): boolean => {
+      const line = Buffer.concat([text, Buffer.from(more)]);
+      return endsInQuotes(line, 0, line.length, this.#delimiters, this.#row.isOpen);
+    };
+    const cell = isOpenAfter('') ? '"' : isOpenAfter('"') ? '' : 'x';
+    return `${this.#row.isOpen ? '"' : ''}${String.fromCharCode(this.#delimiters[0] as number)}${cell}`;
+  }
+
   restore({ held, phase, memory }: JoinerState): void {
     const [candidate, row] = phase & hasCandidate ? held : [undefined, ...held];
-    if (candidate !== undefined) this.#candidate.hold(candidate);
+    if (candidate !== undefined && candidate.problem !== headless) this.#candidate.hold(candidate);
     if (row !== undefined) this.#row.hold(row);
     this.#phase = phase & ~hasCandidate & ((1 << shapeShift) - 1);
     const delimiter = memory?.[0];
@@ -209,6 +225,13 @@ export class CsvRows implements Joiner {
     fields.clear();
     return `not CSV: ${problem}`;
   };
+
+  #continueCell(line: TextEntry, out: RecordOutput): void {
+    this.flush(out, '\n');
+    this.#row.hold(line);
+    this.#row.problem ??= openQuote;
+    if (line.cutBytes > 0 || !endsInQuotes(line.buffer, line.start, line.end, this.#delimiters, true)) this.flush(out);
+  }
 
   #take(row: TextEntry, out: RecordOutput): void {
     const { buffer, start, end } = row;
@@ -471,7 +494,7 @@ export class CsvRows implements Joiner {
     // The names are masked, because the supposed header may really be a row.
     const { columns } = this.#options;
     const order = columns && orderOf(columns, names);
-    const own = (): FieldKey[] => keysOf(names.map((name) => this.#writer.redactor?.maskText(name) ?? name));
+    const own = (): FieldKey[] => keysOf(this.#maskedNames(line, delimiter, names));
     if (columns === undefined) this.#keys = own();
     // A further column at the end leaves the others where they are, and its rows are marked for their length.
     else if (
@@ -482,6 +505,15 @@ export class CsvRows implements Joiner {
     else this.#keys = own().map((key, index) => columns.find((column) => isNamed(column, names[index])) ?? key);
     this.#namedCount = this.#keys === columns ? columns.length : widthOf(names);
     this.#isSpaced = others.length > 0 && others.every((text) => text.startsWith(' '));
+  }
+
+  /** A mask may match across cells, so the line is masked whole. Columns that a mask has merged get no names. */
+  #maskedNames(line: Buffer, delimiter: number, names: readonly string[]): readonly string[] {
+    const { redactor } = this.#writer;
+    if (redactor === undefined) return names;
+    const { bytes } = redactor.mask(line);
+    const masked = bytes === line ? names : (declaredColumns(bytes)?.cells ?? csvCellsOf(bytes, delimiter));
+    return names.map((_, index) => (masked.length === names.length ? redactor.maskText(masked[index] ?? '') : ''));
   }
 
   #forgetHeader(): void {

@@ -8,6 +8,9 @@ const heldBytesMin = 512;
  */
 const keptBytesMax = 16 * 1024;
 
+/** The problem of an entry whose beginning is not known. Masks and drops cannot decide on it, so it is withheld. */
+export const headless = 'the beginning of the record is not known';
+
 /** One or more lines that will become a record. Entries are reused, so a receiver must copy any data that it keeps. */
 export class TextEntry {
   buffer: Buffer = noBytes;
@@ -23,6 +26,10 @@ export class TextEntry {
   timeNanos: bigint | undefined = undefined;
   /** The reason why the entry cannot be parsed. */
   problem: string | undefined = undefined;
+
+  get text(): Buffer {
+    return this.buffer.subarray(this.start, this.end);
+  }
 
   /** A carriage return comes from CRLF, or from a container's terminal. */
   dropCarriageReturn(): void {
@@ -55,7 +62,7 @@ export class HeldEntry extends TextEntry {
     }
     this.end = copyBytes(more.buffer, more.start, more.start + taken, this.buffer, this.end);
     this.cutBytes += bytes - taken + more.cutBytes;
-    this.problem ??= more.problem;
+    if (this.problem === undefined || more.problem === headless) this.problem = more.problem;
   }
 
   hold(first: TextEntry): void {

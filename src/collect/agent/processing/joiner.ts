@@ -9,6 +9,12 @@ export interface Joiner {
   readonly flushAfterMs: number | undefined;
   readonly needsHeader?: boolean;
   readonly isBehind?: boolean;
+  /** Whether the last line was a fragment. */
+  readonly isInLine?: boolean;
+  /** Unless a record is open, the lines that continue one become a `headless` record. */
+  loseBeginning?(): void;
+  /** Returns a short text that leaves the joiner as the beginning of a line would, and shows nothing of it. */
+  standInFor?(partial: TextEntry): string;
   catchUp?(out: RecordOutput): void;
   beginFile?(): void;
   /** Lines that may hold a later header were skipped. */

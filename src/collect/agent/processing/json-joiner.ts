@@ -1,31 +1,41 @@
 /** Makes a record of each event in JSON, however it is laid out in lines. */
 import type { FieldParser } from '../../../lib/parsers/common/fields.js';
-import { JsonEvents } from '../../../lib/parsers/json-events.js';
+import { emptyListProblem, JsonEvents } from '../../../lib/parsers/json-events.js';
 import type { JsonEventSink, JsonEventsState } from '../../../lib/parsers/json-events.js';
 import type { RecordOutput } from '../common/source.js';
-import { TextEntry } from './entry.js';
+import { headless, HeldEntry, TextEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
 import type { RecordEmitter } from './record-emitter.js';
+import type { Joint } from './record-pieces.js';
 
 /** A writer's buffer may end within an object. */
 const openObjectMs = 10_000;
+/** The bits of a saved phase. With `hasBroken`, the last held entry is the broken object. */
+const [isInLine, hasBroken] = [1, 2];
+const [openingBrace, openingBracket] = [0x7b, 0x5b];
+const punctuation = Buffer.from('"{}[],:');
+/** A further line of an object begins with one of these. */
+const innerLineStarts = Buffer.from(' \t"}],:');
 
 export class JsonJoiner implements Joiner {
   readonly #writer: RecordEmitter;
   readonly #parser: FieldParser;
-  readonly #hasWrappers: boolean;
+  readonly #recordsField: string | undefined;
   readonly #events: JsonEvents;
   /** This entry has the offset and the time of the line in which the held text begins. */
   readonly #event = new TextEntry();
+  /** With a redactor, the lines of an object that is broken or too large are joined, so that the patterns see them all. */
+  readonly #broken = new HeldEntry();
   /** `#out` and `#line` are set only during a call. */
   #out: RecordOutput | undefined;
   #line: TextEntry | undefined;
   #isInLine = false;
+  #isNewFile = false;
 
   constructor(writer: RecordEmitter, parser: FieldParser, recordsField: string | undefined) {
     this.#writer = writer;
     this.#parser = parser;
-    this.#hasWrappers = recordsField !== undefined;
+    this.#recordsField = recordsField;
     const isFull = (): boolean => this.#out?.isFull ?? true;
     this.#events = new JsonEvents(
       { eventBytesMax: writer.recordBytesMax, recordsField, keepsBlankLines: true, isFull },
@@ -34,7 +44,11 @@ export class JsonJoiner implements Joiner {
   }
 
   get flushAfterMs(): number | undefined {
-    return this.#events.heldBytes > 0 ? openObjectMs : undefined;
+    return this.#events.heldBytes > 0 || this.#broken.isOpen ? openObjectMs : undefined;
+  }
+
+  get isInLine(): boolean {
+    return this.#isInLine;
   }
 
   get isBehind(): boolean {
@@ -47,46 +61,94 @@ export class JsonJoiner implements Joiner {
 
   /** The previous file may have been truncated in the middle of a long line. */
   beginFile(): void {
-    if (this.#isInLine) this.#events.push(Buffer.from('\n'));
-    this.#isInLine = false;
+    if (this.#writer.redactor === undefined) this.#endLine();
+    else this.#isNewFile = true;
+  }
+
+  loseBeginning(): void {
+    if (this.#events.isIdle && !this.#broken.isOpen)
+      this.#broken.hold(Object.assign(new TextEntry(), { problem: headless }));
   }
 
   push(line: TextEntry, out: RecordOutput): void {
     const events = this.#events;
     const { buffer, start, end, isPartial } = line;
+    // Unless a new file begins with a value, it may have the rest of the line, which the patterns must see whole.
+    if (this.#isNewFile && (buffer[start] === openingBrace || buffer[start] === openingBracket)) this.#endLine();
+    this.#isNewFile = false;
     if (line.cutBytes > 0 || (line.problem !== undefined && !isPartial && events.isIdle)) {
       this.flush(out);
       return this.#writer.write(line, undefined, out);
     }
-    const mayBeEvent = events.isIdle && !isPartial && !this.#hasWrappers && buffer[start] === 0x7b;
+    const mayBeEvent =
+      events.isIdle && !isPartial && this.#recordsField === undefined && buffer[start] === openingBrace;
     if (mayBeEvent && this.#writer.writeIfParsed(line, this.#parser, out)) return;
     if (events.heldBytes === 0) this.#beginIn(line);
+    if (line.problem === headless) this.#event.problem = headless;
     this.#isInLine = isPartial;
     this.#line = line;
     this.#writingTo(out, () => (isPartial ? events.push(buffer, start, end) : events.pushLine(buffer, start, end)));
   }
 
   flush(out: RecordOutput): void {
-    this.#writingTo(out, () => this.#events.flush());
+    this.#writingTo(out, () => {
+      if (this.#writer.redactor !== undefined) this.#endLine();
+      this.#events.flush();
+    });
+    if (!this.isBehind) this.#closeBroken(out);
   }
 
   save(): JoinerState | undefined {
-    if (this.#events.isIdle) return undefined;
+    const broken = this.#broken;
+    if (this.#events.isIdle && !broken.isOpen) return undefined;
     const { state, held } = this.#events.save();
-    const { offset, timeNanos } = this.#event;
-    const entry = Object.assign(new TextEntry(), { buffer: held, end: held.length, offset, timeNanos });
+    const entry = Object.assign(new TextEntry(), this.#event, { buffer: held, end: held.length });
+    // The memory is not encrypted. Only punctuation matters in `previous`, and only keys that lead to the list in `path`.
+    const previous = punctuation.includes(state.previous) ? state.previous : 0;
+    const path = state.path.map((key) => (this.#recordsField?.includes(key) ? key : '\0'));
     return {
-      held: held.length > 0 ? [entry] : [],
-      phase: Number(this.#isInLine),
-      memory: Buffer.from(JSON.stringify(state)),
+      held: [...(held.length > 0 ? [entry] : []), ...(broken.isOpen ? [broken] : [])],
+      phase: (this.#isInLine ? isInLine : 0) | (broken.isOpen ? hasBroken : 0),
+      memory: Buffer.from(JSON.stringify({ ...state, previous, path })),
     };
   }
 
-  restore({ held: [entry], phase, memory }: JoinerState): void {
+  restore({ held, phase, memory }: JoinerState): void {
     if (memory === undefined) return;
-    this.#events.restore(JSON.parse(memory.toString()) as JsonEventsState, entry && Buffer.from(entry.buffer));
-    this.#isInLine = phase === 1;
+    const [entry] = phase & hasBroken ? held.slice(0, -1) : held;
+    if (phase & hasBroken) this.#broken.hold(held.at(-1) as TextEntry);
+    this.#events.restore(JSON.parse(memory.toString()) as JsonEventsState, entry && Buffer.from(entry.text));
+    this.#isInLine = (phase & isInLine) !== 0;
+    this.#event.problem = entry?.problem;
     if (entry !== undefined) this.#beginIn(entry);
+  }
+
+  #endLine(): void {
+    if (this.#isInLine) this.#events.push(Buffer.from('\n'));
+    this.#isInLine = false;
+  }
+
+  /** Returns whether the text is a line of a broken object, which is then held. */
+  #joinBroken(entry: TextEntry, problem: string | undefined, out: RecordOutput): boolean {
+    const broken = this.#broken;
+    const { text } = entry;
+    const isText = problem !== undefined && problem !== emptyListProblem;
+    const continues = broken.isOpen && isText && (text.length === 0 || innerLineStarts.includes(text[0] as number));
+    if (continues && broken.canTakeLine(entry, this.#writer.joinedBytesMax)) {
+      broken.appendLine(entry);
+      return true;
+    }
+    this.#closeBroken(out, continues ? '\n' : undefined);
+    const isObject = (): boolean => entry.problem === headless || /^\s*\{/.test(text.toString('latin1', 0, 1024));
+    if (!continues && !(isText && isObject())) return false;
+    broken.hold(entry);
+    broken.problem ??= problem;
+    return true;
+  }
+
+  #closeBroken(out: RecordOutput, joint?: Joint): void {
+    if (this.#broken.isOpen) this.#writer.write(this.#broken, undefined, out, joint);
+    this.#broken.close();
   }
 
   #writingTo(out: RecordOutput, action: () => void): void {
@@ -107,7 +169,10 @@ export class JsonJoiner implements Joiner {
       const own = this.#parser(...range);
       return problem === JsonEvents.tooLarge ? problem : (own ?? problem);
     };
-    this.#writer.write(entry, parse, this.#out as RecordOutput);
+    const out = this.#out as RecordOutput;
+    this.#event.problem = undefined;
+    if (this.#writer.redactor === undefined || !this.#joinBroken(entry, problem, out))
+      this.#writer.write(entry, parse, out);
     if (this.#line !== undefined) this.#beginIn(this.#line);
   };
 }

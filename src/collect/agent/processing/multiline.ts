@@ -3,9 +3,10 @@ import type { FieldParser } from '../../../lib/parsers/common/fields.js';
 import { begins, continues, follows, mayContinue, verdictMask } from '../../../lib/parsers/traces.js';
 import type { LineRule } from '../../../lib/parsers/traces.js';
 import type { RecordOutput } from '../common/source.js';
-import { TextEntry, HeldEntry } from './entry.js';
+import { headless, TextEntry, HeldEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
 import type { RecordEmitter } from './record-emitter.js';
+import type { Joint } from './record-pieces.js';
 
 /** After more doubtful lines in a row, the trace is assumed to have ended before them. */
 const doubtfulLinesMax = 200;
@@ -35,6 +36,10 @@ export class MultilineJoiner implements Joiner {
     return this.#record.isOpen ? this.#timeoutMs : undefined;
   }
 
+  loseBeginning(): void {
+    if (!this.#record.isOpen) this.#record.hold(Object.assign(new TextEntry(), { problem: headless }));
+  }
+
   push(line: TextEntry, out: RecordOutput): void {
     const record = this.#record;
     const step = this.#rule(this.#phase, line.buffer, line.start, line.end);
@@ -47,7 +52,7 @@ export class MultilineJoiner implements Joiner {
     if (verdict !== mayContinue) this.#doubtful = 0;
     if (verdict === begins || !fits) {
       // A line that does not fit starts another record.
-      if (record.isOpen) this.#close(out);
+      if (record.isOpen) this.#close(out, verdict === begins ? undefined : '\n');
       record.hold(line);
     } else if (verdict === mayContinue) this.#appendDoubtful(line);
     else record.appendLine(line);
@@ -88,12 +93,12 @@ export class MultilineJoiner implements Joiner {
   }
 
   /** Writes the record without its doubtful lines, and pushes those again. */
-  #close(out: RecordOutput): void {
+  #close(out: RecordOutput, joint?: Joint): void {
     const record = this.#record;
     const again =
       this.#doubtful === 0 ? undefined : this.#doubtfulLines(Buffer.from(record.buffer.subarray(0, record.end)));
     record.end = this.#sureEnd();
-    this.#writer.write(record, this.#parser, out);
+    this.#writer.write(record, this.#parser, out, joint);
     record.close();
     this.#doubtful = 0;
     this.#phase = 0;

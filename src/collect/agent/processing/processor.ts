@@ -4,16 +4,18 @@
  */
 import { ContainerLineParser } from '../../../lib/parsers/container-lines.js';
 import type { FieldParser } from '../../../lib/parsers/common/fields.js';
-import type { SourceLine, LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
+import type { LineCut, SourceLine, LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
 import type { Redactor } from '../common/redactor.js';
 import type { RecordOutput } from '../common/source.js';
-import { TextEntry, HeldEntry } from './entry.js';
+import { headless, TextEntry } from './entry.js';
 import { EventTimes } from './event-times.js';
 import type { TimePlan } from './event-times.js';
 import type { Joiner } from './joiner.js';
-import { RecordEmitter } from './record-emitter.js';
-import { decryptState, encryptState, isEncrypted } from './state-cipher.js';
-import { decodeState, encodeState } from './state.js';
+import { OutputStream } from './output-stream.js';
+import { nowhere, RecordEmitter } from './record-emitter.js';
+import { noPieces } from './record-pieces.js';
+import { decryptState, encryptState, isEncrypted, outlineIn } from './state-cipher.js';
+import { decodeOutline, decodeState, encodeState, heldBytesOf, outlineOf } from './state.js';
 import type { OutputState, ProcessorState } from './state.js';
 
 /** The compiled settings that all sources of a pipeline share. */
@@ -33,14 +35,6 @@ export interface ProcessingPlan {
   joiner(writer: RecordEmitter, isContainer: boolean): Joiner;
 }
 
-interface Output {
-  readonly writer: RecordEmitter;
-  readonly joiner: Joiner;
-  readonly partial: HeldEntry;
-  /** See `OutputState.timeNanos`. */
-  timeNanos: bigint | undefined;
-}
-
 const warnings: Readonly<Record<string, string>> = {
   'invalid-encoding': "the line is not valid in the source's encoding; check that setting",
   'cr-line-ends': 'the line has a CR within it, which may be a line end',
@@ -52,19 +46,22 @@ const damaged = { docker: "the line is not in Docker's JSON format", cri: 'the l
 const container = new ContainerLineParser();
 /** This entry is shared too. One per source would keep the chunk of each source's last line in memory. */
 const currentLine = new TextEntry();
-const nowhere: RecordOutput = { isFull: false, write() {}, attribute() {}, loss() {} };
 
 export class SourceProcessor implements LineProcessor {
   readonly #plan: ProcessingPlan;
   readonly #options: LineProcessorOptions;
   /** Index 0 is for lines without a stream, 1 for a container's stdout, and 2 for its stderr. */
-  readonly #outputs: Output[] = [];
+  readonly #outputs: OutputStream[] = [];
   /** Writes the text of a saved state that this configuration cannot continue. This must run before any other output. */
   #writeForeign: ((out: RecordOutput) => void) | undefined;
   #state: Buffer | undefined;
   /** The unencrypted form of `#state`. */
   #plainState: Buffer | undefined;
   #hasChanged = false;
+  /** Until a file begins or a line is pushed, the next line may continue a record that the state does not have. */
+  #isResuming = true;
+  /** A file has begun while the last line of the one before it lacks its end. */
+  #isFilePending = false;
 
   constructor(plan: ProcessingPlan, options: LineProcessorOptions) {
     this.#plan = plan;
@@ -75,15 +72,17 @@ export class SourceProcessor implements LineProcessor {
       ? [labels, { ...labels, stream: 'stdout' }, { ...labels, stream: 'stderr' }]
       : [labels]) {
       const writer = new RecordEmitter(own, limits, new EventTimes(plan.time), plan.redactor);
-      const joiner = plan.joiner(writer, isContainer);
-      this.#outputs.push({ writer, joiner, partial: new HeldEntry(), timeNanos: undefined });
+      this.#outputs.push(new OutputStream(writer, () => plan.joiner(writer, isContainer), isContainer));
     }
     if (state !== undefined && state.length > 0) this.#restore(state);
   }
 
   get flushAfterMs(): number | undefined {
     if (this.#writeForeign !== undefined) return 0;
-    return this.#outputs.find(({ joiner }) => joiner.flushAfterMs !== undefined)?.joiner.flushAfterMs;
+    let waitMs: number | undefined;
+    for (const { flushAfterMs } of this.#outputs)
+      if (flushAfterMs !== undefined) waitMs = Math.min(waitMs ?? Infinity, flushAfterMs);
+    return waitMs;
   }
 
   get fragmentBytes(): number | undefined {
@@ -105,7 +104,7 @@ export class SourceProcessor implements LineProcessor {
   }
 
   get needsHeader(): boolean {
-    return this.#options.format === 'plain' && (this.#outputs[0] as Output).joiner.needsHeader === true;
+    return this.#options.format === 'plain' && (this.#outputs[0] as OutputStream).joiner.needsHeader === true;
   }
 
   async readHeader(
@@ -119,81 +118,99 @@ export class SourceProcessor implements LineProcessor {
     for await (const lines of chunks) for (const line of lines) reader.push(this.#plainEntry(line), nowhere);
     reader.flush(nowhere);
     if (hasGap) reader.doubtHeader?.();
-    const output = this.#outputs[0] as Output;
+    const output = this.#outputs[0] as OutputStream;
     const joiner = this.#plan.joiner(output.writer, false);
     const state = reader.save();
     if (state !== undefined) joiner.restore(state);
-    this.#outputs[0] = { ...output, joiner };
+    output.joiner = joiner;
     this.#hasChanged = true;
   }
 
   beginFile(): void {
     this.#hasChanged = true;
-    for (const { joiner } of this.#outputs.slice(-2)) joiner.beginFile?.();
+    this.#isResuming = false;
+    this.#isFilePending = this.#options.format === 'plain' && (this.#outputs[0] as OutputStream).partial.isOpen;
+    if (!this.#isFilePending) for (const { joiner } of this.#outputs.slice(-2)) joiner.beginFile?.();
   }
 
-  push(line: SourceLine, out: RecordOutput): void {
+  push(line: SourceLine, out: RecordOutput, cut?: LineCut): void {
+    const own = this.#outputs[0] as OutputStream;
+    if (cut?.isRest && line.end === line.start && !own.isInLine) return;
     this.#hasChanged = true;
     this.#writeForeign?.(out);
     const { format } = this.#options;
+    if (format === 'plain') return this.#pushPlain(line, cut, out);
     const entry = this.#plainEntry(line);
-    const own = this.#outputs[0] as Output;
-    if (format === 'plain') return own.joiner.push(entry, out);
     const { buffer, start, end } = line;
     if (format === 'cri' ? container.readCri(buffer, start, end) : container.readDocker(buffer, start, end))
       return this.#pushFragment(entry, out);
-    entry.problem ??= damaged[format];
+    // A damaged line is a piece of some record, still in the runtime's escapes.
+    entry.problem = this.#plan.redactor ? headless : (entry.problem ?? damaged[format]);
     own.writer.write(entry, undefined, out);
   }
 
-  flush(out: RecordOutput, isEnd: boolean): void {
+  skip(out: RecordOutput, isLineCut: boolean): void {
+    if (this.#plan.redactor === undefined) return;
+    this.#hasChanged = true;
+    this.#writeForeign?.(out);
+    for (const output of this.#outputs.slice(-2)) output.skip(isLineCut, out);
+  }
+
+  flush(out: RecordOutput, isEnd: boolean, silentMs = 0): void {
     this.#hasChanged = true;
     this.#writeForeign?.(out);
     for (const output of this.#outputs) {
-      if (isEnd && output.partial.isOpen) this.#closePartial(output, out);
-      output.joiner.flush(out);
+      if (isEnd) output.end(out);
+      else output.pause(silentMs, out);
     }
   }
 
   state(): Buffer | undefined {
     if (!this.#hasChanged || this.#writeForeign !== undefined) return this.#state;
     this.#hasChanged = false;
-    const outputs: OutputState[] = [];
-    for (const [stream, { writer, joiner, partial, timeNanos }] of this.#outputs.entries()) {
-      const saved = joiner.save();
-      const times = writer.times.save();
-      if (saved === undefined && times === undefined && !partial.isOpen) continue;
-      const time = saved?.held.length ? timeNanos : undefined;
-      outputs.push({ stream, timeNanos: time, partial: partial.isOpen ? partial : undefined, joiner: saved, times });
+    const { configuration, redactor, stateKey } = this.#plan;
+    const outputs = this.#outputs.flatMap((output, stream) => output.save(stream) ?? []);
+    const state = outputs.length === 0 ? undefined : encodeState({ configuration, outputs });
+    if (state !== undefined && this.#plainState?.equals(state) === true) return this.#state;
+    this.#plainState = this.#state = state;
+    if (state && redactor && stateKey && outputs.some(this.#mayShowSecret)) {
+      const outline = outlineOf({ configuration, outputs }, (line) => redactor.matches(line));
+      this.#state = encryptState(state, outline, stateKey);
     }
-    const state = outputs.length === 0 ? undefined : encodeState({ configuration: this.#plan.configuration, outputs });
-    if (state === undefined || this.#plainState?.equals(state) !== true)
-      this.#keep(state, outputs.some(this.#mayShowSecret));
     return this.#state;
   }
 
-  /** Other states are not encrypted, so that a CSV header and the order of dates outlast the loss of the key. */
-  readonly #mayShowSecret = ({ partial, joiner }: OutputState): boolean =>
+  readonly #mayShowSecret = ({ partial, joiner, pieces }: OutputState): boolean =>
     partial !== undefined ||
+    pieces !== undefined ||
     (joiner?.held.length ?? 0) > 0 ||
     (joiner?.rememberedLine !== undefined && this.#plan.redactor?.matches(joiner.rememberedLine) === true);
 
-  #keep(state: Buffer | undefined, mayShowSecret: boolean): void {
-    const { redactor, stateKey } = this.#plan;
-    this.#plainState = state;
-    this.#state = state && mayShowSecret && redactor && stateKey ? encryptState(state, stateKey) : state;
+  #pushPlain(line: SourceLine, cut: LineCut | undefined, out: RecordOutput): void {
+    const output = this.#outputs[0] as OutputStream;
+    const { redactor } = this.#plan;
+    const isRest = cut?.isRest === true;
+    const isUnfinished = cut?.isUnfinished === true && (redactor !== undefined || this.#options.joinsPieces === true);
+    if (redactor && (isRest || this.#isResuming) && !output.isInLine) output.loseBeginning(isRest);
+    this.#isResuming = false;
+    const entry = this.#plainEntry(line, isUnfinished);
+    if (output.partial.isOpen && !isRest) {
+      const isContinued = output.isContinuedBy(entry, this.#options.labels, out);
+      if (!isContinued) output.closePartial(out);
+      if (this.#isFilePending && !isContinued) output.joiner.beginFile?.();
+    }
+    this.#isFilePending = false;
+    // A joiner that takes fragments holds the unfinished line itself.
+    const isFragment = entry.isPartial && this.#plan.fragmentBytes !== undefined && !(isUnfinished && entry.problem);
+    if (!output.partial.isOpen && (isFragment || !entry.isPartial)) return output.push(entry, out);
+    output.append(entry);
+    if (!entry.isPartial) output.closePartial(out);
   }
 
-  #plainEntry({
-    buffer,
-    start,
-    end,
-    offset,
-    oversizeBytes,
-    warning,
-    timeNanos,
-    isPartial = false,
-  }: SourceLine): TextEntry {
+  #plainEntry(
+    { buffer, start, end, offset, oversizeBytes, warning, timeNanos, isPartial = false }: SourceLine,
+    isUnfinished = false,
+  ): TextEntry {
     const entry = currentLine;
     entry.buffer = buffer;
     entry.start = start;
@@ -202,52 +219,39 @@ export class SourceProcessor implements LineProcessor {
     entry.cutBytes = oversizeBytes > 0 ? Math.max(1, oversizeBytes - (end - start)) : 0;
     entry.timeNanos = timeNanos;
     entry.problem = warning === undefined ? undefined : (warnings[warning] ?? warning);
-    entry.isPartial = isPartial;
-    if (!isPartial) entry.dropCarriageReturn();
+    entry.isPartial = isPartial || isUnfinished;
+    if (!entry.isPartial) entry.dropCarriageReturn();
     return entry;
   }
 
   /** Pushes the fragment that `container` has just parsed. */
   #pushFragment(fragment: TextEntry, out: RecordOutput): void {
     const { timeNanos, isPartial } = container;
-    const output = this.#outputs[container.isStderr ? 2 : 1] as Output;
-    const other = this.#outputs[container.isStderr ? 1 : 2] as Output;
+    const output = this.#outputs[container.isStderr ? 2 : 1] as OutputStream;
+    const other = this.#outputs[container.isStderr ? 1 : 2] as OutputStream;
     fragment.buffer = container.buffer;
     fragment.start = container.start;
     fragment.end = container.end;
     fragment.timeNanos = timeNanos;
     // A source with a busy stdout is never idle, so the runtime's timestamps decide when its stderr has timed out.
-    const waitMs = other.joiner.flushAfterMs;
-    if (waitMs !== undefined && Number(timeNanos - (other.timeNanos ?? 0n)) > waitMs * 1e6) other.joiner.flush(out);
+    const waitMs = other.flushAfterMs;
+    const silentMs = waitMs === undefined ? 0 : Number(timeNanos - (other.timeNanos ?? 0n)) / 1e6;
+    if (waitMs !== undefined && silentMs > waitMs) other.pause(silentMs, out);
     output.timeNanos = timeNanos;
-    const { partial } = output;
-    if (!isPartial && !partial.isOpen) {
+    if (!isPartial && !output.partial.isOpen) {
       fragment.dropCarriageReturn();
-      return output.joiner.push(fragment, out);
+      return output.push(fragment, out);
     }
-    if (!partial.isOpen) partial.begin(fragment);
-    partial.append(fragment, this.#options.limits.recordBytes);
-    if (!isPartial) this.#closePartial(output, out);
-  }
-
-  #closePartial({ partial, joiner }: Output, out: RecordOutput): void {
-    partial.dropCarriageReturn();
-    joiner.push(partial, out);
-    partial.close();
+    output.append(fragment);
+    if (!isPartial) output.closePartial(out);
   }
 
   #restore(bytes: Buffer): void {
     const { labels, limits } = this.#options;
-    const { configuration, parser, time, redactor, stateKey } = this.#plan;
+    const { configuration, parser, time, redactor } = this.#plan;
     const steps: ((out: RecordOutput) => void)[] = [];
-    let state: ProcessorState = { configuration, outputs: [] };
-    try {
-      state = decodeState(decryptState(bytes, stateKey));
-    } catch (error) {
-      const detail = `the unfinished record in the checkpoint cannot be read: ${(error as Error).message}`;
-      steps.push((out) => out.loss({ labels, cause: 'damaged', bytes: bytes.length, detail }));
-    }
-    for (const { stream, timeNanos, partial, joiner, times } of state.outputs) {
+    const state = this.#decode(bytes, steps);
+    for (const { stream, timeNanos, partial, joiner, times, pieces = noPieces } of state.outputs) {
       // The lines of a plain file and those of a container never share an output.
       const output = (stream === 0) === (this.#options.format === 'plain') ? this.#outputs[stream] : undefined;
       output?.writer.times.restore(times);
@@ -259,16 +263,44 @@ export class SourceProcessor implements LineProcessor {
       if (partial !== undefined && output !== undefined) output.partial.hold(partial);
       else if (partial !== undefined) foreign.push(partial);
       const writer = output?.writer ?? new RecordEmitter(labels, limits, new EventTimes(time), redactor);
-      for (const entry of foreign) steps.push((out) => writer.write(entry, parser, out));
+      writer.pieces.state = pieces;
+      for (const entry of foreign) steps.push((out) => writer.write(entry, parser, out, entry === partial ? '' : '\n'));
+      if (redactor && foreign.length > 0) steps.push(() => output?.loseForeignRecord());
     }
-    this.#keep(bytes, !isEncrypted(bytes));
+    this.#state = bytes;
     // Only the joiners know which parts of the state are text, so `state()` must decide again whether to encrypt.
-    if (redactor !== undefined) this.#plainState = undefined;
+    this.#plainState = redactor === undefined && !isEncrypted(bytes) ? bytes : undefined;
     this.#hasChanged = true;
     if (steps.length === 0) return;
     this.#writeForeign = (out) => {
       this.#writeForeign = undefined;
       for (const step of steps) step(out);
     };
+  }
+
+  /** Of a state that cannot be read, this keeps what shows where its records end, and adds a step that reports the loss. */
+  #decode(bytes: Buffer, steps: ((out: RecordOutput) => void)[]): ProcessorState {
+    const { labels, format } = this.#options;
+    const { configuration, redactor, stateKey } = this.#plan;
+    try {
+      return decodeState(decryptState(bytes, stateKey));
+    } catch (error) {
+      const detail = `the unfinished record in the checkpoint cannot be read: ${(error as Error).message}`;
+      const lostBytes = heldBytesOf(bytes);
+      if (lostBytes > 0) steps.push((out) => out.loss({ labels, cause: 'damaged', bytes: lostBytes, detail }));
+    }
+    if (redactor === undefined) return { configuration, outputs: [] };
+    try {
+      const state = decodeOutline(outlineIn(bytes) ?? Buffer.alloc(0));
+      // Blanks have replaced the text that was sent early, and are never sent.
+      const forget = (output: OutputState): OutputState => ({
+        ...output,
+        pieces: { ...noPieces, carried: output.pieces?.carried },
+      });
+      return { ...state, outputs: state.outputs.map(forget) };
+    } catch {
+      for (const output of this.#outputs.slice(-2)) output.loseBeginning(format !== 'plain');
+      return { configuration, outputs: [] };
+    }
   }
 }

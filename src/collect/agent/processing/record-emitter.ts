@@ -6,9 +6,11 @@ import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.j
 import { textProblemOf } from '../../../lib/parsers/common/valid-text.js';
 import type { Redactor } from '../common/redactor.js';
 import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';
-import { TextEntry } from './entry.js';
+import { headless, TextEntry } from './entry.js';
 import { foundNanosOf, timeProblemOf } from './event-times.js';
 import type { EventTimes } from './event-times.js';
+import { RecordPieces } from './record-pieces.js';
+import type { Joint } from './record-pieces.js';
 
 const cutKey = 'cut_bytes';
 /** The tags and lengths around an attribute. */
@@ -21,16 +23,22 @@ const marksBytes = cutMarkBytes + parseErrorKey.length + problemBytesMax + attri
 /** All sources share this object, because a record is written synchronously. */
 const fields = new ParsedFields();
 
+export const nowhere: RecordOutput = { isFull: false, write() {}, attribute() {}, loss() {} };
+
 export class RecordEmitter {
   readonly #labels: Labels;
   readonly #limits: SourceRecordLimits;
   readonly times: EventTimes;
   readonly redactor: Redactor | undefined;
+  readonly pieces: RecordPieces;
+  /** During `writeEarly`, entries are collected here. */
+  #early: { readonly entry: TextEntry; readonly parser: FieldParser | undefined }[] | undefined;
   /** The names that no field may have, as a query spells them. */
   #taken: ReadonlySet<string> | undefined;
 
   constructor(labels: Labels, limits: SourceRecordLimits, times: EventTimes, redactor?: Redactor) {
     this.redactor = redactor;
+    this.pieces = new RecordPieces(labels, redactor);
     this.#labels = labels;
     this.#limits = limits;
     this.times = times;
@@ -46,15 +54,40 @@ export class RecordEmitter {
     return Math.max(recordBytes - marksBytes, recordBytes >> 1);
   }
 
-  /** Masks come first, so that fields, marks and entries of the ledger are all made of the masked text. */
-  write(entry: TextEntry, parser: FieldParser | undefined, out: RecordOutput): void {
-    const { redactor } = this;
-    if (redactor === undefined) return this.#write(entry, parser, out);
-    const text = entry.buffer.subarray(entry.start, entry.end);
-    if (redactor.drops(text)) return;
-    const { bytes, cutBytes } = redactor.mask(text, entry.cutBytes > 0);
-    const masked = { buffer: bytes, start: 0, end: bytes.length, cutBytes: entry.cutBytes + cutBytes };
-    this.#write(Object.assign(new TextEntry(), entry, masked), parser && maskingFields(parser, redactor), out);
+  /**
+   * Masks come first, so that fields, marks and entries of the ledger are all made of the masked text.
+   * @param joint is set if the record is too large, and continues in the next entry
+   */
+  write(entry: TextEntry, parser: FieldParser | undefined, out: RecordOutput, joint?: Joint): void {
+    if (this.#isPlain() && entry.problem !== headless) return this.#write(entry, parser, out);
+    if (this.#early !== undefined) {
+      const copy = { buffer: Buffer.from(entry.text), start: 0, end: entry.end - entry.start };
+      return void this.#early.push({ entry: Object.assign(new TextEntry(), entry, copy), parser });
+    }
+    const piece = this.pieces.take(entry, joint, out);
+    if (piece !== undefined) this.#writePiece(piece, parser, out);
+  }
+
+  /** Sends the entries that `flush` writes, which will be written again. See `RecordPieces.takeEarly`. */
+  writeEarly(joint: Joint, mayWait: boolean, out: RecordOutput, flush: (out: RecordOutput) => void): boolean {
+    const early = (this.#early = [] as { entry: TextEntry; parser: FieldParser | undefined }[]);
+    try {
+      flush(nowhere);
+    } finally {
+      this.#early = undefined;
+    }
+    const entries = early.map(({ entry }) => entry);
+    return this.pieces.takeEarly(entries, joint, mayWait, out, (piece, index) =>
+      this.#writePiece(piece, early[index]?.parser, out),
+    );
+  }
+
+  #isPlain(): boolean {
+    return this.redactor === undefined && this.pieces.state.sentBytes === 0;
+  }
+
+  #writePiece(piece: TextEntry, parser: FieldParser | undefined, out: RecordOutput): void {
+    this.#write(piece, parser && this.redactor ? maskingFields(parser, this.redactor) : parser, out);
   }
 
   #write(entry: TextEntry, parser: FieldParser | undefined, out: RecordOutput): void {
@@ -76,7 +109,7 @@ export class RecordEmitter {
 
   /** Writes nothing, and returns false, unless the parser accepts the entry as it is and no redactor has to see it. */
   writeIfParsed(entry: TextEntry, parser: FieldParser, out: RecordOutput): boolean {
-    if (this.redactor !== undefined) return false;
+    if (!this.#isPlain()) return false;
     const { buffer, start, end } = entry;
     fields.clear();
     if (end - start > this.#limits.recordBytes || parser(buffer, start, end, fields) !== undefined) return false;

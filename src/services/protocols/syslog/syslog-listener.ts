@@ -8,6 +8,7 @@ import { peerName, TcpServer } from '../common/tcp-server.js';
 import { entryOverheadBytesMax, syslogFormat } from './format.js';
 import { SyslogFramer, withoutTrailer } from './framing.js';
 import { MessageQueue } from './message-queue.js';
+import type { SyslogEntry } from './format.js';
 import type { Socket } from 'node:dgram';
 import type { AddressInfo } from 'node:net';
 import type { Listener } from '../common/listener.js';
@@ -20,6 +21,8 @@ export interface SyslogOptions {
   readonly timeZone: string;
   readonly messageBytes: number;
   readonly queueBytes: number;
+  /** Makes a filter for the messages of one connection, which sees them in order. */
+  readonly newFilter?: (() => (entry: SyslogEntry) => boolean) | undefined;
 }
 
 const mib = 2 ** 20;
@@ -101,9 +104,11 @@ export class SyslogListener implements Listener {
     const queue = this.#queue;
     const { clock } = this.#parts;
     const { peer } = connection;
-    const framer = new SyslogFramer(this.#messageBytes, (message, missingBytes, isUnfinished) =>
-      queue.add({ message, missingBytes, isUnfinished, peer }),
-    );
+    const admits = this.#options.newFilter?.();
+    const framer = new SyslogFramer(this.#messageBytes, (message, missingBytes, isUnfinished) => {
+      const entry = { message, missingBytes, isUnfinished, peer };
+      if (admits?.(entry) !== false) queue.add(entry);
+    });
     this.#framers.add(framer);
     try {
       for (;;) {

@@ -5,6 +5,7 @@ import { createServer } from 'node:net';
 import { connect as connectTls } from 'node:tls';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { ListenerCollector } from '../../../../src/collect/agent/listeners/listener-collector.js';
+import { redactorOf } from '../../../../src/collect/agent/processing/load-processor.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { TestAuthority } from '../../../support/certificates.js';
 import { eventFrame, frame, portOf, Sender, windowOf } from '../../../support/tcp-listeners.js';
@@ -68,6 +69,22 @@ describe('syslog', () => {
       timeNanos: 1_714_979_289_500_000_000n,
     });
     expect(registry.losses).toEqual([]);
+  });
+
+  test('the rest of a masked or dropped message is withheld, whether a line feed or the connection cuts it', async () => {
+    const { registry, collector, logged } = collectorOf();
+    const mask = ['BEGIN.*?(END|$)', 'password=(?<value>\\S+)'].map((pattern) => ({ pattern, replacement: '***' }));
+    await collector.apply([{ ...pipelineOf({}), redactor: redactorOf({ mask, drop: ['^noise'] }) }]);
+    const port = portOf(logged[0]!['address'] as string);
+    const sender = await Sender.connect(port);
+    await sender.send(syslogOf(['a BEGIN\nkey\nEND', 'noise\nrow', 'b\nplain', 'c password=hu']).slice(0, -1));
+    await expect.poll(() => registry.texts()).toContain('plain');
+    sender.socket.resetAndDestroy();
+    await expect.poll(() => registry.texts()).toContain('c password=***');
+    await (await Sender.connect(port)).send('nter2\n', syslogOf(['d']));
+    await expect.poll(() => registry.texts()).toEqual(['a ***', 'b', 'plain', 'c password=***', 'd']);
+    await collector.close();
+    expect(registry.losses.filter(({ cause }) => cause === 'withheld')).toMatchObject([{ bytes: 14 }]);
   });
 
   test('cut and unparsed messages are stored, and are in the ledger', async () => {

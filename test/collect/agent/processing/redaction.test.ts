@@ -109,7 +109,11 @@ test('a checkpoint does not show an unfinished record, which goes on after a res
   expect((await resumed(pipeline, stateKey)).texts).toEqual(['***']);
   expect((await resumed(pipelineOf({}), stateKey)).texts).toEqual(['7'.repeat(16)]);
   const detail = expect.stringContaining('checkpoint.key') as string;
-  expect((await resumed(pipeline, newStateKey())).losses).toMatchObject([{ cause: 'damaged', detail }]);
+  const losses = [
+    { cause: 'damaged', detail },
+    { cause: 'withheld', bytes: 8 },
+  ];
+  expect(await resumed(pipeline, newStateKey())).toMatchObject({ texts: [], losses });
 });
 
 test.each<[object, string, string]>([

@@ -1,0 +1,143 @@
+/** One output of a source: the lines of a file, or a container's stdout or stderr. */
+import type { Labels, RecordOutput } from '../common/source.js';
+import { headless, HeldEntry, TextEntry } from './entry.js';
+import type { Joiner } from './joiner.js';
+import type { RecordEmitter } from './record-emitter.js';
+import { noPieces } from './record-pieces.js';
+import type { OutputState } from './state.js';
+
+/** A record that ends within a partial match waits this long for its rest, as a line does that a buffer has cut. */
+const undecidedMs = 300_000;
+
+const seamDetail = 'a file ended within a line that a mask or drop matches, so the next line was taken for its rest';
+
+export class OutputStream {
+  readonly writer: RecordEmitter;
+  joiner: Joiner;
+  /** A line whose end has not come. */
+  readonly partial = new HeldEntry();
+  /** See `OutputState.timeNanos`. */
+  timeNanos: bigint | undefined;
+  readonly #newJoiner: () => Joiner;
+  /** A runtime always completes its line, so a container's partial line is never sent early. */
+  readonly #isContainer: boolean;
+  /** The result of the last pause, until more text comes. */
+  #paused: 'sent' | 'undecided' | undefined;
+
+  constructor(writer: RecordEmitter, newJoiner: () => Joiner, isContainer: boolean) {
+    this.writer = writer;
+    this.joiner = newJoiner();
+    this.#newJoiner = newJoiner;
+    this.#isContainer = isContainer;
+  }
+
+  /** Whether the last line lacks its end. */
+  get isInLine(): boolean {
+    return this.partial.isOpen || this.joiner.isInLine === true;
+  }
+
+  get flushAfterMs(): number | undefined {
+    if (this.#paused !== undefined) return this.#paused === 'undecided' ? undecidedMs : undefined;
+    // The reader has already waited for the line feed.
+    return this.#hasUnfinishedLine() ? 0 : this.joiner.flushAfterMs;
+  }
+
+  push(line: TextEntry, out: RecordOutput): void {
+    this.#paused = undefined;
+    this.joiner.push(line, out);
+  }
+
+  /** Adds to the partial line. */
+  append(piece: TextEntry): void {
+    this.#paused = undefined;
+    if (!this.partial.isOpen) this.partial.begin(piece);
+    this.partial.append(piece, this.writer.recordBytesMax);
+  }
+
+  closePartial(out: RecordOutput): void {
+    const { partial } = this;
+    if (!partial.isOpen) return;
+    partial.dropCarriageReturn();
+    this.push(partial, out);
+    partial.close();
+  }
+
+  /**
+   * Decides whether a line that does not follow the partial line in its file is its rest. It is, if that changes what
+   * the patterns find. If the partial line is not known, it may always be.
+   */
+  isContinuedBy(line: TextEntry, labels: Labels, out: RecordOutput): boolean {
+    const { partial, writer } = this;
+    if (partial.problem === headless) return true;
+    if (writer.redactor?.matchesAcross(partial.text, line.text) !== true) return false;
+    out.loss({ labels, cause: 'withheld', bytes: line.end - line.start, offset: line.offset, detail: seamDetail });
+    return true;
+  }
+
+  end(out: RecordOutput): void {
+    this.closePartial(out);
+    this.joiner.flush(out);
+    if (!this.joiner.isBehind) this.writer.pieces.state = noPieces;
+  }
+
+  /** Writes what a silent writer has left. With a redactor the record stays open, because its rest may still come. */
+  pause(silentMs: number, out: RecordOutput): void {
+    if (this.writer.redactor === undefined) {
+      if (!this.#isContainer) this.closePartial(out);
+      return this.joiner.flush(out);
+    }
+    if (this.#paused !== 'sent') this.#sendEarly(silentMs < undecidedMs, this.#hasUnfinishedLine(), out);
+  }
+
+  /** The next text does not follow the last, so the open record ends, and what continues another one is withheld. */
+  skip(isLineCut: boolean, out: RecordOutput): void {
+    const { isInLine } = this;
+    this.#sendEarly(false, isInLine, out);
+    this.end(out);
+    this.loseBeginning(isLineCut || isInLine);
+  }
+
+  /** The open record was written, because the pipeline now joins lines by other rules. */
+  loseForeignRecord(): void {
+    const { pieces } = this.writer;
+    if (pieces.state.carried === 'dropped') pieces.state = { ...pieces.state, carried: undefined };
+    this.loseBeginning(false);
+  }
+
+  /** Withholds the lines that continue an earlier record, and the next line in any case if `isInLine`. */
+  loseBeginning(isInLine: boolean): void {
+    this.joiner.loseBeginning?.();
+    if (isInLine && !this.isInLine) this.append(Object.assign(new TextEntry(), { problem: headless }));
+  }
+
+  save(stream: number): OutputState | undefined {
+    const { writer, partial } = this;
+    const [joiner, times, pieces] = [this.joiner.save(), writer.times.save(), writer.pieces.state];
+    const hasPieces = pieces.sentBytes > 0 || pieces.carried !== undefined;
+    if (joiner === undefined && times === undefined && !partial.isOpen && !hasPieces) return undefined;
+    const timeNanos = joiner?.held.length ? this.timeNanos : undefined;
+    const [openLine, openRecord] = [partial.isOpen ? partial : undefined, hasPieces ? pieces : undefined];
+    const standIn = openLine && this.joiner.standInFor?.(openLine);
+    return { stream, timeNanos, partial: openLine, standIn, joiner, times, pieces: openRecord };
+  }
+
+  #hasUnfinishedLine(): boolean {
+    return !this.#isContainer && (this.partial.isOpen || (this.writer.redactor !== undefined && this.isInLine));
+  }
+
+  /** A copy of the joiner is flushed, so that the joiner itself goes on as if there had been no pause. */
+  #sendEarly(mayWait: boolean, isInLine: boolean, out: RecordOutput): void {
+    const copy = this.#newJoiner();
+    const state = this.joiner.save();
+    if (state !== undefined) copy.restore(state);
+    const isSent = this.writer.writeEarly(isInLine ? '' : '\n', mayWait, out, (roomy) => {
+      if (isInLine && this.partial.isOpen) {
+        const line = Object.assign(new TextEntry(), this.partial);
+        line.dropCarriageReturn();
+        copy.push(line, roomy);
+      }
+      copy.flush(roomy);
+    });
+    this.#paused = isSent ? 'sent' : 'undecided';
+  }
+}

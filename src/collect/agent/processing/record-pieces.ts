@@ -1,0 +1,167 @@
+/**
+ * Lets drops and masks decide on a whole record that is sent in pieces. There are two such cases:
+ *
+ * - Its writer pauses. What is there is sent early, and the record stays open in its joiner. When the record is written
+ *   again, the patterns see all of it, and only the new part is sent.
+ * - It exceeds the size limit. Then the text of a partial match is carried over to the next piece.
+ *
+ * Text that may belong to a secret, and cannot wait for the rest, is withheld and reported to the ledger.
+ */
+import type { Redactor } from '../common/redactor.js';
+import type { Labels, RecordOutput } from '../common/source.js';
+import { headless, TextEntry } from './entry.js';
+
+/** The text that comes between a piece and the next. */
+export type Joint = '' | '\n';
+
+export interface PiecesState {
+  /** The size of the text that was sent early. Each record counts with a line feed. */
+  readonly sentBytes: number;
+  /** The beginning of that text, by which it is recognized. */
+  readonly sentHead: Buffer;
+  /** What the next record continues: the text of a partial match, a dropped record, or text that is not known. */
+  readonly carried: Buffer | 'dropped' | 'unknown' | undefined;
+}
+
+const noBytes: Buffer = Buffer.alloc(0);
+const lineFeed = Buffer.from('\n');
+const sentHeadBytes = 1024;
+const carriedBytesMax = 64 * 1024;
+export const noPieces: PiecesState = { sentBytes: 0, sentHead: noBytes, carried: undefined };
+
+const details = {
+  headless: 'the beginning of the record is not known, so masks and drops cannot decide on its rest',
+  partialMatch: 'the record was cut within text that may be the beginning of a secret; that text was masked',
+  broken: 'a drop matches a broken record of several lines, which may include other records',
+};
+
+export class RecordPieces {
+  state = noPieces;
+  readonly #labels: Labels;
+  /** Without a redactor, this only skips the text that an earlier version of the pipeline sent early. */
+  readonly #redactor: Redactor | undefined;
+
+  constructor(labels: Labels, redactor: Redactor | undefined) {
+    this.#labels = labels;
+    this.#redactor = redactor;
+  }
+
+  /**
+   * Returns the part of an entry that is to be sent, if any.
+   * @param joint is set if the record continues in the next entry
+   */
+  take(entry: TextEntry, joint: Joint | undefined, out: RecordOutput): TextEntry | undefined {
+    const verdict = this.#verdict(entry);
+    if (verdict === 'dropped' && this.#redactor && this.state.carried !== 'dropped')
+      this.#redactor.counts.droppedRecords += 1;
+    const from = this.#passSent(entry.text, verdict === 'dropped');
+    if (verdict === 'dropped' && entry.problem !== undefined && entry.text.includes(lineFeed))
+      this.#report(entry, entry.end - entry.start, details.broken, out);
+    const piece = verdict === 'dropped' ? undefined : this.#piece(entry, from, verdict, joint, out);
+    const carried = joint === undefined ? undefined : (verdict ?? this.#toCarry(entry, joint));
+    if (carried !== this.state.carried) this.state = { ...this.state, carried };
+    return piece;
+  }
+
+  /**
+   * Sends what is new in the records that a joiner holds.
+   *
+   * @param joint comes after the last entry, if that continues
+   * @param mayWait whether to stop at an entry that ends within a partial match
+   * @returns false if it has stopped
+   */
+  takeEarly(
+    entries: readonly TextEntry[],
+    joint: Joint,
+    mayWait: boolean,
+    out: RecordOutput,
+    send: (piece: TextEntry, index: number) => void,
+  ): boolean {
+    const before = this.state;
+    const sent: Buffer[] = [];
+    let hasStopped = false;
+    for (const [index, entry] of entries.entries()) {
+      const own = index === entries.length - 1 ? joint : '\n';
+      const verdict = this.#verdict(entry);
+      const from = this.#passSent(entry.text, verdict === 'dropped');
+      if (verdict !== 'dropped' && from !== undefined) {
+        const { bytes, start } = this.#withCarried(entry, from);
+        hasStopped = mayWait && !verdict && this.#redactor?.isUndecided(bytes, start, own) === true;
+        const piece = hasStopped ? undefined : this.#piece(entry, from, verdict, own, out);
+        if (piece) send(piece, index);
+      }
+      if (hasStopped) break;
+      if (verdict !== 'dropped' || from !== 0) sent.push(entry.text, lineFeed);
+      this.state = { ...this.state, carried: undefined };
+    }
+    const text = Buffer.concat(sent);
+    const sentHead = Buffer.from(text.subarray(0, sentHeadBytes));
+    this.state =
+      hasStopped && text.length < before.sentBytes ? before : { ...before, sentBytes: text.length, sentHead };
+    return !hasStopped;
+  }
+
+  #verdict(entry: TextEntry): 'dropped' | 'unknown' | undefined {
+    const { carried } = this.state;
+    if (typeof carried === 'string' && this.#redactor) return carried;
+    if (entry.problem === headless) return 'unknown';
+    return this.#redactor?.isDropped(entry.text) ? 'dropped' : undefined;
+  }
+
+  /** Returns the offset at which the new part of the text begins, or undefined if all of it was sent. */
+  #passSent(text: Buffer, isDropped: boolean): number | undefined {
+    let { sentBytes, sentHead } = this.state;
+    if (sentBytes === 0) return 0;
+    // A joiner may leave out a line that it had taken for a record before, such as the header of a CSV file.
+    for (let length; (length = Math.min(text.length, sentHead.length, sentBytes - 1)) > 0;) {
+      if (text.compare(sentHead, 0, length, 0, length) === 0) break;
+      if (isDropped) return 0;
+      const lineBytes = sentHead.indexOf(lineFeed) + 1 || sentBytes;
+      [sentBytes, sentHead] = [sentBytes - lineBytes, sentHead.subarray(lineBytes)];
+    }
+    const remainingBytes = Math.max(0, sentBytes - text.length - 1);
+    this.state = { ...this.state, sentBytes: remainingBytes, sentHead: sentHead.subarray(text.length + 1) };
+    if (sentBytes > text.length) return undefined;
+    return sentBytes === 0 || text[sentBytes - 1] === lineFeed[0] ? sentBytes : sentBytes - 1;
+  }
+
+  #piece(
+    entry: TextEntry,
+    from: number | undefined,
+    verdict: 'unknown' | undefined,
+    joint: Joint | undefined,
+    out: RecordOutput,
+  ): TextEntry | undefined {
+    if (from === undefined) return undefined;
+    if (verdict === 'unknown') {
+      // Blanks stand in for the text that was lost.
+      const bytes = entry.text.toString('latin1', from).trim().length;
+      return this.#report(entry, bytes && bytes + entry.cutBytes, details.headless, out);
+    }
+    const piece = Object.assign(new TextEntry(), entry, { start: entry.start + from });
+    if (this.#redactor === undefined) return piece;
+    const { bytes, start } = this.#withCarried(entry, from);
+    const masked = this.#redactor.mask(bytes, entry.cutBytes > 0, { start, joint });
+    this.#report(entry, masked.withheldBytes, details.partialMatch, out);
+    const cutBytes = entry.cutBytes + masked.cutBytes;
+    return Object.assign(piece, { buffer: masked.bytes, start: 0, end: masked.bytes.length, cutBytes });
+  }
+
+  #withCarried({ text }: TextEntry, from: number): { bytes: Buffer; start: number } {
+    const { carried } = this.state;
+    if (!Buffer.isBuffer(carried)) return { bytes: text, start: from };
+    return { bytes: Buffer.concat([carried, text]), start: carried.length + from };
+  }
+
+  #toCarry(entry: TextEntry, joint: Joint): PiecesState['carried'] {
+    if (this.#redactor === undefined) return undefined;
+    if (entry.cutBytes > 0) return 'unknown';
+    const open = this.#redactor.partialMatch(Buffer.concat([this.#withCarried(entry, 0).bytes, Buffer.from(joint)]));
+    return open.length > carriedBytesMax ? 'unknown' : open.length > 0 ? Buffer.from(open) : undefined;
+  }
+
+  #report({ offset }: TextEntry, bytes: number, detail: string, out: RecordOutput): undefined {
+    if (bytes > 0) out.loss({ labels: this.#labels, cause: 'withheld', bytes, offset, detail });
+    return undefined;
+  }
+}

@@ -1,0 +1,301 @@
+/** Masks and drops decide on a whole record, wherever a pause, a restart, a lost key or a limit cuts it. */
+import fc from 'fast-check';
+import { expect, test } from 'vitest';
+import type { LineProcessor } from '../../../../src/collect/agent/common/line-processor.js';
+import { partialPattern } from '../../../../src/collect/agent/common/partial-match.js';
+import { loadProcessor } from '../../../../src/collect/agent/processing/load-processor.js';
+import { newStateKey, outlineIn } from '../../../../src/collect/agent/processing/state-cipher.js';
+import { parsePipeline } from '../../../../src/server/pipelines/schema.js';
+import { rounds } from '../../../support/rounds.js';
+import { Collected, defaults, limits, linesOf, piece, processed, push } from './support.js';
+
+/** Every secret is made of these characters, and no other text has them. */
+const secret = /[Qé7]/;
+const rules = {
+  mask: [
+    String.raw`(?i)(password|token)=(?<value>"(\\.|[^"\\])*"|\S+)`,
+    String.raw`\b7{4}( 7{4}){3}\b`,
+    'BEGIN(?<key>.*?)END',
+    String.raw`(?<user>[Qé]+)@host`,
+  ],
+  drop: String.raw`^\S+ DEBUG |"DEBUG"|,DEBUG,`,
+};
+const start = { multiline: { start: String.raw`^\d{4}-` } };
+const pipelineOf = (written: object) => parsePipeline({ name: 'p', topic: 't', files: '/l', ...rules, ...written });
+const longMs = 300_000;
+
+/** A source whose writer can stop at any byte. */
+async function sourceOf(written: object, options: Partial<typeof defaults> = {}) {
+  const pipeline = pipelineOf(written);
+  const factories = [await loadProcessor(pipeline, { stateKey: newStateKey() }), await loadProcessor(pipeline)];
+  return () => {
+    const out = new Collected(options.limits);
+    let keys = 0;
+    let processor: LineProcessor = factories[0]!({ ...defaults, ...options });
+    let isRest = false;
+    processor.beginFile();
+    const write = (text: Buffer | string): void => {
+      const bytes = Buffer.from(text);
+      for (let at = 0, end; at < bytes.length; at = end + 1) {
+        end = bytes.includes(10, at) ? bytes.indexOf(10, at) : bytes.length;
+        const isUnfinished = end === bytes.length;
+        const line = { buffer: Buffer.from(bytes), start: at, end, offset: 0, oversizeBytes: 0, warning: undefined };
+        processor.push(line, out, { isRest, isUnfinished });
+        line.buffer.fill('?');
+        isRest = isUnfinished;
+      }
+    };
+    const restart = (losesKey = false): void => {
+      const state = processor.state();
+      expect(state?.toString('latin1') ?? '').not.toMatch(/QQQQ|7777/);
+      processor = factories[(keys += Number(losesKey))]!({ ...defaults, ...options, state });
+    };
+    const pause = (silentMs = 10_000): void => processor.flush(out, false, silentMs);
+    const end = (): Collected => (processor.flush(out, true), out);
+    return { out, write, restart, pause, end, processor: () => processor };
+  };
+}
+
+const secrets = ['password=QQQQé', 'token="QQQQ QQ"', '7777 7777 7777 7777', 'BEGIN QQQQ END', 'QQéQQ@host'];
+const texts = fc.array(fc.constantFrom('ok', 'status=200', ...secrets), { minLength: 1, maxLength: 2 });
+const message = texts.map((words) => words.join(' '));
+const key = 'BEGIN\nQQQQ\nQQ\nEND';
+const kinds: [string, object, string, fc.Arbitrary<string>][] = [
+  [
+    'lines',
+    {},
+    '',
+    fc.oneof(
+      message.map((text) => `2026-1 INFO ${text}`),
+      fc.constant('2026-1 DEBUG QQQQ'),
+    ),
+  ],
+  [
+    'multiline',
+    start,
+    '',
+    fc.oneof(
+      fc.tuple(message, message).map(([first, second]) => `2026-1 INFO ${first}\n  ${second}`),
+      fc.constantFrom(`2026-1 INFO key\n${key}\nmore`, '2026-1 DEBUG rows\n  QQQQ\n\nQQQQ', '2026-1 INFO one'),
+    ),
+  ],
+  [
+    'JSON',
+    { parser: 'json' },
+    '',
+    fc.oneof(
+      fc.constantFrom(...secrets.slice(2), 'password=QQQQé ').map((text) => JSON.stringify({ text })),
+      fc
+        .constantFrom({ level: 'DEBUG', rows: [{ a: 'QQQQ' }] }, { a: 'BEGIN', b: 'QQQQ', c: 'END' })
+        .map((event) => JSON.stringify(event, null, 1)),
+    ),
+  ],
+  [
+    'CSV',
+    { parser: 'csv' },
+    'id,level,message\n',
+    fc.constantFrom(`1,info,"${key}"`, '2,DEBUG,"QQQQ\nQQQQ"', '3,info,password=QQQQ', '4,info,ok'),
+  ],
+];
+const lettersOf = ({ texts: all }: Collected): string => all.join('').replaceAll(/[\s*]/g, '');
+const sentOf = ({ records, losses }: Collected): string =>
+  JSON.stringify([
+    records.map(({ text, fields, labels }) => [
+      text,
+      Object.keys(fields),
+      Object.values({ ...fields, parse_error: '' }),
+      labels,
+    ]),
+    losses.map(({ detail, cause }) => cause !== 'unparsed' && detail),
+  ]);
+
+test.each(kinds)('%s: no secret is sent, whichever byte a record is cut at', async (_, parsing, header, record) => {
+  const newSource = await sourceOf(parsing);
+  const interruption = fc.constantFrom('pause', 'pause and restart', 'long pause', 'lost key', 'pause and lost key');
+  const property = fc.property(fc.array(record, { minLength: 1, maxLength: 2 }), interruption, (records, how) => {
+    const bytes = Buffer.from(`${header}${records.join('\n')}\n`);
+    const uncut = newSource();
+    uncut.write(bytes);
+    const whole = lettersOf(uncut.end());
+    for (let at = header.length + 1; at < bytes.length; at += 1) {
+      const source = newSource();
+      source.write(bytes.subarray(0, at));
+      if (how !== 'lost key') source.pause(how === 'long pause' ? longMs : undefined);
+      if (!how.endsWith('pause')) source.restart(how.endsWith('key'));
+      source.write(bytes.subarray(at));
+      const out = source.end();
+      const context = `cut after ${JSON.stringify(bytes.toString('utf8', 0, at))}`;
+      expect(sentOf(out), context).not.toMatch(secret);
+      const isReported = out.losses.some(({ cause }) => cause === 'withheld' || cause === 'damaged');
+      if (how.startsWith('pause') && !how.endsWith('key')) expect(isReported, context).toBe(false);
+      // Only the beginning of a record that turns out to be dropped may be sent besides.
+      if (!isReported && !bytes.includes('DEBUG')) expect(lettersOf(out), context).toBe(whole);
+    }
+  });
+  fc.assert(property, { numRuns: rounds(12, 500) });
+});
+
+test.each(kinds)('%s: a writer that pauses after every byte has each sent once', async (_, parsing, header, record) => {
+  const newSource = await sourceOf(parsing);
+  const property = fc.property(fc.array(record, { minLength: 1, maxLength: 3 }), (records) => {
+    const bytes = Buffer.from(`${records.join('\n')}\n`);
+    const [uncut, source] = [newSource(), newSource()];
+    for (const each of [uncut, source]) each.write(header);
+    uncut.write(bytes);
+    for (const byte of bytes) {
+      source.write(Buffer.of(byte));
+      source.pause();
+      source.restart();
+    }
+    expect(sentOf(source.end())).not.toMatch(secret);
+    if (!bytes.includes('DEBUG')) expect(lettersOf(source.out)).toBe(lettersOf(uncut.end()));
+  });
+  fc.assert(property, { numRuns: rounds(5, 200) });
+});
+
+test.each(['docker', 'cri'] as const)(
+  '%s: the runtime may split a line at any character, also across a lost key',
+  async (format) => {
+    const newSource = await sourceOf(start, { format });
+    const text = `2026-1 INFO ${secrets.join(' ')}`;
+    for (let at = 1; at < text.length; at += 1)
+      for (const losesKey of [false, true]) {
+        const source = newSource();
+        source.write(piece(format, 'stdout', text.slice(0, at)) + piece(format, 'stderr', '2026-1 INFO other\n'));
+        source.pause(longMs);
+        source.restart(losesKey);
+        source.write(piece(format, 'stdout', `${text.slice(at)}\n`) + piece(format, 'stdout', '2026-1 INFO next\n'));
+        const masked = losesKey ? [] : ['2026-1 INFO password=*** token=*** *** BEGIN***END ***@host'];
+        expect(source.end().texts).toEqual(['2026-1 INFO other', ...masked, '2026-1 INFO next']);
+        expect(source.out.losses.map(({ cause }) => cause)).toEqual(losesKey ? ['damaged', 'withheld'] : []);
+      }
+  },
+);
+
+test('a pause sends what is decided, and the rest follows as a record of its own', async () => {
+  const source = (await sourceOf({}))();
+  source.write('login password=QQ');
+  expect(source.processor().flushAfterMs).toBe(0);
+  source.pause();
+  expect([source.out.texts, source.processor().flushAfterMs]).toEqual([['login password=***'], undefined]);
+  source.write('QQ status=200\n');
+  expect([source.out.texts, source.out.losses]).toEqual([['login password=***', '*** status=200'], []]);
+});
+
+test('a record that ends within a partial match waits, and at last is sent without that text', async () => {
+  const source = (await sourceOf({}))();
+  source.write('paid by 7777 77');
+  source.pause();
+  expect([source.out.texts, source.processor().flushAfterMs]).toEqual([[], longMs]);
+  source.pause(longMs);
+  expect(source.out).toMatchObject({ texts: ['paid by ***'], losses: [{ cause: 'withheld', bytes: 7 }] });
+});
+
+test('a lost key costs nothing if the open record was sent, and the next line begins another', async () => {
+  const source = (await sourceOf(start))();
+  source.write('2026-1 INFO one\n two\n');
+  source.pause();
+  source.restart(true);
+  source.write('2026-1 INFO three\n');
+  expect(source.end()).toMatchObject({ texts: ['2026-1 INFO one\n two', '2026-1 INFO three'], losses: [] });
+});
+
+test('a checkpoint of release 0.3.0 goes on, and without its key the rest is withheld', async () => {
+  const stateKey = newStateKey();
+  const first = (await loadProcessor(pipelineOf(start), { stateKey }))(defaults);
+  push(first, linesOf('2026-1 INFO BEGIN\n')[0]!, new Collected());
+  // That release wrote the encrypted state without an outline.
+  const state = first.state()!.subarray(5 + outlineIn(first.state()!)!.length);
+  const rest = 'QQQQ\nEND\n2026-1 next\n';
+  const resumed = async (key: Buffer): Promise<Collected> => {
+    const processor = (await loadProcessor(pipelineOf(start), { stateKey: key }))({ ...defaults, state });
+    const out = new Collected();
+    for (const line of linesOf(rest)) push(processor, line, out);
+    processor.flush(out, true);
+    return out;
+  };
+  expect([state[0], (await resumed(stateKey)).texts]).toEqual([3, ['2026-1 INFO BEGIN***END', '2026-1 next']]);
+  const losses = [{ cause: 'damaged' }, { cause: 'withheld' }];
+  expect(await resumed(newStateKey())).toMatchObject({ texts: ['2026-1 next'], losses });
+});
+
+test('reading that begins within a JSON object withholds its rest', async () => {
+  const processor = (await loadProcessor(pipelineOf({ parser: 'json' })))(defaults);
+  const out = new Collected();
+  for (const line of linesOf(' "a": "QQQQ END"\n}\n{"b":1}\n')) push(processor, line, out);
+  expect(out).toMatchObject({ texts: ['{"b":1}'], losses: [{ cause: 'withheld' }] });
+});
+
+test('text that was sent early is not sent again after the masks are removed', async () => {
+  const stateKey = newStateKey();
+  const first = (await loadProcessor(pipelineOf(start), { stateKey }))(defaults);
+  const out = new Collected();
+  push(first, linesOf('2026-1 INFO one\n')[0]!, out);
+  first.flush(out, false);
+  const unmasked = pipelineOf({ ...start, mask: undefined, drop: undefined });
+  const second = (await loadProcessor(unmasked, { stateKey }))({ ...defaults, state: first.state() });
+  push(second, linesOf(' two\n')[0]!, out);
+  second.flush(out, false);
+  expect([out.texts, second.state()]).toEqual([['2026-1 INFO one', ' two'], undefined]);
+});
+
+test.each<[string, object, (lines: string) => string]>([
+  ['multiline', start, (lines) => `2026-1 INFO a\n${lines}\n2026-1 INFO next\n`],
+  ['JSON', { parser: 'json' }, (lines) => `{\n${lines.replaceAll(/.+/g, ' "$&": 1,')}\n "z": 1\n}\n{"a":"next"}\n`],
+  ['CSV', { parser: 'csv' }, (lines) => `id,message\n1,"${lines}"\n2,next\n`],
+])('%s: the size limit may fall on any line of a secret', async (_, parsing, textOf) => {
+  const small = { ...limits, recordBytes: 600 };
+  for (let before = 0; before < 45; before += 1) {
+    const lines = `${'padding\n'.repeat(before)}BEGIN\n${'QQQQQQQQ\n'.repeat(10)}END\nafter`;
+    const out = await processed(pipelineOf(parsing), textOf(lines), { limits: small });
+    expect(sentOf(out)).not.toMatch(secret);
+    expect(out.texts.join()).toMatch(/after.*next/s);
+  }
+});
+
+test('a dropped record is dropped beyond the size limit, and what follows a cut line is withheld', async () => {
+  const options = { limits: { ...limits, recordBytes: 600 } };
+  const dropped = await processed(pipelineOf(start), `2026-1 DEBUG a\n${'QQQQ\n'.repeat(500)}2026-1 next\n`, options);
+  expect(dropped).toMatchObject({ texts: ['2026-1 next'], losses: [] });
+  const cut = await processed(pipelineOf(start), `2026-1 a BEGIN${'Q'.repeat(900)}\nQQ\nEND\n2026-1 next\n`, options);
+  expect(cut).toMatchObject({
+    texts: ['2026-1 a BEGIN', '2026-1 next'],
+    losses: [{ cause: 'cut' }, { cause: 'withheld' }],
+  });
+});
+
+test.each([
+  ['a password=QQ', 'QQ b', ['a password=*** b']],
+  ['a 7777 77', '77 7777 7777', ['a ***']],
+  ['a status=200', 'b', ['a status=200', 'b']],
+])('a file that ends with %j before one that begins with %j', async (last, first, expected) => {
+  const processor = (await loadProcessor(pipelineOf({})))(defaults);
+  const out = new Collected();
+  processor.push(linesOf(last)[0]!, out, { isRest: false, isUnfinished: true });
+  processor.beginFile();
+  processor.push(linesOf(first)[0]!, out);
+  expect(out.texts).toEqual(expected);
+});
+
+test("a checkpoint does not show the values of a wrapper, nor a field's name a masked cell", async () => {
+  const source = (await sourceOf({ parser: { json: { recordsField: 'Records' } } }))();
+  source.write('{"meta":{"a":"password=QQQQ"},"Records":[\n{"a":1},\n');
+  source.restart();
+  const csv = await processed(pipelineOf({ parser: 'csv', mask: 'user,(?<name>\\w+)' }), 'user,QQQQ\nx,1\ny,2\n');
+  expect([source.out.texts, csv.fields.at(-1)?.['***']]).toEqual([['{"a":1}'], '2']);
+});
+
+test.each([
+  [String.raw`\d{4}-\pL\x41\x{42}`, '1234-éAB'],
+  [String.raw`[]a[:digit:]\]]{2,3}(?i)k|z(?P<a>[^|]\|)`, ']1K'],
+  [String.raw`(?s:a\Q(|*\E)+?\b\{x{$`, 'a(|*'],
+  [String.raw`^(a|bc)*😀d`, 'bca😀d'],
+])('every beginning of a match of %s is a partial match', (source, text) => {
+  const pattern = partialPattern(source, 'start');
+  const characters = Array.from(text);
+  for (let count = 1; count <= characters.length; count += 1) {
+    const beginning = characters.slice(0, count).join('');
+    expect(pattern.spans(beginning)[0]?.[0]).toEqual([0, beginning.length]);
+  }
+  expect(pattern.spans('#')[0]?.[0]?.[0] ?? 1).toBe(1);
+});
