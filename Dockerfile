@@ -25,6 +25,10 @@ LABEL org.opencontainers.image.title="Logboom" \
   org.opencontainers.image.version="0.4.0-dev" \
   org.opencontainers.image.licenses="Apache-2.0"
 ENV NODE_ENV=production
+# The agent reads the journal through journalctl. The package makes a machine id, which would hide the host's journal.
+RUN apt-get update \
+  && DEBIAN_FRONTEND=noninteractive apt-get install -y --no-install-recommends systemd \
+  && rm -rf /etc/machine-id /var/log/journal /var/lib/apt/lists/* /var/cache/apt/*.bin /var/cache/apt/archives/*.deb
 COPY --from=build /build/node_modules /opt/logboom/node_modules
 COPY --from=build /build/dist /opt/logboom/dist
 COPY package.json LICENSE /opt/logboom/

@@ -23,6 +23,8 @@ import type { LogFiles } from '../support/log-files.js';
 const imageAddsBytesMax = 60_000_000;
 /** Beside that: DuckDB's library, for one platform. */
 const duckDbBytesMax = 100_000_000;
+/** And the package of journalctl, with its libraries. */
+const systemdBytesMax = 40_000_000;
 
 async function buildImage(): Promise<void> {
   await step('the image is built', async () => {
@@ -33,8 +35,14 @@ async function buildImage(): Promise<void> {
     const du = ['--entrypoint', 'du', image, '-sb', '/opt/logboom/node_modules/@duckdb'];
     const duckDbBytes = Number.parseInt(await text(['docker', 'run', '--rm', '--network', 'none', ...du]), 10);
     assert.ok(duckDbBytes < duckDbBytesMax, `DuckDB takes ${duckDbBytes} bytes`);
-    const rest = bytes - duckDbBytes;
-    assert.ok(rest > 1_000_000 && rest < imageAddsBytesMax, `beside DuckDB it adds ${rest} bytes to its base`);
+    const systemdBytes = Number.parseInt(added.find((line) => line.includes('systemd')) ?? '', 10);
+    assert.ok(systemdBytes < systemdBytesMax, `systemd takes ${systemdBytes} bytes`);
+    await run(['docker', 'run', '--rm', '--network', 'none', '--entrypoint', 'journalctl', image, '--version']);
+    const rest = bytes - duckDbBytes - systemdBytes;
+    assert.ok(
+      rest > 1_000_000 && rest < imageAddsBytesMax,
+      `beside DuckDB and systemd it adds ${rest} bytes to its base`,
+    );
     return `${(bytes / 1e6).toFixed(0)} MB on top of its base`;
   });
   await step('it runs as a user without rights, and knows its health', async () => {

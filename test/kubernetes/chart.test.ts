@@ -149,6 +149,25 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
     expect(secrets).toEqual(['logboom-ca', 'logboom-agent']);
   });
 
+  test("the agent gets the node's journal only when a pipeline may need it", async () => {
+    const journalMounts = (chart: Chart): string[] => {
+      const { containers, volumes = [] } = objectOf<Workload>(chart, 'DaemonSet', 'logboom-agent').spec.template.spec;
+      const names = volumes.map(({ name }) => name).filter((name) => name.startsWith('journal'));
+      return (containers[0]?.volumeMounts ?? []).flatMap(({ name, mountPath }) =>
+        names.includes(name) ? mountPath : [],
+      );
+    };
+    const pipelines = [{ name: 'kubelet', topic: 'nodes', journald: { units: 'kubelet' } }];
+    const local = await renderChart({ ...ownTls, agent: { pipelines } });
+    const extraVolumeMounts = [{ name: 'own', mountPath: '/var/log/journal' }];
+    const central = await renderChart({ ...ownTls, agent: { mountJournal: true, extraVolumeMounts } });
+    expect([await byDefault(), local, central].map(journalMounts)).toEqual([
+      [],
+      ['/etc/machine-id', '/run/log', '/var/log'],
+      ['/etc/machine-id', '/run/log'],
+    ]);
+  });
+
   test('every container is confined, and has the volumes that it mounts', async () => {
     const workloads = (await byDefault()).filter(({ kind }) => ['StatefulSet', 'DaemonSet', 'Job'].includes(kind));
     expect(workloads).toHaveLength(3);

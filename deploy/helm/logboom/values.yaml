@@ -130,6 +130,8 @@ agent:
   podLogDirectory: /var/log/pods
   # Where links in podLogDirectory lead, as on nodes that run their pods in Docker. A node that lacks one gets it empty.
   linkedLogDirectories: [/var/lib/docker/containers]
+  # Mounts the node's journal for central pipelines. It is mounted anyway if one of `pipelines` has `journald`.
+  mountJournal: false
   stateDirectory: /var/lib/logboom-agent
   # Added to the pod's, which runs as root. Nodes that enforce SELinux need seLinuxOptions: { type: spc_t }.
   podSecurityContext: {}

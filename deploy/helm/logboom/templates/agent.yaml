@@ -14,6 +14,20 @@
 {{- range $agent.extraVolumeMounts }}
 {{- $linked = without $linked (clean .mountPath | trimPrefix "/host") }}
 {{- end }}
+{{- $hasJournal := $agent.mountJournal }}
+{{- range (fromYaml $settings).pipelines }}
+{{- if hasKey . "journald" }}
+{{- $hasJournal = true }}
+{{- end }}
+{{- end }}
+{{- /* The parent directories are mounted, because creating /var/log/journal would make a node's journal persistent. */}}
+{{- $journal := dict }}
+{{- if $hasJournal }}
+{{- $journal = dict "/var/log" "Directory" "/run/log" "DirectoryOrCreate" "/etc/machine-id" "File" }}
+{{- end }}
+{{- range $agent.extraVolumeMounts }}
+{{- $journal = omit $journal (clean .mountPath) (clean .mountPath | trimSuffix "/journal") }}
+{{- end }}
 apiVersion: v1
 kind: ConfigMap
 metadata:
@@ -106,6 +120,9 @@ spec:
             {{- range $index, $directory := $linked }}
             - { name: linked-logs-{{ $index }}, mountPath: {{ printf "/host%s" $directory | quote }}, readOnly: true }
             {{- end }}
+            {{- range $path, $_ := $journal }}
+            - { name: journal{{ replace "/" "-" $path }}, mountPath: {{ $path }}, readOnly: true }
+            {{- end }}
             {{- include "logboom.clientMount" . | nindent 12 }}
             {{- range $agent.extraVolumeMounts }}
             - {{ toJson . }}
@@ -122,6 +139,10 @@ spec:
         {{- range $index, $directory := $linked }}
         - name: linked-logs-{{ $index }}
           hostPath: { path: {{ quote $directory }}, type: DirectoryOrCreate }
+        {{- end }}
+        {{- range $path, $type := $journal }}
+        - name: journal{{ replace "/" "-" $path }}
+          hostPath: { path: {{ $path }}, type: {{ $type }} }
         {{- end }}
         {{- include "logboom.clientVolume" (list . "agent") | nindent 8 }}
         {{- range $agent.extraVolumes }}
