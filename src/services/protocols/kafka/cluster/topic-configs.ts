@@ -142,11 +142,19 @@ function entry(name: string, value: string | number | boolean, configSource: num
   };
 }
 
+/**
+ * Kafka has one limit for a batch and for a record, and programs fill either up to it. Our limits count the stored form,
+ * which is larger: a record's headers take up to 32 KiB more, and a batch of the smallest records about eight times as much.
+ */
+function messageBytesMax({ recordBytes, batchBytes }: Configuration['limits']): number {
+  return Math.floor(Math.min(recordBytes - Math.min(32 * 1024, recordBytes / 2), batchBytes / 8));
+}
+
 /** No config is marked read-only, because tools send back the configs that they received, and that is accepted. */
 export function configsOf({ limits }: Configuration, replicas: number, settings: KafkaSettings = {}): ConfigEntry[] {
   const variable = [
     ...kafkaSettingNames.map((name) => settingEntry(name, settings)),
-    entry('max.message.bytes', limits.batchBytes, sources.default),
+    entry('max.message.bytes', messageBytesMax(limits), sources.default),
     // A batch is acknowledged when a majority has it, whatever a client has set.
     entry('min.insync.replicas', Math.floor(replicas / 2) + 1, sources.default),
     entry(switchName, isTiered(settings), isTiered(settings) ? sources.topic : sources.default),
@@ -170,7 +178,7 @@ export function brokerConfigsOf({ limits, newTopics, snapshots }: Configuration)
     'log.local.retention.ms': newTopics.localAgeMs || asRetention,
     'log.retention.bytes': -1,
     'log.retention.ms': -1,
-    'message.max.bytes': limits.batchBytes,
+    'message.max.bytes': messageBytesMax(limits),
     'num.partitions': newTopics.shards,
     'remote.log.storage.system.enable': snapshots.repository !== '',
   }).map(([name, value]) => entry(name, value, sources.staticBroker));

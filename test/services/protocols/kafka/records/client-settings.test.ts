@@ -1,10 +1,18 @@
 /** No value of a client's settings for sizes and times makes a valid request fail. */
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
+import { describeConfigs } from '../../../../../src/services/protocols/kafka/cluster/messages.js';
 import { produceApi } from '../../../../../src/services/protocols/kafka/records/messages.js';
 import { ErrorCode } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { rounds } from '../../../../support/rounds.js';
-import { compressions, type Compression } from '../support/batches.js';
+import {
+  compressions,
+  encodeBatch,
+  encodeRecords,
+  recordOf,
+  type Compression,
+  type KafkaRecord,
+} from '../support/batches.js';
 import { startKafkaNode } from '../support/kafka-node.js';
 import { fetchAll, listOffset, produce, produceRequest, textBatch } from '../support/record-calls.js';
 
@@ -97,3 +105,54 @@ test('every batch up to limits.batchBytes is stored once, with any timeout', asy
   });
   await fc.assert(property, { numRuns: rounds(25, 500), endOnFailure: true });
 });
+
+test.each([
+  [[], 1_015_808],
+  [['--limits-batch-bytes=1MiB'], 131_072],
+])(
+  'a batch that fills max.message.bytes is stored, whether its records are tiny or one: %j',
+  async (flags, bytesMax) => {
+    const { node, connect } = await startKafkaNode(flags);
+    await node.api.call('CreateTopic', { name: 'web' }, {});
+    const client = await connect();
+    const resources = [{ resourceType: 2, resourceName: 'web', configurationKeys: ['max.message.bytes'] }];
+    const { results } = await client.call(describeConfigs, { resources });
+    expect(results[0]?.configs).toMatchObject([{ value: String(bytesMax) }]);
+
+    const nullHeaders = Array.from({ length: 1023 }, (_, index) => [String(index).padEnd(120, 'h'), null] as const);
+    /** A last record takes the bytes that the others leave. */
+    const expectStored = async (records: readonly KafkaRecord[], more: Partial<KafkaRecord> = {}): Promise<void> => {
+      const filled = (bytes: number): Buffer => encodeBatch([...records, recordOf('x'.repeat(bytes), more)]);
+      // Two lengths may each take two bytes more.
+      const batch = filled(bytesMax - filled(0).length - 4);
+      expect(bytesMax - batch.length).toBeOneOf([0, 1, 2, 3, 4]);
+      expect(await produce(client, 'web', batch)).toMatchObject({ errorCode: 0 });
+    };
+    await expectStored([]);
+    await expectStored([], { key: Buffer.from('key'), headers: nullHeaders });
+    const tombstone = recordOf('', { key: Buffer.of(0xff), value: null, timestamp: -1n });
+    // An offset delta takes up to two bytes more than the first.
+    const count = Math.floor((bytesMax - 100) / (encodeRecords([tombstone]).length + 2));
+    await expectStored(Array<KafkaRecord>(count).fill(tombstone), { timestamp: -1n });
+    const mixes = fc.array(
+      fc.record({
+        key: fc.option(fc.uint8Array({ maxLength: 16 }).map((bytes) => Buffer.from(bytes))),
+        value: fc.option(fc.nat(300).map((bytes) => Buffer.alloc(bytes, 'v'))),
+        headers: fc.array(
+          fc.tuple(
+            fc.string(),
+            fc.string().map((text) => Buffer.from(text)),
+          ),
+          { maxLength: 3 },
+        ),
+      }),
+      { minLength: 1 },
+    );
+    const property = fc.asyncProperty(mixes, async (mix) => {
+      const records = mix.map((each) => recordOf('', each));
+      const times = Math.floor((bytesMax - 100) / (encodeRecords(records).length + 2 * records.length));
+      await expectStored(Array.from({ length: times }, () => records).flat());
+    });
+    await fc.assert(property, { numRuns: rounds(3, 200), endOnFailure: true });
+  },
+);
