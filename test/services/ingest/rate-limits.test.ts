@@ -3,7 +3,6 @@ import { createSocket } from 'node:dgram';
 import { Client, credentials } from '@grpc/grpc-js';
 import { expect, onTestFinished, test } from 'vitest';
 import { produceApi } from '../../../src/services/protocols/kafka/records/messages.js';
-import { ErrorCode } from '../../../src/services/protocols/kafka/wire/error-codes.js';
 import { MetricsPage } from '../../integration/support/metrics.js';
 import { portOf, Sender, windowOf } from '../../support/tcp-listeners.js';
 import { detailsOf, startTestNode, type TestNode } from '../../support/test-node.js';
@@ -74,11 +73,7 @@ test('Kafka, Lumberjack and syslog are held back and lose nothing, and what UDP 
   const kafka = await node.connect();
   const produce = (value: string) => kafka.call(produceApi, produceRequest('kafka', textBatch([value])));
   expect(await produce('a')).toMatchObject({ throttleTimeMs: 0 });
-  const untilStored = async (value: string): Promise<unknown> => {
-    const [answer] = (await produce(value)).responses[0]?.partitionResponses ?? [];
-    return answer?.errorCode === ErrorCode.notLeaderOrFollower ? untilStored(value) : answer;
-  };
-  const [throttled, held] = [produce(large), untilStored('b')];
+  const [throttled, held] = [produce(large), produce('b')];
   expect((await throttled).throttleTimeMs).toBeGreaterThan(500_000);
   const beat = await Sender.connect(portOf(node.node.addresses.lumberjack));
   await beat.send(windowOf([large]), windowOf(['a', 'b']));
@@ -98,7 +93,7 @@ test('Kafka, Lumberjack and syslog are held back and lose nothing, and what UDP 
   expect([await counts(), beat.finalAcks]).toEqual([[2, 1, 1], []]);
 
   for (const name of names) await topics.release(name);
-  expect(await held).toMatchObject({ errorCode: 0, baseOffset: 2 });
+  expect((await held).responses[0]?.partitionResponses[0]).toMatchObject({ errorCode: 0, baseOffset: 2 });
   await expect.poll(() => beat.finalAcks).toEqual([1, 2]);
   await expect.poll(async () => (await topics.records('syslog')) + (await dropped())).toBe(3 + datagrams);
 });

@@ -3,6 +3,7 @@ import { setMaxListeners } from 'node:events';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { linkAbort, orAborted } from '../../../../lib/async/abort.js';
 import { nextIdentity } from '../../../../lib/base/ports/random.js';
+import { isRateLimited } from '../../../ingest/errors.js';
 import { ErrorCode, errorMessageOf, KafkaRefusal } from '../wire/error-codes.js';
 import { handler } from '../wire/handler.js';
 import { beginningOf } from './batch-header.js';
@@ -107,10 +108,17 @@ class Connection {
           throw rateLimited(topic);
         }
         const bodyBytes = records?.length ?? 0;
-        const appending = lane.append(transcoding.add(records ?? Buffer.alloc(0)), context);
+        const noteThrottle = (throttleMs: number | undefined): void => {
+          throttles.set(batch, throttleMs);
+          if (throttleMs) sink.throttled(topic, sender.name, throttleMs);
+        };
+        const appending = lane.append(transcoding.add(records ?? Buffer.alloc(0)), context).catch((error: unknown) => {
+          // The debt is beyond the leader's credit. Without a throttle, all that follows would be refused at full speed.
+          if (isRateLimited(error)) noteThrottle(error.retryAfterMs);
+          throw error;
+        });
         const { firstSeq, lastSeq, repeated, throttleMs } = await orAborted(appending, over.signal);
-        throttles.set(batch, throttleMs);
-        if (throttleMs) sink.throttled(topic, sender.name, throttleMs);
+        noteThrottle(throttleMs);
         const seconds = (clock.monotonicMs() - startedMs) / 1000;
         sink.stored({ protocol, topic, bodyBytes, seconds }, repeated ? 0 : lastSeq - firstSeq + 1);
         return { index, baseOffset: firstSeq };

@@ -4,6 +4,7 @@
  *
  * Responses go in order, so all later requests wait with it. librdkafka ignores throttle times, and would time those
  * requests out and send them twice. So the wait is short, and then the batch is refused with a code that clients retry.
+ * A client that would lose a refused batch is not read instead.
  */
 import { withAnySignal } from '../../../../lib/async/abort.js';
 import { LogboomError } from '../../../../lib/base/errors.js';
@@ -16,7 +17,7 @@ import type { PartitionBatch } from './backlog.js';
 const waitingVersion = 6;
 /** The longest that requests wait in the socket behind held batches. Clients abandon a request after 10 to 60 s. */
 const holdMsMax = 5000;
-/** The same, if they may be for another topic. */
+/** This shorter limit applies if those requests may be for another topic. */
 const sharedHoldMsMax = 250;
 /** A connection counts as a sender to a topic for this long after its last batch. */
 const sharedMs = 60_000;
@@ -39,9 +40,12 @@ interface TopicState {
 /** The time at which each partition of a topic takes the connection's next batch. Other senders cannot postpone it. */
 type Debt = Map<string, number>;
 
-/** A client without responses would lose a refused batch, and old clients retry only a few times, without waiting. */
-const mayBeRefused = ({ acks }: ThrottledRequest, { version }: KafkaCall): boolean =>
-  acks !== 0 && version >= waitingVersion;
+/**
+ * With acks=0 a client never learns of a refusal. Libraries from before Kafka 2.4, which do not name themselves, retry
+ * only a few times by default, or not at all.
+ */
+const mayBeRefused = ({ acks }: ThrottledRequest, { version, software }: KafkaCall): boolean =>
+  acks !== 0 && version >= waitingVersion && software !== '';
 
 export class Throttling {
   readonly #parts: KafkaParts;
@@ -87,7 +91,7 @@ export class Throttling {
   /**
    * Notes the outcome of a request, and returns the throttle time of its response.
    *
-   * @param throttles the throttle time of each stored batch, which is undefined if no limit applies to it
+   * @param throttles the throttle time that the leader gave for each batch, which is undefined if no limit applies to it
    */
   settle(
     request: ThrottledRequest,
@@ -100,6 +104,7 @@ export class Throttling {
     if (!call.hasNext()) this.#heldMs = 0;
     if (this.#topics.size >= topicsMax) this.#topics.clear();
     let throttleMs = this.#waitMsOf(request.batches);
+    const isEarly = throttleMs > 0;
     for (const batch of request.batches) {
       const state = this.#topics.get(batch.topic) ?? { lastBatchMs: 0, isLimited: false };
       this.#topics.set(batch.topic, state);
@@ -111,7 +116,7 @@ export class Throttling {
       state.debt ??= this.#newDebt(batch.topic, state, call);
       state.debt.set(partitionKeyOf(batch), this.#nowMs() + ms);
     }
-    if (throttleMs > 0) this.#delay(request, call, isFirst);
+    if (throttleMs > 0) this.#delay(request, call, { isFirst, isEarly });
     // A client that waits for this time finds the backlog ended.
     const isInBacklog = request.batches.some((batch) => this.#backlog?.awaits(batch));
     return Math.ceil(Math.max(throttleMs, isInBacklog ? backlogQuietMs : 0));
@@ -133,14 +138,22 @@ export class Throttling {
     this.#heldMs = this.#nowMs() - sinceMs;
   }
 
-  #delay(request: ThrottledRequest, call: KafkaCall, isFirst: boolean): void {
-    const { batches, timeoutMs } = request;
+  /** `isEarly` says that the request came before an earlier throttle time of its partitions was over. */
+  #delay(
+    request: ThrottledRequest,
+    call: KafkaCall,
+    { isFirst, isEarly }: { isFirst: boolean; isEarly: boolean },
+  ): void {
+    const { acks, batches, timeoutMs } = request;
     const untilMs = this.#nowMs() + Math.min(timeoutMs / 2, responseDelayMsMax);
-    if (!mayBeRefused(request, call)) {
-      const delay = request.acks === 0 ? undefined : this.#pause(batches, call, () => untilMs);
+    // A first response is delayed, because a producer that connects for each request would otherwise never wait.
+    if (acks === 0) {
+      // Not reading stalls the connection's other topics too, so it begins only when the client sends on to this one.
+      if (isEarly) call.throttle(this.#pause(batches, call), undefined);
+    } else if (!mayBeRefused(request, call)) {
+      const delay = isFirst || call.version < waitingVersion ? this.#pause(batches, call, () => untilMs) : undefined;
       call.throttle(this.#pause(batches, call), delay);
     } else if (isFirst) {
-      // A producer that connects for each request would otherwise never wait.
       const delay = this.#pause(batches, call, () => (call.hasNext() ? 0 : untilMs));
       call.throttle(undefined, delay);
     }

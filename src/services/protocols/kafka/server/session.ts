@@ -48,6 +48,7 @@ export class KafkaSession {
   /** If the client has exceeded a rate limit, the next request also waits for this promise. */
   #throttleEnd: Promise<unknown> | undefined;
   #headsRead = 0;
+  #software = '';
   #wake: (() => void) | undefined;
   #lastProduce: Promise<void> | undefined;
   #failure: unknown;
@@ -66,7 +67,11 @@ export class KafkaSession {
     const timeoutMs = configuration.ingest.receiveTimeoutMs;
     this.#responses = new ResponseQueue({ socket, clock: environment.clock, timeoutMs, onFailure });
     this.#sasl = new Sasl(authenticator, onFailure);
-    this.#greetings = [handler(apiVersions, () => this.#versions(ErrorCode.none)), ...this.#sasl.handlers];
+    const greet = handler(apiVersions, ({ clientSoftwareName }) => {
+      this.#software ||= clientSoftwareName;
+      return this.#versions(ErrorCode.none);
+    });
+    this.#greetings = [greet, ...this.#sasl.handlers];
     this.#handlers = [...handlers, ...this.#greetings];
     setMaxListeners(0, this.#closed.signal);
     socket.once('close', () => this.#close());
@@ -157,8 +162,8 @@ export class KafkaSession {
     const { api, serve } = this.#handlerOf(frame);
     const request = explained(`${api.name} version ${version}`, () => frame.body(api));
     const context = { authorization: this.#sasl.authorization, signal: this.#closed.signal };
-    const clientId = frame.clientId ?? '';
-    const response = await serve(request, { ...flow, version, clientId, host: this.#connection.peer, context });
+    const client = { clientId: frame.clientId ?? '', software: this.#software, host: this.#connection.peer };
+    const response = await serve(request, { ...flow, ...client, version, context });
     const pieces = response === undefined ? undefined : responseFrame(api, frame, response);
     const responseBytes = pieces?.reduce((sum, piece) => sum + piece.length, 0) ?? 0;
     const seconds = (clock.monotonicMs() - startedMs) / 1000;

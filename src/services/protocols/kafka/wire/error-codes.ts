@@ -121,9 +121,9 @@ export function isInternal(error: unknown, scope: ErrorScope): boolean {
 }
 
 /**
- * A transient or internal failure gets a code that every client retries. For a partition that is NOT_LEADER_OR_FOLLOWER, which also
- * makes the client ask for metadata; for a group, COORDINATOR_NOT_AVAILABLE or NOT_COORDINATOR, which make it find the
- * coordinator.
+ * A transient or internal failure gets a code that every client retries. For a partition that is
+ * NOT_LEADER_OR_FOLLOWER, which also makes the client ask for metadata; for a group, COORDINATOR_NOT_AVAILABLE or
+ * NOT_COORDINATOR, which make it find the coordinator.
  */
 export function errorCodeOf(error: unknown, scope: ErrorScope): ErrorCode {
   if (error instanceof KafkaRefusal) return error.kafkaCode;

@@ -35,6 +35,8 @@ export interface KafkaCall {
   readonly version: number;
   /** The id that the client chose, or '' if it sent none. */
   readonly clientId: string;
+  /** The name that the client's library gave in ApiVersions (KIP-511), or '' if it gave none. */
+  readonly software: string;
   /** The client's IP address. */
   readonly host: string;
   /**

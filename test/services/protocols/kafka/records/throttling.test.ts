@@ -1,8 +1,13 @@
-/** One connection under a rate limit, on a clock that the test moves. */
+/** One connection under a rate limit: on a clock that the test moves, and then against a node. */
 import { expect, test } from 'vitest';
+import { produceApi } from '../../../../../src/services/protocols/kafka/records/messages.js';
 import { Throttling } from '../../../../../src/services/protocols/kafka/records/throttling.js';
+import { apiVersions } from '../../../../../src/services/protocols/kafka/server/messages.js';
+import { ErrorCode } from '../../../../../src/services/protocols/kafka/wire/error-codes.js';
 import { ManualClock } from '../../../../support/manual-clock.js';
 import { encodeBatch, recordOf } from '../support/batches.js';
+import { startKafkaNode } from '../support/kafka-node.js';
+import { produce, produceRequest, textBatch } from '../support/record-calls.js';
 import type { KafkaCall, KafkaParts } from '../../../../../src/services/protocols/kafka/wire/handler.js';
 
 interface Sent {
@@ -13,6 +18,7 @@ interface Sent {
   readonly hasNext?: boolean;
   readonly acks?: number;
   readonly version?: number;
+  readonly software?: string;
   readonly timeoutMs?: number;
 }
 
@@ -39,13 +45,14 @@ function connection() {
       hasNext = true,
       acks = -1,
       version = 9,
+      software = 'librdkafka',
       timeoutMs = 30_000,
     } = sent;
     const batch = { topic, index: 0, records: encodeBatch([recordOf('', { timestamp: BigInt(timestamp) })]) };
     const request = { acks, timeoutMs, batches: [batch] };
     let pauses: (Promise<unknown> | undefined)[] = [];
     const throttle: KafkaCall['throttle'] = (...given) => void (pauses = given);
-    const call = { version, hasNext: () => hasNext, throttle, context: { signal } } as KafkaCall;
+    const call = { version, software, hasNext: () => hasNext, throttle, context: { signal } } as KafkaCall;
     const isUnlimited = throttling.isUnlimited(request);
     const [refused, heldMs] = await timed(throttling.admit(request, call));
     const isStored = refused.size === 0;
@@ -112,10 +119,44 @@ test('a change of the limit ends the debt', async () => {
 });
 
 test.each([
-  [{ acks: 0 }, { delayMs: 0, mutedMs: 20_000 }],
-  [{ version: 5 }, { delayMs: 10_000, mutedMs: 10_000 }],
-])('a client that would lose a refused batch is not read instead: %j', async (client, pauses) => {
+  [{ acks: 0 }, [0, 0, 0], [0, 20_000, 0]],
+  [{ version: 5 }, [10_000, 10_000, 10_000], [10_000, 10_000, 10_000]],
+  [{ software: '' }, [10_000, 0, 0], [10_000, 20_000, 20_000]],
+])('a client that would lose a refused batch is not read instead: %j', async (client, delaysMs, mutesMs) => {
   const { send } = connection();
-  for (const timestamp of [1, 2])
-    expect(await send({ ...client, timestamp, throttleMs: 20_000 })).toMatchObject({ isStored: true, ...pauses });
+  for (const [timestamp, delayMs] of delaysMs.entries()) {
+    const outcome = await send({ ...client, timestamp, throttleMs: 20_000 });
+    expect(outcome).toMatchObject({ isStored: true, delayMs, mutedMs: mutesMs[timestamp] });
+  }
+});
+
+test('other topics pass a debt, with acks=0 too, and a debt beyond the credit still throttles', async () => {
+  const { node, connect } = await startKafkaNode(['--ingest-body-bytes=1MiB']);
+  await node.api.call('CreateTopic', { name: 'slow', config: { rateLimit: 100 } }, {});
+  await node.api.call('CreateTopic', { name: 'free' }, {});
+  const [small, large] = [textBatch(['a']), textBatch(['x'.repeat(800_000)])];
+
+  const named = await connect();
+  await named.call(apiVersions, { clientSoftwareName: 'librdkafka', clientSoftwareVersion: '2.0.2' });
+  await produce(named, 'free', small);
+  const answers = await Promise.all([
+    produce(named, 'slow', large),
+    produce(named, 'slow', small),
+    produce(named, 'free', small),
+  ]);
+  expect(answers.map(({ errorCode }) => errorCode)).toEqual([0, ErrorCode.notLeaderOrFollower, 0]);
+
+  for (const baseOffset of [2, 3]) {
+    const unanswered = await connect();
+    unanswered.send(produceApi, { ...produceRequest('slow', large), acks: 0 });
+    expect(await produce(unanswered, 'free', small)).toMatchObject({ errorCode: 0, baseOffset });
+  }
+
+  const late = await connect();
+  const { throttleTimeMs, responses } = await late.call(produceApi, {
+    ...produceRequest('slow', small),
+    timeoutMs: 1000,
+  });
+  expect(responses[0]?.partitionResponses[0]?.errorCode).toBe(ErrorCode.notLeaderOrFollower);
+  expect(throttleTimeMs).toBeGreaterThan(20_000_000);
 });
