@@ -3,7 +3,7 @@ import { shuttingDown } from '../../server/api/common/admission.js';
 import { jitteredBackoffMs } from '../../lib/async/backoff.js';
 import { isLogboomError } from '../../lib/base/errors.js';
 import { sleep } from '../../lib/base/ports/clock.js';
-import { isRateLimited, writeNotConfirmed } from './errors.js';
+import { writeNotConfirmed } from './errors.js';
 import type { RequestContext } from '../../server/api/api.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 
@@ -12,20 +12,19 @@ export interface RetryParts {
   readonly waitMs: number;
   /** This signal aborts when the sink stops. */
   readonly stop: AbortSignal;
-  /** Whether other senders wait for the memory that a write keeps while it is retried. */
-  readonly isMemoryAwaited: () => boolean;
 }
 
 const retryBackoff = { minMs: 20, maxMs: 1000 };
 
 /**
  * Senders retry little or not at all, so a late response is better than an error. DISK_FULL is not retried, because
- * waiting does not resolve it. Nor is a rate limit waited for at the cost of other senders.
+ * waiting does not resolve it.
  */
 export async function retrying<Result>(
-  { environment: { clock, random }, waitMs, stop, isMemoryAwaited }: RetryParts,
+  { environment: { clock, random }, waitMs, stop }: RetryParts,
   context: RequestContext,
   call: (attempt: RequestContext) => Promise<Result>,
+  hasGivenUp = (): boolean => false,
 ): Promise<Result> {
   const deadlineUnixMs = Math.min(context.deadlineUnixMs ?? Infinity, clock.wallMs() + waitMs);
   for (let failures = 1; ; failures += 1) {
@@ -34,7 +33,7 @@ export async function retrying<Result>(
     } catch (error) {
       if (stop.aborted) throw shuttingDown();
       if (!isLogboomError(error) || !error.retryable || error.reason === 'DISK_FULL') throw error;
-      if (isRateLimited(error) && isMemoryAwaited()) throw error;
+      if (hasGivenUp()) throw error;
       const delayMs = jitteredBackoffMs(retryBackoff, failures, random);
       if (clock.wallMs() + delayMs >= deadlineUnixMs)
         throw error.reason === 'DEADLINE_EXCEEDED' ? writeNotConfirmed(error) : error;

@@ -113,13 +113,8 @@ export class Sink {
     this.#metrics = new IngestMetrics(parts.environment);
     // The queue needs no limit, because the listeners' limits on connections bound the number of waiters.
     this.#budget = new Semaphore(parts.inFlightBytes);
-    this.#retry = {
-      environment: parts.environment,
-      waitMs: parts.waitMs,
-      stop: this.#stop.signal,
-      isMemoryAwaited: () => this.isMemoryAwaited,
-    };
-    this.#queues = new WriteQueues({ ...parts, ...this.#retry });
+    this.#retry = { environment: parts.environment, waitMs: parts.waitMs, stop: this.#stop.signal };
+    this.#queues = new WriteQueues({ ...parts, ...this.#retry, isMemoryAwaited: () => this.isMemoryAwaited });
     this.#throttles = new Throttles(parts.environment.clock);
     setMaxListeners(0, this.#stop.signal);
   }

@@ -14,6 +14,7 @@ import { retrying, type RetryParts } from './retrying.js';
 import type { Api, RequestContext } from '../../server/api/api.js';
 import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
+import type { ResponseOf } from '../../lib/proto/methods.js';
 import type { DecodedGroup, DecodedRequest, DecodeJob, RequestJob } from './decode-task.js';
 import type { BatchesOfShard, GroupBatch } from './group-batches.js';
 import type { IngestLimits } from './limits.js';
@@ -25,6 +26,8 @@ export interface WriteGroupParts extends RetryParts {
   readonly limits: IngestLimits;
   /** The memory for batches that are larger than their bodies. */
   readonly growth: Semaphore;
+  /** Whether other senders wait for the memory that a write keeps while it is retried. */
+  readonly isMemoryAwaited: () => boolean;
   /** Takes the writes that this group gives up, and sends them as a new group. */
   readonly sendAgain: (writes: readonly Write[]) => void;
 }
@@ -57,6 +60,10 @@ export class WriteGroup {
   /** This controller aborts when the sink stops, or when all senders have left. */
   readonly #ended = new AbortController();
   readonly #members: (Member | undefined)[] = [];
+  /** The number of appends that are stored, or may be. */
+  #appendCount = 0;
+  /** The refusal by a rate limit at which the group gave up. No append follows it. */
+  #refusal: LogboomError | undefined;
 
   /** @param writes must have the same topic, token and routing */
   constructor(parts: WriteGroupParts, writes: readonly Write[]) {
@@ -209,13 +216,20 @@ export class WriteGroup {
       deadlineUnixMs,
       ownBatch: { contentCrc },
     };
-    const stored = await retrying(this.#parts, context, (attempt) =>
-      this.#parts.api.call('Append', request, attempt).catch((error: unknown) => {
+    const send = async (attempt: RequestContext): Promise<ResponseOf<'Append'>> => {
+      if (this.#refusal !== undefined) throw this.#refusal;
+      this.#appendCount += 1;
+      return this.#parts.api.call('Append', request, attempt).catch((error: unknown) => {
+        if (!isRateLimited(error)) throw error;
         // The debt is beyond the leader's credit. Later requests then wait, or are refused, before they take memory.
-        if (isRateLimited(error)) onThrottled(error.retryAfterMs ?? 0);
+        onThrottled(error.retryAfterMs ?? 0);
+        this.#appendCount -= 1;
+        // Once a part is stored, the group keeps its memory and tries on, because senders would send that part again.
+        if (this.#appendCount === 0 && this.#parts.isMemoryAwaited()) this.#refusal = error;
         throw error;
-      }),
-    );
+      });
+    };
+    const stored = await retrying(this.#parts, context, send, () => this.#refusal !== undefined);
     if (stored.throttleMs) onThrottled(stored.throttleMs);
     return stored.repeated;
   }

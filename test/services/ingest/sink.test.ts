@@ -209,3 +209,22 @@ test('a write beyond the credit of a rate limit gives up when others need its me
   expect(await write('other', 'c')).toMatchObject({ accepted: 1 });
   expect(isTransient(await slow)).toBe(true);
 });
+
+test('a write of which a part is stored waits for the rate limit, so that its sender stores nothing twice', async () => {
+  const { node } = await startTestNode();
+  let [appends, isBeyondCredit] = [0, true];
+  const call: Api['call'] = (name, request, context) => {
+    if (name !== 'Append' || (appends += 1) === 1 || !isBeyondCredit) return node.api.call(name, request, context);
+    return Promise.reject(new LogboomError('QUEUE_FULL', 'beyond the credit', { facts: { limit: 'rate_limit' } }));
+  };
+  const limits = { ...testLimits, records: { ...testLimits.records, batchRecordsMax: 1 } };
+  const { sink, write } = sinkOn({ call } as Api, [], { waitMs: 10_000_000, limits });
+  const release = await sink.reserve(1000);
+  const waiting = sink.reserve(1000);
+  const written = write('slow', 'a b').finally(release);
+  await expect.poll(() => appends).toBeGreaterThan(3);
+  isBeyondCredit = false;
+  expect(await written).toMatchObject({ accepted: 2 });
+  await waiting;
+  expect((await node.api.call('GetStream', { name: 'slow' }, {})).stream?.nextSeq).toBe(2);
+});
