@@ -30,9 +30,10 @@ export interface HttpAppendTotals {
 /** The semaphores that all streamed requests of a listener share. */
 export interface StreamSlots {
   readonly requests: Semaphore;
-  /** A stream gives its slot here up when a rate limit slows it, because it would keep other topics out for long. */
   readonly decompressors: Semaphore;
-  /** These slots bound the slowed streams. They are kept by the token or the topic whose limit may apply. */
+  /** A stream that a rate limit slows moves to one of these slots, because it would keep other topics out for long. */
+  readonly slowedDecompressors: Semaphore;
+  /** Each stream also has a slot of its limited token, or else of its topic, so that one limit cannot fill both kinds. */
   readonly decompressorsByLimit: Map<string, Semaphore>;
   readonly overdraft: Semaphore;
 }
@@ -42,12 +43,14 @@ const pieceBytes = 2 ** 20;
 const lingerMs = 100;
 /** Decompressors are limited, because their memory is outside the budget. */
 const decompressorsMax = 8;
+const slowedDecompressorsMax = 3 * decompressorsMax;
 
 /** Streamed requests may stay open indefinitely, so they get only half of the connections. */
 export function streamSlots(connectionsMax: number): StreamSlots {
   return {
     requests: new Semaphore(Math.ceil(connectionsMax / 2)),
     decompressors: new Semaphore(decompressorsMax),
+    slowedDecompressors: new Semaphore(slowedDecompressorsMax),
     decompressorsByLimit: new Map(),
     overdraft: new Semaphore(1),
   };
@@ -72,6 +75,7 @@ export class StreamedAppend {
   /** The exchange still has the memory of the first chunks, which may be all of the budget. */
   #isInHead = true;
   #hasWriteFailed = false;
+  /** This is set while the stream has one of the `decompressors`. */
   #decompressor: { readonly token: string | undefined; readonly release: () => void } | undefined;
   /** The signal aborts when the bytes that have come since the last piece have waited long enough. */
   #due: { readonly signal: AbortSignal; readonly timer: Timer } | undefined;
@@ -205,7 +209,7 @@ export class StreamedAppend {
     this.#memory.release();
     this.#reservedBytes = 0;
     const context = { authorization: this.#exchange.context.authorization, signal: this.#stop.signal };
-    if (this.#parts.sink.isThrottled(this.#request.topic, this.#decompressor?.token)) this.#decompressor?.release();
+    this.#makeWayIfSlowed();
     // The head holds memory that other senders need, so it is stored without waiting for a rate limit.
     if (!this.#isInHead) await this.#parts.sink.waitForRateLimit(this.#request.topic, context);
     await this.#reserve();
@@ -247,6 +251,16 @@ export class StreamedAppend {
     byLimit.set(owner, own);
     this.#takeSlot(own, `${why} of ${owner}`);
     this.#releases.push(() => void (own.used === 0 && byLimit.delete(owner)));
+  }
+
+  #makeWayIfSlowed(): void {
+    const decompressor = this.#decompressor;
+    if (decompressor === undefined || !this.#parts.sink.isThrottled(this.#request.topic, decompressor.token)) return;
+    const release = this.#slots.slowedDecompressors.tryAcquire(1);
+    if (release === undefined) return;
+    this.#releases.push(release);
+    decompressor.release();
+    this.#decompressor = undefined;
   }
 
   /** Returns the function that releases the slot before the request ends. */
