@@ -22,6 +22,7 @@ import type { Interval } from './windows.js';
 const stagesWithoutErrors: readonly Stage['type'][] = ['line-filter', 'drop', 'keep', 'decolorize'];
 const stagesWithoutConditions: readonly Stage['type'][] = [...stagesWithoutErrors, 'json', 'logfmt', 'unpack'];
 
+/** Loki keeps only these errors for a query that asks for them. Those of label filters and of `unwrap` still fail it. */
 const parserErrors: readonly string[] = ['JSONParserErr', 'LogfmtParserErr'];
 
 export const unwrapConversions: Record<
@@ -54,7 +55,7 @@ export class SampleCollector {
   readonly countsBytes: boolean;
   /** Whether a record that still has an error after the last stage may fail the query. */
   readonly mayFail: boolean;
-  /** As in Loki, a query that filters or groups by `__error__` counts the lines that do not parse. */
+  /** As in Loki, a query that reads `__error__` or groups by it counts the lines that do not parse. */
   readonly #asksForErrors: boolean;
   readonly #implied: ImpliedNames | undefined;
   readonly #unwrapFilters: readonly ReturnType<typeof compileLabelFilter>[];
@@ -82,9 +83,7 @@ export class SampleCollector {
     this.mayFail = range.log.stages.some((stage) => !harmless.includes(stage.type));
     this.#asksForErrors =
       (grouping.mode === 'by' && grouping.names.includes(errorLabel)) ||
-      [...range.log.stages, ...(range.unwrap?.filters ?? [])].some(
-        (stage) => stage.type === 'label-filter' && namesError(stage.filter),
-      );
+      [...range.log.stages, ...(range.unwrap?.filters ?? [])].some(readsError);
     this.#implied = impliedNamesOf(text);
     this.#unwrapFilters = range.unwrap?.filters.map((stage) => compileLabelFilter(text, stage)) ?? [];
   }
@@ -231,6 +230,14 @@ export class SampleCollector {
     }
     return child;
   }
+}
+
+function readsError(stage: Stage): boolean {
+  const inTemplate = (template: string): boolean => /\{\{[^}]*\.__error__\b/.test(template);
+  if (stage.type === 'label-filter') return namesError(stage.filter);
+  if (stage.type === 'line-format') return inTemplate(stage.template);
+  if (stage.type !== 'label-format') return false;
+  return stage.assignments.some((each) => ('from' in each ? each.from === errorLabel : inTemplate(each.template)));
 }
 
 function namesError(filter: LabelFilter): boolean {

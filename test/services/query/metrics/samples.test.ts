@@ -30,6 +30,8 @@ describe('errors of stages', () => {
     ['sum_over_time({} | json | unwrap v [1m])', /SampleExtractionErr \(v="many" is not a number\).*after the unwrap/],
     ['sum_over_time({} | json | unwrap v | topic > 1 [1m])', /LabelFilterErr.*after the unwrap/],
     ['sum(count_over_time({} | json | __error__="" | v > 0 [1m]))', /LabelFilterErr/],
+    ['sum by (__error__) (count_over_time({} | json | v > 0 [1m]))', /LabelFilterErr/],
+    ['sum(count_over_time({} | json | line_format "a.__error__" [1m]))', /JSONParserErr/],
     ['sum without (__error__) (count_over_time({} | json [1m]))', /JSONParserErr/],
     ['sum(rate({} | json | __error__!="" [1m])) / sum by (v) (rate({} | json [1m]))', /JSONParserErr/],
   ])('fail %s', async (text, message) => {
@@ -46,6 +48,11 @@ describe('errors of stages', () => {
     ['sum(count_over_time({} | json | __error__!="" [1m]))', [': 1']],
     ['sum(bytes_over_time({} | json | v="1" or __error__=~"JSON.*" [1m]))', [': 14']],
     ['sum by (__error__) (count_over_time({} |= "plain" | json [1m]))', ['__error__=JSONParserErr: 1']],
+    [
+      'sum by (why) (count_over_time({} |= "plain" | json | label_format why="{{.__error__}}" [1m]))',
+      ['why=JSONParserErr: 1'],
+    ],
+    ['sum(count_over_time({} | json | line_format "{{ .__error__ }}" |= "JSON" [1m]))', [': 1']],
     ['count(sum by (__error__) (count_over_time({} | json [1m])))', [': 2']],
     ['sum(count_over_time({} |= "many" | logfmt --strict | __error__="LogfmtParserErr" [1m]))', [': 1']],
   ])('do not fail %s', async (text, expected) => {
