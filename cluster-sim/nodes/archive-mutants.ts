@@ -92,6 +92,11 @@ function withOverrides(
     },
     archive: overrides.archive ?? ((partitionId) => repository.archive(partitionId)),
     readable: (partitionId) => repository.readable(partitionId),
+    get pin() {
+      return repository.pin;
+    },
+    noteOtherHistory: (archive) => repository.noteOtherHistory(archive),
+    inherited: (partitionId) => repository.inherited(partitionId),
     takeSlot: (signal) => repository.takeSlot(signal),
   };
 }

@@ -125,5 +125,6 @@ function describeEntry({ kind, data }: Pick<RaftEntry, 'kind' | 'data'>): string
   if (!isPartitionCommand(data)) return 'a command';
   const command = decodePartitionCommand(data);
   if (command.type === 'checkpoint') return 'a checkpoint for a snapshot';
+  if (command.type === 'claim') return `claim ${command.number} on the repository`;
   return `archived up to ${command.archivedLsn}, logs may be trimmed to ${command.trimPoint}`;
 }

@@ -28,6 +28,7 @@ export type {
   CreatedSnapshot,
   Diagnosis,
   Finding,
+  ForkedHistory,
   Growth,
   Limits,
   MemberInfo,

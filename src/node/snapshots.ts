@@ -15,6 +15,7 @@ const retryMs = { min: secondMs, max: 60 * secondMs };
 const connectGraceMs = 10 * secondMs;
 const clustersNamedMax = 5;
 const notShared = 'the nodes see different snapshot repositories';
+const leftBehind = 'the repository still has histories from which this cluster has forked';
 const besideOthers = 'this cluster is new to a repository that has snapshots of other clusters';
 const emptyBesideOthers = 'this cluster has no streams, and its repository has snapshots of other clusters';
 
@@ -50,6 +51,7 @@ export function connectRepository(
       clusters: others.ids,
     });
   };
+  let left: readonly string[] = [];
   const writes = new WriteCheck(environment);
   const connection = new RepositoryConnection(environment, {
     clusterId,
@@ -63,6 +65,7 @@ export function connectRepository(
       writes.watch(store);
       // This check must run before this node can write a snapshot, after which its cluster no longer looks new.
       if (others === undefined) await lookForOthers(repository, signal);
+      left = await stillThere(repository, pin?.().histories.slice(1) ?? [], signal).catch(() => left);
       return repository;
     },
     checkEveryMs,
@@ -77,9 +80,12 @@ export function connectRepository(
     problem: () => {
       if (connection.isConnecting && clock.monotonicMs() - startedMs < connectGraceMs) return undefined;
       if (connection.mismatch !== '') return { code: 'MISMATCH', message: connection.mismatch, details: {} };
+      if (connection.divergence !== '') return { code: 'OTHER_HISTORY', message: connection.divergence, details: {} };
       if (connection.problem !== '') return { code: 'UNUSABLE', message: connection.problem, details: {} };
       if (writes.problem !== '') return { code: 'UNUSABLE', message: writes.problem, details: {} };
       if (pin?.().isPrivate === true) return { code: 'PRIVATE', message: notShared, details: {} };
+      if (left.length > 0)
+        return { code: 'HISTORIES_LEFT', message: leftBehind, details: { histories: left.join(',') } };
       return others?.isNew === true ? causeOf('OTHER_CLUSTERS', besideOthers, others) : undefined;
     },
     problemIfEmpty: () => causeOf('EMPTY_BESIDE_OTHERS', emptyBesideOthers, others),
@@ -89,6 +95,15 @@ export function connectRepository(
       await store?.close();
     },
   };
+}
+
+async function stillThere(
+  repository: SnapshotRepository,
+  prefixes: readonly string[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const areThere = await Promise.all(prefixes.map((prefix) => repository.hasObjectsOf(prefix, { signal })));
+  return prefixes.filter((_, at) => areThere[at]);
 }
 
 interface OtherClusters {
@@ -105,12 +120,13 @@ async function otherClusters(
 ): Promise<OtherClusters> {
   const hasSnapshots = async (id: string): Promise<boolean> => (await repository.partitions(id, { signal })).length > 0;
   const all = await repository.clusters({ signal });
-  const isNew = !all.includes(clusterId);
+  const isOwn = (id: string): boolean => id === clusterId || id.startsWith(`${clusterId}.`);
+  const isNew = !all.some(isOwn);
   const ids: string[] = [];
   // A cluster that has just been restored has stored only its plan.
   if (!isNew && !(await hasSnapshots(clusterId))) return { ids, isNew };
   for (const id of all) {
-    if (id !== clusterId && (await hasSnapshots(id))) ids.push(id);
+    if (!isOwn(id) && (await hasSnapshots(id))) ids.push(id);
     if (ids.length === clustersNamedMax) break;
   }
   return { ids, isNew };

@@ -30,6 +30,7 @@ Examples:
   addCreate(snapshot, io);
   addList(snapshot, io);
   addAdopt(snapshot, io);
+  addFork(snapshot, io);
   addVerifyCommand(snapshot, io);
   addRestoreCommand(snapshot, io);
 }
@@ -214,6 +215,38 @@ async function adopt(io: CommandIo, options: AdoptOptions): Promise<void> {
       await output.write(`the cluster uses repository ${repositoryId} already\n`);
     else await output.write(`the cluster uses repository ${repositoryId} now; run \`logboom snapshot create --all\`\n`);
   });
+}
+
+function addFork(snapshot: Command, io: CommandIo): void {
+  const command = snapshot
+    .command('fork')
+    .description('give a backup that was put back, or a clone, a history of its own')
+    .addHelpText(
+      'after',
+      `
+Moves this copy of the cluster to a new prefix in the repository, and takes a
+snapshot of every partition there. That copies the history which has left the
+disks, so it may take long. Appends and reads continue, and the old prefix is
+not changed. If the command is interrupted, run it again.
+
+Examples:
+  logboom snapshot fork
+`,
+    )
+    .action((options: CommonOptions) => fork(io, options));
+  withCommonOptions(command, io, ['text', 'json']);
+}
+
+async function fork(io: CommandIo, options: CommonOptions): Promise<void> {
+  const { signal, format, output } = makeContext(io, options.output);
+  await withClient(options, async (client) => {
+    const { history, previousHistory } = await client.cluster.forkHistory({ signal });
+    if (format === 'json') await output.write(toJsonLine({ history, previousHistory }));
+    else await output.write(`forked from ${previousHistory}; restore this history with --cluster ${history}\n`);
+  });
+  // The other nodes learn of the fork a moment after the metadata leader.
+  await sleep(pollMs, undefined, { signal });
+  await create(io, undefined, { ...options, all: true });
 }
 
 function addList(snapshot: Command, io: CommandIo): void {

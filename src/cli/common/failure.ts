@@ -112,6 +112,8 @@ const hints: Readonly<Record<string, string>> = {
     'Set snapshots.repository on every node, to one location that all nodes can access; see docs/operate/snapshots.md.',
   REPOSITORY_MISMATCH:
     'Mount the cluster’s repository. After a move or a loss, run `logboom snapshot adopt-repository`: see "Moving the repository" in docs/operate/recovery.md.',
+  HISTORY_DIVERGED:
+    'To keep this copy, run `logboom snapshot fork`; see "A backup was put back, or a clone runs" in docs/operate/recovery.md.',
   REPOSITORY_UNAVAILABLE:
     'Fix the cause, unless it passes by itself; the node keeps retrying. See docs/operate/object-storage.md.',
   REPOSITORY_REFUSED:

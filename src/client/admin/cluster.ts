@@ -19,6 +19,7 @@ export type SnapshotInfo = messages.Snapshot;
 export type CreatedSnapshot = messages.CreateSnapshotResponse;
 export type SnapshotList = messages.ListSnapshotsResponse;
 export type AdoptedRepository = messages.AdoptRepositoryResponse;
+export type ForkedHistory = messages.ForkHistoryResponse;
 export type LeadershipTransfer = messages.TransferLeadershipResponse;
 export type TrimOutcome = messages.TrimResponse;
 
@@ -189,6 +190,16 @@ export class Cluster {
   ): Promise<AdoptedRepository> {
     const { allowEmpty = false, ...call } = options;
     return this.#connection.unary(methods.AdoptRepository, { allowEmpty }, { ...call, idempotent: true });
+  }
+
+  /**
+   * Gives this copy of the cluster a prefix of its own in the repository. Take a snapshot of each partition afterwards,
+   * which copies the history that has left the disks.
+   *
+   * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED
+   */
+  async forkHistory(options: CallOptions = {}): Promise<ForkedHistory> {
+    return this.#connection.unary(methods.ForkHistory, {}, { ...options, idempotent: true });
   }
 
   /** Trims a partition's Raft log as far as is safe now. With `dryRun`, the call only reports what it would do. */

@@ -32,9 +32,9 @@ export type * from './commands/commands.js';
 export { expectApplied, MetadataMachine, tableTopic } from './metadata-machine.js';
 
 export { presentNodes } from './present-nodes.js';
-export { hasPrivateRepositories, repositoryOfCluster } from './repository-pin.js';
+export { hasPrivateRepositories, historiesOf, repositoryOfCluster, repositoryOfNode } from './repository-pin.js';
 export { isNeededForQuorum } from './commands/replica-edits.js';
-export { clusterSettings, settingRules } from './common/settings.js';
+export { clusterSettings, forksSetting, settingRules } from './common/settings.js';
 export { initialSlotPattern, partitionsOfSlots } from './common/slots.js';
 
 export { initialPlacement } from './placement/initial-placement.js';

@@ -1,5 +1,6 @@
 /** Derives from the table which snapshot repository is the cluster's (safety rule "A cluster knows its repository"). */
-import type { ClusterState } from './common/types.js';
+import { forksSetting } from './common/settings.js';
+import type { ClusterState, NodeView } from './common/types.js';
 import { presentNodes } from './present-nodes.js';
 
 type Table = Pick<ClusterState, 'nodes' | 'repositoryId'>;
@@ -20,6 +21,14 @@ export function hasPrivateRepositories(table: Table): boolean {
   return table.repositoryId === '' && recordedIds(table).filter((id) => id !== '').length > 1;
 }
 
-const recordedIds = (table: Table): string[] => [
-  ...new Set(presentNodes(table).map(({ repositoryId }) => repositoryId)),
-];
+/** Returns the prefixes of the cluster's histories in the repository, the current one first. */
+export function historiesOf({ clusterId, settings }: Pick<ClusterState, 'clusterId' | 'settings'>): string[] {
+  const forks = settings.get(forksSetting)?.value.split(' ') ?? [];
+  return [...forks.map((forkId) => `${clusterId}.${forkId}`), clusterId];
+}
+
+/** A node that has found another history records its prefix after the id. */
+export const repositoryOfNode = ({ repositoryId }: Pick<NodeView, 'repositoryId'>): string =>
+  repositoryId.split(' ')[0] ?? '';
+
+const recordedIds = (table: Table): string[] => [...new Set(presentNodes(table).map(repositoryOfNode))];

@@ -9,6 +9,7 @@ import {
 } from './gc/collector.js';
 import { confirmationOf, encodeConfirmation } from './format/confirmation.js';
 import { corrupt, onObject } from './common/failures.js';
+import { Claims } from './write/claims.js';
 import { FreshChunks } from './write/fresh-chunks.js';
 import type { SnapshotTools } from './common/options.js';
 import type { Manifest, ManifestEntry, ManifestSegment, WrittenSnapshot } from './common/types.js';
@@ -28,6 +29,7 @@ export class PartitionArchive extends ArchivedObjects {
   readonly requireSameRepository: (options: ObjectOptions) => Promise<void>;
   /** The objects of segments that the last `readBack` found in an archive class, by their names in the manifest. */
   inArchiveClass: ReadonlySet<string> | undefined;
+  readonly claims: Claims = new Claims(this);
   readonly #fresh: FreshChunks;
 
   constructor(

@@ -22,4 +22,6 @@ export type * from './common/types.js';
 export { removeDamaged, verifyArchive, type ArchiveVerification } from './read/verification.js';
 export type { WriteSnapshotParts } from './write/writer.js';
 export { isLiveEntry } from './common/liveness.js';
+export type { Claim } from './format/claim.js';
+export type { StoredClaim } from './write/claims.js';
 export { restorePlanName } from './format/names.js';

@@ -82,6 +82,12 @@ export class SnapshotRepository {
     return folders.filter(isClusterId);
   }
 
+  async hasObjectsOf(clusterId: string, options: ObjectOptions = {}): Promise<boolean> {
+    const { store } = this.#tools;
+    const prefix = `${clusterId}/`;
+    return (await onObject(store, prefix, () => store.list(prefix, { ...options, limit: 1 }))).length > 0;
+  }
+
   /** The cluster's partitions that have any object in the repository, ascending. */
   async partitions(clusterId: string, options: ObjectOptions = {}): Promise<PartitionId[]> {
     const folders = await foldersBelow(this.#tools.store, `${clusterId}/`, options);

@@ -426,6 +426,11 @@ export const methodTable: MethodTable = {
     route: routes.metadataLeader({ isIdempotent: true }),
     handle: ({ repository }, request, context) => repository.adopt(request, context),
   },
+  ForkHistory: {
+    requires: onCluster('admin'),
+    route: routes.metadataLeader({ isIdempotent: true }),
+    handle: ({ repository }, _request, context) => repository.fork(context),
+  },
   Trim: {
     requires: onCluster('admin'),
     route: routes.partitionLeader({ isIdempotent: true }),

@@ -10,6 +10,7 @@ import type { Manifest, PartitionArchive, SnapshotRepository } from '../../core/
 import { restoreSalt } from '../../core/streams/index.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
+import { describeHistories, excludedHistory } from './histories.js';
 import type { PlannedPartition, RestorePlan, SkippedSnapshot } from './plan.js';
 
 export interface PlanOptions {
@@ -73,7 +74,7 @@ export async function findRestoreRefusal(
     await planPartitions(repository, layout, assumedPartitions ?? layout.lastPartition, options);
     return undefined;
   } catch (error) {
-    const refusals = ['SNAPSHOT_NOT_FOUND', 'CONFIGURATION_INVALID'];
+    const refusals = ['SNAPSHOT_NOT_FOUND', 'CONFIGURATION_INVALID', 'INVALID_ARGUMENT'];
     if (!isLogboomError(error) || !refusals.includes(error.reason)) throw error;
     return { error, assumedPartitions };
   }
@@ -133,9 +134,10 @@ async function onlyCluster(repository: SnapshotRepository, signal: AbortSignal):
     });
   }
   if (others.length === 0) return only;
+  const described = await describeHistories(repository, clusters, signal);
   throw new LogboomError(
     'INVALID_ARGUMENT',
-    `${repository.description} has snapshots of clusters ${clusters.join(', ')}: choose one with --cluster`,
+    `${repository.description} has snapshots of clusters ${described.join(', ')}: choose one with --cluster`,
     { facts: { clusters: clusters.join(' ') } },
   );
 }
@@ -151,9 +153,16 @@ async function chooseSnapshot(
 ): Promise<Choice> {
   const confirmed = await archive.confirmations({ signal });
   const skipped: SkippedSnapshot[] = [];
-  for (const { name, lsn } of await archive.manifests({ signal })) {
+  const manifests = await archive.manifests({ signal });
+  const excluded = await excludedHistory(
+    archive,
+    manifests.filter(({ name }) => confirmed.has(name)),
+    { without, signal },
+  );
+  for (const { name, lsn } of manifests) {
     const skip = (problem: string): void => void skipped.push({ manifest: name, lsn, problem });
     if (without.includes(name)) skip('excluded by --without');
+    else if (excluded.has(name)) skip('of the history that --without excludes');
     else if (!confirmed.has(name)) skip('no majority has confirmed it');
     else {
       try {

@@ -136,6 +136,14 @@ test('golden file', () => {
   expect(formats).toEqual(JSON.parse(readFileSync(path, 'utf8')));
 });
 
+test('a fork needs the fourth feature level', () => {
+  const command = { type: 'fork-history', forkId: '0a1b2c3d', expectedVersion: 5 } as const;
+  const entry = encodeCommand(command, { timeMs: 12, featureLevel: 4 });
+  expect(hex(entry)).toBe('010e0000000d94010ca8306131623263336405');
+  expect(decodeCommand(entry)).toEqual({ timeMs: 12, command });
+  expect(() => encodeCommand(command, { timeMs: 12, featureLevel: 3 })).toThrow('needs feature level 4');
+});
+
 describe('what is encoded is decoded', () => {
   test.each(Object.entries(commands))('%s', (_name, command) => {
     expect(decodeCommand(encodeCommand(command, { timeMs: 12.9 }))).toEqual({ timeMs: 12, command });

@@ -120,6 +120,7 @@ const expected: Readonly<
   ReplaceNode: { cluster: ['admin'] },
   MovePartition: { cluster: ['admin'] },
   AdoptRepository: { cluster: ['admin'] },
+  ForkHistory: { cluster: ['admin'] },
   SetClusterSetting: { cluster: ['admin'] },
 };
 
@@ -206,6 +207,7 @@ const requests: Readonly<Record<MethodName, (stream: string) => object>> = {
   ReplaceNode: () => ({ node: 1 }),
   MovePartition: () => ({ partition: 1, fromNode: 1, toNode: 2 }),
   AdoptRepository: () => ({}),
+  ForkHistory: () => ({}),
   SetClusterSetting: () => ({ name: 'moves-max', value: '1' }),
 };
 

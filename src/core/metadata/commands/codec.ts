@@ -8,6 +8,7 @@ import { refused } from './apply-context.js';
 import type { ApplyContext, CommandDefinition, CommandVerdict } from './apply-context.js';
 import type { MetadataCommand } from './commands.js';
 import { drainNode } from './drain-node.js';
+import { forkHistory } from './fork-history.js';
 import { initializeCluster } from './initialize-cluster.js';
 import { raiseFeatureLevel } from './raise-feature-level.js';
 import { registerNode } from './register-node.js';
@@ -39,6 +40,7 @@ const definitions: { readonly [Type in MetadataCommand['type']]: CommandDefiniti
   'set-setting': setSetting,
   'raise-feature-level': raiseFeatureLevel,
   'set-repository': setRepository,
+  'fork-history': forkHistory,
 };
 
 const nothing = new Uint8Array(0);

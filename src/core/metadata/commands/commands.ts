@@ -119,6 +119,15 @@ export interface SetRepositoryCommand {
   readonly expectedRepositoryId: string;
 }
 
+/** Gives the cluster a new prefix in the snapshot repository. */
+export interface ForkHistoryCommand {
+  readonly type: 'fork-history';
+  /** 8 random hexadecimal digits, which follow the cluster's id in the prefix. */
+  readonly forkId: string;
+  /** The table version of the last fork, or 0. */
+  readonly expectedVersion: number;
+}
+
 export type MetadataCommand =
   | InitializeClusterCommand
   | RegisterNodeCommand
@@ -132,4 +141,5 @@ export type MetadataCommand =
   | ReplicaRemovedCommand
   | SetSettingCommand
   | RaiseFeatureLevelCommand
-  | SetRepositoryCommand;
+  | SetRepositoryCommand
+  | ForkHistoryCommand;

@@ -1,4 +1,4 @@
-import { clusterSettings, settingProblem } from '../common/settings.js';
+import { clusterSettings, forksSetting, settingProblem } from '../common/settings.js';
 import type { RefusedResult } from '../common/types.js';
 import { accepted, refused, versionRefusal } from './apply-context.js';
 import type { ApplyContext, CommandDefinition } from './apply-context.js';
@@ -23,8 +23,8 @@ export const setSetting: CommandDefinition<SetSettingCommand> = {
     const { draft } = context;
     const { name, value } = command;
     const current = draft.settings.get(name);
-    if (value !== undefined) {
-      const problem = settingProblem(name, value, draft.cluster?.featureLevel ?? 0);
+    if (value !== undefined || (name === forksSetting && current !== undefined)) {
+      const problem = settingProblem(name, value ?? '', draft.cluster?.featureLevel ?? 0);
       if (problem !== undefined) return refused('CONFIGURATION_INVALID', problem, { setting: name });
     }
     if (current?.value === value) return accepted;

@@ -19,6 +19,9 @@ export interface ClusterSettings {
   readonly featureLevelMax: number;
 }
 
+/** The ids of the cluster's forks, newest first. They are stored like a setting, but only `fork-history` changes them. */
+export const forksSetting = '@forks';
+
 interface SettingRule {
   readonly name: string;
   readonly field: keyof ClusterSettings;

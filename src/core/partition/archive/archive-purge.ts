@@ -13,6 +13,7 @@ import type { ReplicaStatus } from '../common/types.js';
 import type { ArchivedSegments } from './archived-segments.js';
 import { noRepository, type Archiver } from './archiver.js';
 import type { ArchivingContext } from './archiving-context.js';
+import type { HistoryGuard } from './history-guard.js';
 import { PurgeRounds } from './purge-rounds.js';
 import type { RepositoryAccess } from './repository-access.js';
 import type { SpacePressure } from './space-pressure.js';
@@ -20,6 +21,7 @@ import type { TrimProposer } from './trim-proposer.js';
 
 export interface ArchivePurgeParts extends ArchivingContext {
   readonly archiver: Pick<Archiver, 'ended' | 'snapshotOfLive' | 'lastFailure'>;
+  readonly history: Pick<HistoryGuard, 'verify' | 'awaitNoObjection'>;
   readonly repairs: Pick<ArchivedSegments, 'ended'>;
   readonly trimProposer: Pick<TrimProposer, 'holds'>;
   readonly pressure: Pick<SpacePressure, 'onAsked' | 'askToPurge'>;
@@ -85,7 +87,9 @@ export class ArchivePurge {
     const { repository, partitionId } = this.#parts;
     const hasNone =
       repository === undefined ||
-      (repository.problem === '' && repository.archive(partitionId).tools.store.oldVersions === undefined);
+      (repository.problem === '' &&
+        repository.inherited(partitionId).length === 0 &&
+        repository.archive(partitionId).tools.store.oldVersions === undefined);
     if (hasNone) return { isDone: true, waitsFor: '', remains: '' };
     return { ...this.#ofVersions.progress(lsn), remains: this.#remains };
   }
@@ -117,6 +121,7 @@ export class ArchivePurge {
       report(holds.length === 0 ? 'is trimming its Raft log' : `cannot trim its Raft log yet: ${holdsText(holds)}`);
       await this.#pause();
     }
+    await this.#parts.history.awaitNoObjection(archive, report);
     report('is deleting its older snapshots');
     const manifest = await committed.verify(this.#repository, archived);
     await sweep(archive, inventory, { keptLsn: archivedLsn, signal }, manifest);
@@ -139,6 +144,7 @@ export class ArchivePurge {
       pressure.askToPurge(afterInventory);
       await this.#pause();
     }
+    await this.#parts.history.verify(archive, signal);
     await sweep(archive, inventory, rule, await archive.readBack(committed.state.manifest, { signal }));
     return lsn;
   }
@@ -149,8 +155,26 @@ export class ArchivePurge {
     const archive = this.#repository.archive(partitionId);
     const { archivedLsn, manifest } = committed.state;
     const archived = archivedLsn === 0 ? undefined : await archive.read(manifest, { signal });
-    this.#remains = await removeOldVersions(archive, { keptLsn: lsn, signal }, archived);
+    await this.#parts.history.verify(archive, signal);
+    const hasVersions = archive.tools.store.oldVersions !== undefined;
+    const ofVersions = hasVersions ? await removeOldVersions(archive, { keptLsn: lsn, signal }, archived) : '';
+    this.#remains = [ofVersions, ...(await this.#inLeftHistories())].join(' ').trim();
     return lsn;
+  }
+
+  /** Another copy of the cluster may use a history that this one has left, so a purge only names it. */
+  async #inLeftHistories(): Promise<string[]> {
+    const { partitionId, signal } = this.#parts;
+    const sentences: string[] = [];
+    for (const left of this.#repository.inherited(partitionId)) {
+      const { chunks, segments } = await takeInventory(left, { signal });
+      if (chunks.length + segments.length === 0) continue;
+      sentences.push(
+        `The history ${left.clusterId}/ in ${left.tools.store.description}, from which this cluster has forked, may have the ` +
+          'records: delete that prefix, or erase them in the copy that uses it.',
+      );
+    }
+    return sentences;
   }
 
   get #repository(): RepositoryAccess {

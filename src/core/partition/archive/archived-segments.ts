@@ -84,20 +84,33 @@ export class ArchivedSegments {
   }
 
   /**
-   * Reads the segment from any object that holds it.
+   * Reads the segment from any object that holds it, also in a history from which the cluster has forked.
    * @throws LogboomError SNAPSHOT_NOT_FOUND, SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ...
    */
   async readAny(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
     let failure = new LogboomError('SNAPSHOT_NOT_FOUND', 'it has no copy');
-    for (const copy of await this.archive.copiesOf(segment, { signal })) {
-      try {
-        return await this.read(copy, signal);
-      } catch (error) {
-        if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
-        failure = error;
+    const { partitionId, repository } = this.#parts;
+    const own = this.archive;
+    for (const archive of [own, ...(repository?.inherited(partitionId) ?? [])]) {
+      for (const copy of await archive.copiesOf(segment, { signal })) {
+        try {
+          return await (archive === own ? this.read(copy, signal) : archive.readSegment(copy, signal));
+        } catch (error) {
+          if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
+          failure = error;
+        }
       }
     }
     throw failure;
+  }
+
+  /** Whether this is the first snapshot after a fork, and the history before it is here but lacks the segment. */
+  async wasLostBeforeFork(segment: SegmentRef, signal: AbortSignal): Promise<boolean> {
+    const { partitionId, repository } = this.#parts;
+    const inherited = repository?.inherited(partitionId) ?? [];
+    const lsns = await Promise.all(inherited.map(({ claims }) => claims.confirmedLsn({ signal })));
+    if (lsns.every((lsn) => lsn === 0) || (await this.archive.claims.confirmedLsn({ signal })) > 0) return false;
+    return (await this.readAny(segment, signal).catch(unlessUnusable)) === undefined;
   }
 
   /** @throws LogboomError SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ... */

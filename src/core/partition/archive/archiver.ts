@@ -17,7 +17,7 @@ import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, PartitionId, Term } from '../../../lib/base/ids.js';
 import type { LogicalView, StateScan } from '../../../lib/base/state-machine.js';
 import type { ConfState } from '../../raft/types.js';
-import type { SnapshotFacts } from '../../snapshot/index.js';
+import type { SnapshotFacts, WriteSnapshotParts } from '../../snapshot/index.js';
 import type { StateSnapshot } from '../../state-store/common/types.js';
 import type { ArchiveState } from '../common/archive-state.js';
 import type { ArchivingMetrics } from '../common/archiving-metrics.js';
@@ -27,6 +27,7 @@ import type { SnapshotInProgress } from '../common/types.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import type { ArchivingContext } from './archiving-context.js';
 import type { GarbageCollection } from './garbage-collection.js';
+import type { HistoryGuard } from './history-guard.js';
 import type { SnapshotSchedule } from './snapshot-schedule.js';
 import type { SnapshotThrottle } from './snapshot-throttle.js';
 
@@ -42,6 +43,8 @@ export interface ArchiverParts extends ArchivingContext {
   readonly schedule: SnapshotSchedule;
   readonly collection: Pick<GarbageCollection, 'tick' | 'ended'>;
   readonly throttle: SnapshotThrottle;
+  readonly history: Pick<HistoryGuard, 'claim'>;
+  readonly wasLostBeforeFork: NonNullable<WriteSnapshotParts['wasLostBeforeFork']>;
   readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
   readonly metrics: ArchivingMetrics;
   readonly segments: Pick<ReplicaSegments, 'files' | 'load'>;
@@ -221,12 +224,14 @@ export class Archiver {
       this.#inProgress = { lsn, progress: undefined };
       let name: string;
       try {
+        await this.#parts.history.claim(archive, signal);
         const written = await archive.write({
           state,
           view: await this.#parts.logicalView(state),
           facts: { lsn, term, confState, stateHash: state.stateHash, replicaId: replica.replicaId, ...facts },
           loadSegment: (segment, loading) => this.#parts.segments.load(segment, loading),
           hasFile: (segment) => this.#parts.segments.files.takesSpace(segment),
+          wasLostBeforeFork: this.#parts.wasLostBeforeFork,
           remoteLsn: committed.remoteLsn,
           isFirst: committed.state.archivedLsn === 0,
           signal,

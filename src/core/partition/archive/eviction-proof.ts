@@ -1,17 +1,19 @@
 /**
  * Proves, on any replica, that the archived snapshot may hold the only copy of its segments. This takes what a trim
  * takes: every voter's node can read the snapshot, and it has just been read back. The cluster must also have pinned the
- * repository.
+ * repository, and no other history may have written there.
  */
 import { orAborted } from '../../../lib/async/abort.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import { unlessUnusable } from '../../snapshot/index.js';
 import type { ArchivingContext } from './archiving-context.js';
+import type { HistoryGuard } from './history-guard.js';
 import type { RepositoryAccess } from './repository-access.js';
 import { silenceMs, type VoterAccess } from './voter-access.js';
 
 export interface EvictionProofParts extends ArchivingContext {
   readonly voters: VoterAccess;
+  readonly history: Pick<HistoryGuard, 'verify'>;
 }
 
 /** The outcome of an attempt is reused for a while, because a proof lists all objects and many files may be due. */
@@ -48,6 +50,7 @@ export class EvictionProof {
     const heard = await voters.ask(repositoryId, lsn);
     const archive = repository.archive(partitionId);
     await archive.requireSameRepository({ signal });
+    await this.#parts.history.verify(archive, signal);
     const isWhole = (await archive.readBack(manifest, { signal }).catch(unlessUnusable)) !== undefined;
     const isProved = isWhole && repository.isPinned && voters.unverified(repositoryId, heard).length === 0;
     const untilMs = environment.clock.monotonicMs() + (isProved ? options.verifyAccessMs : silenceMs);

@@ -8,17 +8,20 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import { CollectionMemory, type ManifestEntry } from '../../snapshot/index.js';
 import type { ArchivingContext } from './archiving-context.js';
 import type { BootstrapHolds } from './bootstrap-holds.js';
+import type { HistoryGuard } from './history-guard.js';
 import type { RepositoryAccess } from './repository-access.js';
 
 export interface GarbageCollectionParts extends ArchivingContext {
   readonly bootstrapHolds: Pick<BootstrapHolds, 'isAnyFetching'>;
+  readonly history: Pick<HistoryGuard, 'verify'>;
   /** Requests a repair of the object that the manifest references for this segment. */
   readonly onDamagedSegment: (id: number) => void;
 }
 
 export class GarbageCollection {
   readonly #parts: GarbageCollectionParts;
-  readonly #memory = new CollectionMemory();
+  #memory = new CollectionMemory();
+  #observedPlace = '';
   /**
    * The interval of scans that delete nothing. A scan reads all manifests, so the interval is long, but well below half
    * the grace period.
@@ -76,9 +79,16 @@ export class GarbageCollection {
 
   async #collect(repository: RepositoryAccess, isScanOnly: boolean): Promise<void> {
     const { partitionId, environment, options, committed, signal } = this.#parts;
-    if (!isScanOnly) await this.#verifyArchived(repository);
-    const { manifestsKept: keep, hoursKept: keepHourly, graceMs } = options;
     const archive = repository.archive(partitionId);
+    if (!isScanOnly) {
+      await this.#parts.history.verify(archive, signal);
+      await this.#verifyArchived(repository);
+    }
+    // What was seen unused in another repository or prefix says nothing about this one.
+    const place = `${archive.tools.repositoryId}/${archive.clusterId}`;
+    if (place !== this.#observedPlace) this.#memory = new CollectionMemory();
+    this.#observedPlace = place;
+    const { manifestsKept: keep, hoursKept: keepHourly, graceMs } = options;
     const isPinned = (manifest: ManifestEntry): boolean => this.#isPinned(manifest);
     const rule = { keep, keepHourly, graceMs, isPinned, archived: committed.state.manifest };
     const report = await archive.collect(this.#memory, { ...rule, isScanOnly, signal });

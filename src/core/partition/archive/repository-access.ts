@@ -22,7 +22,8 @@ export interface RepositoryAccess {
   /**
    * The repository id to record in the metadata, where it counts while this node is unreachable. It equals
    * `seenId`, but is empty while the repository lacks a snapshot that one of the node's groups relies on. The id
-   * alone proves too little, because a copy of the repository has the same id.
+   * alone proves too little, because a copy of the repository has the same id. If the cluster's prefix holds another
+   * history, a space and the prefix follow the id, which stops all nodes.
    */
   readonly recordableId: string;
   /** Records whether a check found the partition's archived snapshot in the repository. */
@@ -31,7 +32,13 @@ export interface RepositoryAccess {
   readonly problem: string;
   /** Resolves when the first check after the start has succeeded or failed. */
   readonly firstCheck: Promise<unknown>;
-  /** @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_MISMATCH */
+  /** The pin is undefined for replicas that run without a cluster's metadata. */
+  readonly pin: RepositoryPin | undefined;
+  /** Records that another copy of the cluster has written to the archive's prefix. That is a `problem` until a fork. */
+  noteOtherHistory(archive: PartitionArchive): void;
+  /** The partition's archives in the histories from which the cluster has forked, newest first. They are only read. */
+  inherited(partitionId: PartitionId): readonly PartitionArchive[];
+  /** @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_MISMATCH, HISTORY_DIVERGED */
   archive(partitionId: PartitionId): PartitionArchive;
   /**
    * Like `archive`, but the repository need not be the cluster's, so the caller must not write or delete. A segment is
@@ -46,8 +53,16 @@ export interface RepositoryAccess {
 
 /** What the cluster's metadata says about its repository. */
 export interface RepositoryPin {
-  /** The id is empty while the cluster has no repository, or this node has no metadata. */
+  /** Whether this node has the metadata yet. */
+  readonly isKnown: boolean;
+  /** The id is empty while the cluster has no repository. */
   readonly repositoryId: string;
+  /** The prefixes of the cluster's histories, the current one first. It is empty before the metadata is known. */
+  readonly histories: readonly string[];
+  /** The `recordableId` that the metadata has of each node. */
+  readonly records: readonly string[];
+  /** Whether the cluster's feature level allows claims. */
+  readonly mayClaim: boolean;
 }
 
 export interface RepositoryConnectionOptions {
@@ -65,6 +80,8 @@ export interface RepositoryConnectionOptions {
   readonly snapshotsMax: number;
 }
 
+const recordOf = (repositoryId: string, divergedPrefix: string): string => `${repositoryId} ${divergedPrefix}`;
+
 const checksMissedMax = 3;
 const notReachedYet = 'the snapshot repository has not been reached yet';
 
@@ -72,6 +89,16 @@ const notReachedYet = 'the snapshot repository has not been reached yet';
 export function repositoryProblemOf(error: unknown): string {
   const message = error instanceof Error ? error.message : String(error);
   return message.replaceAll(/(\.staging|logboom-probe)\/[\w-]+/g, '$1');
+}
+
+const otherHistoryIn = (location: string, prefix: string): string =>
+  `${prefix}/ in the snapshot repository ${location} was written by another copy of this cluster: a backup was put back, or a clone has run`;
+
+export function historyDiverged({ clusterId, tools }: PartitionArchive): LogboomError {
+  const { description } = tools.store;
+  return new LogboomError('HISTORY_DIVERGED', otherHistoryIn(description, clusterId), {
+    facts: { repository: description, history: clusterId },
+  });
 }
 
 /** An unreachable repository does not stop a node from starting or serving. Only snapshots and trimming wait for it. */
@@ -86,6 +113,8 @@ export class RepositoryConnection implements RepositoryAccess {
   readonly #archives = new Map<PartitionId, PartitionArchive>();
   readonly #missing = new Set<PartitionId>();
   #problem = notReachedYet;
+  /** The record of the last prefix in which a replica of this node has found another history. */
+  #otherHistory = '';
   #loggedMismatch = '';
   #reachedMs = 0;
   #loop: Promise<void> | undefined;
@@ -129,7 +158,40 @@ export class RepositoryConnection implements RepositoryAccess {
   }
 
   get recordableId(): string {
+    if (this.divergence !== '') return recordOf(this.seenId, this.#history);
     return this.#missing.size === 0 ? this.seenId : '';
+  }
+
+  get pin(): RepositoryPin | undefined {
+    return this.#options.pin?.();
+  }
+
+  /** Says that a node has found another history in the cluster's prefix; empty if none has. */
+  get divergence(): string {
+    const record = recordOf(this.seenId, this.#history);
+    const isFound = this.#otherHistory === record || this.pin?.records.includes(record) === true;
+    return isFound ? otherHistoryIn(this.location, this.#history) : '';
+  }
+
+  noteOtherHistory({ clusterId: prefix, tools }: PartitionArchive): void {
+    const record = recordOf(tools.repositoryId ?? '', prefix);
+    if (record !== this.#otherHistory) {
+      const problem = otherHistoryIn(this.location, prefix);
+      this.#environment.logger.error('the snapshot repository holds another history; see `logboom status`', {
+        problem,
+      });
+    }
+    this.#otherHistory = record;
+  }
+
+  inherited(partitionId: PartitionId): readonly PartitionArchive[] {
+    return (
+      this.pin?.histories.slice(1).flatMap((prefix) => this.#repository?.partition(prefix, partitionId) ?? []) ?? []
+    );
+  }
+
+  get #history(): string {
+    return this.pin?.histories[0] ?? this.#options.clusterId;
   }
 
   noteArchived(partitionId: PartitionId, isThere: boolean): void {
@@ -138,7 +200,7 @@ export class RepositoryConnection implements RepositoryAccess {
   }
 
   get problem(): string {
-    return this.#outage || this.mismatch;
+    return this.#outage || this.mismatch || this.divergence;
   }
 
   get #outage(): string {
@@ -151,8 +213,11 @@ export class RepositoryConnection implements RepositoryAccess {
 
   archive(partitionId: PartitionId): PartitionArchive {
     const { mismatch } = this;
-    if (mismatch === '') return this.readable(partitionId);
-    throw new LogboomError('REPOSITORY_MISMATCH', mismatch, { facts: { repository: this.location } });
+    if (mismatch !== '')
+      throw new LogboomError('REPOSITORY_MISMATCH', mismatch, { facts: { repository: this.location } });
+    const archive = this.readable(partitionId);
+    if (this.divergence !== '') throw historyDiverged(archive);
+    return archive;
   }
 
   readable(partitionId: PartitionId): PartitionArchive {
@@ -161,8 +226,8 @@ export class RepositoryConnection implements RepositoryAccess {
       throw new LogboomError('REPOSITORY_UNAVAILABLE', problem, { retryAfterMs: this.#options.retryMsMin });
     }
     let archive = this.#archives.get(partitionId);
-    if (archive === undefined) {
-      archive = this.#repository.partition(this.#options.clusterId, partitionId);
+    if (archive?.clusterId !== this.#history) {
+      archive = this.#repository.partition(this.#history, partitionId);
       this.#archives.set(partitionId, archive);
     }
     return archive;

@@ -5,6 +5,7 @@
 import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
+import type { Claim } from '../../snapshot/index.js';
 import type { StateHash } from '../../state-store/common/types.js';
 
 /** The index key of the newest checkpoints. */
@@ -12,6 +13,8 @@ export const checkpointsKey = Uint8Array.of(0x09);
 export const archiveKey = Uint8Array.of(0x0a);
 /** The LSN of the snapshot from which the group was restored, if that left segments in the repository. */
 export const restoredKey = Uint8Array.of(0x0c);
+/** The partition's newest claim on its prefix of the repository. */
+export const claimKey = Uint8Array.of(0x0d);
 
 const version = 1;
 /** The number of checkpoints kept. Later ones may be applied while a leader is still confirming an earlier one. */
@@ -73,6 +76,21 @@ export function decodeArchive(bytes: Uint8Array | undefined): ArchiveState {
   reader.end();
   if (trimPoint > archivedLsn) throw reader.corrupt(`trim point ${trimPoint} above archived LSN ${archivedLsn}`);
   return { archivedLsn, manifest, trimPoint };
+}
+
+/** The same layout is the header of the log entry. */
+export function encodeOwnClaim({ number, token }: Claim): Uint8Array {
+  const text = encodeUtf8(token);
+  return new LayoutWriter(version, 9 + textBytes(text)).uint64(number).text(text).finish();
+}
+
+/** Returns the number 0 before the first claim. @throws LogboomError DATA_CORRUPT */
+export function decodeOwnClaim(bytes: Uint8Array | undefined): Claim {
+  if (bytes === undefined) return { number: 0, token: '' };
+  const reader = new LayoutReader('claim', bytes, version);
+  const claim = { number: reader.uint64(), token: reader.text() };
+  reader.end();
+  return claim;
 }
 
 export const encodeRestoredLsn = (lsn: Lsn): Uint8Array => new LayoutWriter(version, 9).uint64(lsn).finish();

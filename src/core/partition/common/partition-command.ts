@@ -8,12 +8,16 @@ import { encodeUtf8 } from '../../../lib/base/bytes.js';
 import { encodeEntry, splitEntry } from '../../../lib/base/command-entry.js';
 import { LayoutReader, LayoutWriter, textBytes } from '../../../lib/base/fixed-layout.js';
 import { asLsn, type Lsn } from '../../../lib/base/ids.js';
+import type { Claim } from '../../snapshot/index.js';
 import type { ApplyTransaction } from '../../state-store/index.js';
 import {
   archiveKey,
   checkpointsKept,
   checkpointsKey,
+  claimKey,
   decodeArchive,
+  decodeOwnClaim,
+  encodeOwnClaim,
   decodeCheckpoints,
   encodeArchive,
   encodeCheckpoints,
@@ -22,7 +26,7 @@ import {
 
 /** Lower types belong to the state machine. */
 export const firstPartitionType = 0xf0;
-const types = { checkpoint: 0xf0, archive: 0xf1 } as const;
+const types = { checkpoint: 0xf0, archive: 0xf1, claim: 0xf2 } as const;
 const version = 1;
 const nothing = new Uint8Array(0);
 
@@ -30,7 +34,9 @@ export type PartitionCommand =
   /** Every replica notes its state hash here; the leader may take a snapshot of exactly this LSN. */
   | { readonly type: 'checkpoint' }
   /** A snapshot is archived, and the log may be trimmed to `trimPoint`. */
-  | ({ readonly type: 'archive' } & ArchiveState);
+  | ({ readonly type: 'archive' } & ArchiveState)
+  /** The leader is about to store this claim in the repository. The command needs the fourth feature level. */
+  | ({ readonly type: 'claim' } & Claim);
 
 export function isPartitionCommand(entry: Uint8Array): boolean {
   return entry[0] === 1 && (entry[1] ?? 0) >= firstPartitionType;
@@ -40,6 +46,8 @@ export function encodePartitionCommand(command: PartitionCommand): Uint8Array {
   if (command.type === 'checkpoint') {
     return encodeEntry({ type: types.checkpoint, header: new LayoutWriter(version, 1).finish(), payload: nothing });
   }
+  if (command.type === 'claim')
+    return encodeEntry({ type: types.claim, header: encodeOwnClaim(command), payload: nothing });
   const { archivedLsn, trimPoint } = command;
   const manifest = encodeUtf8(command.manifest);
   const header = new LayoutWriter(version, 17 + textBytes(manifest))
@@ -54,6 +62,7 @@ export function encodePartitionCommand(command: PartitionCommand): Uint8Array {
 export function decodePartitionCommand(entry: Uint8Array): PartitionCommand {
   const { type, header } = splitEntry(entry);
   try {
+    if (type === types.claim) return { type: 'claim', ...decodeOwnClaim(header) };
     const reader = new LayoutReader('partition command', header, version);
     if (type === types.checkpoint) {
       reader.end();
@@ -82,6 +91,12 @@ export function applyPartitionCommand(command: PartitionCommand, lsn: Lsn, trans
     const marks = decodeCheckpoints(transaction.getIndex(checkpointsKey));
     const kept = [...marks, { lsn, hashBefore: transaction.stateHash }].slice(-checkpointsKept);
     transaction.putIndex(checkpointsKey, encodeCheckpoints(kept));
+    return;
+  }
+  if (command.type === 'claim') {
+    // A number must keep its first token, which a leader may have stored in the repository already.
+    if (command.number === decodeOwnClaim(transaction.getIndex(claimKey)).number + 1)
+      transaction.putIndex(claimKey, encodeOwnClaim(command));
     return;
   }
   const before = decodeArchive(transaction.getIndex(archiveKey));

@@ -387,6 +387,7 @@ const unusableReasons: readonly Reason[] = ['SNAPSHOT_CORRUPT', 'SNAPSHOT_NOT_FO
 /** The repository has no usable snapshot, or cannot be accessed. */
 const noRepositoryReasons: readonly Reason[] = [
   'REPOSITORY_MISMATCH',
+  'HISTORY_DIVERGED',
   ...unusableReasons,
   'REPOSITORY_NOT_CONFIGURED',
   'REPOSITORY_UNAVAILABLE',

@@ -19,6 +19,7 @@ import { CheckpointResponder } from '../archive/checkpoint-responder.js';
 import { CommittedArchive } from '../archive/committed-archive.js';
 import { EvictionProof } from '../archive/eviction-proof.js';
 import { GarbageCollection } from '../archive/garbage-collection.js';
+import { HistoryGuard } from '../archive/history-guard.js';
 import { SnapshotSchedule } from '../archive/snapshot-schedule.js';
 import { SpacePressure } from '../archive/space-pressure.js';
 import { TrimProposer } from '../archive/trim-proposer.js';
@@ -65,6 +66,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
   readonly #pressure: SpacePressure;
   readonly #schedule: SnapshotSchedule;
   readonly #collection: GarbageCollection;
+  readonly #history: HistoryGuard;
   readonly #archiver: Archiver;
   readonly #archivedSegments: ArchivedSegments;
   readonly #trimProposer: TrimProposer;
@@ -118,8 +120,17 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#age = new UnarchivedAge({ ...context, log, timeOf: (command) => machine.timeOf?.(command) });
     if (repository !== undefined) this.#age.beginAt(reader.appliedLsn);
     this.#pressure = new SpacePressure(context, (demandedLsn) => this.#onPressed(demandedLsn));
+    const history = new HistoryGuard({
+      ...context,
+      isRestarted: log.lastLsn > 0,
+      getIndex: (key) => replica.store.getIndex(key),
+      propose: (claim) => this.#proposeCommand({ type: 'claim', ...claim }, this.#archives),
+      awaitLinearizable: (waiting) => replica.awaitLinearizable(waiting),
+    });
+    this.#history = history;
     this.#collection = new GarbageCollection({
       ...context,
+      history,
       bootstrapHolds: this.#bootstrapHolds,
       onDamagedSegment: (id) => this.#archivedSegments.suspect(id),
     });
@@ -132,11 +143,13 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#responder = new CheckpointResponder({ ...context, pressure: this.#pressure });
     this.#archivedSegments = new ArchivedSegments({ ...context, segments });
     const voters = new VoterAccess({ ...context, recordedRepository: parts.recordedRepository });
-    const proof = new EvictionProof({ ...context, voters });
+    const proof = new EvictionProof({ ...context, voters, history });
     this.remoteSegments = new RemoteReads({ ...context, segments, proof, archived: this.#archivedSegments });
     this.#archiver = new Archiver({
       ...context,
       segments,
+      history,
+      wasLostBeforeFork: (segment, loading) => this.#archivedSegments.wasLostBeforeFork(segment, loading),
       schedule: this.#schedule,
       collection: this.#collection,
       throttle: parts.throttle,
@@ -155,6 +168,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.purge = new ArchivePurge({
       ...context,
       archiver: this.#archiver,
+      history,
       repairs: this.#archivedSegments,
       trimProposer: this.#trimProposer,
       pressure: this.#pressure,
@@ -348,6 +362,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     // Tick the collection before the archiver, which waits for it. Under load, the next snapshot is due as soon as the
     // previous one ends.
     if (repository !== undefined) this.#collection.tick(repository, this.#archiver.isBusy);
+    this.#history.tick();
     this.#archiver.tick();
     this.#trimProposer.tick();
     if (!this.isBootstrapping) this.#archivedSegments.tick();
@@ -367,6 +382,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#trimProposer.onLeadership();
     this.#bootstrapHolds.clear();
     this.#collection.onLeadership();
+    this.#history.onLeadership();
     this.#archiver.onLeadership();
     this.#comparison.onLeadership(leadershipLost());
   }
@@ -376,7 +392,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#bootstrap.begin(start);
   }
 
-  /** Rejects pending checkpoint and archive proposals. Called whenever the replica rejects its other proposals. */
+  /** Rejects pending proposals of partition commands. Called whenever the replica rejects its other proposals. */
   rejectAll(error: LogboomError): void {
     this.#checkpoints.rejectAll(error);
     this.#archives.rejectAll(error);
@@ -388,8 +404,8 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   /** A partition command was applied. A checkpoint is always the last entry of its apply group. */
   onCommand({ lsn, term }: RaftEntry, command: PartitionCommand): void {
-    if (command.type === 'archive') {
-      this.#readArchive();
+    if (command.type !== 'checkpoint') {
+      if (command.type === 'archive') this.#readArchive();
       this.#archives.applied(lsn, term, undefined);
       return;
     }
@@ -427,7 +443,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
 
   /** Resolves when nothing is in progress any more, after `halt`. */
   async ended(): Promise<void> {
-    const archiving = [this.#archiver, this.#trimProposer, this.#collection, this.#responder, this.#age];
+    const archiving = [this.#archiver, this.#trimProposer, this.#collection, this.#responder, this.#age, this.#history];
     const others = [this.#archivedSegments, this.#comparison, this.#bootstrap, this.#sender, this.purge];
     // An aborted snapshot or trim rejects. Its caller gets that error, so it is ignored here.
     await Promise.all([

@@ -34,6 +34,8 @@ export interface PartitionPrefixes {
   readonly confirmations: string;
   readonly chunks: string;
   readonly segments: string;
+  readonly claims: string;
+  readonly objections: string;
 }
 
 export function partitionPrefixes(clusterId: string, partitionId: PartitionId): PartitionPrefixes {
@@ -45,6 +47,8 @@ export function partitionPrefixes(clusterId: string, partitionId: PartitionId): 
     confirmations: `${partition}/confirmations/`,
     chunks: `${partition}/chunks/`,
     segments: `${partition}/segments/`,
+    claims: `${partition}/claims/`,
+    objections: `${partition}/objections/`,
   };
 }
 
@@ -63,6 +67,15 @@ export function parseManifestName(name: string): ManifestEntry | undefined {
   const numbers = [ascending(lsn), ascending(term)];
   if (!numbers.every((number) => number >= 0)) return undefined;
   return { name, lsn: asLsn(ascending(lsn)), term: asTerm(ascending(term)) };
+}
+
+/** Claims sort by descending number. Two copies of a cluster choose the same name, so only one can store its claim. */
+export const claimName = (number: number): string => `${descending(number)}.json`;
+
+/** Returns the claim's number, or undefined if `name` is not a claim's name. */
+export function parseClaimName(name: string): number | undefined {
+  const hex = /^([01][0-9a-f]{13})\.json$/.exec(name)?.[1];
+  return hex === undefined ? undefined : ascending(hex);
 }
 
 export function chunkName(sha256: string, random: Random): string {

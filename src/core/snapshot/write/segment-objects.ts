@@ -24,6 +24,8 @@ export interface SegmentSources {
   readonly remoteLsn?: number;
   /** The group has no archived snapshot yet. */
   readonly isFirst?: boolean;
+  /** Whether the history from which the cluster has just forked had the only copy of the segment, and has lost it. */
+  readonly wasLostBeforeFork?: (segment: SegmentRef, signal: AbortSignal) => Promise<boolean>;
   /** Whether this replica has a file of the segment, sound or not. */
   readonly hasFile?: (segment: SegmentRef) => boolean;
 }
@@ -155,6 +157,7 @@ export async function keepSegment(
     // A cluster may be restored from one repository and started with another, which then lacks the objects that the
     // restore has copied.
     if (isFirst && (await archive.hasRestorePlan(signal))) return 'missing';
+    if (await sources.wasLostBeforeFork?.(segment, signal)) return 'missing';
     throw found.hasCopy && found.state === 'none' ? error : notMoved(archive, segment, error);
   }
   await storeSegment(archive, segment, bytes, signal);

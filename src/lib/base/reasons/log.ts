@@ -396,6 +396,11 @@ export const logReasons = {
     retryable: false,
     explanation: 'The cluster uses another snapshot repository.',
   },
+  HISTORY_DIVERGED: {
+    status: GrpcStatus.failedPrecondition,
+    retryable: false,
+    explanation: 'Another copy of the cluster has written to its prefix of the snapshot repository.',
+  },
   REPOSITORY_UNAVAILABLE: {
     status: GrpcStatus.unavailable,
     retryable: true,

@@ -1,17 +1,18 @@
 /** The methods of ClusterService that change where the cluster keeps its snapshots. They run on the metadata leader. */
 import { orAborted } from '../../../lib/async/abort.js';
-import { LogboomError } from '../../../lib/base/errors.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { fourthFeatureLevel, requireFeatureLevel } from '../../../lib/base/feature-level.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
-import { presentNodes } from '../../../core/metadata/index.js';
+import { forksSetting, historiesOf, presentNodes, repositoryOfNode } from '../../../core/metadata/index.js';
 import { noRepository, type RepositoryAccess } from '../../../core/partition/index.js';
 import { metadataPartition } from '../../cluster/common/replicas.js';
 import type { MembershipAdmin } from '../../cluster/membership/membership.js';
 import type { CallContext } from '../common/context.js';
 
 export interface RepositoryMethodsParts {
-  readonly environment: Pick<Environment, 'clock' | 'logger'>;
+  readonly environment: Pick<Environment, 'clock' | 'logger' | 'random'>;
   readonly membership: Pick<MembershipAdmin, 'state' | 'propose'>;
   /** The repository is undefined if none is configured. */
   readonly repository: RepositoryAccess | undefined;
@@ -48,6 +49,37 @@ export class RepositoryMethods {
     return { repositoryId, previousRepositoryId };
   }
 
+  /** @throws LogboomError FEATURE_LEVEL_UNSUPPORTED, REPOSITORY_MISMATCH, REPOSITORY_UNAVAILABLE, REPOSITORY_NOT_CONFIGURED */
+  async fork({ signal }: Pick<CallContext, 'signal'>): Promise<messages.ForkHistoryResponse> {
+    const { environment, membership, repository } = this.#parts;
+    if (repository === undefined) throw noRepository(metadataPartition);
+    const state = membership.state();
+    requireFeatureLevel('a fork', fourthFeatureLevel, state.featureLevel);
+    await orAborted(repository.firstCheck, signal);
+    if (!(await this.#isForking(repository, signal))) {
+      const forkId = environment.random.nextUint32().toString(16).padStart(8, '0');
+      const expectedVersion = state.settings.get(forksSetting)?.version ?? 0;
+      await membership.propose({ type: 'fork-history', forkId, expectedVersion });
+      environment.logger.info('history forked', { history: historiesOf(membership.state())[0] ?? '' });
+    }
+    const [history = '', previousHistory = ''] = historiesOf(membership.state());
+    return { history, previousHistory };
+  }
+
+  /** Whether a partition has no snapshot in the last fork yet. Repeating an interrupted command then continues that fork. */
+  async #isForking(repository: RepositoryAccess, signal: AbortSignal): Promise<boolean> {
+    const state = this.#parts.membership.state();
+    try {
+      for (const id of state.partitions.keys()) {
+        if (id !== metadataPartition && (await repository.archive(id).claims.confirmedLsn({ signal })) === 0)
+          return state.settings.has(forksSetting);
+      }
+    } catch (error) {
+      if (!isLogboomError(error, 'HISTORY_DIVERGED')) throw error;
+    }
+    return false;
+  }
+
   /** An empty directory is far more often a missing mount than a new beginning. */
   async #requireSnapshots(repository: RepositoryAccess, signal: AbortSignal): Promise<void> {
     // A restored cluster has stored only its plan and the segments that have left the disks.
@@ -68,7 +100,7 @@ export class RepositoryMethods {
     const deadlineMs = environment.clock.monotonicMs() + recordedWithinMs;
     for (;;) {
       const nodes = presentNodes(membership.state());
-      const others = nodes.filter((node) => node.repositoryId !== repositoryId).map(({ name }) => name);
+      const others = nodes.filter((node) => repositoryOfNode(node) !== repositoryId).map(({ name }) => name);
       if (2 * others.length < nodes.length) return;
       if (environment.clock.monotonicMs() >= deadlineMs) {
         throw new LogboomError(

@@ -50,6 +50,28 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         nodes,
         details: { cause: message },
       });
+    case 'OTHER_HISTORY':
+      return finding({
+        code: 'HISTORY_DIVERGED',
+        severity: 'degraded',
+        what: message,
+        action:
+          'Stop the copy that you do not want. To keep this one, run `logboom snapshot fork` soon, because the other may delete ' +
+          `objects that it needs after snapshots.collectGraceMs. It takes no snapshots now. ${meanwhile}`,
+        nodes,
+        details: { cause: message },
+      });
+    case 'HISTORIES_LEFT':
+      return finding({
+        code: 'HISTORY_LEFT',
+        severity: 'note',
+        what: `${message}: ${details['histories'] ?? ''}`,
+        action:
+          'This cluster neither collects nor erases anything there. Once `logboom snapshot create --all` has succeeded, delete each ' +
+          'of these prefixes that no other copy uses and that you will not restore.',
+        nodes,
+        details,
+      });
     case 'OTHER_CLUSTERS':
     case 'EMPTY_BESIDE_OTHERS':
       return finding({

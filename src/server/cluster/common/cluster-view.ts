@@ -1,7 +1,8 @@
 /** This node's view of the cluster: the newest table, replica locations and leaders. Any of it may be outdated. */
-import { firstFeatureLevel } from '../../../lib/base/feature-level.js';
+import { firstFeatureLevel, fourthFeatureLevel } from '../../../lib/base/feature-level.js';
 import {
   hasPrivateRepositories,
+  historiesOf,
   partitionsOfSlots,
   presentNodes,
   repositoryOfCluster,
@@ -40,7 +41,14 @@ export class ClusterView {
   #state: ClusterState | undefined;
   #slotPartitions: readonly PartitionId[] = [];
   #settled: ReadonlySet<PartitionId> = new Set();
-  #repository: ClusterRepository = { repositoryId: '', isPrivate: false };
+  #repository: ClusterRepository = {
+    isKnown: false,
+    repositoryId: '',
+    histories: [],
+    records: [],
+    mayClaim: false,
+    isPrivate: false,
+  };
 
   constructor(parts: ClusterViewParts) {
     this.#parts = parts;
@@ -51,7 +59,14 @@ export class ClusterView {
     if (state.slots !== this.#state?.slots) this.#slotPartitions = partitionsOfSlots(state.slots);
     this.#state = state;
     this.#settled = settledOn(state, this.#parts.nodeId);
-    this.#repository = { repositoryId: repositoryOfCluster(state), isPrivate: hasPrivateRepositories(state) };
+    this.#repository = {
+      isKnown: true,
+      repositoryId: repositoryOfCluster(state),
+      histories: historiesOf(state),
+      records: presentNodes(state).map(({ repositoryId }) => repositoryId),
+      mayClaim: state.featureLevel >= fourthFeatureLevel,
+      isPrivate: hasPrivateRepositories(state),
+    };
   }
 
   get repository(): ClusterRepository {

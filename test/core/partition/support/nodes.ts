@@ -20,6 +20,7 @@ import {
   defaultReplicaOptions,
   PartitionManager,
   RepositoryConnection,
+  type RepositoryPin,
   type AskOptions,
   type PartitionManagerOptions,
   type ReplicaPlacement,
@@ -49,6 +50,8 @@ export interface NodeOptions {
   readonly wrapStores?: (provider: OrderedStoreProvider) => OrderedStoreProvider;
   /** The node's view of object storage; without one, there are no snapshots. */
   readonly objects?: ObjectStore;
+  /** What the metadata says of the repository; without it, no claims are made or checked. */
+  readonly pin?: (() => RepositoryPin) | undefined;
   /** Called for every machine that is made. */
   readonly prepareMachine?: (machine: ListMachine) => void;
 }
@@ -200,6 +203,7 @@ export class TestNode {
     const { clock, random, crc32: sum, sha256, compressor, logger } = environment;
     const connection = new RepositoryConnection(environment, {
       clusterId: 'c'.repeat(14),
+      pin: this.options.pin,
       open: (signal) =>
         SnapshotRepository.open(
           {

@@ -242,6 +242,15 @@ export interface AdoptRepositoryResponse {
   readonly previousRepositoryId: string;
 }
 
+export interface ForkHistoryRequest {
+}
+
+export interface ForkHistoryResponse {
+  /** The new prefix, which `logboom snapshot restore --cluster` takes. */
+  readonly history: string;
+  readonly previousHistory: string;
+}
+
 export interface Snapshot {
   readonly manifest: string;
   readonly lsn: number;
@@ -3093,6 +3102,116 @@ export const AdoptRepositoryResponse: MessageFns<AdoptRepositoryResponse> = {
     const message = createBaseAdoptRepositoryResponse() as any;
     message.repositoryId = object.repositoryId ?? "";
     message.previousRepositoryId = object.previousRepositoryId ?? "";
+    return message;
+  },
+};
+
+function createBaseForkHistoryRequest(): ForkHistoryRequest {
+  return {};
+}
+
+export const ForkHistoryRequest: MessageFns<ForkHistoryRequest> = {
+  encode(_: ForkHistoryRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ForkHistoryRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseForkHistoryRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ForkHistoryRequest>): ForkHistoryRequest {
+    return ForkHistoryRequest.fromPartial(base ?? {});
+  },
+  fromPartial(_: DeepPartial<ForkHistoryRequest>): ForkHistoryRequest {
+    const message = createBaseForkHistoryRequest() as any;
+    return message;
+  },
+};
+
+function createBaseForkHistoryResponse(): ForkHistoryResponse {
+  return { history: "", previousHistory: "" };
+}
+
+export const ForkHistoryResponse: MessageFns<ForkHistoryResponse> = {
+  encode(message: ForkHistoryResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.history !== "") {
+      writer.uint32(10).string(message.history);
+    }
+    if (message.previousHistory !== "") {
+      writer.uint32(18).string(message.previousHistory);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ForkHistoryResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseForkHistoryResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.history = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.previousHistory = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ForkHistoryResponse>): ForkHistoryResponse {
+    return ForkHistoryResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ForkHistoryResponse>): ForkHistoryResponse {
+    const message = createBaseForkHistoryResponse() as any;
+    message.history = object.history ?? "";
+    message.previousHistory = object.previousHistory ?? "";
     return message;
   },
 };
@@ -5959,6 +6078,18 @@ export const ClusterServiceDefinition = {
       requestType: AdoptRepositoryRequest as typeof AdoptRepositoryRequest,
       requestStream: false,
       responseType: AdoptRepositoryResponse as typeof AdoptRepositoryResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Gives this copy of the cluster a prefix of its own in the repository. Each partition's next snapshot copies what it
+     * needs there. While some partition has no snapshot in the last fork, the call returns that fork.
+     */
+    forkHistory: {
+      name: "ForkHistory",
+      requestType: ForkHistoryRequest as typeof ForkHistoryRequest,
+      requestStream: false,
+      responseType: ForkHistoryResponse as typeof ForkHistoryResponse,
       responseStream: false,
       options: {},
     },

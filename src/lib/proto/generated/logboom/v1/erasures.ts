@@ -42,7 +42,7 @@ export interface Erasure {
   readonly exports: readonly ErasureExport[];
   /**
    * When it is finished: sentences that name the old versions and soft-deleted objects of the repository's bucket which may still have
-   * the records. Empty if there are none.
+   * the records, and the histories from which the cluster has forked. Empty if there are none.
    */
   readonly remains: readonly string[];
 }

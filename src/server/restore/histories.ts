@@ -1,0 +1,78 @@
+/** Keeps a restore from choosing between histories in silence (safety rule "A prefix holds one history"). */
+import { LogboomError } from '../../lib/base/errors.js';
+import { unlessUnusable } from '../../core/snapshot/index.js';
+import type { Manifest, ManifestEntry, PartitionArchive, SnapshotRepository } from '../../core/snapshot/index.js';
+
+type Dated = ManifestEntry & Pick<Manifest, 'createdUnixMs' | 'nodeId'>;
+
+/** The clocks of two nodes may differ by this much. */
+const skewMs = 600_000;
+
+const timeOf = (unixMs: number): string => new Date(Math.min(unixMs, 8.64e15)).toISOString().replace(/\.\d+/, '');
+
+/** Describes each prefix by the time of its newest snapshot. */
+export async function describeHistories(
+  repository: SnapshotRepository,
+  prefixes: readonly string[],
+  signal: AbortSignal,
+): Promise<string[]> {
+  const descriptions: string[] = [];
+  for (const prefix of prefixes) {
+    const times: number[] = [];
+    for (const id of await repository.partitions(prefix, { signal })) {
+      const archive = repository.partition(prefix, id);
+      const [name] = await archive.confirmations({ signal });
+      const manifest = name === undefined ? undefined : await archive.read(name, { signal }).catch(unlessUnusable);
+      if (manifest !== undefined) times.push(manifest.createdUnixMs);
+    }
+    const origin = /^(.+)\.[0-9a-f]{8}$/.exec(prefix)?.[1];
+    const newest = times.length === 0 ? 'no confirmed snapshot' : `newest snapshot ${timeOf(Math.max(...times))}`;
+    descriptions.push(`${prefix} (${newest}${origin === undefined ? '' : `, a fork of cluster ${origin}`})`);
+  }
+  return descriptions;
+}
+
+/**
+ * Up to release 0.3.0, a backup that was put back went on writing to its prefix. The snapshot that was taken last then
+ * has a lower LSN than those of the history that it has replaced. Excluding the newest snapshot of one history chooses
+ * the other.
+ *
+ * @param confirmed the confirmed snapshots, by descending LSN
+ * @returns the names of the snapshots that belong to a history which `without` excludes
+ * @throws LogboomError INVALID_ARGUMENT if there are two histories, and `without` excludes neither
+ */
+export async function excludedHistory(
+  archive: PartitionArchive,
+  confirmed: readonly ManifestEntry[],
+  { without, signal }: { readonly without: readonly string[]; readonly signal: AbortSignal },
+): Promise<ReadonlySet<string>> {
+  if (confirmed.length < 2) return new Set();
+  const dated: Dated[] = [];
+  for (const entry of confirmed) {
+    const manifest = await archive.read(entry.name, { signal }).catch(unlessUnusable);
+    if (manifest !== undefined)
+      dated.push({ ...entry, createdUnixMs: manifest.createdUnixMs, nodeId: manifest.nodeId });
+  }
+  const [longest, ...shorter] = dated;
+  const [latest] = shorter
+    .filter((other) => longest !== undefined && isAfter(other, longest))
+    .toSorted((one, other) => other.createdUnixMs - one.createdUnixMs);
+  if (longest === undefined || latest === undefined || without.includes(latest.name)) return new Set();
+  if (without.includes(longest.name))
+    return new Set(dated.filter((other) => other !== latest && isAfter(latest, other)).map(({ name }) => name));
+  const choice = (kept: Dated, other: Dated): string =>
+    `for the one up to LSN ${kept.lsn}, taken ${timeOf(kept.createdUnixMs)}, add --without ${other.name}`;
+  throw new LogboomError(
+    'INVALID_ARGUMENT',
+    `partition ${archive.partitionId} of cluster ${archive.clusterId} has snapshots of two histories, as after a backup was ` +
+      `put back or a clock was set back: ${choice(latest, longest)}; ${choice(longest, latest)}`,
+    { facts: { cluster: archive.clusterId, partition: archive.partitionId } },
+  );
+}
+
+/** Whether `short` was taken after `long` although its log is no longer, which one history cannot do. */
+function isAfter(short: Dated, long: Dated): boolean {
+  if (short.lsn > long.lsn) return false;
+  const marginMs = short.nodeId === long.nodeId ? 0 : skewMs;
+  return short.term > long.term || short.createdUnixMs > long.createdUnixMs + marginMs;
+}

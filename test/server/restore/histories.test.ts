@@ -1,0 +1,125 @@
+/** Two histories of one cluster: a backup that is put back, and a copy that runs beside its original. */
+import { cp, readdir, rm } from 'node:fs/promises';
+import { expect, test } from 'vitest';
+import type { ManifestEntry, PartitionArchive } from '../../../src/core/snapshot/index.js';
+import { excludedHistory } from '../../../src/server/restore/histories.js';
+import { runHere, type CommandResult } from '../../cli/command-runner.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
+import { startTestNode, type TestNode } from '../../support/test-node.js';
+
+const linesOf = (word: string, count: number): string[] => Array.from({ length: count }, (_, at) => `${word} ${at}`);
+const old = linesOf('old', 20);
+const command = ({ node }: TestNode, ...args: string[]): Promise<CommandResult> =>
+  runHere(args, { env: { LOGBOOM_ADDRESS: node.addresses.grpc } });
+const read = async (node: TestNode): Promise<string[]> =>
+  (await command(node, 'read', 's')).text.match(/(old|new) \d+/g) ?? [];
+const snapshot = ({ node }: TestNode): Promise<unknown> => node.api.call('CreateSnapshot', { partition: 1 }, {});
+const findingsOf = async ({ node }: TestNode): Promise<string[]> =>
+  (await node.api.call('Diagnose', {}, {})).findings
+    .map(({ code }) => code)
+    .filter((code) => /^(HIST|SEGM)/.test(code));
+const objectsIn = async (folder: string): Promise<string[]> => (await readdir(folder, { recursive: true })).sort();
+
+/** A stopped node whose two segments have left its disk, and a copy of its directory. */
+async function backedUp() {
+  const directory = await temporaryDirectory();
+  const repository = `${directory}/repository`;
+  const flags = [
+    '--partitions=1',
+    `--snapshots-repository=${repository}`,
+    '--sealing-segment-batches=10',
+    '--sealing-interval-ms=20',
+    '--state-store-flush-age-ms=100',
+  ];
+  const start = async (name: string): Promise<TestNode> => {
+    const started = await startTestNode({ flags, directory: `${directory}/${name}` });
+    await expect.poll(() => started.node.api.call('ListSnapshots', { partition: 1 }, {})).toBeDefined();
+    return started;
+  };
+  const node = await start('data');
+  await node.call('createStream', { name: 's', config: { retentionAgeMs: 0, retentionBytes: 0, localBytes: 1 } });
+  for (const line of old) await node.append('s', [line]);
+  const sealed = async (): Promise<unknown> =>
+    (await node.node.api.call('ListPartitions', {}, {})).partitions[0]?.replicas[0]?.sealing?.segments;
+  await expect.poll(sealed).toBe(2);
+  await snapshot(node);
+  await expect.poll(() => readdir(`${directory}/data/partitions/1.segments`)).toEqual([]);
+  const { clusterId } = await node.node.api.call('DescribeCluster', {}, {});
+  await node.stop();
+  await cp(`${directory}/data`, `${directory}/copy`, { recursive: true });
+  return { directory, repository, flags, start, clusterId, prefix: `${repository}/${clusterId}` };
+}
+
+test('a backup that is put back writes nothing until it is forked, and a restore asks which history', async () => {
+  const { directory, flags, start, clusterId, prefix } = await backedUp();
+  const original = await start('data');
+  await original.call('deleteStream', { name: 's' });
+  await snapshot(original);
+  await original.stop();
+  const before = await objectsIn(prefix);
+
+  const node = await start('copy');
+  await expect.poll(() => findingsOf(node)).toEqual(['HISTORY_DIVERGED']);
+  for (const line of linesOf('new', 5)) await node.append('s', [line]);
+  const all = [...old, ...linesOf('new', 5)];
+  await expect(snapshot(node)).rejects.toMatchObject({ reason: 'HISTORY_DIVERGED' });
+  expect(await read(node)).toEqual(all);
+
+  const forked = await command(node, 'snapshot', 'fork', '-o', 'json');
+  expect([forked.code, forked.errors]).toEqual([0, '']);
+  const { history } = JSON.parse(forked.text.split('\n')[0]!) as { history: string };
+  expect(await findingsOf(node)).not.toContain('HISTORY_DIVERGED');
+  await node.call('createStream', { name: 'secret' });
+  await node.append('secret', ['hunter2']);
+  await node.call('deleteStream', { name: 'secret' });
+  const purged = await command(node, 'erase', 'purge', 'secret', '--wait');
+  expect(purged.text + purged.errors).toContain(`The history ${clusterId}/`);
+  expect(await objectsIn(prefix)).toEqual(before);
+  await node.stop();
+  const again = await start('copy');
+  await snapshot(again);
+  await expect(again.node.api.call('SetClusterSetting', { name: '@forks' }, {})).rejects.toThrow('no cluster setting');
+  await again.stop();
+
+  const restore = (...args: string[]): Promise<CommandResult> =>
+    runHere(['snapshot', 'restore', ...flags, `--data-dir=${directory}/restored`, ...args]);
+  const asked = await restore();
+  expect(asked.code).not.toBe(0);
+  expect(asked.errors).toMatch(new RegExp(`${clusterId} \\(newest snapshot 2`));
+  expect(asked.errors).toMatch(new RegExp(`${history} \\(newest snapshot .*a fork of cluster ${clusterId}`));
+  await rm(prefix, { recursive: true });
+  expect(await restore('--cluster', history)).toMatchObject({ code: 0 });
+  expect(await read(await start('restored'))).toEqual(all);
+});
+
+test('a copy that starts beside its idle original is noticed, and its fork goes on around a lost segment', async () => {
+  const { start, prefix } = await backedUp();
+  const claims = await objectsIn(`${prefix}/1/claims`);
+  const original = await start('data');
+  await expect.poll(() => objectsIn(`${prefix}/1/claims`)).not.toEqual(claims);
+  const copy = await start('copy');
+  await expect.poll(() => findingsOf(copy)).toEqual(['HISTORY_DIVERGED']);
+  await snapshot(original);
+  expect([await findingsOf(original), await read(original)]).toEqual([[], old]);
+
+  await rm(`${prefix}/1/segments/${(await objectsIn(`${prefix}/1/segments`))[0]}`);
+  await copy.node.api.call('ForkHistory', {}, {});
+  await snapshot(copy);
+  await expect.poll(() => findingsOf(copy)).toContain('SEGMENT_LOST');
+});
+
+test('of two histories that an older release has mixed in one prefix, the operator chooses', async () => {
+  const minutes = { long: 30, earlier: 20, putBack: 40, shared: 10 };
+  const lsns = { long: 900, earlier: 500, putBack: 200, shared: 100 };
+  const entries = Object.entries(lsns).map(([name, lsn]) => ({ name, lsn, term: 2 }) as ManifestEntry);
+  const archive = {
+    read: async (name: keyof typeof minutes) => ({ createdUnixMs: minutes[name] * 60_000, nodeId: 1 }),
+  } as unknown as PartitionArchive;
+  const excluded = async (without: string[], confirmed = entries): Promise<string[]> => [
+    ...(await excludedHistory(archive, confirmed, { without, signal: new AbortController().signal })),
+  ];
+  await expect(excluded([])).rejects.toThrow(/LSN 200, .*--without long; .*LSN 900, .*--without putBack$/);
+  expect(await excluded(['long'])).toEqual(['long', 'earlier']);
+  expect(await excluded(['putBack'])).toEqual([]);
+  expect(await excluded([], entries.toSpliced(2, 1))).toEqual([]);
+});
