@@ -149,6 +149,7 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
   };
   let head = Buffer.alloc(0);
   try {
+    const years = times && (await source.years?.());
     for await (const chunk of source.chunks(signal)) {
       // The check uses the bytes received so far, so that the first line of a pipe is not delayed.
       if (!binary && reader.lineNumber === 0 && head.length < notTextHeadBytes) {
@@ -157,7 +158,7 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
         if (kind !== undefined) throw new ContentError('FORMAT_UNSUPPORTED', kind);
       }
       totals.readBytes += chunk.length;
-      times?.select(source.name, source.modifiedMs);
+      times?.select(source.name, source.modifiedMs, years);
       reader.push(chunk);
       await takeAll();
     }

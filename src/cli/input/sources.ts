@@ -1,6 +1,8 @@
 import { ReadStream } from 'node:fs';
 import { access, constants, open, stat } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
+import { sampleYears } from '../../collect/tailer/file-years.js';
+import type { FileYears } from '../../collect/tailer/file-years.js';
 import { compressionOf, decompressed, headBytes } from '../../lib/content/compression.js';
 import { CommandError } from '../common/failure.js';
 
@@ -15,6 +17,8 @@ export interface InputSource {
   readonly isRegularFile: boolean;
   /** When a file was last written. */
   readonly modifiedMs?: number | undefined;
+  /** Samples a plain file for the years of dates that have none. */
+  readonly years?: (() => Promise<FileYears | undefined>) | undefined;
   /** A chunk is valid until the next one is asked for. */
   chunks(signal: AbortSignal): AsyncIterable<Buffer>;
 }
@@ -37,6 +41,7 @@ export async function fileSource(path: string, binary: boolean): Promise<InputSo
     totalBytes: isPlainFile ? facts.size : undefined,
     mayGrow: isPlainFile,
     modifiedMs: facts.isFile() ? facts.mtimeMs : undefined,
+    years: isPlainFile ? () => yearsOf(path, facts.size, facts.mtimeMs) : undefined,
     // Files in /proc and /sys have no size, and a redirected standard input may have no name.
     isRegularFile: facts.isFile() && !/^\/(proc\/|sys\/|dev\/(fd\/|stdin$))/.test(path),
     chunks: (signal) => contentOf(readFile(path, signal), binary, signal),
@@ -59,6 +64,19 @@ async function headOf(path: string): Promise<Buffer> {
   try {
     const { buffer, bytesRead } = await file.read(Buffer.alloc(headBytes), 0, headBytes, 0);
     return buffer.subarray(0, bytesRead);
+  } finally {
+    await file.close();
+  }
+}
+
+async function yearsOf(path: string, bytes: number, modifiedMs: number): Promise<FileYears | undefined> {
+  const file = await open(path, 'r');
+  try {
+    const read = async (offset: number, length: number): Promise<Buffer> => {
+      const { buffer, bytesRead } = await file.read(Buffer.alloc(length), 0, length, offset);
+      return buffer.subarray(0, bytesRead);
+    };
+    return await sampleYears(read, 0, bytes, modifiedMs);
   } finally {
     await file.close();
   }

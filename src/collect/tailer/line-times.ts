@@ -1,5 +1,6 @@
 import { EventTimeFinder } from '../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory, EventTimeOptions } from '../../lib/parsers/event-time/finder.js';
+import type { FileYears } from './file-years.js';
 
 export interface LineBytes {
   readonly buffer: Buffer;
@@ -22,13 +23,15 @@ export class LineTimes {
   readonly #options: Omit<EventTimeOptions, 'nowMs'>;
   readonly #finders = new Map<string, EventTimeFinder>();
   #finder: EventTimeFinder | undefined;
+  #years: FileYears | undefined;
 
   constructor(options: Omit<EventTimeOptions, 'nowMs'>) {
     this.#options = options;
   }
 
   /** Selects the log that the next lines come from. Call this for every chunk, to keep the finder's clock current. */
-  select(log: string, writtenMs: number | undefined): EventTimeFinder {
+  select(log: string, writtenMs: number | undefined, years?: FileYears): EventTimeFinder {
+    this.#years = years;
     const nowMs = Date.now();
     const finder = this.#finders.get(log) ?? new EventTimeFinder({ ...this.#options, nowMs });
     this.#finders.set(log, finder);
@@ -38,7 +41,9 @@ export class LineTimes {
   }
 
   /** The result is valid until the next call. */
-  find({ buffer, start, end }: LineBytes): Pick<EventTimeFinder, 'low' | 'high' | 'nanos'> | undefined {
+  find(line: LineBytes & { readonly offset?: number }): Pick<EventTimeFinder, 'low' | 'high' | 'nanos'> | undefined {
+    const { buffer, start, end } = line;
+    if (this.#years && this.#finder && line.offset !== undefined) this.#finder.writtenMs = this.#years(line.offset);
     const isFound = this.#finder?.findInLine(buffer, start, end);
     const problem = this.#finder?.problem;
     this.problem = problem && markOf(problem);

@@ -80,7 +80,7 @@ export class LogReader {
       const kind = startOffset === 0 ? await this.#describeNotText(file) : undefined;
       if (kind !== undefined) throw new ContentError('FORMAT_UNSUPPORTED', kind);
       record.refusal = undefined;
-      consumer.onFile?.(file);
+      await consumer.onFile?.(file, startOffset);
       if (reader?.file !== file) reader = await GenerationReader.open(file, record, this.#options);
       if (!reader) return 'stale';
       const outcome = await reader.read(consumer, endsLine);

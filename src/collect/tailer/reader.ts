@@ -16,8 +16,8 @@ export interface LineConsumer {
   take(line: LineReader, record: GenerationRecord, isUnfinished: boolean): void;
   /** Receives the empty rest of a line that was taken without its line feed. */
   onLineFeed?(line: LineReader): void;
-  /** Receives the file that the next lines come from. */
-  onFile?(file: TailedFile): void;
+  /** Receives the file that the next lines come from, and the offset at which they begin. */
+  onFile?(file: TailedFile, offset: number): Promise<void>;
   /** Receives the size of each chunk, before its lines. */
   onChunk?(bytes: number): void;
 }

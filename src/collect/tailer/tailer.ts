@@ -12,6 +12,9 @@ import type { TailerEvent } from './common/events.js';
 import { mayBeRepeat, repeatMark } from './tracking/generation.js';
 import type { FileGeneration, GenerationRecord } from './tracking/generation.js';
 import { encodingMarkOf } from './encoding-mark.js';
+import type { TailedFile } from './common/tailed-file.js';
+import { yearsOfFile } from './file-years.js';
+import type { FileYears } from './file-years.js';
 import { lineBytesMaxWith, markReserveBytes } from './line-times.js';
 import type { LineTimes } from './line-times.js';
 import { sourcesOf } from './common/paths.js';
@@ -138,6 +141,7 @@ class Run implements LineConsumer {
   #tracker: FileTracker;
   /** The file that was last selected in `times`. */
   #timedFile: GenerationRecord | undefined;
+  #years: FileYears | undefined;
   /** Events wait here until it is known that the saved position is about these files. */
   #heldEvents: TailerEvent[] | undefined;
 
@@ -172,6 +176,11 @@ class Run implements LineConsumer {
 
   get isFull(): boolean {
     return this.#outbox.isFull || this.#options.signal.aborted;
+  }
+
+  async onFile(file: TailedFile, offset: number): Promise<void> {
+    this.#timedFile = undefined;
+    this.#years = this.#options.times && (await yearsOfFile(file, offset));
   }
 
   take(line: LineReader, record: GenerationRecord): void {
@@ -283,6 +292,7 @@ class Run implements LineConsumer {
       get isFull() {
         return stored.isPassed || signal.aborted;
       },
+      onFile: (file, offset) => this.onFile(file, offset),
       take: (line, record) => {
         if (!this.#accepts(line, record)) return;
         this.#timeOf(line, record);
@@ -313,7 +323,8 @@ class Run implements LineConsumer {
   #timeOf(line: LineReader, record: GenerationRecord): ReturnType<LineTimes['find']> {
     const { times } = this.#options;
     if (times === undefined) return undefined;
-    if (record !== this.#timedFile) times.select(record.source, Number(record.modified) / 1e6 || undefined);
+    if (record !== this.#timedFile)
+      times.select(record.source, Number(record.modified) / 1e6 || undefined, this.#years);
     this.#timedFile = record;
     return times.find(line);
   }
@@ -327,7 +338,6 @@ class Run implements LineConsumer {
     try {
       await this.#scan();
       for (let batches = 1; ; batches += 1) {
-        this.#timedFile = undefined;
         const outcome = await this.#reading.readAll(this.#tracker, this);
         outbox.commit(this.#position());
         if (outcome !== 'full' || batches === roundBatches || this.#options.signal.aborted) return outcome;

@@ -15,6 +15,7 @@ import {
 } from '../../lib/records/writer.js';
 import { shardOfKey } from '../../lib/base/shards.js';
 import { fieldHeadBytesMax, utf8Bytes, type ByteBuffer } from '../../lib/base/byte-buffer.js';
+import { replacedTextMark } from '../../lib/parsers/common/valid-text.js';
 import { mayBeMeant } from '../../lib/parsers/event-time/finder.js';
 import { RecordTimes, type Timing } from './record-times.js';
 import { batchBytesOf, ShardBatches } from './shard-batches.js';
@@ -106,6 +107,8 @@ export class RecordWriter {
   /** The open record has a time, or its time was looked for. */
   #isTimeSettled = false;
   #mark: { readonly kind: MarkKind; readonly cause: string; readonly isWritten?: boolean } | undefined;
+  /** Several parts of a record may be in a wrong encoding, and one mark serves them all. */
+  #encodingMark: string | undefined;
   #lastSource: EncodedLabelSet | undefined;
   #accepted = 0;
   #unread = 0;
@@ -148,7 +151,7 @@ export class RecordWriter {
       this.#valueEnd =
         0;
     this.#isTimeSettled = this.#hasMarkAttribute = false;
-    this.#mark = undefined;
+    this.#mark = this.#encodingMark = undefined;
   }
 
   /** The value may be any bytes, and need not be UTF-8. */
@@ -226,6 +229,11 @@ export class RecordWriter {
     this.#mark = { kind: earlier?.kind ?? kind, cause: causes.slice(0, problemCharactersMax) };
   }
 
+  /** Marks the open record as having text in a wrong encoding, unless `cause` is undefined. */
+  markEncoding(cause: string | undefined): void {
+    this.#encodingMark = cause ?? this.#encodingMark;
+  }
+
   /** Counts a mark that the format has written itself. */
   onUnparsed(cause: string, kind: MarkKind = 'syntax'): void {
     this.#mark ??= { kind, cause: cause.slice(0, problemCharactersMax), isWritten: true };
@@ -248,9 +256,10 @@ export class RecordWriter {
     if (this.#admitsAttribute(keyBytes + valueBytes)) writeAttribute(this.#fields, key, keyBytes, value, valueBytes);
   }
 
-  /** Attributes are text: bytes that are not UTF-8 become U+FFFD. */
+  /** Attributes are text: bytes that are not UTF-8 become U+FFFD, and the record is marked. */
   rawAttribute(key: Uint8Array, keyStart: number, keyEnd: number, value: Uint8Array, start: number, end: number): void {
     if (!isUtf8(key, keyStart, keyEnd) || !isUtf8(value, start, end)) {
+      this.#encodingMark ??= replacedTextMark;
       return this.attribute(textOf(key, keyStart, keyEnd), textOf(value, start, end));
     }
     if (!this.#admitsAttribute(keyEnd - keyStart + end - start)) return;
@@ -280,6 +289,8 @@ export class RecordWriter {
     const source = labelSet?.count === 0 ? undefined : labelSet;
     const labels = this.#routing.hasLabelCodec ? source : undefined;
     if (source !== undefined && labels === undefined) this.#prependLabels(source);
+    if (this.#encodingMark !== undefined) this.mark('syntax', this.#encodingMark);
+    this.#encodingMark = undefined;
     const mark = this.#mark;
     if (mark !== undefined && !mark.isWritten && !this.#hasMarkAttribute) this.#writeMark(mark.cause);
     this.#count(this.#fields.length);

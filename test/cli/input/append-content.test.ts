@@ -160,6 +160,19 @@ describe.each(['pipe', 'file', 'producer'])('from a %s', (way) => {
   });
 });
 
+test.each([[[]], [['--producer=p']]])('a file of several years has them counted back, with %j', async (flags) => {
+  const stream = `years${flags.length}`;
+  const log = await file(
+    `${stream}.log`,
+    ['Mar', 'Aug', 'Dec', 'Apr'].map((month) => `${month} 05 10:00:00 up\n`).join(''),
+  );
+  await utimes(log, new Date('2019-06-01'), new Date('2019-06-01'));
+  await run(['append', stream, log, '--time=auto', ...flags]);
+  expect((await recordsOf(stream)).map(({ time, mark }) => mark ?? time)).toEqual(
+    ['2018-03', '2018-08', '2018-12', '2019-04'].map((month) => `${month}-05T10:00`),
+  );
+});
+
 test("a missing year is the file's, and the next run continues the last time", async () => {
   const log = await file('year.log', 'Mar  5 10:00:00 host app: failed\n');
   await utimes(log, new Date('2019-06-01'), new Date('2019-06-01'));

@@ -1,4 +1,5 @@
 import { describe, expect, it } from 'vitest';
+import { namesUtc } from '../../../src/lib/parsers/common/log-clock.js';
 import { absurdTime, EventTimeFinder } from '../../../src/lib/parsers/event-time/finder.js';
 import { findTimeZone } from '../../../src/lib/parsers/time/time-zone.js';
 
@@ -239,6 +240,7 @@ describe('a time is right or marked', () => {
     ['Europe/Berlin', '2026-03-14 06:00:00 Coordinated Universal Time paid'],
     ['UTC', '2026-03-14 06:00:00 Response Time is long'],
     ['UTC', '2026-03-14 06:00:00 GET /'],
+    ['UTC', '2026-03-14 06:00:00 INFO Using Eastern Standard Time'],
     ['Asia/Tokyo', 'Mar 14, 2026 3:00:00 nachm. org.shop.Main start'],
     ['Asia/Tokyo', 'Mar 14, 2026 3:00:00 下午 org.shop.Main start'],
     ['UTC', 'Mar 14, 2026 6:00:00 VORM. org.shop.Main start'],
@@ -287,6 +289,27 @@ describe('a time is right or marked', () => {
   ])('%j begins an entry among lines of another format', (line) => {
     expect(judged(['2026-03-14 01:00:00 up', line])[1]).toBe(six);
   });
+
+  it.each([
+    ['api-1  | 2026-03-20 06:00:00 INFO up', 'db-1   | 2026-03-14 06:00:00.000 UTC [1] LOG:  ready'],
+    ['api  | 2026-03-14 07:00:00 INFO up', 'db   | 2026/03/14 06:00:00 [notice] ready'],
+    ['[pod/api/api] 2026-03-20 06:00:00 INFO up', '[pod/db/db] 2026-03-14 06:00:00 ready'],
+    ['api.log:2026-03-20 06:00:00 INFO up', 'db.log:2026-03-14 06:00:00 ready'],
+    ['1,2026-03-14 01:00:00,ERROR', '2,2026-03-14 06:00:00,open'],
+    ['2026-03-20 06:00:00;ERROR;1', '2026-03-14 06:00:00;open;2'],
+  ])('below %j, the line %j has its own time', (...lines) => expect(judged(lines)[1]).toBe(six));
+
+  it('keeps the time of a message that begins with the abbreviation of a zone', () => {
+    expect(judged(['2026-03-14 06:00:00 SST file written'])).toEqual([`${six}?`]);
+  });
+
+  it.each([
+    ...['UtcTime', 'time_utc', 'TIMEUTC', 'Time (GMT)', 'Time (UTC+00:00)', 'post_date_gmt'].map((name) => [
+      name,
+      true,
+    ]),
+    ...['OUTCOME_TIME', 'outcome', 'Time (UTC+8)', 'gmt_create', 'gmtModified'].map((name) => [name, false]),
+  ])('whether the field %s is in UTC: %s', (name, isUtc) => expect(namesUtc(name as string)).toBe(isUtc));
 
   it('marks the repeated hour until the log shows which pass it is in', () => {
     const passes = (clocks: string[], day = '2026-10-25', zone = 'Europe/Berlin'): string[] =>

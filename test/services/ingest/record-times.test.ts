@@ -1,3 +1,4 @@
+import { compressSync } from 'snappy';
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import type { Timing } from '../../../src/services/ingest/record-times.js';
 import { RecordWriter } from '../../../src/services/ingest/record-writer.js';
@@ -9,8 +10,8 @@ import { lumberjackFormat } from '../../../src/services/protocols/lumberjack/for
 import { otlpJson } from '../../../src/services/protocols/otlp/json-format.js';
 import { entryBytes, syslogFormat, writeSyslogEntry } from '../../../src/services/protocols/syslog/format.js';
 import { decodeRecords, type PlainRecord } from '../../support/ingest.js';
-import { snappyPush } from '../protocols/loki/requests.js';
-import { eventFrame } from '../../support/tcp-listeners.js';
+import { encodePush, snappyPush } from '../protocols/loki/requests.js';
+import { eventFrame, frame } from '../../support/tcp-listeners.js';
 
 const nowMs = Date.parse('2025-06-01T00:00:00Z');
 const six = BigInt(Date.parse('2025-03-14T06:00:00Z')) * 1_000_000n;
@@ -208,4 +209,56 @@ it('text that is not UTF-8 is marked, unless it is sent as binary', () => {
   expect(marksOf(fromSyslog(Buffer.from('<13>1 - gate shop - - - Köln', 'latin1')))).toEqual([
     expect.stringContaining('UTF-8'),
   ]);
+});
+
+describe.each([
+  ['Latin-1 is marked', Buffer.from('öö', 'latin1'), true],
+  ['UTF-8 is not marked', Buffer.from('ö'), false],
+])('%s', (_, letters, isMarked) => {
+  /** Puts the two bytes in place of `~~`. */
+  const spelled = (body: string | Buffer): Buffer => {
+    const bytes = Buffer.from(body);
+    letters.copy(bytes, bytes.indexOf('~~'));
+    return bytes;
+  };
+  const text = { stringValue: 'K~~ln' };
+  const attributes = [{ key: 'city', value: text }];
+  const fromOtlp = (body: string) => decodeRecords(otlpJson, spelled(body), undefined);
+  const fromLoki = (stream: object) =>
+    decodeRecords(lokiJson, spelled(JSON.stringify({ streams: [stream] })), undefined);
+  const fromPush = (labels: string, line: string) =>
+    decodeRecords(lokiProtobuf, compressSync(spelled(encodePush({ labels, entries: [{ line }] }))), undefined);
+  const fromBeat = (event: object) => {
+    const json = spelled(JSON.stringify(event));
+    return decodeRecords(lumberjackFormat, frame('2J', [1, json.length], json), { nowMs });
+  };
+  const at = '1700000000000000000';
+
+  it.each<[string, () => { records: PlainRecord[] }]>([
+    ['a body of OTLP', () => fromOtlp(otlp({ body: text }))],
+    ['a nested body of OTLP', () => fromOtlp(otlp({ body: { arrayValue: { values: [text] } } }))],
+    ['an attribute of OTLP', () => fromOtlp(otlp({ attributes }))],
+    [
+      'a resource of OTLP',
+      () =>
+        fromOtlp(JSON.stringify({ resourceLogs: [{ resource: { attributes }, scopeLogs: [{ logRecords: [{}] }] }] })),
+    ],
+    ['a line of Loki', () => fromLoki({ values: [[at, 'K~~ln']] })],
+    ['metadata of Loki', () => fromLoki({ values: [[at, 'up', { city: 'K~~ln' }]] })],
+    ['a label of Loki', () => fromLoki({ stream: { city: 'K~~ln' }, values: [[at, 'up']] })],
+    ['a line of Loki in protobuf', () => fromPush('{a="b"}', 'K~~ln')],
+    ['a label of Loki in protobuf', () => fromPush('{city="K~~ln"}', 'up')],
+    ['a message of Lumberjack', () => fromBeat({ message: 'K~~ln' })],
+    ['a field of Lumberjack', () => fromBeat({ message: 'up', city: 'K~~ln' })],
+  ])('in %s', (_where, send) => {
+    expect(send().records.map((record) => record.attributes['parse_error'])).toEqual([
+      isMarked ? expect.stringContaining("set the sender's encoding") : undefined,
+    ]);
+  });
+});
+
+it('of several time fields, only the one that is named after UTC is in UTC', () => {
+  const body = '{"at_utc":"2025-03-14 06:00:00"}\n{"at":"2025-03-14 07:00:00"}';
+  const options = { ...named, timeFields: ['at_utc', 'at'] };
+  expect(timesOf(decodeRecords(jsonFormat, body, options, timed({ zone: 'Europe/Berlin' })))).toEqual([six, six]);
 });

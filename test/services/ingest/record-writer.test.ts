@@ -144,7 +144,7 @@ describe('the record writer', () => {
     expect(pinned.shards.map(({ shard }) => shard)).toEqual([2]);
   });
 
-  test('an attribute that is not UTF-8 is stored with replacements', () => {
+  test('an attribute that is not UTF-8 is stored with replacements, and marked', () => {
     const raw: Format = {
       name: 'raw',
       decode(body, out) {
@@ -155,6 +155,7 @@ describe('the record writer', () => {
     };
     expect(decodeRecords(raw, Buffer.from('kcaf\xe9', 'latin1'), undefined).records[0]?.attributes).toEqual({
       k: 'caf\ufffd',
+      parse_error: expect.stringContaining('U+FFFD') as string,
     });
   });
 

@@ -52,6 +52,8 @@ export interface LineProcessor {
    */
   readonly isBehind: boolean;
   catchUp(out: RecordOutput): void;
+  /** Whether the pipeline or the topic asks for event times. */
+  findsTimes?(out: RecordOutput): boolean;
   /** Sets the modification time of the current file, for dates without a year. */
   setWrittenMs(writtenMs: number): void;
   /** A CR at the end of the line is dropped. */

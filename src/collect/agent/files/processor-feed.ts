@@ -1,4 +1,6 @@
 import type { LineReader } from '../../../lib/content/line-reader.js';
+import { yearsOfFile } from '../../tailer/file-years.js';
+import type { FileYears } from '../../tailer/file-years.js';
 import { mayBeRepeat, repeatMark } from '../../tailer/tracking/generation.js';
 import type { GenerationRecord } from '../../tailer/tracking/generation.js';
 import type { TailedFile } from '../../tailer/common/tailed-file.js';
@@ -32,6 +34,7 @@ export class ProcessorFeed implements LineConsumer {
   readonly #out: RecordOutput;
   readonly #labels: Labels;
   #bytesLeft: number;
+  #years: FileYears | undefined;
 
   constructor(processing: Processing, out: RecordOutput, labels: Labels, bytesMax: number) {
     this.#bytesLeft = bytesMax;
@@ -44,8 +47,10 @@ export class ProcessorFeed implements LineConsumer {
     return this.#out.isFull || this.#bytesLeft <= 0;
   }
 
-  onFile({ facts }: TailedFile): void {
-    this.#processing.processor.setWrittenMs(Number(facts.modifiedNs / 1_000_000n));
+  async onFile(file: TailedFile, offset: number): Promise<void> {
+    const { processor } = this.#processing;
+    processor.setWrittenMs(Number(file.facts.modifiedNs / 1_000_000n));
+    this.#years = processor.findsTimes?.(this.#out) ? await yearsOfFile(file, offset) : undefined;
   }
 
   onChunk(bytes: number): void {
@@ -55,6 +60,7 @@ export class ProcessorFeed implements LineConsumer {
   take(line: LineReader, record: GenerationRecord, isUnfinished: boolean): void {
     const { processor, holdsRepeat, gaps } = this.#processing;
     if (gaps.length > 0) this.passGaps(record.id);
+    if (this.#years !== undefined) processor.setWrittenMs(this.#years(line.offset));
     if (record.lines === 0) {
       processor.beginFile();
       dropByteOrderMark(line);

@@ -49,6 +49,9 @@ export interface CsvOptions {
   readonly delimiter: number | undefined;
 }
 
+/** A `renamed` line may be a header whose names the given columns replace. It is stored, because it may be a row. */
+type LineKind = 'header' | 'renamed' | 'candidate' | 'title' | 'row';
+
 /** A writer's buffer may end within a row. A stray quote must not hold back the rows after it forever. */
 const heldMs = 10_000;
 /** The header is in every checkpoint of its source. */
@@ -102,6 +105,8 @@ export class CsvRows implements Joiner {
   #hasUsualNames = false;
   /** The header is a directive, so every line with `#` is one too, and no row has several lines. */
   #isDeclared = false;
+  /** The header has other names than the given columns, and is kept only to notice a change. */
+  #isRenamed = false;
   #namedCount: number;
   /** The header has a space after each delimiter, so such a space in a row is not part of the cell. */
   #isSpaced = false;
@@ -245,7 +250,8 @@ export class CsvRows implements Joiner {
     const header = this.#header;
     // A program that starts again writes its header again.
     const isRepeated = isPlain && header?.length === end - start && header.compare(buffer, start, end) === 0;
-    if (isRepeated && !this.#isDeclared) {
+    if (isRepeated && this.#isRenamed) this.#phase &= ~(awaitsHeader | hasSeparator | isDoubted);
+    else if (isRepeated && !this.#isDeclared) {
       this.#phase &= ~(awaitsHeader | hasSeparator | isDoubted);
       if (this.#hasUsualNames || this.#options.columns !== undefined) return;
       if (this.#phase & isShown && namesNumber(this.#names, this.#shape)) return;
@@ -260,6 +266,7 @@ export class CsvRows implements Joiner {
       if (kind === 'header') return;
       if (kind === 'candidate') return this.#candidate.hold(row);
       if (kind === 'title') return this.#writer.write(row, undefined, out);
+      if (kind === 'renamed') return this.#writer.write(row, this.#parse, out);
     }
     if (isPlain && !isRepeated && this.#shape === 0) this.#learnShape(textOf(row));
     this.#writer.write(row, this.#parse, out);
@@ -273,7 +280,7 @@ export class CsvRows implements Joiner {
     return rowShapeOf(csvCellsOf(line, this.#delimiters[0] as number));
   }
 
-  #examine(row: TextEntry): 'header' | 'candidate' | 'title' | 'row' {
+  #examine(row: TextEntry): LineKind {
     const line = textOf(row);
     if (this.#readDirective(line)) return 'title';
     const { columns } = this.#options;
@@ -319,16 +326,20 @@ export class CsvRows implements Joiner {
     } else if (this.#phase & awaitsHeader && this.#keys === undefined) this.#forgetHeader();
   }
 
-  #examineForColumns(line: Buffer, { cells, delimiter }: Cells, columns: readonly FieldKey[]): 'header' | 'row' {
+  #examineForColumns(line: Buffer, { cells, delimiter }: Cells, columns: readonly FieldKey[]): LineKind {
     if (cells.length < columns.length || this.#isDeclared) return 'row';
     if (delimiter !== this.#delimiters[0]) this.#forgetHeader();
     this.#delimiters = [delimiter];
     // A file that begins with a row goes on under the header before it.
     this.#phase &= isDoubted;
-    return this.#examineNames(line, cells, columns);
+    const kind = this.#examineNames(line, cells, columns);
+    const isWords = !hasValues(cells) && couldAllBeNames(cells);
+    if (kind === 'header' || this.#header !== undefined || !isWords) return kind;
+    this.#setHeader(line, delimiter);
+    return 'renamed';
   }
 
-  /** A header with the given columns is followed, in any order. One with only some of them marks the rows. */
+  /** A header with the given columns is followed, in any order. Any other new header marks the rows. */
   #examineNames(line: Buffer, cells: readonly string[], columns: readonly FieldKey[]): 'header' | 'row' {
     const order = orderOf(columns, cells);
     if (order.length === columns.length) {
@@ -338,7 +349,8 @@ export class CsvRows implements Joiner {
     }
     // The user may have renamed columns, so only a name in another place shows a change.
     const isMoved = order.some((key) => !isNamed(key, cells[columns.indexOf(key)]));
-    if (isMoved && order.length > 1 && !hasValues(cells)) this.#phase |= isDoubted;
+    const standsOut = (this.#shape & Shape.isTyped) !== 0 && this.#fits(cells) && mayBeNewNames(cells);
+    if (((isMoved && order.length > 1) || standsOut) && !hasValues(cells)) this.#phase |= isDoubted;
     return 'row';
   }
 
@@ -504,7 +516,9 @@ export class CsvRows implements Joiner {
       this.#keys = columns;
     else this.#keys = own().map((key, index) => columns.find((column) => isNamed(column, names[index])) ?? key);
     this.#namedCount = this.#keys === columns ? columns.length : widthOf(names);
-    this.#isSpaced = others.length > 0 && others.every((text) => text.startsWith(' '));
+    this.#isRenamed = !this.#isDeclared && order?.length !== columns?.length;
+    if (this.#isRenamed) this.#hashedNames = this.#hashedColumns();
+    this.#isSpaced = !this.#isRenamed && others.length > 0 && others.every((text) => text.startsWith(' '));
   }
 
   /** A mask may match across cells, so the line is masked whole. Columns that a mask has merged get no names. */
@@ -523,7 +537,7 @@ export class CsvRows implements Joiner {
     this.#shape = 0;
     this.#keys = this.#options.columns;
     this.#namedCount = this.#keys?.length ?? this.#namedCount;
-    this.#hasUsualNames = this.#isDeclared = this.#isSpaced = false;
+    this.#hasUsualNames = this.#isDeclared = this.#isRenamed = this.#isSpaced = false;
     this.#phase = lacksHeader | (this.#phase & (hasSeparator | fileHasEnded));
   }
 

@@ -99,6 +99,10 @@ export class SourceProcessor implements LineProcessor {
     for (const { joiner } of this.#outputs) joiner.catchUp?.(out);
   }
 
+  findsTimes({ topicTime }: RecordOutput): boolean {
+    return this.#outputs.some(({ writer }) => writer.times.isActive(topicTime));
+  }
+
   setWrittenMs(writtenMs: number): void {
     for (const { writer } of this.#outputs) writer.times.writtenMs = writtenMs;
   }

@@ -14,12 +14,15 @@ export const earliestMs = Date.UTC(1980, 0, 2);
 export const aheadMsMax = 48 * hourMs;
 /** Zones differ by more, so two times that are this close belong to the same moment. */
 export const closeMs = 10 * minuteMs;
+export const halfYearMs = 183 * 24 * hourMs;
 /** A container runtime or the journal takes a line within this time. */
 const captureMs = 5000;
 const offsetMsMax = 14 * hourMs;
 const shownTwice = 'the time may be an hour early: clocks showed it twice; let the writer log its offset';
+const wentBack =
+  'the lines above may be a year late: the dates have no year, and go back here; let the writer log the year';
 
-/** What a clock must remember around the hour that is shown twice. */
+/** The state that a clock must keep around the hour that is shown twice. */
 export interface ClockMemory {
   readonly lastMs: number;
   readonly isPassUnknown: boolean;
@@ -98,6 +101,20 @@ export class LogClock {
     return Number.isNaN(atMs) ? NaN : (this.lastMs = atMs);
   }
 
+  /** Works like `named`, but falls back on the log's zone. */
+  namedOrGuessed(wallMs: number, name: string): number {
+    const atMs = this.named(wallMs, name);
+    return Number.isNaN(atMs) ? this.guess(wallMs, name) : atMs;
+  }
+
+  /**
+   * Checks a time whose year was supplied, before it is completed. A log of more than a year seems to jump back, unless
+   * `writtenMs` follows its years.
+   */
+  checkYear(wallMs: number): void {
+    if (this.lastMs - wallMs > halfYearMs && this.capturedMs === undefined) this.doubt = wentBack;
+  }
+
   /** Reads a time in the log's zone although it may name another one. Only the present can confirm that. */
   guess(wallMs: number, name: string): number {
     const atMs = this.local(wallMs);
@@ -141,9 +158,14 @@ function laterInstant(wallMs: number, zone: TimeZone): number {
   return shiftMs > 0 && zone(wallMs + shiftMs) === earlierMs + 2 * shiftMs ? earlierMs + shiftMs : earlierMs;
 }
 
+const utcWord =
+  /(?<![a-z])(?:utc|gmt)(?![a-z])|(?:Utc|Gmt)(?![a-z])|(?<![A-Z])(?:UTC|GMT)|UTC(?![A-Z])|^utc(?:time|date)/;
+/** `UTC+8` is another zone, and by a convention of MySQL schemas `gmt_create` and `gmt_modified` hold local times. */
+const notUtc = /(?:utc|gmt) ?[+-] ?0?[1-9]|^gmt_?(?:creat|modif)/i;
+
 /** Whether the name of a field says that its time is in UTC, as `UtcTime` and `Time (GMT)` do. */
 export function namesUtc(field: string): boolean {
-  return /(?<![a-z])(?:utc|gmt)(?![a-z])|(?:Utc|Gmt)(?![a-z])|UTC|^utc(?:time|date)/.test(field);
+  return utcWord.test(field) && !notUtc.test(field);
 }
 
 /** The languages whose names of zones event-time/stamps.ts finds. */

@@ -3,6 +3,14 @@ import { isUtf8 } from '../../base/protobuf.js';
 
 const notUtf8 = 'the line is not valid UTF-8';
 const seemsUtf16 = 'the line seems to be UTF-16, not UTF-8';
+const senderHint = "set the sender's encoding to UTF-8";
+export const replacedTextMark = `a label or a field is not valid UTF-8, and has U+FFFD for such bytes; ${senderHint}`;
+
+/** Returns the mark for a protocol that has no setting for the encoding. */
+export function senderTextMarkOf(bytes: Uint8Array, start = 0, end: number = bytes.length): string | undefined {
+  const problem = textProblemOf(bytes, start, end);
+  return problem && `${problem}; ${senderHint}`;
+}
 
 /** Returns the beginning of a mark, to which the caller adds the name of its setting. Valid text costs no allocation. */
 export function textProblemOf(bytes: Uint8Array, start: number, end: number): string | undefined {

@@ -10,6 +10,7 @@ export interface DateReading {
   readonly days: number;
   /** The order that gives this reading. It is undefined for a form that has only one order. */
   readonly order: DateOrder | undefined;
+  readonly lacksYear: boolean;
 }
 
 const dayMs = 86_400_000;
@@ -28,7 +29,7 @@ export function readDate(text: string, latestDays: number): DateReading[] {
     const days = years
       .map((tried) => daysOf(tried, Number(month), Number(day)))
       .find((found) => found !== undefined && (year !== undefined || found <= latestDays));
-    return days === undefined ? [] : [{ days, order }];
+    return days === undefined ? [] : [{ days, order, lacksYear: year === undefined }];
   };
   const [first = '', second, third] = text.match(/\d+/g) ?? [];
   const name = /[a-z]{3}/.exec(text.toLowerCase())?.[0];

@@ -16,8 +16,12 @@ const dayMs = 86_400_000;
 const level = /\b(?:TRACE|DEBUG|FINE|INFO|NOTICE|WARN|WARNING|ERROR|SEVERE|FATAL|CRITICAL)\b|\[(?:info|warn|error)\]/;
 /** Matches the beginnings of syslog, access logs, Ruby's logger, Rails and Redis. */
 const knownPrefix = /^<\d+>|^\S+ \S+ .* \[$|^[DIWEF], \[$|^Started [A-Z]+ "|^\d+:[A-Z] $/;
-/** `docker compose logs` writes the container's name and a bar before each line. */
-const containerPrefix = /^[\w.-]+[-_.]\d+ +\| \W?$/;
+/** `docker compose logs`, `kubectl logs --prefix` and `grep` name the source of each line. */
+const sourcePrefix = /^(?:[A-Za-z][\w.-]* +\| |\[pod\/\S+\] |\S*[./][\w-]+:(?:\d+:)?)\W?$/;
+/** Words follow the time, and no further cell. */
+const message = /^\W? +[^\s|,;]/;
+/** A comma before a blank is that of a sentence or a weekday. */
+const cellEnd = /[|;\t]|,(?! )/g;
 const messagePrefix = /(?:: +|[|,;\t] *|[a-z]{2} [a-z]+ )["[]?(?:[A-Z][a-z]{2,8},? )?$/;
 const eventKey = /\b(?:level|lvl|severity|msg|message|log|event|@[lm]t?)(?:"\s*:|=)/i;
 
@@ -27,7 +31,18 @@ export function likenessOfStamp(head: string, { index, text }: TimestampMatch): 
   if (level.test(head)) return Likeness.header;
   const before = head.slice(0, index);
   if (knownPrefix.test(before)) return Likeness.header;
-  return isLeading || containerPrefix.test(before) || !messagePrefix.test(before) ? Likeness.unsure : Likeness.message;
+  if (sourcePrefix.test(before) && message.test(head.slice(index + text.length))) return Likeness.header;
+  return isLeading || !messagePrefix.test(before) ? Likeness.unsure : Likeness.message;
+}
+
+/**
+ * Names the cell that holds the time by the delimiters up to its end, or returns undefined if it is in none. A level in
+ * one row of a table must not make the other rows a part of that row's message.
+ */
+export function cellOf(head: string, { index, text }: TimestampMatch): string | undefined {
+  const before = head.slice(0, index).match(cellEnd)?.join('') ?? '';
+  const after = /^"? *([|,;\t])/.exec(head.slice(index + text.length))?.[1] ?? '';
+  return before === '' && after === '' ? undefined : `${before} ${after}`;
 }
 
 export function likenessOfFields(line: string): number {

@@ -5,7 +5,7 @@ import { aheadMsMax, closeMs, earliestMs, LogClock, namesUtc, type ClockMemory }
 import { offsetSeconds, TimeParser } from '../time/time.js';
 import { findTimeZone, type TimeZone } from '../time/time-zone.js';
 import { dateOrders, readDate, type DateOrder, type DateReading } from './dates.js';
-import { isPartOfEntry, Likeness, likenessOfFields, likenessOfStamp } from './entries.js';
+import { cellOf, isPartOfEntry, Likeness, likenessOfFields, likenessOfStamp } from './entries.js';
 import {
   asBytes,
   decoded,
@@ -45,6 +45,7 @@ export interface EventTimeMemory {
   readonly isUtc?: true | undefined;
   readonly clock?: ClockMemory | undefined;
   readonly likeness?: number | undefined;
+  readonly cell?: string | undefined;
   readonly orders: readonly (readonly [form: string, orders: readonly DateOrder[]])[];
 }
 
@@ -63,7 +64,7 @@ const leadingEpoch =
 /** The simple format of winston has the level, the message, and then the other fields as JSON. */
 const winstonLevel = /^(?:error|warn|info|http|verbose|debug|silly): /;
 /** These abbreviations of zones are words too, with which a message may begin. */
-const wordOrZone = /^(?:ART|COT|MET|PET|VET|WIT)$/;
+const wordOrZone = /^(?:AMT|ART|COT|GST|MET|PET|SST|VET|WIT)$/;
 const utcName = /^(?:Coordinated Universal Time|Greenwich Mean Time|Koordinierte Weltzeit)$/;
 const leadingDate = /^\[?(\d{4}[-/]\d\d[-/]\d\d(?: ?\S{1,20})?)/;
 
@@ -112,6 +113,8 @@ export class EventTimeFinder {
   #isUtc = false;
   /** The `Likeness` of the lines that have begun this log's entries. */
   #likeness: number = Likeness.message;
+  /** The cell in which those lines have their time; see `cellOf`. */
+  #cell: string | undefined;
   /** The head of the current line, and its timestamp, if its time was looked for there. */
   #head = '';
   #stamp: TimestampMatch | undefined;
@@ -165,11 +168,13 @@ export class EventTimeFinder {
       isUtc: this.#isUtc || undefined,
       clock: this.clock.memory,
       likeness: this.#likeness,
+      cell: this.#cell,
       orders: [...this.#orders],
     };
   }
 
-  set memory({ low, high, foundMs, wasJson, column, isUtc, clock, likeness, orders }: EventTimeMemory) {
+  set memory({ low, high, foundMs, wasJson, column, isUtc, clock, likeness, cell, orders }: EventTimeMemory) {
+    this.#cell = cell;
     this.#isUtc = isUtc ?? false;
     this.clock.memory = clock;
     this.#likeness = likeness ?? Likeness.message;
@@ -200,7 +205,10 @@ export class EventTimeFinder {
     const isFound = isJson
       ? this.#readFields(jsonTimeFields(bytes, first, end), true)
       : this.#findInText(bytes, start, end);
-    if (!hasEntry) this.#likeness = Likeness.message;
+    if (!hasEntry) {
+      this.#likeness = Likeness.message;
+      this.#cell = undefined;
+    }
     // An object among objects is an event of its own, and continues nothing.
     const isEvent = isJson && (this.#wasJson || clock.capturedMs !== undefined);
     if ((isFound || this.problem !== undefined) && !isEvent) {
@@ -259,8 +267,14 @@ export class EventTimeFinder {
     // A time of capture is never far from the truth, so any doubt is enough to prefer it.
     if (isCaptured)
       return stamp !== undefined && likeness < entryLikeness && (isFound || likeness === Likeness.message);
-    if (isPartOfEntry(likeness, entryLikeness, stepMs) && !(isFound && this.clock.isPresent(msOf(this)))) return true;
-    if (isFound) this.#likeness = Math.max(likeness, entryLikeness);
+    const cell = stamp && cellOf(this.#head, stamp);
+    const isRow = cell !== undefined && cell === this.#cell;
+    const isPresent = isFound && this.clock.isPresent(msOf(this));
+    if (!isRow && !isPresent && isPartOfEntry(likeness, entryLikeness, stepMs)) return true;
+    if (isFound && likeness >= entryLikeness) {
+      this.#likeness = likeness;
+      this.#cell = cell ?? this.#cell;
+    }
     return false;
   }
 
@@ -279,7 +293,8 @@ export class EventTimeFinder {
     this.problem = undefined;
     const written = bytes.toString('latin1', start, Math.min(end, start + headBytes));
     const lineEnd = written.indexOf('\n', 1);
-    const plain = (lineEnd < 0 ? written : written.slice(0, lineEnd)).replace(decoration, '');
+    const line = lineEnd < 0 ? written : written.slice(0, lineEnd);
+    const plain = line.startsWith('\xef') || line.includes('\x1b') ? line.replace(decoration, '') : line;
     const head = plain.startsWith(' ') ? plain.replace(levelPadding, '') : plain;
     const found = findStamp(head);
     const stamp = found === undefined || isMention(head, found) ? undefined : found;
@@ -347,35 +362,44 @@ export class EventTimeFinder {
 
   /** @param isInText whether other words may follow the time */
   #readStamp(stamp: TimestampMatch, isInText: boolean): boolean {
-    const { clock } = this;
     const { seconds, text } = stamp;
     const readings = this.#readingsOf(stamp.date);
     if (seconds === undefined || readings.length === 0) {
       const order = this.#mode === 'auto' || seconds === undefined ? '' : ` in the order ${this.#mode}`;
       return this.#fail(`the time "${decoded(text)}" does not exist${order}`);
     }
-    const instantOf = ({ days }: DateReading): number =>
-      this.#instantOf(days * dayMs + seconds * 1000, stamp.zone, isInText);
-    const isPresent = (tried: DateReading): boolean => {
-      const { memory, lastMs } = clock;
-      const atMs = instantOf(tried);
-      // A try must leave no trace in the clock.
-      [clock.memory, clock.lastMs, clock.doubt] = [memory, lastMs, undefined];
-      return clock.isPresent(atMs);
-    };
-    const [first] = readings as [DateReading];
-    const reading = readings.every(({ days }) => days === first.days) ? first : readings.find(isPresent);
+    const reading = readings.length === 1 ? readings[0] : this.#choose(readings, seconds, stamp.zone, isInText);
     if (reading === undefined) {
       const orders = readings.map(({ order }) => order).join(' or ');
       return this.#fail(`the date "${stamp.date}" is ambiguous; give its order, ${orders}, in place of auto`);
     }
-    const atMs = instantOf(reading);
+    const wallMs = reading.days * dayMs + seconds * 1000;
+    if (reading.lacksYear) this.clock.checkYear(wallMs);
+    const atMs = this.#instantOf(wallMs, stamp.zone, isInText);
     if (Number.isNaN(atMs))
       return this.#fail(
         `the zone of the time "${decoded(text)}" is unknown or ambiguous; set the time zone of this log`,
       );
     this.#parser.set(atMs / 1000, stamp.nanos);
     return this.#accept(atMs);
+  }
+
+  /** Returns the day that all readings share, or else the one that puts the time in the present. */
+  #choose(
+    readings: readonly DateReading[],
+    seconds: number,
+    zone: string | undefined,
+    isInText: boolean,
+  ): DateReading | undefined {
+    if (readings.every(({ days }) => days === readings[0]?.days)) return readings[0];
+    const { clock } = this;
+    const { memory, lastMs } = clock;
+    return readings.find(({ days }) => {
+      const atMs = this.#instantOf(days * dayMs + seconds * 1000, zone, isInText);
+      // A try must leave no trace in the clock.
+      [clock.memory, clock.lastMs, clock.doubt] = [memory, lastMs, undefined];
+      return clock.isPresent(atMs);
+    });
   }
 
   /** Leaves out the readings that the given order, the present or the earlier dates of the log rule out. */

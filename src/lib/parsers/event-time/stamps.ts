@@ -63,7 +63,8 @@ const offset = raw`${hours}(?::[0-5]\d|00|30|45)|(?<! )[+-]\d:[0-5]\d`;
 const abbreviation = zoneAbbreviations.join('|').toUpperCase();
 const region = 'Pacific|Mountain|Central|Eastern|European|Africa|Indochina|Indonesia|Singapore|Malaysia|Moscow|Nepal';
 const spelledZones = [
-  raw`(?:[A-Z][A-Za-z.&-]* ){0,4}(?:Standard|Daylight|Summer|Mean|Universal|${region}) Time`,
+  // A longer word in capitals is the line's level.
+  raw`(?:[A-Z](?:[A-Z]{1,2}|[a-z.&-][A-Za-z.&-]*) ){0,4}(?:Standard|Daylight|Summer|Mean|Universal|${region}) Time`,
   asBytes(raw`[A-Z][a-z]+europäische (?:Normalzeit|Sommerzeit|Zeit)|Koordinierte Weltzeit`),
   asBytes(raw`heure (?:normale |d(?:'|’)été )?d(?:'|’)Europe centrale`),
   raw`[\x80-\xff]{3,24}(?:${asBytes('标准时间|夏令时间|標準時')})`,
@@ -133,8 +134,14 @@ function nanosOf(fractionDigits: string | undefined): number {
 }
 
 function secondsOf(hour: number, minute = '0', second = '0'): number | undefined {
-  if (hour > 23 || Number(minute) > 59 || Number(second) > 60) return undefined;
-  return hour * 3600 + Number(minute) * 60 + Number(second);
+  const [minutes, seconds] = [smallNumberOf(minute), smallNumberOf(second)];
+  return hour > 23 || minutes > 59 || seconds > 60 ? undefined : hour * 3600 + minutes * 60 + seconds;
+}
+
+/** Reads one or two digits. `Number` is slow for those with a leading zero. */
+function smallNumberOf(digits: string): number {
+  const first = digits.charCodeAt(0) - 0x30;
+  return digits.length === 1 ? first : 10 * first + digits.charCodeAt(1) - 0x30;
 }
 
 /** Adds the zone and the year, which follow the time of day in either order. */

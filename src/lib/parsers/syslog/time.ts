@@ -68,6 +68,7 @@ export function readSyslogTime(
   const wallMs = day.midnightMs + half.seconds * 1000;
   const { clock } = context;
   clock.doubt = undefined;
+  if (!day.hasYear) clock.checkYear(wallMs);
   const atMs = instantOf(wallMs, offset, name, clock);
   const doubt =
     text[start] === '*' && Math.abs(atMs - clock.nowMs) > dayMs
@@ -90,9 +91,7 @@ function instantOf(
       clock.doubt = 'the time may be wrong: the zone DST is unknown; let the sender log in UTC';
     return atMs;
   }
-  if (name === undefined) return clock.local(wallMs);
-  const atMs = clock.named(wallMs, name);
-  return Number.isNaN(atMs) ? clock.guess(wallMs, name) : atMs;
+  return name === undefined ? clock.local(wallMs) : clock.namedOrGuessed(wallMs, name);
 }
 
 interface Day {

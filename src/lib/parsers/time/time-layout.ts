@@ -128,6 +128,7 @@ class LayoutReader {
       const midnight = this.#midnight(year, month, day, dayOfYear, clock);
       if (midnight === undefined) return undefined;
       const wall = midnight + hour * 3600 + minute * 60 + second;
+      if (year === undefined) clock.checkYear(wall * 1000);
       epoch = typeof zone === 'number' ? wall - zone : instantOf(wall * 1000, zone, clock) / 1000;
     }
     return BigInt(epoch) * 1_000_000_000n + BigInt(nanos);
@@ -223,9 +224,7 @@ class LayoutReader {
 }
 
 function instantOf(wallMs: number, zoneName: string | undefined, clock: LogClock): number {
-  if (zoneName === undefined) return clock.local(wallMs);
-  const atMs = clock.named(wallMs, zoneName);
-  return Number.isNaN(atMs) ? clock.guess(wallMs, zoneName) : atMs;
+  return zoneName === undefined ? clock.local(wallMs) : clock.namedOrGuessed(wallMs, zoneName);
 }
 
 function isLetter(byte: number): boolean {

@@ -6,7 +6,7 @@ export type { TimeZone };
 const dayMs = 86_400_000;
 /** Clocks are changed at whole quarters of an hour. */
 const quarterMs = 900_000;
-const rememberedQuartersMax = 4096;
+const rememberedOffsetsMax = 4096;
 
 /**
  * A time that the clocks show twice is the earlier one; one that they skip has the offset from before the change.
@@ -25,19 +25,24 @@ export function findTimeZone(name: string): TimeZone | undefined {
   } catch {
     return undefined;
   }
-  const offsetAt = (atMs: number): number => offsetMsOf(format.format(atMs));
   // Offsets are cached, because one Intl call takes longer than parsing a whole line.
   const offsets = new Map<number, number>();
-  const instantOf = (wallMs: number): number => {
-    const quarter = Math.floor(wallMs / quarterMs);
+  const offsetAt = (atMs: number): number => {
+    const quarter = Math.floor(atMs / quarterMs);
     let offsetMs = offsets.get(quarter);
     if (offsetMs === undefined) {
-      const before = offsetAt(wallMs - dayMs);
-      offsetMs = [before, offsetAt(wallMs + dayMs)].find((offset) => offsetAt(wallMs - offset) === offset) ?? before;
-      if (offsets.size >= rememberedQuartersMax) offsets.clear();
-      offsets.set(quarter, offsetMs);
+      if (offsets.size >= rememberedOffsetsMax) offsets.clear();
+      offsets.set(quarter, (offsetMs = offsetMsOf(format.format(atMs))));
     }
-    return wallMs - offsetMs;
+    return offsetMs;
+  };
+  const instantOf = (wallMs: number): number => {
+    // On most days no change is near, and all their times share these two look-ups.
+    const midnightMs = Math.floor(wallMs / dayMs) * dayMs;
+    const before = offsetAt(midnightMs - dayMs);
+    const after = offsetAt(midnightMs + 2 * dayMs);
+    const isAfter = before !== after && offsetAt(wallMs - before) !== before && offsetAt(wallMs - after) === after;
+    return wallMs - (isAfter ? after : before);
   };
   return Object.assign(instantOf, { id: name });
 }

@@ -1,4 +1,6 @@
 /** The code that the JSON and protobuf formats of a push share. */
+import { isUtf8 } from '../../../lib/base/protobuf.js';
+import { replacedTextMark, senderTextMarkOf } from '../../../lib/parsers/common/valid-text.js';
 import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { fieldOverheadBytes, fieldsFit, writeFittingValue } from '../common/fitting.js';
@@ -19,6 +21,16 @@ export function sourceOfSelector(selector: string, out: RecordWriter): PushSourc
 /** Some senders escape nothing in values, and their lines matter more than their labels. */
 export function unparsedSource(text: string, why: string, out: RecordWriter): PushSource {
   return { labels: out.labels([['unparsed_labels', text]]), problem: `the labels of its stream are malformed: ${why}` };
+}
+
+/** Gives the source a problem if its labels, which were read from this range, are not UTF-8. */
+export function checkedSource(source: PushSource, bytes: Buffer, start: number, end: number): PushSource {
+  return isUtf8(bytes, start, end) ? source : { problem: replacedTextMark, ...source };
+}
+
+export function writeLine(bytes: Buffer, start: number, end: number, out: RecordWriter, content: EntryContent): void {
+  content.value(bytes, start, end);
+  out.markEncoding(senderTextMarkOf(bytes, start, end));
 }
 
 export function writeTime(count: bigint, out: RecordWriter): void {

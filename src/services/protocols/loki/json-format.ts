@@ -6,10 +6,12 @@ import { JsonFields } from '../../../lib/parsers/json-fields.js';
 import { JsonError, JsonScanner, skippedNestingMax } from '../../../lib/parsers/common/json-scanner.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
 import {
+  checkedSource,
   endEntry,
   keepOversize,
   sourceOfSelector,
   unparsedSource,
+  writeLine,
   writeTime,
   type EntryContent,
   type PushSource,
@@ -124,6 +126,11 @@ class PushDecoder {
   }
 
   #source(): PushSource {
+    const { position } = this.#scanner;
+    return checkedSource(this.#readSource(), this.#body, position, this.#scanner.position);
+  }
+
+  #readSource(): PushSource {
     const [scanner, fields, out] = [this.#scanner, this.#fields, this.#out];
     if (scanner.peek() !== 'object') {
       scanner.readValue();
@@ -177,7 +184,7 @@ class PushDecoder {
       if (items < 2) {
         scanner.readValue();
         if (items === 0) this.#timestamp(scanner);
-        else content.value(scanner.bytes, scanner.start, scanner.end);
+        else writeLine(scanner.bytes, scanner.start, scanner.end, out, content);
       } else if (scanner.peek() === 'object') {
         fields.read();
         for (let at = 0; at < fields.count; at += 1) {
@@ -208,7 +215,7 @@ class PushDecoder {
       const key = scanner.text();
       scanner.readValue();
       if (key === 'line' && !hasLine) {
-        content.value(scanner.bytes, scanner.start, scanner.end);
+        writeLine(scanner.bytes, scanner.start, scanner.end, out, content);
         hasLine = true;
       } else if ((key === 'ts' || key === 'timestamp') && !hasTime) {
         this.#timestamp(scanner);

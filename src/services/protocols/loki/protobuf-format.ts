@@ -10,7 +10,16 @@ import { bodyTooLarge } from '../../ingest/errors.js';
 import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
-import { endEntry, keepOversize, sourceOfSelector, writeTime, type EntryContent, type PushSource } from './entries.js';
+import {
+  checkedSource,
+  endEntry,
+  keepOversize,
+  sourceOfSelector,
+  writeLine,
+  writeTime,
+  type EntryContent,
+  type PushSource,
+} from './entries.js';
 
 export const lokiProtobuf: Format<undefined> = {
   name: 'loki-protobuf',
@@ -46,12 +55,12 @@ function uncompress(body: Buffer, bytesMax: number): Buffer {
 }
 
 function decodeStream(bytes: Buffer, start: number, end: number, out: RecordWriter): void {
-  let selector = '';
+  let selector = bytes.subarray(0, 0);
   for (const reader = new ProtobufReader(bytes, start, end); reader.next();) {
-    if (reader.field === 1) selector = bytes.toString('utf8', reader.range(), reader.position);
+    if (reader.field === 1) selector = bytes.subarray(reader.range(), reader.position);
     else reader.skip();
   }
-  const source = sourceOfSelector(selector, out);
+  const source = checkedSource(sourceOfSelector(selector.toString(), out), selector, 0, selector.length);
   for (const reader = new ProtobufReader(bytes, start, end); reader.next();) {
     if (reader.field === 2) decodeEntry(bytes, reader.range(), reader.position, source, out);
     else reader.skip();
@@ -84,7 +93,7 @@ function readEntry(bytes: Buffer, start: number, end: number, out: RecordWriter,
     else entry.skip();
   }
   if (time !== undefined) decodeTime(time, out);
-  content.value(bytes, lineStart, lineEnd);
+  writeLine(bytes, lineStart, lineEnd, out, content);
 }
 
 function decodeTime(time: ProtobufReader, out: RecordWriter): void {

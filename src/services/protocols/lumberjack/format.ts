@@ -2,6 +2,7 @@
 import { parseErrorKey } from '../../../lib/base/marks.js';
 import { JsonFields } from '../../../lib/parsers/json-fields.js';
 import { JsonError } from '../../../lib/parsers/common/json-scanner.js';
+import { senderTextMarkOf } from '../../../lib/parsers/common/valid-text.js';
 import { RecordTimes } from '../../ingest/record-times.js';
 import { fieldOverheadBytes, fieldsFit, markUnparsed, writeFittingValue } from '../common/fitting.js';
 import { forEachEvent } from './frames.js';
@@ -78,12 +79,13 @@ class EventWriter {
       timeProblem = hasTime ? undefined : this.#time.problem;
       absurdDate = hasTime ? undefined : this.#time.ofWrittenDate(fields.valueText(index));
     }
-    fieldBytes += Buffer.byteLength(timeProblem ?? '');
+    const problem = timeProblem ?? senderTextMarkOf(event);
+    fieldBytes += Buffer.byteLength(problem ?? '');
     const labels = this.#labels(pairs);
     if (!fieldsFit(out, fields.count, fieldBytes)) return this.#writeWhole(event, 'too many fields', labels, hasTime);
-    if (timeProblem !== undefined) {
-      out.attribute(parseErrorKey, timeProblem);
-      out.onUnparsed?.(timeProblem, 'time');
+    if (problem !== undefined) {
+      out.attribute(parseErrorKey, problem);
+      out.onUnparsed?.(problem, timeProblem === undefined ? 'syntax' : 'time');
       if (absurdDate !== undefined) out.timestamp(absurdDate);
     }
     // An event without a message, such as one of Metricbeat, is its own value.

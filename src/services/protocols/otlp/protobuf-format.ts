@@ -4,6 +4,7 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
+import { replacedTextMark, senderTextMarkOf } from '../../../lib/parsers/common/valid-text.js';
 import type { Format } from '../../ingest/format.js';
 import type { EncodedLabelSet } from '../../ingest/label-sets.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
@@ -130,6 +131,7 @@ class ExportDecoder {
       countMalformed(this.#out);
       unread.push({ cause: `${causeOf(error, `its ${names.of}`)}; the rest of it is left out`, attributes: [] });
     }
+    if (this.#values.hasReplaced) unread.push({ cause: replacedTextMark, attributes: [] });
     return { pairs: [...pairs, ...[...texts].sort(([left], [right]) => (left < right ? -1 : 1))], unread };
   }
 
@@ -158,6 +160,7 @@ class ExportDecoder {
       if (error instanceof LogboomError && error.reason === 'RECORD_TOO_LARGE') return out.reject(error.reason, cause);
       return keepUnread(out, this.#bytes.subarray(start, end), `${cause}; the value is its protobuf`, group.labels);
     }
+    if (this.#values.hasReplaced) out.markEncoding(replacedTextMark);
     if (unread !== undefined) this.#mark(unread);
     for (const shared of group.unread) this.#mark(shared);
     fields.write(group.labels);
@@ -176,6 +179,8 @@ class ExportDecoder {
     if (values.kind === AnyValue.string || values.kind === AnyValue.bytes)
       this.#out.value(this.#bytes, values.start, values.end);
     else this.#out.text(values.text());
+    if (values.kind === AnyValue.string)
+      this.#out.markEncoding(senderTextMarkOf(this.#bytes, values.start, values.end));
   }
 
   #attribute(start: number, end: number): void {

@@ -1,6 +1,6 @@
 /** OTLP's typed and nested values (`AnyValue`) as text. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { ProtobufReader } from '../../../lib/base/protobuf.js';
+import { isUtf8, ProtobufReader } from '../../../lib/base/protobuf.js';
 
 export const AnyValue = { none: 0, string: 1, bool: 2, int: 3, double: 4, array: 5, map: 6, bytes: 7 } as const;
 
@@ -12,6 +12,8 @@ export class AnyValueReader {
   kind: number = AnyValue.none;
   start = 0;
   end = 0;
+  /** A string that was read since `allow` was not UTF-8. */
+  hasReplaced = false;
   #scalar = '';
   readonly #bytes: Buffer;
   readonly #nestingMax: number;
@@ -26,12 +28,13 @@ export class AnyValueReader {
   /** Begins another record, scope or resource, whose text may have `charactersMax` characters. */
   allow(charactersMax: number): void {
     this.#characters = 0;
+    this.hasReplaced = false;
     this.#charactersMax = charactersMax;
   }
 
   string(start: number, end: number): string {
     this.#count(end - start);
-    return this.#bytes.toString('utf8', start, end);
+    return this.#decode(start, end);
   }
 
   /** Locates the AnyValue in this range. If it has several members the last one counts, as protobuf specifies. */
@@ -69,7 +72,7 @@ export class AnyValueReader {
       case AnyValue.none:
         return '';
       case AnyValue.string:
-        return this.#bytes.toString('utf8', this.start, this.end);
+        return this.#decode(this.start, this.end);
       case AnyValue.bytes:
         return this.#bytes.toString('base64', this.start, this.end);
       case AnyValue.array:
@@ -90,6 +93,11 @@ export class AnyValueReader {
       return;
     }
     this.#eachMember(depth, (from, to) => this.flatten(from, to, `${key}.`, pairs, depth + 1));
+  }
+
+  #decode(start: number, end: number): string {
+    this.hasReplaced ||= !isUtf8(this.#bytes, start, end);
+    return this.#bytes.toString('utf8', start, end);
   }
 
   #json(depth: number): string {
@@ -130,7 +138,7 @@ export class AnyValueReader {
     let key = '';
     this.kind = AnyValue.none;
     for (const reader = new ProtobufReader(this.#bytes, start, end); reader.next();) {
-      if (reader.field === 1) key = this.#bytes.toString('utf8', reader.range(), reader.position);
+      if (reader.field === 1) key = this.#decode(reader.range(), reader.position);
       else if (reader.field === 2) this.locate(reader.range(), reader.position);
       else reader.skip();
     }

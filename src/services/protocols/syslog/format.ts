@@ -7,7 +7,7 @@
 import { parseErrorKey } from '../../../lib/base/marks.js';
 import { assert } from '../../../lib/base/assert.js';
 import { LogClock } from '../../../lib/parsers/common/log-clock.js';
-import { textProblemOf } from '../../../lib/parsers/common/valid-text.js';
+import { senderTextMarkOf } from '../../../lib/parsers/common/valid-text.js';
 import { syslogAttributesOf, parseSyslog } from '../../../lib/parsers/syslog/parser.js';
 import { absurdity } from '../../../lib/parsers/syslog/time.js';
 import { findTimeZone } from '../../../lib/parsers/time/time-zone.js';
@@ -103,9 +103,8 @@ class MessageWriter {
       parsed.header === 'none' ? 'no header' : parsed.isStructuredDataInvalid ? 'structured data' : undefined;
     // A cut may have split a character.
     const isWhole = entry.missingBytes === 0 && !entry.isUnfinished;
-    const misencoded = isWhole ? textProblemOf(entry.message, 0, entry.message.length) : undefined;
-    const problem =
-      absurd ?? parsed.doubt ?? unparsed ?? (misencoded && `${misencoded}; set the sender's encoding to UTF-8`);
+    const misencoded = isWhole ? senderTextMarkOf(entry.message) : undefined;
+    const problem = absurd ?? parsed.doubt ?? unparsed ?? misencoded;
     if (unparsed !== undefined) attributes.push(['unparsed', unparsed]);
     if (problem !== undefined) attributes.push([parseErrorKey, problem]);
     if (entry.isUnfinished) attributes.push(unfinishedMark);

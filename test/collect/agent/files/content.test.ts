@@ -1,4 +1,5 @@
 import { execFileSync } from 'node:child_process';
+import { utimesSync } from 'node:fs';
 import { gzipSync } from 'node:zlib';
 import { expect, test } from 'vitest';
 import { numbered, scene } from './scene.js';
@@ -67,4 +68,16 @@ test('a progress bar in a file whose lines end in LF stays one record', async ()
   write('app.log', '1%\r2%\r3%\ndone\n');
   await start();
   await stored('1%\r2%\r3%', 'done');
+});
+
+test('a file of several years, whose dates have none, has them counted back', async () => {
+  const { at, write, start, stored, registry } = await scene();
+  const lines = ['Mar', 'Aug', 'Dec', 'Apr'].map((month) => `${month} 05 10:00:00 up`);
+  registry.topicTime = { time: 'auto', timeZone: 'UTC' };
+  write('app.log', `${lines.join('\n')}\n`);
+  utimesSync(at('app.log'), new Date('2019-06-01'), new Date('2019-06-01'));
+  await start();
+  await stored(...lines);
+  const years = registry.records.map(({ timeNanos }) => new Date(Number(timeNanos) / 1e6).getUTCFullYear());
+  expect([years, registry.losses]).toEqual([[2018, 2018, 2018, 2019], []]);
 });

@@ -324,3 +324,16 @@ test('rows are marked up to the next header if a part of the file was not search
     { a: '5', b: '6' },
   ]);
 });
+
+test.each([
+  ['their names', ['time,bar\n06:00,1\nStempel,Druck\n06:01,2\ntime,bar\n06:02,3'], [false, true, true, false]],
+  ['their names, in the next file', ['time,bar\n06:00,1', 'Stempel,Druck\n06:01,2'], [false, true, true]],
+  [
+    'other names',
+    ['Zeit,Grad\n06:00,1\nStempel,Druck\n06:01,2', 'Zeit,Grad\n06:02,3'],
+    [false, false, true, true, false, false],
+  ],
+])('named columns mark the rows below a header of unknown names that follows one with %s', async (_, files, marks) => {
+  const { fields } = await processed({ parser: { type: 'csv', columns: ['time', 'bar'] } }, files);
+  expect(fields.map((each) => 'parse_error' in each)).toEqual(marks);
+});

@@ -65,6 +65,7 @@ test.each<[object, string, unknown[], TopicTime?]>([
   [{ time: { field: 'at_utc', zone: 'Europe/Berlin' }, parser: 'json' }, '{"at_utc":"2021-03-04 06:00:00"}', [six]],
   [{ time: berlin }, '#Fields: date time c-ip\n2021-03-04 06:00:00 ::1', [undefined, six]],
   [{ time: 'auto' }, '2021-03-04 06:00:00 rows:\n7 | 2019-01-01 00:00:00\nend', [six, marked('message'), six]],
+  [{ time: 'auto' }, '1,2020-01-01 00:00:00,ERROR\n2,2021-03-04 06:00:00,open', [nanosOf('2020-01-01T00:00:00Z'), six]],
   [{ time: 'none' }, '2021-03-04 07:00:00 up', [undefined], topic],
 ])('%j reads %j, with a restart before each line', async (parsing, text, expected, topicTime) => {
   const create = await loadProcessor(parsePipeline({ name: 'a', topic: 'a', files: '/a', ...parsing }));
@@ -139,4 +140,17 @@ test.each([
   expect((await processed(pipeline, JSON.stringify({ at }))).records).toMatchObject([
     { timeNanos: isUsed ? nanosOf(at) : undefined, fields: { parse_error: marked("writer's clock") } },
   ]);
+});
+
+test.each([
+  [{ time: 'auto' }, '%s up'],
+  [{ parser: 'syslog' }, '%s gate sshd: up'],
+  [{ time: { field: 'at', layout: 'syslog' }, parser: 'json' }, '{"at":"%s"}'],
+])('%j marks the line at which dates without a year jump back', async (parsing, form) => {
+  const processor = (await loadProcessor(parsePipeline({ name: 'a', topic: 'a', files: '/a', ...parsing })))(defaults);
+  const lines = ['May 30', 'Jun 10', 'Jun 11'].map((day) => form.replace('%s', `${day} 06:00:00`));
+  const out = new Collected();
+  processor.setWrittenMs(Date.UTC(2020, 5));
+  for (const line of linesOf(lines.join('\n'))) push(processor, line, out);
+  expect(out.records.map(({ fields }) => fields['parse_error'])).toEqual([undefined, marked('a year late'), undefined]);
 });

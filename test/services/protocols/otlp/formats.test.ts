@@ -251,10 +251,10 @@ describe('OTLP in JSON', () => {
 describe('OTLP in protobuf', () => {
   const wrap = (field: number, bytes: Uint8Array): Uint8Array => new ProtobufWriter().bytes(field, bytes).finish();
 
-  test('a malformed record costs no other, unknown fields are skipped, and a line that is no UTF-8 stays as it is', () => {
+  test('a malformed record costs no other, unknown fields are skipped, and a line that is no UTF-8 keeps its bytes', () => {
     const good = wrap(2, Buffer.concat([wrap(99, Buffer.from('new')), wrap(5, wrap(1, Buffer.from([0xc3])))]));
     const { records, marks } = fromProtobuf(wrap(1, wrap(2, Buffer.concat([wrap(2, Buffer.from([0x2a, 9])), good]))));
-    expect([records.map(({ value }) => [...value]), marks.length]).toEqual([[[0x2a, 9], [0xc3]], 1]);
+    expect([records.map(({ value }) => [...value]), marks.length]).toEqual([[[0x2a, 9], [0xc3]], 2]);
   });
 
   test('refuses a body that is cut off', () => {

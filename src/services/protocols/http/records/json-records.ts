@@ -45,7 +45,7 @@ export class JsonRecordMapper {
   readonly #knownLabels = new Map<number, KnownLabels>();
   readonly #fixedLabels: EncodedLabelSet;
   readonly #fixedKey: Buffer | undefined;
-  readonly #isUtc: boolean;
+  readonly #hasUtcField: boolean;
   #lastLabels: KnownLabels | undefined;
   #start = 0;
   #end = 0;
@@ -63,7 +63,7 @@ export class JsonRecordMapper {
     this.#firstLabelSlot = this.#firstKeySlot + keyFields.length;
     for (const [slot, { length }] of this.#names.entries()) (this.#slotsByLength[length] ??= []).push(slot);
     this.#found = new Int32Array(this.#names.length);
-    this.#isUtc = timeFields.every(namesUtc);
+    this.#hasUtcField = timeFields.some(namesUtc);
     this.#fixedLabels = out.labels(labels);
     this.#fixedKey = key === undefined ? undefined : Buffer.from(key);
   }
@@ -86,8 +86,7 @@ export class JsonRecordMapper {
     const labels = this.#labels();
     this.#writeFields(message);
     if (problem !== undefined) out.mark('syntax', problem);
-    const misencoded = !this.#options.isBinary && encodingMarkOf(input, this.#start, this.#end);
-    if (misencoded) out.mark('syntax', misencoded);
+    if (!this.#options.isBinary) out.markEncoding(encodingMarkOf(input, this.#start, this.#end));
     this.timeHint.sample(input, this.#start, this.#end);
     const keyBytes = key < 0 ? this.#fixedKey : this.#valueOf(key);
     const excess = out.tryEnd(labels, keyBytes);
@@ -163,10 +162,8 @@ export class JsonRecordMapper {
     const fields = this.#fields;
     const { times } = out;
     const index = this.#firstFound(this.#firstTimeSlot, this.#firstKeySlot);
-    if (
-      index >= 0 &&
-      times.read(fields.valueBytes(index), fields.valueStart(index), fields.valueEnd(index), this.#isUtc)
-    ) {
+    const isUtc = this.#hasUtcField && index >= 0 && namesUtc(fields.keyText(index));
+    if (index >= 0 && times.read(fields.valueBytes(index), fields.valueStart(index), fields.valueEnd(index), isUtc)) {
       out.timestampWords(times.low, times.high);
       if (times.doubt !== undefined) out.mark('time', times.doubt);
       return index;

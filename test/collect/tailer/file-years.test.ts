@@ -1,0 +1,47 @@
+import { expect, test } from 'vitest';
+import { sampleYears } from '../../../src/collect/tailer/file-years.js';
+import { LineTimes } from '../../../src/collect/tailer/line-times.js';
+
+const hourMs = 3_600_000;
+
+/** Writes the times as syslog does, without their years, and reads them back. A marked one is followed by `?`. */
+async function readBack(timesMs: number[], modifiedMs: number): Promise<string[]> {
+  const lines = timesMs.map((atMs) => {
+    const [, day, month, , clock] = new Date(atMs).toUTCString().split(' ');
+    return `${month} ${day} ${clock} gate sshd: up\n`;
+  });
+  const buffer = Buffer.from(lines.join(''));
+  const read = (offset: number, length: number) => Promise.resolve(buffer.subarray(offset, offset + length));
+  const times = new LineTimes({});
+  times.select('log', modifiedMs, await sampleYears(read, 0, buffer.length, modifiedMs));
+  let offset = 0;
+  return lines.map(({ length }) => {
+    offset += length;
+    const found = times.find({ buffer, start: offset - length, end: offset - 1, offset });
+    return new Date(Number(found!.nanos / 1_000_000n)).toISOString() + (times.problem === undefined ? '' : '?');
+  });
+}
+
+const written = (timesMs: number[]): string[] => timesMs.map((atMs) => new Date(atMs).toISOString());
+
+test.each([
+  [5, 24 * 150],
+  [400, 24],
+  [9000, 3],
+])('%i lines that are %i hours apart get their years', async (count, hours) => {
+  const timesMs = Array.from({ length: count }, (_, index) => Date.UTC(2019, 2, 14) + index * hours * hourMs);
+  expect(await readBack(timesMs, timesMs.at(-1)! + hourMs)).toEqual(written(timesMs));
+});
+
+test('a clock that was unset for a while moves no other line into another year', async () => {
+  const timesMs = ['2019-11-03', '2019-01-01', '2019-11-04', '2019-01-01'].map(Date.parse);
+  const marks = ['', '?', '', '?'];
+  expect(await readBack(timesMs, Date.UTC(2019, 10, 5))).toEqual(
+    written(timesMs).map((at, index) => at + marks[index]),
+  );
+});
+
+test('rotated files that were joined in the wrong order keep their year', async () => {
+  const timesMs = ['2019-06-10', '2019-06-16', '2019-06-03', '2019-06-09'].map(Date.parse);
+  expect(await readBack(timesMs, Date.UTC(2019, 5, 17))).toEqual(written(timesMs));
+});
