@@ -39,6 +39,15 @@ export function partialPattern(source: string, from: 'start' | 'secret'): UserRe
   }
 }
 
+/** Whether every match of `source` begins where the text does. */
+export function isAnchored(source: string): boolean {
+  if (/\(\?[a-zA-Z]*m/.test(source)) return false;
+  return alternativesOf(source).every((tokens) => {
+    const first = tokens.find((token) => !/^\(\?[\w-]*\)$/.test(token));
+    return first === '^' || first === '\\A';
+  });
+}
+
 /** Returns the tokens of each top-level alternative. */
 function alternativesOf(source: string): string[][] {
   const alternatives: string[][] = [[]];

@@ -2,7 +2,7 @@
 import { isUtf8 } from '../../../lib/base/protobuf.js';
 import type { UserRegexp, MatchSpan } from '../../../lib/parsers/pattern.js';
 import type { CompiledRedaction } from '../../../server/pipelines/check-parsing.js';
-import { partialPattern } from './partial-match.js';
+import { isAnchored, partialPattern } from './partial-match.js';
 import type { Labels } from './source.js';
 
 export interface RedactionCounts {
@@ -31,6 +31,7 @@ type MaskRules = CompiledRedaction['mask'];
 /** The rules for partial matches. */
 interface PartialRules {
   readonly drop: readonly UserRegexp[];
+  /** These are the drops and the masks. */
   readonly fromStart: MaskRules;
   readonly fromSecret: MaskRules;
 }
@@ -51,6 +52,8 @@ const whole: Piece = { start: 0, joint: undefined };
 
 export class Redactor {
   readonly counts: RedactionCounts;
+  /** Whether a drop may match in any later part of a record, so that no beginning shows that the record is kept. */
+  readonly dropsAnywhere: boolean;
   readonly #rules: CompiledRedaction;
   readonly #labels = new WeakMap<Labels, Labels>();
   #partialRules: PartialRules | undefined;
@@ -58,6 +61,7 @@ export class Redactor {
   constructor(rules: CompiledRedaction, counts: RedactionCounts) {
     this.#rules = rules;
     this.counts = counts;
+    this.dropsAnywhere = rules.drop.some(({ source }) => !isAnchored(withoutLeadingWildcard(source)));
   }
 
   /** Counts the record if it is to be dropped. */
@@ -98,7 +102,7 @@ export class Redactor {
     return this.#partial().drop.some(hasBegun) || this.#doubtful(bytes, this.#find(bytes), { start, joint }).length > 0;
   }
 
-  /** Returns the end of the text from the first mask on that more text may complete or extend. */
+  /** Returns the end of the text from the first match on that more text may complete or extend. */
   partialMatch(bytes: Buffer): Buffer {
     const starts = this.#find(wholeCharactersOf(bytes), this.#partial().fromStart, matchesAtEnd).map(
       ({ start }) => start,
@@ -156,14 +160,12 @@ export class Redactor {
 
   /** The rules are compiled on first use, because most records are never cut. */
   #partial(): PartialRules {
+    if (this.#partialRules !== undefined) return this.#partialRules;
     const masks = (from: 'start' | 'secret'): MaskRules =>
       this.#rules.mask.map((rule) => ({ ...rule, pattern: partialPattern(rule.pattern.source, from) }));
-    return (this.#partialRules ??= {
-      // A leading `.*` changes nothing for a drop, but would make every text a partial match.
-      drop: this.#rules.drop.map(({ source }) => partialPattern(source.replace(leadingWildcard, '$1'), 'start')),
-      fromStart: masks('start'),
-      fromSecret: masks('secret'),
-    });
+    const drop = this.#rules.drop.map(({ source }) => partialPattern(withoutLeadingWildcard(source), 'start'));
+    const fromStart = [...masks('start'), ...drop.map((pattern) => ({ pattern, replacement: '' }))];
+    return (this.#partialRules = { drop, fromStart, fromSecret: masks('secret') });
   }
 
   /** Returns the ranges that are not masked yet, but may be once the record continues. */
@@ -218,6 +220,8 @@ export class Redactor {
   }
 }
 
+/** A leading `.*` changes nothing for a drop, but would make every text a partial match. */
+const withoutLeadingWildcard = (source: string): string => source.replace(leadingWildcard, '$1');
 const plainTextOf = (bytes: Buffer): string => bytes.toString().replaceAll('\0', '');
 
 function wholeCharactersOf(bytes: Buffer): Buffer {

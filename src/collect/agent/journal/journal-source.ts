@@ -108,7 +108,7 @@ export class JournalSource implements AgentSource {
     const entries = [...saved].filter(([key]) => key !== versionKey && key !== splitLinesKey);
     this.#positions =
       saved.size === 0 && this.#pipeline.source.start === 'end'
-        ? positionsAtEnd((this.#filesAtStart ??= (await this.#files.list()).files))
+        ? positionsAtEnd((this.#filesAtStart ??= (await this.#files.list()).files), this.#writer.redacts)
         : new Map(entries.map(([sequence, json]) => [sequence, JSON.parse(json.toString()) as JournalPosition]));
   }
 
@@ -214,6 +214,7 @@ export class JournalSource implements AgentSource {
         if (file !== undefined) {
           out.loss({ labels: this.#labels, cause: 'damaged', bytes: 0, file, detail });
           this.#splitLines?.skip(out);
+          position.followsGap = true;
         }
       }
       this.#take(run.range, entry, cursor, out);
@@ -236,7 +237,12 @@ export class JournalSource implements AgentSource {
     const isStored =
       position.isRolledBack && before && cursor.number <= before.number && cursor.micros <= before.micros;
     if (cursor.number <= last && !isStored) {
-      this.#splitLines?.take(entry, cursor.micros, out);
+      if (position.followsGap) this.#splitLines?.beginDoubt(cursor.micros);
+      const { skipsTo = 0 } = position;
+      if (cursor.number <= skipsTo) this.#splitLines?.pass(entry, out);
+      else this.#splitLines?.take(entry, cursor.micros, out);
+      if (cursor.number >= skipsTo) position.skipsTo = undefined;
+      position.followsGap = undefined;
       position.cursor = cursor;
       position.isRolledBack = false;
     }

@@ -27,6 +27,10 @@ export interface JournalPosition {
   isRolledBack?: boolean;
   /** No file has the sequence any more. The position is kept for a while, in case the files come back. */
   isGone?: boolean;
+  /** The entries before the next one are missing, so it may be the rest of a split line. */
+  followsGap?: boolean | undefined;
+  /** The entries up to this number were there at `start: end`. They are read only to find the lines that go on. */
+  skipsTo?: number | undefined;
 }
 
 /** The entries that one run of journalctl reads: those after `position.done`, up to `last`. */
@@ -46,6 +50,7 @@ export interface JournalPlan {
 }
 
 const gonePositionsMax = 64;
+const lookBackEntries = 1000;
 
 /**
  * Brings the positions up to date with the files, and moves them past deleted entries.
@@ -64,11 +69,16 @@ export function planReading(
   const hasUserFiles = allFiles.some((file) => path.basename(file.path).startsWith('user-'));
   const ranges: JournalRange[] = [];
   for (const [sequence, files] of sequences) {
-    const position = positions.get(sequence) ?? { done: (files[0] as JournalFile).first - 1, last: 0, files: {} };
+    const { first } = files[0] as JournalFile;
+    const position: JournalPosition = positions.get(sequence) ?? { done: first - 1, last: 0, files: {} };
+    if (!positions.has(sequence) && position.done > 0) position.followsGap = true;
     positions.set(sequence, position);
     rewindForReusedNumbers(position, files);
     const gap = passGap(position, files, hasUserFiles);
-    if (gap !== undefined) gaps.push(gap);
+    if (gap !== undefined) {
+      gaps.push(gap);
+      position.followsGap = true;
+    }
     position.isGone = false;
     position.last = Math.max(...files.map(({ last }) => last));
     position.files = Object.fromEntries(files.map((file) => [file.id, !file.isArchived || file.last > position.done]));
@@ -80,11 +90,20 @@ export function planReading(
   return { ranges: ranges.sort((left, right) => beginMicros(left) - beginMicros(right)), gaps };
 }
 
-/** Returns the positions after the last entries of the files. */
-export function positionsAtEnd(files: readonly JournalFile[]): Map<string, JournalPosition> {
+/**
+ * Returns the positions after the last entries of the files.
+ * @param looksBack see `JournalPosition.skipsTo`
+ */
+export function positionsAtEnd(files: readonly JournalFile[], looksBack = false): Map<string, JournalPosition> {
   const positions = new Map<string, JournalPosition>();
   planReading(positions, files, true);
-  for (const position of positions.values()) position.done = position.last;
+  for (const [sequence, position] of positions) {
+    const { last } = position;
+    const live = files.filter((file) => looksBack && file.sequence === sequence && !file.isArchived);
+    position.done = Math.max(last - lookBackEntries, Math.min(last, ...live.map(({ first }) => first - 1)));
+    position.skipsTo = position.done < last ? last : undefined;
+    position.followsGap = undefined;
+  }
   return positions;
 }
 
@@ -133,7 +152,7 @@ function rewindForReusedNumbers(position: JournalPosition, files: readonly Journ
   const added = files.find(({ id }) => !(id in position.files));
   if (added && added.first <= position.done) {
     position.done = added.first - 1;
-    position.cursor = undefined;
+    position.cursor = position.skipsTo = undefined;
   }
   const { cursor, isRolledBack } = position;
   const top = files.reduce((best, file) => (file.last > best.last ? file : best));

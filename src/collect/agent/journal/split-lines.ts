@@ -18,6 +18,15 @@ interface Piece {
   readonly end: 'line' | 'size' | 'pause';
   /** Docker numbers the pieces from 1. */
   readonly ordinal: number | undefined;
+  /** Whether the entry would look the same if it were a later piece of a line. */
+  readonly mayBeRest: boolean;
+}
+
+/** After a gap, the first entry of each stream may be the rest of a line that began in the gap. */
+interface Doubt {
+  readonly untilMicros: number;
+  /** The keys of the streams that have had an entry since. */
+  readonly seen: string[];
 }
 
 interface OpenLine {
@@ -37,6 +46,8 @@ type SavedLine = [key: string, isSelected: boolean, ordinal: number | null, stat
 /** This equals the wait for the last line of a file. */
 const restMs = 10_000;
 const linesMax = 1000;
+/** The checkpoint needs about this much for a line without text. */
+const lineOverheadBytes = 512;
 /** Earlier releases take every entry of the checkpoint for a position, and leave one with these fields alone. */
 const gonePosition = { done: 0, last: 0, files: {}, isGone: true };
 
@@ -45,6 +56,8 @@ export class SplitLines {
   readonly #selects: (entry: JournalEntry) => boolean;
   /** The line that has waited longest comes first. */
   readonly #lines = new Map<string, OpenLine>();
+  readonly #linesMax: number;
+  #doubt: Doubt | undefined;
   /** Undefined after a change. */
   #saved: Buffer | undefined;
 
@@ -52,7 +65,9 @@ export class SplitLines {
   constructor(writer: EntryWriter, selects: (entry: JournalEntry) => boolean, saved?: Buffer) {
     this.#writer = writer;
     this.#selects = selects;
-    const { lines = [] } = JSON.parse(saved?.toString() ?? '{}') as { lines?: SavedLine[] };
+    this.#linesMax = Math.min(linesMax, Math.ceil(writer.limits.recordBytes / lineOverheadBytes));
+    const { lines = [], doubt } = JSON.parse(saved?.toString() ?? '{}') as { lines?: SavedLine[]; doubt?: Doubt };
+    this.#doubt = doubt;
     for (const [key, isSelected, ordinal, state, origin] of lines) {
       const fields = (origin?.fields ?? []).map(([name, text, cutBytes]) => ({
         name,
@@ -72,21 +87,15 @@ export class SplitLines {
 
   /** Writes the entry if the pipeline selects it, or holds it until the rest of its line comes. */
   take(entry: JournalEntry, receivedMicros: number, out: RecordOutput): void {
-    const { key, end, ordinal } = pieceOf(entry, this.#writer.redacts);
+    const piece = pieceOf(entry, this.#writer.redacts);
+    const { key, end, ordinal } = piece;
     const open = this.#lines.get(key);
-    const isRest = open !== undefined || (ordinal ?? 1) > 1;
+    const isRest = this.#isDoubted(piece, receivedMicros) || open !== undefined || (ordinal ?? 1) > 1;
     if (!isRest && end === 'line') {
       if (this.#selects(entry)) this.#writer.write(entry, receivedMicros, out);
       return;
     }
-    const line = open ?? {
-      isSelected: this.#selects(entry),
-      ordinal,
-      origin: undefined,
-      state: undefined,
-      readAtMs: 0,
-      waitMs: 0,
-    };
+    const line = open ?? this.#newLine(entry, ordinal);
     // journald drops the entries of a service that exceeds its rate limit.
     if (open?.ordinal !== undefined && ordinal !== open.ordinal + 1) this.#cutOff(open, out);
     Object.assign(line, { ordinal, readAtMs: performance.now(), waitMs: restMs });
@@ -104,6 +113,23 @@ export class SplitLines {
     if (end === 'line') return;
     this.#lines.set(key, line);
     this.#limit(out);
+  }
+
+  /** Notes an entry from before the start. If its line goes on, the rest is withheld. */
+  pass(entry: JournalEntry, out: RecordOutput): void {
+    const { key, end, ordinal } = pieceOf(entry, true);
+    this.#saved = undefined;
+    this.#lines.delete(key);
+    if (end === 'line') return;
+    this.#lines.set(key, this.#newLine(entry, ordinal));
+    this.#limit(out);
+  }
+
+  /** Entries are missing before the one that journald received at this time. See `Doubt`. */
+  beginDoubt(receivedMicros: number): void {
+    if (!this.#writer.redacts) return;
+    this.#doubt = { untilMicros: receivedMicros + restMs * 1000, seen: [] };
+    this.#saved = undefined;
   }
 
   /**
@@ -124,7 +150,7 @@ export class SplitLines {
   }
 
   save(): Buffer | undefined {
-    if (this.#lines.size === 0) return undefined;
+    if (this.#lines.size === 0 && this.#doubt === undefined) return undefined;
     if (this.#saved !== undefined) return this.#saved;
     const lines = [...this.#lines].map(([key, { isSelected, ordinal, state, origin }]): SavedLine => {
       const fields: SavedOrigin['fields'] = (origin?.fields ?? []).map((field) => [
@@ -134,7 +160,21 @@ export class SplitLines {
       ]);
       return [key, isSelected, ordinal ?? null, state?.toString('base64') ?? '', origin ? { ...origin, fields } : null];
     });
-    return (this.#saved = Buffer.from(JSON.stringify({ ...gonePosition, lines })));
+    return (this.#saved = Buffer.from(JSON.stringify({ ...gonePosition, lines, doubt: this.#doubt })));
+  }
+
+  #newLine(entry: JournalEntry, ordinal: number | undefined): OpenLine {
+    return { isSelected: this.#selects(entry), ordinal, origin: undefined, state: undefined, readAtMs: 0, waitMs: 0 };
+  }
+
+  #isDoubted({ key, mayBeRest }: Piece, receivedMicros: number): boolean {
+    if (this.#doubt === undefined) return false;
+    const { untilMicros, seen } = this.#doubt;
+    this.#saved = undefined;
+    if (receivedMicros > untilMicros || !this.#writer.redacts) this.#doubt = undefined;
+    if (this.#doubt === undefined || !mayBeRest || seen.includes(key)) return false;
+    if (seen.length < this.#linesMax) seen.push(key);
+    return true;
   }
 
   #pause(line: OpenLine, out: RecordOutput): void {
@@ -158,7 +198,7 @@ export class SplitLines {
     let excessBytes = -1.5 * this.#writer.limits.recordBytes;
     for (const line of this.#lines.values()) excessBytes += bytesOf(line);
     for (const [key, line] of this.#lines) {
-      const isSurplus = this.#lines.size > linesMax;
+      const isSurplus = this.#lines.size > this.#linesMax;
       if (excessBytes <= 0 && !isSurplus) return;
       excessBytes -= bytesOf(line);
       this.#cutOff(line, out);
@@ -188,13 +228,15 @@ function pieceOf(entry: JournalEntry, joinsPauses: boolean): Piece {
   if (partialId === undefined && container === undefined) {
     const lineBreak = text('_LINE_BREAK');
     const end = lineBreak === 'line-max' ? 'size' : lineBreak === 'pid-change' && joinsPauses ? 'pause' : 'line';
-    return { key: `${text('_STREAM_ID')} ${text('_PID')}`, end, ordinal: undefined };
+    const stream = text('_STREAM_ID');
+    return { key: `${stream} ${text('_PID')}`, end, ordinal: undefined, mayBeRest: stream !== undefined };
   }
   // Podman and early versions of Docker only mark the pieces before the last. The priority tells stdout from stderr.
   const last = text('CONTAINER_PARTIAL_LAST');
   const goesOn = last === undefined ? text('CONTAINER_PARTIAL_MESSAGE') === 'true' : last !== 'true';
   const ordinal = Number(text('CONTAINER_PARTIAL_ORDINAL')) || undefined;
-  return { key: `${container} ${partialId ?? text('PRIORITY')}`, end: goesOn ? 'size' : 'line', ordinal };
+  const mayBeRest = ordinal === undefined && text('_COMM') !== 'dockerd';
+  return { key: `${container} ${partialId ?? text('PRIORITY')}`, end: goesOn ? 'size' : 'line', ordinal, mayBeRest };
 }
 
 function withoutPieceFields(origin: EntryOrigin): EntryOrigin {

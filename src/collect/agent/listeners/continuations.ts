@@ -30,7 +30,7 @@ export class Continuations {
     let previous: SyslogEntry | 'withheld' | undefined;
     return (entry) => {
       const { message, missingBytes, isUnfinished, peer } = entry;
-      const hasHeader = this.#hasHeader(message);
+      const hasHeader = this.hasHeader(message);
       const wasInterrupted = !hasHeader && this.#interrupted.delete(peer);
       if (!hasHeader && (wasInterrupted || previous === 'withheld' || (previous && this.#isOpen(previous)))) {
         previous = 'withheld';
@@ -46,18 +46,27 @@ export class Continuations {
     if (this.#interrupted.add(peer).size > peersMax) this.#interrupted.delete(oldest);
   }
 
-  #hasHeader(message: Buffer): boolean {
+  /** Whether further lines may change what the patterns make of this message. */
+  isUndecided(message: Buffer): boolean {
+    return this.#redactor.isUndecided(this.#textOf(message), 0, '\n');
+  }
+
+  hasHeader(message: Buffer): boolean {
     if (message[0] === lessThan && /^<\d{1,3}>/.test(message.toString('latin1', 0, 5))) return true;
     return (this.#parse(message)?.header ?? 'none') !== 'none';
   }
 
   #isOpen({ message, missingBytes, isUnfinished }: SyslogEntry): boolean {
-    const parsed = this.#parse(message);
-    const text = parsed?.priority === undefined ? message : message.subarray(parsed.textStart);
+    const text = this.#textOf(message);
     if (missingBytes > 0 || this.#redactor.isDropped(text)) return true;
     // A cut may fall within the header's own fields, which are masked too.
     const continued = isUnfinished ? [text, message] : [Buffer.concat([text, Buffer.from('\n')])];
     return continued.some((bytes) => this.#redactor.partialMatch(bytes).length > 0);
+  }
+
+  #textOf(message: Buffer): Buffer {
+    const parsed = this.#parse(message);
+    return parsed?.priority === undefined ? message : message.subarray(parsed.textStart);
   }
 
   #parse(message: Buffer): ReturnType<typeof parseSyslog> {

@@ -10,6 +10,8 @@ import { SyslogListener } from '../../../services/protocols/syslog/syslog-listen
 import { watchCertificate } from './listener-certificate.js';
 import { Continuations } from './continuations.js';
 import { ListenerSink, receiverLimits } from './listener-sink.js';
+import { MessageJoiner } from './message-joiner.js';
+import type { SyslogOptions } from '../../../services/protocols/syslog/syslog-listener.js';
 import type { ListenerSource } from '../../../server/pipelines/pipeline.js';
 import type { Task, Workers } from '../../../lib/platform/worker-pool.js';
 import type { CollectorParts, PreparedPipeline } from '../common/parts.js';
@@ -79,7 +81,8 @@ export class ListenerCollector implements SourceCollector<ListenerPipeline> {
     const parts = { ...receiverLimits, clock: nodeClock, workers: mainThread, sink, host, port, tls, drainMs };
     const { udp = 'auto', timeZone = 'local' } = source;
     const continuations = pipeline.redactor && new Continuations(pipeline.redactor, (bytes) => sink.withheld(bytes));
-    const newFilter = continuations && (() => continuations.filter());
+    const newFilter: SyslogOptions['newFilter'] =
+      continuations && ((store) => new MessageJoiner(continuations, messageBytes, store));
     const listener =
       source.type === 'syslog'
         ? new SyslogListener(parts, { udp, timeZone, messageBytes, queueBytes, newFilter })

@@ -38,8 +38,7 @@ import {
   widthOf,
 } from './csv-header.js';
 import type { Cells, HashedNames } from './csv-header.js';
-import { headless, HeldEntry } from './entry.js';
-import type { TextEntry } from './entry.js';
+import { headless, HeldEntry, TextEntry } from './entry.js';
 import type { Joiner, JoinerState } from './joiner.js';
 import type { RecordEmitter } from './record-emitter.js';
 import type { Joint } from './record-pieces.js';
@@ -77,6 +76,8 @@ const hasSeparator = 64;
 const lacksHeader = 128;
 /** Another header may have come since this one, so the rows are marked. */
 const isDoubted = 256;
+/** Lines are missing, so the next ones may be the rest of a quoted cell. They are held until one looks like a row. */
+const mayBeInCell = 512;
 /**
  * A saved phase has the shape above its own bits. The shape of a table of words is saved as 0, or release 0.2.0 would
  * expect a header.
@@ -110,6 +111,7 @@ export class CsvRows implements Joiner {
   #namedCount: number;
   /** The header has a space after each delimiter, so such a space in a row is not part of the cell. */
   #isSpaced = false;
+  #isRestored = false;
 
   constructor(writer: RecordEmitter, options: CsvOptions, isContainer: boolean) {
     this.#writer = writer;
@@ -125,7 +127,13 @@ export class CsvRows implements Joiner {
     return this.#isHolding() ? heldMs : undefined;
   }
 
+  get lacksEnd(): boolean {
+    return this.#row.isOpen;
+  }
+
   get needsHeader(): boolean {
+    // Only the lines above show whether reading begins within a quoted cell.
+    if (this.#writer.redactor !== undefined && !this.#isRestored && !this.#isHolding()) return true;
     return !this.#isHolding() && (this.#keys === undefined || (this.#phase & mayBeTitle) !== 0);
   }
 
@@ -140,8 +148,19 @@ export class CsvRows implements Joiner {
     if (this.#header !== undefined && this.#options.columns === undefined) this.#phase |= isDoubted;
   }
 
+  loseBeginning(lacksEnd = false): void {
+    const canTellRows = this.#keys !== undefined && this.#namedCount > 1 && !this.#isDeclared;
+    if (this.#isHolding() || !(lacksEnd || canTellRows)) return;
+    this.#row.hold(Object.assign(new TextEntry(), { problem: headless }));
+    if (!lacksEnd) this.#phase |= mayBeInCell;
+  }
+
   push(line: TextEntry, out: RecordOutput): void {
     const row = this.#row;
+    if ((this.#phase & (mayBeInCell | fileHasEnded)) === mayBeInCell) {
+      if (this.#looksLikeRow(line)) this.flush(out);
+      else if (row.canTakeLine(line, this.#writer.joinedBytesMax)) return row.appendLine(line);
+    }
     if (this.#phase & fileHasEnded) this.flush(out);
     else if (row.isOpen && !row.canTakeLine(line, this.#writer.joinedBytesMax)) {
       // The quote is given up as a stray one. With masks or drops, the line must also look like a row.
@@ -164,6 +183,7 @@ export class CsvRows implements Joiner {
 
   flush(out: RecordOutput, joint?: Joint): void {
     const hasEnded = (this.#phase & fileHasEnded) !== 0;
+    this.#phase &= ~mayBeInCell;
     if (this.#candidate.isOpen) this.#settle(undefined, out);
     if (this.#row.isOpen) {
       this.#row.problem ??= openQuote;
@@ -193,6 +213,7 @@ export class CsvRows implements Joiner {
   }
 
   restore({ held, phase, memory }: JoinerState): void {
+    this.#isRestored = true;
     const [candidate, row] = phase & hasCandidate ? held : [undefined, ...held];
     if (candidate !== undefined && candidate.problem !== headless) this.#candidate.hold(candidate);
     if (row !== undefined) this.#row.hold(row);
@@ -230,6 +251,13 @@ export class CsvRows implements Joiner {
     fields.clear();
     return `not CSV: ${problem}`;
   };
+
+  /** The last line of a cell may have the cells of a row too, but its quotes are not in pairs. */
+  #looksLikeRow({ text, problem }: TextEntry): boolean {
+    const hasPairs = text.toString('latin1').split('"').length % 2 === 1;
+    const opensCell = endsInQuotes(text, 0, text.length, this.#delimiters, false);
+    return problem !== headless && hasPairs && !opensCell && this.#fits(this.#ownCells(text));
+  }
 
   #continueCell(line: TextEntry, out: RecordOutput): void {
     this.flush(out, '\n');

@@ -11,8 +11,13 @@ export interface Joiner {
   readonly isBehind?: boolean;
   /** Whether the last line was a fragment. */
   readonly isInLine?: boolean;
-  /** Unless a record is open, the lines that continue one become a `headless` record. */
-  loseBeginning?(): void;
+  /** Whether the syntax of the open record shows that more of it must come. */
+  readonly lacksEnd?: boolean;
+  /**
+   * Unless a record is open, the lines that continue one become a `headless` record.
+   * @param lacksEnd whether the next line is known to continue one
+   */
+  loseBeginning?(lacksEnd?: boolean): void;
   /** Returns a short text that leaves the joiner as the beginning of a line would, and shows nothing of it. */
   standInFor?(partial: TextEntry): string;
   catchUp?(out: RecordOutput): void;

@@ -11,7 +11,7 @@ import type { Joint } from './record-pieces.js';
 /** A writer's buffer may end within an object. */
 const openObjectMs = 10_000;
 /** The bits of a saved phase. With `hasBroken`, the last held entry is the broken object. */
-const [isInLine, hasBroken] = [1, 2];
+const [isInLine, hasBroken, isPlaceKnown] = [1, 2, 4];
 const [openingBrace, openingBracket] = [0x7b, 0x5b];
 const punctuation = Buffer.from('"{}[],:');
 /** A further line of an object begins with one of these. */
@@ -31,6 +31,8 @@ export class JsonJoiner implements Joiner {
   #line: TextEntry | undefined;
   #isInLine = false;
   #isNewFile = false;
+  /** With a redactor, even an idle joiner saves this, so that a restart is not taken for a start within an object. */
+  #isPlaceKnown = false;
 
   constructor(writer: RecordEmitter, parser: FieldParser, recordsField: string | undefined) {
     this.#writer = writer;
@@ -51,6 +53,10 @@ export class JsonJoiner implements Joiner {
     return this.#isInLine;
   }
 
+  get lacksEnd(): boolean {
+    return this.#events.heldBytes > 0 && this.#events.save().state.mode !== 'closed';
+  }
+
   get isBehind(): boolean {
     return this.#events.isBehind;
   }
@@ -62,24 +68,27 @@ export class JsonJoiner implements Joiner {
   /** The previous file may have been truncated in the middle of a long line. */
   beginFile(): void {
     if (this.#writer.redactor === undefined) this.#endLine();
-    else this.#isNewFile = true;
+    else this.#isNewFile = this.#isPlaceKnown = true;
   }
 
   loseBeginning(): void {
-    if (this.#events.isIdle && !this.#broken.isOpen)
+    if (this.#events.heldBytes === 0 && !this.#broken.isOpen)
       this.#broken.hold(Object.assign(new TextEntry(), { problem: headless }));
   }
 
   push(line: TextEntry, out: RecordOutput): void {
     const events = this.#events;
     const { buffer, start, end, isPartial } = line;
+    const beginsValue = start < end && (buffer[start] === openingBrace || buffer[start] === openingBracket);
     // Unless a new file begins with a value, it may have the rest of the line, which the patterns must see whole.
-    if (this.#isNewFile && (buffer[start] === openingBrace || buffer[start] === openingBracket)) this.#endLine();
+    if (this.#isNewFile && beginsValue) this.#endLine();
     this.#isNewFile = false;
-    if (line.cutBytes > 0 || (line.problem !== undefined && !isPartial && events.isIdle)) {
-      this.flush(out);
-      return this.#writer.write(line, undefined, out);
-    }
+    this.#isPlaceKnown = this.#writer.redactor !== undefined;
+    // A value that is not indented is no part of the object whose beginning is missing.
+    if (this.#isHeadless() && beginsValue && !this.#isInLine && events.heldBytes === 0 && line.problem !== headless)
+      this.#closeBroken(out);
+    if (line.cutBytes > 0 || (line.problem !== undefined && !isPartial && events.isIdle))
+      return this.#pushUnreadable(line, out);
     const mayBeEvent =
       events.isIdle && !isPartial && this.#recordsField === undefined && buffer[start] === openingBrace;
     if (mayBeEvent && this.#writer.writeIfParsed(line, this.#parser, out)) return;
@@ -91,6 +100,7 @@ export class JsonJoiner implements Joiner {
   }
 
   flush(out: RecordOutput): void {
+    if (this.lacksEnd || this.#broken.isOpen) this.#isPlaceKnown = false;
     this.#writingTo(out, () => {
       if (this.#writer.redactor !== undefined) this.#endLine();
       this.#events.flush();
@@ -100,7 +110,8 @@ export class JsonJoiner implements Joiner {
 
   save(): JoinerState | undefined {
     const broken = this.#broken;
-    if (this.#events.isIdle && !broken.isOpen) return undefined;
+    if (this.#events.isIdle && !broken.isOpen)
+      return this.#isPlaceKnown ? { held: [], phase: isPlaceKnown, memory: undefined } : undefined;
     const { state, held } = this.#events.save();
     const entry = Object.assign(new TextEntry(), this.#event, { buffer: held, end: held.length });
     // The memory is not encrypted. Only punctuation matters in `previous`, and only keys that lead to the list in `path`.
@@ -114,6 +125,7 @@ export class JsonJoiner implements Joiner {
   }
 
   restore({ held, phase, memory }: JoinerState): void {
+    this.#isPlaceKnown = (phase & isPlaceKnown) !== 0 && this.#writer.redactor !== undefined;
     if (memory === undefined) return;
     const [entry] = phase & hasBroken ? held.slice(0, -1) : held;
     if (phase & hasBroken) this.#broken.hold(held.at(-1) as TextEntry);
@@ -121,6 +133,22 @@ export class JsonJoiner implements Joiner {
     this.#isInLine = (phase & isInLine) !== 0;
     this.#event.problem = entry?.problem;
     if (entry !== undefined) this.#beginIn(entry);
+  }
+
+  #isHeadless(): boolean {
+    return this.#broken.isOpen && this.#broken.problem === headless;
+  }
+
+  /** Takes a line that is cut, or has a problem. It may still be a line of an object. */
+  #pushUnreadable(line: TextEntry, out: RecordOutput): void {
+    const isInObject = this.#writer.redactor !== undefined && (this.lacksEnd || this.#broken.isOpen);
+    if ((isInObject || line.problem === headless) && line.cutBytes === 0) {
+      this.#isInLine = false;
+      if (this.#joinBroken(line, line.problem, out)) return;
+    }
+    this.flush(out);
+    this.#writer.write(line, undefined, out);
+    if (isInObject && line.cutBytes > 0) this.loseBeginning();
   }
 
   #endLine(): void {
@@ -134,7 +162,9 @@ export class JsonJoiner implements Joiner {
     const { text } = entry;
     const isText = problem !== undefined && problem !== emptyListProblem;
     const continues = broken.isOpen && isText && (text.length === 0 || innerLineStarts.includes(text[0] as number));
-    if (continues && broken.canTakeLine(entry, this.#writer.joinedBytesMax)) {
+    // The size limit ends the doubt, or all items of an indented list would be withheld.
+    const mayBeNested = !isText && this.#isHeadless() && this.#events.save().state.indentation > 0;
+    if ((continues || mayBeNested) && broken.canTakeLine(entry, this.#writer.joinedBytesMax)) {
       broken.appendLine(entry);
       return true;
     }

@@ -4,10 +4,13 @@ import { headless, HeldEntry, TextEntry } from './entry.js';
 import type { Joiner } from './joiner.js';
 import type { RecordEmitter } from './record-emitter.js';
 import { noPieces } from './record-pieces.js';
+import type { MustWait } from './record-pieces.js';
 import type { OutputState } from './state.js';
 
 /** A record that ends within a partial match waits this long for its rest, as a line does that a buffer has cut. */
 const undecidedMs = 300_000;
+/** A record that looks complete waits only this long for a line that a drop matches, or every last record would be late. */
+const lateDropMs = 10_000;
 
 const seamDetail = 'a file ended within a line that a mask or drop matches, so the next line was taken for its rest';
 
@@ -21,8 +24,8 @@ export class OutputStream {
   readonly #newJoiner: () => Joiner;
   /** A runtime always completes its line, so a container's partial line is never sent early. */
   readonly #isContainer: boolean;
-  /** The result of the last pause, until more text comes. */
-  #paused: 'sent' | 'undecided' | undefined;
+  /** The result of the last pause, until more text comes. A number is the silence that the record waits for. */
+  #paused: 'sent' | number | undefined;
 
   constructor(writer: RecordEmitter, newJoiner: () => Joiner, isContainer: boolean) {
     this.writer = writer;
@@ -37,7 +40,7 @@ export class OutputStream {
   }
 
   get flushAfterMs(): number | undefined {
-    if (this.#paused !== undefined) return this.#paused === 'undecided' ? undecidedMs : undefined;
+    if (this.#paused !== undefined) return this.#paused === 'sent' ? undefined : this.#paused;
     // The reader has already waited for the line feed.
     return this.#hasUnfinishedLine() ? 0 : this.joiner.flushAfterMs;
   }
@@ -86,13 +89,13 @@ export class OutputStream {
       if (!this.#isContainer) this.closePartial(out);
       return this.joiner.flush(out);
     }
-    if (this.#paused !== 'sent') this.#sendEarly(silentMs < undecidedMs, this.#hasUnfinishedLine(), out);
+    if (this.#paused !== 'sent') this.#sendEarly(silentMs, this.#hasUnfinishedLine(), out);
   }
 
   /** The next text does not follow the last, so the open record ends, and what continues another one is withheld. */
   skip(isLineCut: boolean, out: RecordOutput): void {
     const { isInLine } = this;
-    this.#sendEarly(false, isInLine, out);
+    this.#sendEarly(Infinity, isInLine, out);
     this.end(out);
     this.loseBeginning(isLineCut || isInLine);
   }
@@ -100,8 +103,14 @@ export class OutputStream {
   /** The open record was written, because the pipeline now joins lines by other rules. */
   loseForeignRecord(): void {
     const { pieces } = this.writer;
-    if (pieces.state.carried === 'dropped') pieces.state = { ...pieces.state, carried: undefined };
+    const { carried } = pieces.state;
+    if (carried === 'dropped' || carried?.length === 0) pieces.state = { ...pieces.state, carried: undefined };
     this.loseBeginning(false);
+  }
+
+  /** Reading begins in the middle of a file. Only a joiner with a state knows what the next line continues. */
+  resume(): void {
+    if (!this.isInLine && this.joiner.save() === undefined) this.loseBeginning(false);
   }
 
   /** Withholds the lines that continue an earlier record, and the next line in any case if `isInLine`. */
@@ -126,11 +135,19 @@ export class OutputStream {
   }
 
   /** A copy of the joiner is flushed, so that the joiner itself goes on as if there had been no pause. */
-  #sendEarly(mayWait: boolean, isInLine: boolean, out: RecordOutput): void {
+  #sendEarly(silentMs: number, isInLine: boolean, out: RecordOutput): void {
     const copy = this.#newJoiner();
     const state = this.joiner.save();
     if (state !== undefined) copy.restore(state);
-    const isSent = this.writer.writeEarly(isInLine ? '' : '\n', mayWait, out, (roomy) => {
+    const { redactor } = this.writer;
+    const lacksEnd = (isInLine && this.partial.isOpen) || this.joiner.lacksEnd === true;
+    const dropMs = redactor?.dropsAnywhere ? (lacksEnd ? undecidedMs : lateDropMs) : 0;
+    let waitMs = 0;
+    const mustWait: MustWait = (...text) => {
+      waitMs = redactor?.isUndecided(...text) ? undecidedMs : dropMs;
+      return silentMs < waitMs;
+    };
+    const isSent = this.writer.writeEarly(isInLine ? '' : '\n', mustWait, out, (roomy) => {
       if (isInLine && this.partial.isOpen) {
         const line = Object.assign(new TextEntry(), this.partial);
         line.dropCarriageReturn();
@@ -138,6 +155,6 @@ export class OutputStream {
       }
       copy.flush(roomy);
     });
-    this.#paused = isSent ? 'sent' : 'undecided';
+    this.#paused = isSent ? 'sent' : waitMs;
   }
 }

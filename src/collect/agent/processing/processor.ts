@@ -120,12 +120,14 @@ export class SourceProcessor implements LineProcessor {
     const reader = this.#plan.joiner(new RecordEmitter(labels, limits, new EventTimes(this.#plan.time)), false);
     reader.beginFile?.();
     for await (const lines of chunks) for (const line of lines) reader.push(this.#plainEntry(line), nowhere);
+    const lacksEnd = !hasGap && reader.lacksEnd === true;
     reader.flush(nowhere);
     if (hasGap) reader.doubtHeader?.();
     const output = this.#outputs[0] as OutputStream;
     const joiner = this.#plan.joiner(output.writer, false);
     const state = reader.save();
     if (state !== undefined) joiner.restore(state);
+    if (this.#plan.redactor && (hasGap || lacksEnd)) joiner.loseBeginning?.(lacksEnd);
     output.joiner = joiner;
     this.#hasChanged = true;
   }
@@ -142,7 +144,11 @@ export class SourceProcessor implements LineProcessor {
     if (cut?.isRest && line.end === line.start && !own.isInLine) return;
     this.#hasChanged = true;
     this.#writeForeign?.(out);
-    const { format } = this.#options;
+    const { format, state } = this.#options;
+    // A container's stream that a checkpoint does not mention has no open record.
+    if (this.#isResuming && this.#plan.redactor && (format === 'plain' || !state?.length))
+      for (const output of this.#outputs.slice(-2)) output.resume();
+    this.#isResuming = false;
     if (format === 'plain') return this.#pushPlain(line, cut, out);
     const entry = this.#plainEntry(line);
     const { buffer, start, end } = line;
@@ -195,8 +201,7 @@ export class SourceProcessor implements LineProcessor {
     const { redactor } = this.#plan;
     const isRest = cut?.isRest === true;
     const isUnfinished = cut?.isUnfinished === true && (redactor !== undefined || this.#options.joinsPieces === true);
-    if (redactor && (isRest || this.#isResuming) && !output.isInLine) output.loseBeginning(isRest);
-    this.#isResuming = false;
+    if (redactor && isRest && !output.isInLine) output.loseBeginning(true);
     const entry = this.#plainEntry(line, isUnfinished);
     if (output.partial.isOpen && !isRest) {
       const isContinued = output.isContinuedBy(entry, this.#options.labels, out);

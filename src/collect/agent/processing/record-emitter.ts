@@ -10,7 +10,7 @@ import { headless, TextEntry } from './entry.js';
 import { foundNanosOf, timeProblemOf } from './event-times.js';
 import type { EventTimes } from './event-times.js';
 import { RecordPieces } from './record-pieces.js';
-import type { Joint } from './record-pieces.js';
+import type { Joint, MustWait } from './record-pieces.js';
 
 const cutKey = 'cut_bytes';
 /** The tags and lengths around an attribute. */
@@ -38,7 +38,7 @@ export class RecordEmitter {
 
   constructor(labels: Labels, limits: SourceRecordLimits, times: EventTimes, redactor?: Redactor) {
     this.redactor = redactor;
-    this.pieces = new RecordPieces(labels, redactor);
+    this.pieces = new RecordPieces(labels, redactor, limits.recordBytes);
     this.#labels = labels;
     this.#limits = limits;
     this.times = times;
@@ -69,7 +69,7 @@ export class RecordEmitter {
   }
 
   /** Sends the entries that `flush` writes, which will be written again. See `RecordPieces.takeEarly`. */
-  writeEarly(joint: Joint, mayWait: boolean, out: RecordOutput, flush: (out: RecordOutput) => void): boolean {
+  writeEarly(joint: Joint, mustWait: MustWait, out: RecordOutput, flush: (out: RecordOutput) => void): boolean {
     const early = (this.#early = [] as { entry: TextEntry; parser: FieldParser | undefined }[]);
     try {
       flush(nowhere);
@@ -77,7 +77,7 @@ export class RecordEmitter {
       this.#early = undefined;
     }
     const entries = early.map(({ entry }) => entry);
-    return this.pieces.takeEarly(entries, joint, mayWait, out, (piece, index) =>
+    return this.pieces.takeEarly(entries, joint, mustWait, out, (piece, index) =>
       this.#writePiece(piece, early[index]?.parser, out),
     );
   }

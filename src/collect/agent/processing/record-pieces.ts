@@ -14,12 +14,15 @@ import { headless, TextEntry } from './entry.js';
 /** The text that comes between a piece and the next. */
 export type Joint = '' | '\n';
 
+/** Says whether a record waits for its rest. Its text before `start` is sent already. */
+export type MustWait = (bytes: Buffer, start: number, joint: Joint) => boolean;
+
 export interface PiecesState {
   /** The size of the text that was sent early. Each record counts with a line feed. */
   readonly sentBytes: number;
   /** The beginning of that text, by which it is recognized. */
   readonly sentHead: Buffer;
-  /** What the next record continues: the text of a partial match, a dropped record, or text that is not known. */
+  /** What the next record continues: the text of a partial match, which may be empty, a dropped record, or unknown text. */
   readonly carried: Buffer | 'dropped' | 'unknown' | undefined;
 }
 
@@ -32,6 +35,7 @@ export const noPieces: PiecesState = { sentBytes: 0, sentHead: noBytes, carried:
 const details = {
   headless: 'the beginning of the record is not known, so masks and drops cannot decide on its rest',
   partialMatch: 'the record was cut within text that may be the beginning of a secret; that text was masked',
+  lateDrop: 'a drop matches a record whose beginning was sent before a pause or the size limit; its rest is left out',
   broken: 'a drop matches a broken record of several lines, which may include other records',
 };
 
@@ -41,7 +45,11 @@ export class RecordPieces {
   /** Without a redactor, this only skips the text that an earlier version of the pipeline sent early. */
   readonly #redactor: Redactor | undefined;
 
-  constructor(labels: Labels, redactor: Redactor | undefined) {
+  readonly #carriedBytesMax: number;
+
+  constructor(labels: Labels, redactor: Redactor | undefined, recordBytes: number) {
+    // The carried text is in the checkpoint, which shares a batch with the records.
+    this.#carriedBytesMax = Math.min(carriedBytesMax, recordBytes >> 1);
     this.#labels = labels;
     this.#redactor = redactor;
   }
@@ -55,7 +63,9 @@ export class RecordPieces {
     if (verdict === 'dropped' && this.#redactor && this.state.carried !== 'dropped')
       this.#redactor.counts.droppedRecords += 1;
     const from = this.#passSent(entry.text, verdict === 'dropped');
-    if (verdict === 'dropped' && entry.problem !== undefined && entry.text.includes(lineFeed))
+    if (verdict === 'dropped' && from !== undefined && (from > 0 || Buffer.isBuffer(this.state.carried)))
+      this.#report(entry, entry.end - entry.start - from, details.lateDrop, out);
+    else if (verdict === 'dropped' && entry.problem !== undefined && entry.text.includes(lineFeed))
       this.#report(entry, entry.end - entry.start, details.broken, out);
     const piece = verdict === 'dropped' ? undefined : this.#piece(entry, from, verdict, joint, out);
     const carried = joint === undefined ? undefined : (verdict ?? this.#toCarry(entry, joint));
@@ -67,13 +77,12 @@ export class RecordPieces {
    * Sends what is new in the records that a joiner holds.
    *
    * @param joint comes after the last entry, if that continues
-   * @param mayWait whether to stop at an entry that ends within a partial match
-   * @returns false if it has stopped
+   * @returns false if it has stopped at an entry that must wait
    */
   takeEarly(
     entries: readonly TextEntry[],
     joint: Joint,
-    mayWait: boolean,
+    mustWait: MustWait,
     out: RecordOutput,
     send: (piece: TextEntry, index: number) => void,
   ): boolean {
@@ -86,11 +95,12 @@ export class RecordPieces {
       const from = this.#passSent(entry.text, verdict === 'dropped');
       if (verdict !== 'dropped' && from !== undefined) {
         const { bytes, start } = this.#withCarried(entry, from);
-        hasStopped = mayWait && !verdict && this.#redactor?.isUndecided(bytes, start, own) === true;
+        hasStopped = !verdict && mustWait(bytes, start, own);
         const piece = hasStopped ? undefined : this.#piece(entry, from, verdict, own, out);
         if (piece) send(piece, index);
       }
       if (hasStopped) break;
+      if (verdict === 'dropped' && from) this.#report(entry, entry.end - entry.start - from, details.lateDrop, out);
       if (verdict !== 'dropped' || from !== 0) sent.push(entry.text, lineFeed);
       this.state = { ...this.state, carried: undefined };
     }
@@ -105,7 +115,8 @@ export class RecordPieces {
     const { carried } = this.state;
     if (typeof carried === 'string' && this.#redactor) return carried;
     if (entry.problem === headless) return 'unknown';
-    return this.#redactor?.isDropped(entry.text) ? 'dropped' : undefined;
+    const texts = carried?.length ? [entry.text, this.#withCarried(entry, 0).bytes] : [entry.text];
+    return texts.some((text) => this.#redactor?.isDropped(text)) ? 'dropped' : undefined;
   }
 
   /** Returns the offset at which the new part of the text begins, or undefined if all of it was sent. */
@@ -157,7 +168,7 @@ export class RecordPieces {
     if (this.#redactor === undefined) return undefined;
     if (entry.cutBytes > 0) return 'unknown';
     const open = this.#redactor.partialMatch(Buffer.concat([this.#withCarried(entry, 0).bytes, Buffer.from(joint)]));
-    return open.length > carriedBytesMax ? 'unknown' : open.length > 0 ? Buffer.from(open) : undefined;
+    return open.length > this.#carriedBytesMax ? 'unknown' : Buffer.from(open);
   }
 
   #report({ offset }: TextEntry, bytes: number, detail: string, out: RecordOutput): undefined {

@@ -7,7 +7,7 @@
  *              [times(bytes)] [pieces]
  *     entry  = offset cutBytes time problem(bytes) text(bytes)
  *     time   = bytes: none, or nanoseconds as a signed 64-bit integer, little-endian
- *     pieces = sentBytes sentHead(bytes) carried(0 none or text, 1 dropped, 2 unknown) text(bytes)
+ *     pieces = sentBytes sentHead(bytes) carried(0 none, 1 dropped, 2 unknown, 3 text) text(bytes)
  *
  * The first entries of an output are its partial line, the others are those of its joiner. `times` is JSON and came with
  * version 2, and `pieces` came with version 4. A state has the lowest version that holds it, so that earlier releases can
@@ -22,6 +22,7 @@ import { outlineIn } from './state-cipher.js';
 
 const versions = [1, 2, 4];
 const carriedKinds = [undefined, 'dropped', 'unknown'] as const;
+const carriedText = carriedKinds.length;
 const noBytes: Buffer = Buffer.alloc(0);
 
 export interface OutputState {
@@ -64,7 +65,7 @@ export function encodeState({ configuration, outputs }: ProcessorState): Buffer 
     parts.push(
       sentBytes,
       sentHead,
-      ...(Buffer.isBuffer(carried) ? [0, carried] : [carriedKinds.indexOf(carried), noBytes]),
+      ...(Buffer.isBuffer(carried) ? [carriedText, carried] : [carriedKinds.indexOf(carried), noBytes]),
     );
   }
   let size = 0;
@@ -111,7 +112,7 @@ export function decodeState(state: Buffer): ProcessorState {
   };
   const pieces = (): PiecesState => {
     const [sentBytes, sentHead = noBytes, kind, text] = [number(), bytes(), number(), bytes()];
-    return { sentBytes, sentHead, carried: text ?? carriedKinds[kind] };
+    return { sentBytes, sentHead, carried: kind === carriedText ? (text ?? noBytes) : carriedKinds[kind] };
   };
   const found = number();
   if (!versions.includes(found)) throw new Error(`it has version ${found}, which this agent does not know`);

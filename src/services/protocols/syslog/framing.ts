@@ -86,6 +86,11 @@ export class SyslogFramer {
     this.#onMessage = onMessage;
   }
 
+  /** Whether the last message had an octet count, so that no line feed can have cut it. */
+  get wasCounted(): boolean {
+    return this.#counts.wasCounted;
+  }
+
   get isInFrame(): boolean {
     return this.#text !== '' || this.#long !== undefined;
   }

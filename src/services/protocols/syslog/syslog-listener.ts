@@ -21,8 +21,16 @@ export interface SyslogOptions {
   readonly timeZone: string;
   readonly messageBytes: number;
   readonly queueBytes: number;
-  /** Makes a filter for the messages of one connection, which sees them in order. */
-  readonly newFilter?: (() => (entry: SyslogEntry) => boolean) | undefined;
+  readonly newFilter?: ((store: (entry: SyslogEntry) => void) => ConnectionFilter) | undefined;
+}
+
+/** Sees the messages of one connection in order, and may join them or leave them out. */
+export interface ConnectionFilter {
+  /** The message is valid only during the call. */
+  push(entry: SyslogEntry, wasCounted: boolean): void;
+  /** All messages that have arrived were pushed. */
+  idle(): void;
+  end(wasCut: boolean): void;
 }
 
 const mib = 2 ** 20;
@@ -38,7 +46,8 @@ export class SyslogListener implements Listener {
   /** TCP senders wait once the queue has this many bytes. The rest of the queue is for UDP, which cannot wait. */
   readonly #holdBytes: number;
   readonly #queueFull: LogboomError;
-  readonly #framers = new Set<SyslogFramer>();
+  /** Each function stores what one connection still holds. */
+  readonly #enders = new Set<(wasCut: boolean) => void>();
   /**
    * Once this aborts, messages that were read are stored without waiting for a rate limit, because no sender would send
    * them again.
@@ -95,7 +104,7 @@ export class SyslogListener implements Listener {
     this.#draining.abort();
     this.#queue.stop(new LogboomError('SHUTTING_DOWN', 'the listener stopped before they could be stored'));
     // The framers' unfinished messages are counted now, while the sink still accepts reports.
-    for (const framer of this.#framers) framer.end(true);
+    for (const end of this.#enders) end(true);
     this.#tcp.stop();
     this.#closeUdp();
   }
@@ -104,12 +113,17 @@ export class SyslogListener implements Listener {
     const queue = this.#queue;
     const { clock } = this.#parts;
     const { peer } = connection;
-    const admits = this.#options.newFilter?.();
-    const framer = new SyslogFramer(this.#messageBytes, (message, missingBytes, isUnfinished) => {
+    const filter = this.#options.newFilter?.((entry) => queue.add(entry));
+    const framer: SyslogFramer = new SyslogFramer(this.#messageBytes, (message, missingBytes, isUnfinished) => {
       const entry = { message, missingBytes, isUnfinished, peer };
-      if (admits?.(entry) !== false) queue.add(entry);
+      if (filter) filter.push(entry, framer.wasCounted);
+      else queue.add(entry);
     });
-    this.#framers.add(framer);
+    const end = (wasCut: boolean): void => {
+      framer.end(wasCut);
+      filter?.end(wasCut);
+    };
+    this.#enders.add(end);
     try {
       for (;;) {
         const startedMs = clock.monotonicMs();
@@ -119,14 +133,15 @@ export class SyslogListener implements Listener {
         const waitedMs = Math.min(clock.monotonicMs() - startedMs, framer.pauseMs);
         while (queue.bytes >= this.#holdBytes) await queue.shrunk();
         if (chunk.length === 0 ? framer.pause() : framer.push(chunk, waitedMs)) connection.restartTimeout();
+        filter?.idle();
       }
     } finally {
       const wasCut = !connection.hasEndedFreely;
       // The connection keeps counting against ingest.connections while it waits. Otherwise the final frames of closed
       // connections could fill the memory.
       while (framer.isInFrame && queue.bytes >= this.#holdBytes) await queue.shrunk();
-      framer.end(wasCut);
-      this.#framers.delete(framer);
+      end(wasCut);
+      this.#enders.delete(end);
     }
   }
 

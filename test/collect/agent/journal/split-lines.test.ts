@@ -123,6 +123,21 @@ test('a piece whose beginning is lost is withheld', async () => {
   expect(out.losses.filter(({ cause }) => cause === 'withheld').map(({ bytes }) => bytes)).toEqual([5, 4, 5, 5, 5]);
 });
 
+test.each([
+  [{ mask }, ['native', 'second', 'whole', 'late']],
+  [{}, ['nter2', 'native', 'second', 'nter2', 'whole', 'late']],
+])('with %j, the first entries of the streams after a gap give %j', async (settings, expected) => {
+  const { out, take, lines } = await journalOf(settings);
+  lines().beginDoubt(5 - 10_000_000);
+  take('nter2', service);
+  take('native', {});
+  take('second', service);
+  take('nter2', podman);
+  take('whole', { CONTAINER_ID: 'd', _COMM: 'dockerd' });
+  take('late', { ...service, _STREAM_ID: 'other' });
+  expect([out.texts, out.losses.length, lines().save()]).toEqual([expected, 6 - expected.length, undefined]);
+});
+
 test('the open lines are bounded, and those that give way are stored', async () => {
   const { out, take, lines } = await journalOf({});
   for (let stream = 0; stream < 10; stream += 1) take('x'.repeat(30_000), { ...lineMax, _STREAM_ID: String(stream) });

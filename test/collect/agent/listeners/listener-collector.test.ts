@@ -87,6 +87,20 @@ describe('syslog', () => {
     expect(registry.losses.filter(({ cause }) => cause === 'withheld')).toMatchObject([{ bytes: 14 }]);
   });
 
+  test('a message that ends within a possible match is joined with the lines that follow', async () => {
+    const { registry, collector, logged } = collectorOf();
+    const mask = [{ pattern: 'BEGIN(?<key>.*?)END', replacement: '***' }];
+    await collector.apply([{ ...pipelineOf({}), redactor: redactorOf({ mask }) }]);
+    const sender = await Sender.connect(portOf(logged[0]!['address'] as string));
+    await sender.send(syslogOf(['a BEGIN key\nkey\nEND', 'b BEGIN work', 'c', 'd BEGIN key']));
+    await expect.poll(() => registry.texts()).toEqual(['a BEGIN***END', 'b BEGIN work', 'c']);
+    await sender.send('key END\n', syslogOf(['e', 'f BEGIN key']));
+    await expect.poll(() => registry.texts()).toContain('e');
+    sender.socket.resetAndDestroy();
+    await expect.poll(() => registry.texts().slice(3)).toEqual(['d BEGIN***END', 'e', 'f BEGIN***']);
+    expect(registry.losses).toMatchObject([{ cause: 'withheld', bytes: 4 }]);
+  });
+
   test('cut and unparsed messages are stored, and are in the ledger', async () => {
     const { registry, port } = await listening({}, { messageBytes: 500 }, { limits: { recordBytes: 400 } });
     await (await Sender.connect(port)).send('no priority\n', syslogOf(['x'.repeat(1000)]));

@@ -2,7 +2,7 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { LineProcessor } from '../../../../src/collect/agent/common/line-processor.js';
-import { partialPattern } from '../../../../src/collect/agent/common/partial-match.js';
+import { isAnchored, partialPattern } from '../../../../src/collect/agent/common/partial-match.js';
 import { loadProcessor } from '../../../../src/collect/agent/processing/load-processor.js';
 import { newStateKey, outlineIn } from '../../../../src/collect/agent/processing/state-cipher.js';
 import { parsePipeline } from '../../../../src/server/pipelines/schema.js';
@@ -18,7 +18,8 @@ const rules = {
     'BEGIN(?<key>.*?)END',
     String.raw`(?<user>[Qé]+)@host`,
   ],
-  drop: String.raw`^\S+ DEBUG |"DEBUG"|,DEBUG,`,
+  // The drops are anchored, so that a pause sends the beginning of a record.
+  drop: String.raw`^\S+ DEBUG |^\{\s*"level": "DEBUG"|^\d,DEBUG,`,
 };
 const start = { multiline: { start: String.raw`^\d{4}-` } };
 const pipelineOf = (written: object) => parsePipeline({ name: 'p', topic: 't', files: '/l', ...rules, ...written });
@@ -224,6 +225,115 @@ test('reading that begins within a JSON object withholds its rest', async () => 
   const out = new Collected();
   for (const line of linesOf(' "a": "QQQQ END"\n}\n{"b":1}\n')) push(processor, line, out);
   expect(out).toMatchObject({ texts: ['{"b":1}'], losses: [{ cause: 'withheld' }] });
+});
+
+test.each<[string, object, string, string]>([
+  ['a line', {}, '', 'a QQQQ noise b\n'],
+  ['joined lines', start, '', '2026-1 QQQQ\n QQQQ\n noise\n'],
+  ['JSON', { parser: 'json' }, '', '{\n "a": "QQQQ",\n "b": "noise"\n}\n'],
+  ['CSV', { parser: 'csv' }, 'id,message\n1,ok\n', '2,"QQQQ\nQQQQ\nnoise"\n'],
+])('%s: a drop that matches after a pause takes the whole record', async (_, parsing, before, text) => {
+  const newSource = await sourceOf({ ...parsing, drop: 'noise' });
+  for (let at = 1; at < text.length; at += 1) {
+    const source = newSource();
+    source.write(before + text.slice(0, at));
+    source.pause(parsing === start ? 9000 : longMs - 1);
+    source.restart();
+    source.write(text.slice(at));
+    expect([source.end().texts, source.out.losses], `${at}`).toEqual([before ? ['1,ok'] : [], []]);
+  }
+});
+
+test('the last record waits 10 seconds for a drop, and the ledger tells of one that matches later', async () => {
+  const source = (await sourceOf({ ...start, drop: 'noise' }))();
+  source.write('2026-1 a\n');
+  source.pause(1000);
+  expect([source.out.texts, source.processor().flushAfterMs]).toEqual([[], 10_000]);
+  source.pause();
+  source.write(' noise\n');
+  source.pause();
+  source.write(' more\n2026-1 b\n');
+  expect(source.end()).toMatchObject({
+    texts: ['2026-1 a', '2026-1 b'],
+    losses: [6, 5].map((bytes) => ({ cause: 'withheld', bytes })),
+  });
+});
+
+test.each(['noise', 'begin.*noise'])(
+  'the drop %s matches beyond the size limit, and the ledger says so',
+  async (drop) => {
+    const source = (await sourceOf({ ...start, drop }, { limits: { ...limits, recordBytes: 600 } }))();
+    source.write(`2026-1 ${'a'.repeat(280)} begin\n${'Q'.repeat(100)}\n`);
+    source.restart();
+    source.write('noise\n2026-1 next\n');
+    expect(source.end().texts).toEqual([expect.stringMatching(/begin$/), '2026-1 next']);
+    expect(source.out.losses).toMatchObject([{ cause: 'withheld', bytes: 106 }]);
+  },
+);
+
+test('a drop is anchored if each of its alternatives is', () => {
+  expect(['^a', '(?i)^a|\\Ab', 'a', '^a|b', '(?m)^a'].map(isAnchored)).toEqual([true, true, false, false, false]);
+});
+
+test.each([
+  ['the start', false],
+  ['lost lines', true],
+])('a JSON object may have %s at any of its lines', async (_, isGap) => {
+  const factory = await loadProcessor(pipelineOf({ parser: 'json' }));
+  const event = { a: 'BEGIN', b: [{ c: 'QQQQ' }, [{ d: 'QQQQ' }], { e: { f: 'QQQQ' } }], g: 'END' };
+  const lines = linesOf(`${JSON.stringify(event, null, 1)}\n[\n {"h":1}\n]\n`);
+  for (let at = 1; at < lines.length - 4; at += 1) {
+    const [processor, out] = [factory(defaults), new Collected()];
+    if (isGap) processor.beginFile();
+    if (isGap) processor.skip(out, true);
+    for (const line of lines.slice(at)) push(processor, line, out);
+    processor.flush(out, true);
+    expect([out.texts, out.losses[0]?.cause], `${at}`).toEqual([['{"h":1}'], 'withheld']);
+  }
+});
+
+test('lines may be lost within an item of a JSON list', async () => {
+  const source = (await sourceOf({ parser: 'json' }))();
+  source.write('[\n{"a":1},\n');
+  source.processor().skip(source.out, false);
+  source.write('  {"b": "QQQQ"}\n ,"c": "QQQQ END"\n},\n{"a":2}\n');
+  expect(source.end()).toMatchObject({ texts: ['{"a":1}', '{"a":2}'], losses: [{ cause: 'withheld' }] });
+});
+
+test('a restart between indented JSON objects withholds nothing', async () => {
+  const source = (await sourceOf({ parser: 'json' }))();
+  for (const line of [' {"a":1}\n', ' {"a":2}\n']) {
+    source.write(line);
+    source.restart();
+    source.restart();
+  }
+  expect(source.end()).toMatchObject({ fields: [{ a: '1' }, { a: '2' }], losses: [] });
+});
+
+test.each<[object | string, boolean]>([
+  ['csv', false],
+  [{ csv: { columns: ['id', 'message'] } }, false],
+  ['csv', true],
+])('reading that begins within a quoted cell withholds its rest: %j, with a gap: %s', async (parser, hasGap) => {
+  const factory = await loadProcessor(pipelineOf({ parser }));
+  const lines = linesOf(`id,message\n1,ok\n2,"BEGIN\n${hasGap ? 'QQQQ' : 'QQ,QQ'}\nQQ,END"\n3,next\n`);
+  for (const at of [3, 4, 5]) {
+    const [first, out] = [factory(defaults), new Collected()];
+    expect(first.needsHeader).toBe(true);
+    await first.readHeader([lines.slice(0, hasGap ? 2 : at)], hasGap);
+    const processor = factory({ ...defaults, state: first.state() });
+    for (const line of lines.slice(at)) push(processor, line, out);
+    expect([out.texts, out.losses.some(({ cause }) => cause === 'withheld')]).toEqual([['3,next'], at < 5]);
+  }
+});
+
+test("reading that begins within a container's record withholds its rest", async () => {
+  const processor = (await loadProcessor(pipelineOf(start)))({ ...defaults, format: 'cri' });
+  const out = new Collected();
+  const text = ['QQQQ\n', 'END\n', '2026-1 next\n'].map((line) => piece('cri', 'stdout', line)).join('');
+  for (const line of linesOf(text)) push(processor, line, out);
+  processor.flush(out, true);
+  expect(out).toMatchObject({ texts: ['2026-1 next'], losses: [{ cause: 'withheld' }] });
 });
 
 test('text that was sent early is not sent again after the masks are removed', async () => {
