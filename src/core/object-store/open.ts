@@ -3,7 +3,8 @@ import { FileObjectStore } from './file.js';
 import { GcsObjectStore, type GcsOptions } from './gcs.js';
 import type { FileLocation, GcsLocation, ObjectStoreLocation, S3Location } from './location.js';
 import { probeName, probePutIfAbsent } from './probe.js';
-import type { S3ObjectStore, S3Options } from './s3.js';
+import type { S3Options } from './s3-bucket.js';
+import type { S3ObjectStore } from './s3.js';
 import { isObjectStoreError, ObjectStoreError, type ObjectOptions, type ObjectStore } from './types.js';
 import { UnprobedObjectStore } from './unprobed.js';
 

@@ -12,7 +12,8 @@ import {
   type ObjectStoreErrorCode,
 } from '../../../src/core/object-store/index.js';
 import type { S3Location } from '../../../src/core/object-store/location.js';
-import { defaultS3Limits, S3ObjectStore } from '../../../src/core/object-store/s3.js';
+import { defaultS3Limits } from '../../../src/core/object-store/s3-bucket.js';
+import { S3ObjectStore } from '../../../src/core/object-store/s3.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import { TestAuthority } from '../../support/certificates.js';
 

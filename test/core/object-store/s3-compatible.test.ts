@@ -8,7 +8,8 @@ import { beforeEach, expect, onTestFinished, test, vi } from 'vitest';
 import { RandomStream } from '../../../cluster-sim/engine/random.js';
 import type { Clock } from '../../../src/lib/base/ports/clock.js';
 import { openObjectStore, type ObjectStore } from '../../../src/core/object-store/index.js';
-import { defaultS3Limits, type S3ObjectStore } from '../../../src/core/object-store/s3.js';
+import { defaultS3Limits } from '../../../src/core/object-store/s3-bucket.js';
+import type { S3ObjectStore } from '../../../src/core/object-store/s3.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 
 interface Request {
@@ -166,15 +167,28 @@ test.each([
   ['put', '<Header>x-amz-checksum-crc32</Header>', ['WHEN_REQUIRED']],
   ['put', '<Header>x-amz-meta-other</Header>', []],
   ['put', '', ['put-if-absent', 'WHEN_REQUIRED']],
-  ['begin', '', ['WHEN_REQUIRED']],
   ['delete', '', ['WHEN_REQUIRED']],
-  ['head', '', []],
 ])('501 to a %s with %j points to %j', async (refused, more, expected) => {
   const error = await new Bucket()
     .open(({ operation }) => (operation === refused ? refusal(501, 'NotImplemented', more) : undefined))
-    // A store that refuses uploads in parts can be opened.
-    .then((store) => (store as S3ObjectStore).inParts().putIfAbsent('name', [Uint8Array.of(1)]))
     .catch((reason: unknown) => reason);
+  expect(error).toMatchObject({ code: 'INVALID' });
+  expect(['put-if-absent', 'WHEN_REQUIRED'].filter((advice) => String(error).includes(advice))).toEqual(expected);
+});
+
+test.each([
+  ['begin', ['WHEN_REQUIRED']],
+  ['head', []],
+  ['complete', ['put-if-absent', 'WHEN_REQUIRED']],
+])('a store with 501 to a %s gets whole objects, and an upload in parts points to %j', async (refused, expected) => {
+  const bucket = new Bucket();
+  const store = await bucket.open(({ operation }) =>
+    operation === refused ? refusal(501, 'NotImplemented') : undefined,
+  );
+  expect(await store.putIfAbsent('large', [new Uint8Array(defaultS3Limits.partBytes + 1)])).toBe('created');
+  expect(bucket.requests.at(-1)?.operation).toBe('put');
+  const inParts = (store as S3ObjectStore).inParts();
+  const error = await inParts.putIfAbsent('name', [Uint8Array.of(1)]).catch((reason: unknown) => reason);
   expect(error).toMatchObject({ code: 'INVALID' });
   expect(['put-if-absent', 'WHEN_REQUIRED'].filter((advice) => String(error).includes(advice))).toEqual(expected);
 });
