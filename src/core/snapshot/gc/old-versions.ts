@@ -13,6 +13,8 @@ import { findGarbage, type SweepRule } from './sweep.js';
 
 const deletionsAtOnce = 16;
 
+const isNoMarker = ({ isMarker }: OldVersion): boolean => isMarker !== true;
+
 /**
  * Returns a sentence that names what the bucket still keeps; '' if it keeps nothing. A refusal is no failure, because a
  * lock may last for years.
@@ -25,25 +27,16 @@ export async function removeOldVersions(
   const { store } = archive.tools;
   const place = `${store.description}/${archive.prefixes.partition}`;
   try {
-    let left = await sweptVersions(archive, rule, archived);
-    const refusal = await discardAll(
-      store,
-      left.filter(({ isMarker }) => !isMarker),
-      rule.signal,
-    );
-    // Under soft delete, a version that was just deleted is still there.
-    if (left.length > 0) left = await sweptVersions(archive, rule, archived);
-    // Some stores, such as versitygw, keep the bytes of an object in its marker.
-    await discardAll(
-      store,
-      left.filter(({ isMarker }) => isMarker),
-      rule.signal,
-    );
-    return remainsText(
-      place,
-      left.filter(({ isMarker }) => !isMarker),
-      refusal,
-    );
+    const found = await sweptVersions(archive, rule, archived);
+    const refusal = await discardAll(store, found.filter(isNoMarker), rule.signal);
+    // A second listing shows what soft delete keeps, and the markers that now hide nothing.
+    const left = found.length === 0 ? [] : await sweptVersions(archive, rule, archived);
+    const markers = left.filter(({ isMarker }) => isMarker);
+    const ofMarkers = await discardAll(store, markers, rule.signal);
+    const ofVersions = remainsText(place, left.filter(isNoMarker), refusal);
+    if (ofVersions !== '' || ofMarkers === '') return ofVersions;
+    // versitygw is such a store.
+    return `The bucket keeps delete markers in ${place}, and some stores keep an object's bytes in its marker: ${ofMarkers}`;
   } catch (error) {
     if (!isLogboomError(error, 'REPOSITORY_REFUSED')) throw error;
     return `If the bucket has versions, old ones in ${place} may have the records. They cannot be checked: ${error.message}`;

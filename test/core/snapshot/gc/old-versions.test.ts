@@ -53,3 +53,10 @@ test('what the bucket keeps or does not show is named, and an outage is an error
   const away = await versioned(true, { discard: refusing('UNAVAILABLE') });
   expect(await reasonOf(away.remove())).toBe('REPOSITORY_UNAVAILABLE');
 });
+
+test('a delete marker goes, or is named, because it may have the bytes', async () => {
+  const { segments, remove } = await versioned(true, { isMarker: true });
+  expect([await remove(), segments()]).toEqual(['', []]);
+  const denied = await versioned(true, { isMarker: true, discard: refusing('DENIED') });
+  expect(await denied.remove()).toMatch(/^The bucket keeps delete markers in memory:.*so says the store$/);
+});
