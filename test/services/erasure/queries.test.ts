@@ -10,6 +10,9 @@ test.each([
   ['|= "a" or "b" != "c" |~ "d+"', '|= anywhere "a" or "b" |~ anywhere "d+"'],
   ['|= anywhere "a" | json | level="error"', '|= anywhere "a"'],
   ['| json | user="ada" or user="bob" | __error__=""', '|= anywhere "ada" or "bob"'],
+  ['|= "" | json | user="ada"', '|= anywhere "ada"'],
+  ['|= ip("10.0.0.1") |= "a" or ip("10.0.0.2")', '|= anywhere "a" or ip("10.0.0.2")'],
+  ['|= ip("10.0.0.1")', undefined],
   ['|= anywhere "a"', undefined],
   ['| json | user="ada" or id = 42', undefined],
   ['!= "a"', undefined],
@@ -17,11 +20,14 @@ test.each([
 ])('the text of %s is searched with %s', (stages, wider) => {
   const search = textSearchOf(queryOf(stages));
   expect(search && formatQuery(search)).toBe(wider && `{topic="web"} ${wider}`);
+  if (wider !== undefined) expect(queryOf(wider).type).toBe('log');
 });
 
 test.each([
   ['|= "a" | host != "b" | line_format "x"', false],
   ['| json | user="ada" | __error__=""', false],
+  ['|= "a" | unpack', false],
+  ['| unpack |= "a"', true],
   ['| id = 42', true],
   ['| json | user="ada" or level != "info"', true],
   ['| line_format "{{.a}}" |= "b"', true],

@@ -2,20 +2,26 @@
 import type { LabelFilter, LogQuery, Stage } from '../../query/common/syntax.js';
 import { isErrorLabel } from '../../query/pipeline/stage.js';
 
+type LineFilter = Stage & { readonly type: 'line-filter' };
+
 /**
  * Returns the query by which `logboom search` finds the texts of this one, among the records of the same selector. The
  * texts are those of the line filters or, without any, the values that labels must have. Returns undefined if there is
  * no text, or if the query searches that widely itself.
  */
 export function textSearchOf({ selector, stages }: LogQuery): LogQuery | undefined {
-  const wanted = stages.filter((stage) => stage.type === 'line-filter').filter(({ isNegated }) => !isNegated);
+  const wanted = stages.filter((stage) => stage.type === 'line-filter').filter(asksForText);
   if (wanted.length === stages.length && wanted.every(({ scope }) => scope === 'anywhere')) return undefined;
   const filters = wanted.length > 0 ? wanted : stages.flatMap(filtersForValues);
   if (filters.length === 0) return undefined;
   return { type: 'log', selector, stages: filters.map((filter) => ({ ...filter, scope: 'anywhere' })) };
 }
 
-function filtersForValues(stage: Stage): (Stage & { readonly type: 'line-filter' })[] {
+/** A network is no text, and the `|= ""` that Grafana adds to its queries is in every record. */
+const asksForText = ({ isNegated, values }: LineFilter): boolean =>
+  !isNegated && values.length > 0 && !values.includes('');
+
+function filtersForValues(stage: Stage): LineFilter[] {
   if (stage.type !== 'label-filter') return [];
   const { position } = stage;
   return requiredTexts(stage.filter).map((values) => ({
@@ -36,6 +42,9 @@ function requiredTexts(filter: LabelFilter): string[][] {
 const isEquality = (filter: LabelFilter): filter is LabelFilter & { readonly type: 'text' } =>
   filter.type === 'text' && filter.operator === '=' && filter.value !== '';
 
+/** When one of these stages fails, later filters see what it was to replace. */
+const rewriters: readonly Stage['type'][] = ['line-format', 'label-format', 'unpack'];
+
 /**
  * Whether a node of release 0.3.0 may find more than the query asks for. Such a node compares numbers as floats, and
  * lets a record pass because a stage has failed on it.
@@ -49,8 +58,6 @@ export function isMisreadByOlderNodes({ stages }: LogQuery): boolean {
   };
   const lastFilter = stages.findLastIndex(({ type }) => type === 'label-filter' || type === 'line-filter');
   return stages.some((stage, index) =>
-    stage.type === 'label-filter'
-      ? isMisread(stage.filter)
-      : index < lastFilter && (stage.type === 'line-format' || stage.type === 'label-format'),
+    stage.type === 'label-filter' ? isMisread(stage.filter) : index < lastFilter && rewriters.includes(stage.type),
   );
 }

@@ -117,6 +117,11 @@ class ParserLayer extends Layer {
     return input.doubtsLine() || (this.#valueOf(name) === '' && (this.#read() !== undefined || input.doubts(name)));
   }
 
+  /** A parser that fails leaves the line that it was to replace. */
+  override doubtsLine(): boolean {
+    return this.input.doubtsLine() || (this.#parser.newLine !== undefined && this.#read() !== undefined);
+  }
+
   #valueOf(name: string): string {
     const parser = this.#parser;
     if (!mayGive(parser, name)) return '';
