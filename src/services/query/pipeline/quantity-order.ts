@@ -33,9 +33,17 @@ export function compileOrder(filter: QuantityFilter): (text: string) => number |
   const { value, exact: digits = String(value) } = filter;
   const { approximate, exact } = conversions[filter.type];
   const margin = Math.abs(value) * relativeError;
+  // The digits are slow to compare, and a log mostly writes the filter's value in one way, such as `0s`.
+  let closeText: string | undefined;
+  let closeOrder = 0;
   return (text) => {
+    if (text === closeText) return closeOrder;
     const number = approximate(text);
     if (number === undefined) return undefined;
-    return Math.abs(number - value) <= margin ? compareDecimals(exact(text), digits) : number - value;
+    const difference = number - value;
+    if (Number.isNaN(difference) || Math.abs(difference) > margin) return difference;
+    closeText = text;
+    closeOrder = compareDecimals(exact(text), digits);
+    return closeOrder;
   };
 }

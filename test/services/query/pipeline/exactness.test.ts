@@ -5,6 +5,7 @@ import { inErasureMode } from '../../../../src/services/query/common/erasure-mod
 import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
 import { formatQuery } from '../../../../src/services/query/logql/format.js';
 import { parseQuery } from '../../../../src/services/query/logql/parse.js';
+import { compileOrder } from '../../../../src/services/query/pipeline/quantity-order.js';
 import { run } from './records.js';
 
 function orderOf(value: string, literal: string): string {
@@ -43,6 +44,12 @@ it('orders neighbouring integers of any size', () => {
       expect(orderOf(String(literal + step), String(literal))).toBe(step < 0n ? '<' : step > 0n ? '>' : '==');
     }),
   );
+});
+
+it('gives each of a series of close values its own order', () => {
+  const order = compileOrder({ type: 'number', name: 'a', operator: '==', value: 2 ** 53 });
+  const values = ['9007199254740993', '9007199254740993', '1', '9007199254740992', '9007199254740993'];
+  expect(values.map((value) => Math.sign(order(value)!))).toEqual([1, 1, -1, 0, 1]);
 });
 
 const cutShort = '{"user":"ada","level":"in';
