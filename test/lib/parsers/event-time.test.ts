@@ -248,6 +248,16 @@ describe('a time is right or marked', () => {
     ['UTC', 'level=info time=2026-03-14 3:00:00 pm JST msg=paid'],
     ['UTC', 'time=2026-03-14 14:00:00 +08:00 msg=paid'],
     ['Europe/Berlin', '{"UtcTime":"2026-03-14 06:00:00"}'],
+    ['UTC', '14 Mar 06:00:00 ntpd[812]: Listen normally on 2 lo'],
+    ['UTC', '1:M 14 Mar 06:00:00.000 * Ready to accept connections'],
+    ['UTC', '14-Mar 06:00:00:000 backup starts'],
+    ['UTC', 'Sat 14 Mar 06:00:00 GMT 2026'],
+    ['UTC', '{"time":"14 Mar 06:00:00"}'],
+    ['UTC', '14 Mar 26 06:00:00 paid'],
+    ['UTC', '14 Mar 26:06:00:00 paid'],
+    ['UTC', '14/Mar/26:06:00 paid'],
+    ['UTC', 'Mar 14, 2026 6:00:00 SEVERE disk full'],
+    ['UTC', 'Mar 14, 2026 6:00:00 server started'],
   ])('in %s, %j is read', (zone, line) => expect(judged([line], { zone })).toEqual([six]));
 
   it.each([
@@ -262,9 +272,18 @@ describe('a time is right or marked', () => {
     ['UTC', '3/14/2026 오후 6:00:00 paid'],
     ['UTC', 'sábado, 14 de marzo de 2026 18:00:00 paid'],
     ['UTC', 'INFO  14 марта 2026 г. 18:00:00 paid'],
+    ['UTC', 'Mar 14, 2026 6:00:00 EM shop'],
+    ['UTC', 'Mar 14, 2026 6:00:00 PĒCPUSDIENĀ Main start'],
+    ['UTC', 'Mar 14 06:00:00.775 PSTDST: %LINEPROTO-5-UPDOWN: down'],
+    ['Europe/Berlin', '*Mar 14 06:00:00.775 EDST: %LINK-3-UPDOWN: down'],
   ])('in %s, %j is marked', (zone, line) => {
     expect(judged(['2026-03-13T06:00:00Z up', line], { zone })[1]).toMatch(/\?$/);
   });
+
+  it.each(['Thu 14 Mar 07:00:00 CET 2019', 'Do 14. Mar 07:00:00 CET 2019', '14 mar. 06:00:00 2019'])(
+    'the year of %j stands after the time of day',
+    (line) => expect(judged([line])).toEqual([six.replace('2026', '2019')]),
+  );
 
   it.each([
     'Last-Modified: Tue, 15 Nov 2016 08:12:31 GMT',

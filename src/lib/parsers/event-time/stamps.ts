@@ -29,12 +29,14 @@ export function decoded(bytes: string): string {
 const { raw } = String;
 const month = `(?:${monthNames.map((name) => `${name.slice(0, 3)}(?:${name.slice(3)})?`).join('|')}|sept)`;
 const year = raw`(?:19|20)\d\d`;
+/** In "14 Nov 15:04:05", the number after the month is the hour. A year would have three more after it. */
+const shortYear = raw`(?:[/-]\d\d| \d\d(?!:\d\d?:\d\d?(?!\d|:\d\d(?!\d))))`;
 const dates = [
   raw`\d{1,4}[-/.]\d\d?[-/.]\d{1,4}`,
   raw`${year}:[01]\d:[0-3]\d`,
   raw`\d\d?[-/.]\d\d?`,
   raw`(?:${year}[ /-])?${month}\.?(?: {1,2}|[/-])\d\d?(?:st|nd|rd|th)?(?:,?[ /-]\d{4})?`,
-  raw`\d\d?\.?[ /-]?${month}\.?(?:,?[ /-]?\d{4}|[ /-]\d\d)?`,
+  raw`\d\d?\.?[ /-]?${month}\.?(?:,?[ /-]?\d{4}|${shortYear})?`,
   // klog and glog put a letter for the level before the date.
   raw`[IWEF]?${year}[01]\d[0-3]\d|(?:[IWEF]|\d\d)[01]\d[0-3]\d`,
 ];
@@ -81,7 +83,9 @@ const zoneAt = new RegExp(raw`(?:${zones.join('|')})(?!\w)`, 'y');
 const yearAt = new RegExp(raw` ${year}(?![\w./-])`, 'y');
 /** In the output of `date`, the word between the time of day and the year is a zone, known or not. */
 const zoneBeforeYearAt = new RegExp(raw` ([A-Z]{3,5})(?= ${year}\b)`, 'y');
-const lacksYear = /^(?:[a-z]{3}\D+\d\d?|\d\d?\W[a-z]+)$/i;
+/** Cisco writes the zone under a name that its operator chooses, before the message's code. */
+const zoneBeforeCodeAt = / ([A-Z]{3,7})(?=: %[A-Z]\w*-)/y;
+const lacksYear = /^(?:[a-z]{3}\D+\d\d?|\d\d?\W{1,2}[a-z]+\.?)$/i;
 
 /** Returns the first timestamp of the text. */
 export function findStamp(text: string): TimestampMatch | undefined {
@@ -155,7 +159,7 @@ function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDi
     if (found !== null) end = pattern.lastIndex;
     return found;
   };
-  let zone = take(zoneAt);
+  let zone = take(zoneAt) ?? take(zoneBeforeCodeAt);
   if (lacksYear.test(date)) {
     if (weekday.test(input.slice(0, index))) zone ??= take(zoneBeforeYearAt);
     date += take(yearAt)?.[0] ?? '';
@@ -173,12 +177,16 @@ function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDi
   };
 }
 
+const levelAfterTime = /^ (?:INFO|WARN|ERROR|DEBUG|TRACE|FATAL|SEVERE|NOTICE|CRIT|FINE)/;
+/** One or two words stand before a class or a logger, and perhaps a method. Without a package, the word must be in capitals. */
+const wordBeforeSource =
+  /^ (?:[^ ]{1,24}(?: [^ ]{1,12})? [a-z]\w*\.[\w$.]+|[A-Z\x80-\xff][A-Z.\x80-\xff]{1,23} [\w$.]+)(?: [\w$<>]+)?$/;
+
 /** Whether a word in an unknown language may stand for PM, at the place where java.util.logging writes that. */
 export function mayBeAfternoon(head: string, { index, text, seconds = 0 }: TimestampMatch): boolean {
   if (index > 0 || seconds < 3600 || seconds >= 13 * 3600 || !/, \d{4} \d\d?:\d\d:\d\d$/.test(text)) return false;
-  return /^ (?!INFO|WARN|ERROR|DEBUG|TRACE|FATAL)[^ ]{1,24}(?: [^ ]{1,12})? [a-z]\w*\.[\w$.]+(?: [\w$<>]+)?$/.test(
-    head.slice(text.length),
-  );
+  const rest = head.slice(text.length);
+  return !levelAfterTime.test(rest) && wordBeforeSource.test(rest);
 }
 
 const weekday = new RegExp(raw`\b${weekdayName}$`, 'i');
