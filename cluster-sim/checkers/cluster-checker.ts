@@ -57,14 +57,25 @@ export class ClusterChecker {
   readonly #nodesKnown: () => number;
   /** Whether configurations are the work of the server's placement. */
   readonly isPlaced: boolean;
+  /** Whether the plan has damaged the node's disk. */
+  readonly isDamaged: (nodeId: number) => boolean;
   readonly elections: ElectionChecker;
 
   constructor(
     verdict: Verdict,
     events: ClusterEvents,
-    { nodesKnown, isPlaced }: { readonly nodesKnown: () => number; readonly isPlaced: boolean },
+    {
+      nodesKnown,
+      isPlaced,
+      isDamaged = () => false,
+    }: {
+      readonly nodesKnown: () => number;
+      readonly isPlaced: boolean;
+      readonly isDamaged?: (nodeId: number) => boolean;
+    },
   ) {
     this.isPlaced = isPlaced;
+    this.isDamaged = isDamaged;
     this.elections = new ElectionChecker(verdict);
     this.#verdict = verdict;
     this.#events = events;
@@ -450,12 +461,16 @@ class Observation implements ReplicaObserver {
     );
   }
 
-  /** A group has let a replica go before its node deletes it: its vote may be needed until then. */
+  /** A group has let a replica go before its node deletes it: its vote may be needed until then. Only a corrupt one is rebuilt in place. */
   onDiscarded(): void {
     const record = this.#record;
     const { newestConfiguration } = this.#truth;
+    const { checker } = this.#parts;
+    const staysWithData = (replica: number): boolean =>
+      replica !== record.replicaId && checker.record(record.partitionId, replica)?.discarded === false;
+    const mayBeRebuilt = checker.isDamaged(record.nodeId) && isQuorum(newestConfiguration, staysWithData);
     this.#verdict.require(
-      !votersOf(newestConfiguration).includes(record.replicaId),
+      mayBeRebuilt || !votersOf(newestConfiguration).includes(record.replicaId),
       'placement-keeps-majorities',
       () => `${record.name} is deleted, and votes in its group: ${describeConfiguration(newestConfiguration)}`,
     );

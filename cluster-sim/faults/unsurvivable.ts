@@ -140,8 +140,10 @@ const loseSegment: Loss = ({ cluster, history, books, membersOf, until }, partit
   };
   const left = missing ?? until(answerMsMax, 'nodes that start without a segment', isServed) ?? read();
   const what = (): string => `partition ${partitionId}: segment ${segment.id} is lost, and ${name} is read as a whole`;
-  cluster.verdict.require(readBack !== 'whole', 'damage-is-told', what);
-  if (left === undefined) cluster.count('loss of all copies of a segment told');
+  // A replica whose log still has the records makes the very same file again.
+  const isRebuilt = members.some((node) => segments.hasSoundFile(node, segment));
+  cluster.verdict.require(isRebuilt || readBack !== 'whole', 'damage-is-told', what);
+  if (left === undefined && !isRebuilt) cluster.count('loss of all copies of a segment told');
   return left;
 };
 

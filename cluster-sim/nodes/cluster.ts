@@ -111,6 +111,7 @@ export class Cluster implements Surroundings {
     this.checker = new ClusterChecker(this.verdict, this.#events(), {
       nodesKnown: () => this.#nodesKnown,
       isPlaced: plan.membership !== undefined,
+      isDamaged: (nodeId) => this.node(nodeId)?.damaged === true,
     });
     this.objects = new SharedObjects(() => world.nowMs, 'simulated://');
     this.exports = plan.export && new ExportWorld(this, plan.export);

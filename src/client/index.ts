@@ -29,6 +29,7 @@ export type {
   Diagnosis,
   Finding,
   ForkedHistory,
+  GivenUpSegments,
   Growth,
   Limits,
   MemberInfo,

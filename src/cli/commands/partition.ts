@@ -21,6 +21,7 @@ import type { CommandIo } from '../common/io.js';
 import { withMetadata } from '../common/metadata-client.js';
 import { partitionTable } from '../output/partition-view.js';
 import { ProgressBar } from '../output/progress.js';
+import { addGiveUp } from './partition-give-up.js';
 
 export function addPartitionCommands(program: Command, io: CommandIo): void {
   const partition = program
@@ -38,6 +39,7 @@ Examples:
   addList(partition, io);
   addMove(partition, io);
   addVerify(partition, io);
+  addGiveUp(partition, io);
   addTransfer(partition, io);
 }
 

@@ -35,7 +35,10 @@ export function verdictText(findings: readonly Finding[], palette: Palette): str
 
 /** Scripts that watch only the exit code must not miss records of which no copy is found. @throws CommandError */
 export function requireNoLoss(findings: readonly Finding[]): void {
-  const loss = findings.find(({ code }) => code === 'SEGMENT_LOST' || code === 'SEGMENT_MISSING');
+  const loss = findings.find(
+    ({ code, severity }) =>
+      code === 'SEGMENT_LOST' || code === 'SEGMENT_MISSING' || (code === 'REPLICA_CORRUPT' && severity === 'blocked'),
+  );
   if (loss !== undefined) throw new CommandError(loss.code, 'no sound copy of some records is found; see the findings');
 }
 

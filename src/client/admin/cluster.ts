@@ -21,6 +21,7 @@ export type SnapshotList = messages.ListSnapshotsResponse;
 export type AdoptedRepository = messages.AdoptRepositoryResponse;
 export type ForkedHistory = messages.ForkHistoryResponse;
 export type LeadershipTransfer = messages.TransferLeadershipResponse;
+export type GivenUpSegments = messages.GiveUpSegmentsResponse;
 export type TrimOutcome = messages.TrimResponse;
 
 export type Membership = messages.DescribeMembershipResponse;
@@ -209,6 +210,26 @@ export class Cluster {
   ): Promise<TrimOutcome> {
     const { dryRun, ...bounds } = options;
     return this.#connection.unary(methods.Trim, { partition, dryRun }, { ...bounds, idempotent: true });
+  }
+
+  /**
+   * Gives up a partition's segments of which no copy is left, or only those in `segments`. Their records are then lost.
+   * A segment is left alone if a replica or the repository does not answer, unless `force` is set. The call looks for
+   * copies first, so it has no deadline unless one is given.
+   *
+   * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED, PARTITION_NOT_FOUND, INVALID_ARGUMENT
+   */
+  async giveUpSegments(
+    partition: number,
+    options: CallOptions & {
+      readonly segments?: readonly number[] | undefined;
+      readonly dryRun?: boolean | undefined;
+      readonly force?: boolean | undefined;
+    } = {},
+  ): Promise<GivenUpSegments> {
+    const { segments, dryRun = false, force, signal, deadlineMs = Infinity } = options;
+    const request = { partition, segments, dryRun, force };
+    return this.#connection.unary(methods.GiveUpSegments, request, { signal, deadlineMs, idempotent: dryRun });
   }
 
   /**

@@ -8,6 +8,8 @@ import type { ReplicaSealingParts } from './types.js';
 const ordinarySegmentsMax = 4;
 /** Sealing counts as stuck if it has finished no segment for this long. Appends then do not wait for it. */
 const stuckAfterMs = 60_000;
+/** A node seals old backlogs one segment at a time, so a partition may wait longer than that for its turn. */
+const reportStuckAfterMs = 300_000;
 const logEveryMs = 60_000;
 
 export class Backlog {
@@ -27,6 +29,8 @@ export class Backlog {
   /** The ids of the streams that are not worth sealing, whose appends do not add to the backlog. */
   #exempt: ReadonlySet<number> = new Set();
   #sealedAtMs = Number.NEGATIVE_INFINITY;
+  /** The time of the last scan that began with nothing due. */
+  #dueSinceMs = 0;
   #loggedAtMs: number | undefined;
 
   constructor(parts: ReplicaSealingParts, isFailing: () => boolean) {
@@ -39,6 +43,13 @@ export class Backlog {
     return this.#isAboveLimit && this.#isWorking;
   }
 
+  /** Describes sealing that reports no failure and yet finishes nothing while appends go on; empty otherwise. */
+  get problem(): string {
+    const idleMs = this.#parts.environment.clock.monotonicMs() - Math.max(this.#sealedAtMs, this.#dueSinceMs);
+    if (this.growthBytes === 0 || idleMs < reportStuckAfterMs) return '';
+    return 'no segment was finished for five minutes, although some are due';
+  }
+
   /** Whether the tail's next segment would shrink an old backlog, and not only make up for new appends. */
   isStanding(due: DueTail): boolean {
     return this.segments > ordinarySegmentsMax && this.growthBytes < due.tail.storedBytes / this.#segmentsOf(due);
@@ -48,7 +59,10 @@ export class Backlog {
     const exempt = new Set(sized.filter((tail) => !isWorthSealing(tail)).map(({ tail }) => tail.streamId));
     for (const { tail } of due) exempt.delete(tail.streamId);
     this.#exempt = exempt;
-    if (this.bytes === 0) this.#seen.clear();
+    if (this.bytes === 0) {
+      this.#seen.clear();
+      this.#dueSinceMs = this.#parts.environment.clock.monotonicMs();
+    }
     this.bytes = due.reduce((sum, { tail }) => sum + tail.storedBytes, 0);
     this.segments = due.reduce((sum, tail) => sum + this.#segmentsOf(tail), 0);
     this.growthBytes = Math.min(this.growthBytes, this.bytes);

@@ -10,11 +10,10 @@ import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { asLsn, type ReplicaId } from '../../lib/base/ids.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import { SegmentUnreadable } from '../../lib/base/ports/segment-codec.js';
-import { topicOfStream } from '../../lib/base/shards.js';
 import { decodeSegmentValue, type SealedSegment } from '../streams/index.js';
 import { requireOwnBatches } from './copy-check.js';
-import { loadSegmentRange } from './segment-loader.js';
 import { DownloadQueue } from './download-queue.js';
+import { isInStore, SegmentRebuilds } from './rebuild.js';
 import type { Tiers } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 
@@ -28,6 +27,11 @@ export interface MissingSegment {
 
 const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
+const noCopyFact = 'no_copy';
+
+/** Whether the error says that a replica has tried everything, and that neither its disk nor its log has the segment. */
+export const hasNoCopy = (error: unknown): error is LogboomError =>
+  isLogboomError(error, 'SEGMENT_UNAVAILABLE') && noCopyFact in error.facts;
 
 export class FileReconciler {
   readonly downloads = new DownloadQueue();
@@ -35,6 +39,9 @@ export class FileReconciler {
   downloadProblem = '';
   readonly #parts: ReplicaSealingParts;
   readonly #tiers: Tiers;
+  readonly #rebuilds: SegmentRebuilds;
+  /** The lost objects for which a rebuild was tried. */
+  readonly #triedLost = new WeakSet<SealedSegment>();
   /** The key is the segment id. */
   readonly #missing = new Map<number, MissingSegment>();
   readonly #logRate = new LogRate(logEveryMs);
@@ -43,6 +50,7 @@ export class FileReconciler {
   constructor(parts: ReplicaSealingParts, tiers: Tiers) {
     this.#parts = parts;
     this.#tiers = tiers;
+    this.#rebuilds = new SegmentRebuilds(parts);
   }
 
   /** The segments for which this replica needs an intact file, except those in the download queue. */
@@ -50,16 +58,31 @@ export class FileReconciler {
     return [...this.#missing.values()];
   }
 
-  /** Copies a file that the leader is about to seal. @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT, DISK_FULL, ... */
+  /**
+   * Copies a file that the leader is about to seal, or recovers one that it is about to give up.
+   * @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT, DISK_FULL, ...
+   */
   async copy(descriptor: Uint8Array, holder: ReplicaId, signal: AbortSignal): Promise<void> {
     const segment = decodeSegmentValue(descriptor);
     const { replica } = this.#parts;
     await withAnySignal([signal, this.#parts.signal], async (either) => {
       // A segment's id is the LSN of its `begin-segment` entry, which follows all of its batches in the log.
-      await replica.awaitApplied(asLsn(segment.id), either);
+      await replica.awaitApplied(asLsn(Math.max(segment.id, segment.sealLsn)), either);
+      const sealed = replica.machine.segments.byId(segment.id);
+      if (sealed !== undefined) return this.recover(sealed, holder);
       const bytesOf = (): Promise<Uint8Array> => replica.segments.fetch(segment, this.#parts.signal, holder);
       await this.#store(segment, bytesOf, this.#parts.fetches, either);
     });
+  }
+
+  /**
+   * Makes sure that the file is here and intact, even if it belongs in the repository only.
+   * @throws LogboomError for which `hasNoCopy` holds, or another that leaves this open
+   */
+  async recover(segment: SealedSegment, holder?: ReplicaId): Promise<void> {
+    const { replica, fetches, signal } = this.#parts;
+    await replica.segments.files.readChecked(segment);
+    await this.#store(segment, () => this.#fetchOrRebuild(segment, holder), fetches, signal);
   }
 
   /** Notes the files that are missing, and deletes those that are not needed. @throws LogboomError while the replica cannot be read; DiskError */
@@ -83,6 +106,7 @@ export class FileReconciler {
       if (signal.aborted) return;
       if (missing.retryAtMs <= environment.clock.monotonicMs()) await this.#fetch(missing);
     }
+    await this.#rebuildLostObjects();
   }
 
   /**
@@ -114,6 +138,18 @@ export class FileReconciler {
       }
       this.#downloadAtMs = environment.clock.monotonicMs() + retryIntervalsMax * options.intervalMs;
       return;
+    }
+  }
+
+  /** The log may still have a segment whose object was lost soon after its eviction. The repository is then repaired from the file. */
+  async #rebuildLostObjects(): Promise<void> {
+    const { replica, fetches, signal } = this.#parts;
+    for (const id of [...replica.segments.remote.lost.keys()]) {
+      const segment = replica.machine.segments.byId(id);
+      if (segment === undefined || this.#triedLost.has(segment) || replica.segments.files.has(segment)) continue;
+      this.#triedLost.add(segment);
+      const bytes = await this.#rebuilds.rebuild(segment);
+      if (bytes !== undefined) await this.#store(segment, () => Promise.resolve(bytes), fetches, signal);
     }
   }
 
@@ -230,35 +266,27 @@ export class FileReconciler {
     }
   }
 
-  async #fetchOrRebuild(segment: SealedSegment): Promise<Uint8Array> {
+  async #fetchOrRebuild(segment: SealedSegment, holder?: ReplicaId): Promise<Uint8Array> {
     const { replica, signal } = this.#parts;
     try {
-      return (await replica.segments.files.readAgain(segment)) ?? (await replica.segments.fetch(segment, signal));
+      return (
+        (await replica.segments.files.readAgain(segment)) ?? (await replica.segments.fetch(segment, signal, holder))
+      );
     } catch (error) {
-      const rebuilt = isLogboomError(error, 'SEGMENT_UNAVAILABLE') ? await this.#rebuild(segment) : undefined;
-      if (rebuilt === undefined) throw error;
-      return rebuilt;
+      if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE')) throw error;
+      const rebuilt = await this.#rebuilds.rebuild(segment).catch((cause: unknown) => {
+        if (!isLogboomError(cause)) throw cause;
+        throw new LogboomError(cause.reason, `${error.message}; nor can it be rebuilt now: ${cause.message}`, {
+          cause,
+        });
+      });
+      if (rebuilt !== undefined) return rebuilt;
+      if (isInStore(this.#parts, segment))
+        throw new LogboomError(
+          error.reason,
+          `${error.message}; the state store has its records, but they give another file`,
+        );
+      throw new LogboomError(error.reason, error.message, { facts: { ...error.facts, [noCopyFact]: 1 } });
     }
-  }
-
-  /**
-   * Builds the file again, as a last resort. This works on a replica that has kept the batches because it never had the
-   * file. Returns undefined if the batches are gone or the hash differs, as it may with another software version.
-   */
-  async #rebuild(segment: SealedSegment): Promise<Uint8Array | undefined> {
-    const { replica, signal } = this.#parts;
-    const { machine, segments } = replica;
-    const stream = machine.streamById(segment.streamId);
-    if (stream === undefined || machine.clearing.storedFrom(stream.id) > segment.fromSeq) return undefined;
-    const draft = segments.codec.draft({ topic: topicOfStream(stream.name), blockBytes: segment.search?.blockBytes });
-    const marks = stream.erasures.marks.filter(({ lsn }) => lsn < segment.id);
-    await loadSegmentRange(
-      this.#parts,
-      { ...segment, weightMax: Infinity, batchesMax: Infinity, spanMsMax: Infinity, marks },
-      draft,
-      signal,
-    );
-    const { bytes } = await draft.finish(segment.id, signal);
-    return (await segments.files.matches(segment, bytes)) ? bytes : undefined;
   }
 }

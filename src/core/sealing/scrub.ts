@@ -13,12 +13,16 @@ import type { ReplicaSealingParts } from './types.js';
  */
 const shares = { scan: 1 / 16, checks: 7 / 8 };
 
+/** A listing finds deleted files. Its pause grows with their number, so that its cost for each second does not. */
+const listing = { intervalsMin: 10, msPerFile: 10 };
+
 export class Scrub {
   readonly #parts: ReplicaSealingParts;
   readonly #tiers: Pick<Tiers, 'isRemote'>;
   /** The ids of the segments, with the least recently checked first. */
   readonly #queue = new Set<number>();
   #scannedAtMs = Number.NEGATIVE_INFINITY;
+  #listAtMs = 0;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(parts: ReplicaSealingParts, tiers: Pick<Tiers, 'isRemote'>) {
@@ -32,6 +36,7 @@ export class Scrub {
     if (replica.machine.segments.count === 0) return this.#queue.clear();
     const nowMs = environment.clock.monotonicMs();
     if (nowMs >= this.#scannedAtMs + shares.scan * options.scrubIntervalMs) await this.#scan();
+    else if (nowMs >= this.#listAtMs) await this.#list();
     const dueMs = this.#checkedAtMs + (shares.checks * options.scrubIntervalMs) / Math.max(1, this.#queue.size);
     const segment = nowMs < dueMs ? undefined : this.#next();
     if (segment === undefined) return;
@@ -51,7 +56,16 @@ export class Scrub {
     // The first pass begins at a random file, so that a node which is often restarted gets to all of them.
     const start = this.#queue.size === 0 && all.length > 0 ? nextInteger(environment.random, all.length) : 0;
     for (const { id } of [...all.slice(start), ...all.slice(0, start)]) this.#queue.add(id);
-    await replica.segments.files.noteMissing(all);
+    await this.#list();
+  }
+
+  async #list(): Promise<void> {
+    const { replica, environment, options } = this.#parts;
+    const { files } = replica.segments;
+    const ids = files.ids();
+    const pauseMs = Math.max(listing.intervalsMin * options.intervalMs, listing.msPerFile * ids.length);
+    this.#listAtMs = environment.clock.monotonicMs() + pauseMs;
+    await files.noteMissing(ids.flatMap((id) => replica.machine.segments.byId(id) ?? []));
   }
 
   #next(): SealedSegment | undefined {

@@ -80,7 +80,8 @@ export class Sealer {
 
   /** The reason why a stream could not be sealed; empty if there is none. */
   get problem(): string {
-    return [...this.#failures.values()].findLast(({ problem }) => problem !== '')?.problem ?? this.#rewriter.problem;
+    const failure = [...this.#failures.values()].findLast(({ problem }) => problem !== '');
+    return failure?.problem ?? (this.#rewriter.problem || this.backlog.problem);
   }
 
   /**

@@ -14,7 +14,7 @@
  * Every task retries after an operating error. An `InvariantViolation` is never retried: it stops the replica.
  */
 import { setMaxListeners } from 'node:events';
-import { orAborted } from '../../lib/async/abort.js';
+import { orAborted, withAnySignal } from '../../lib/async/abort.js';
 import { PeriodicTask } from '../../lib/async/periodic-task.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { InvariantViolation } from '../../lib/base/assert.js';
@@ -23,6 +23,7 @@ import { LogRate } from '../../lib/base/log-rate.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { SealingSpace } from './disk-space.js';
 import { FileReconciler, type MissingSegment } from './file-reconciler.js';
+import { giveUpSegments, type ExaminedSegment, type GiveUpRequest } from './give-up.js';
 import { SealingMetrics } from './metrics.js';
 import { SealingThrottle } from './throttle.js';
 import { Scrub } from './scrub.js';
@@ -120,6 +121,15 @@ export class Sealing {
     return this.#replicas.get(partitionId)?.bytesOf(streamId);
   }
 
+  /** @throws LogboomError PARTITION_NOT_FOUND; as {@link giveUpSegments} does */
+  async giveUp(partitionId: number, request: GiveUpRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
+    const replica = this.#replicas.get(partitionId);
+    if (replica !== undefined) return replica.giveUp(request, signal);
+    throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${partitionId} with segments`, {
+      facts: { partition: partitionId },
+    });
+  }
+
   /** @throws LogboomError QUEUE_FULL while appends have outrun the partition's sealing too far */
   admitAppend(partitionId: number): void {
     if (this.#replicas.get(partitionId)?.slowsAppends !== true) return;
@@ -141,7 +151,8 @@ class ReplicaSealing {
   readonly #reconciler: FileReconciler;
   readonly #tiers: Tiers;
   readonly #tasks: { readonly round: () => Promise<void>; inProgress: Promise<void> | undefined }[];
-  readonly #copies = new Set<Promise<void>>();
+  /** The work for other replicas and for operators, which must end before the replica stops. */
+  readonly #requests = new Set<Promise<unknown>>();
   readonly #unwatch: () => void;
   readonly #logRate = new LogRate(logEveryMs);
   #segmentsSeen = 0;
@@ -170,8 +181,8 @@ class ReplicaSealing {
     this.#tasks = rounds.map((round) => ({ round, inProgress: undefined }));
     this.#unwatch = replica.watchLeadership(() => sealer.onLeadership());
     replica.segments.onCopy = (...request) => {
-      const copy = reconciler.copy(...request).finally(() => this.#copies.delete(copy));
-      this.#copies.add(copy);
+      const copy = reconciler.copy(...request).finally(() => this.#requests.delete(copy));
+      this.#requests.add(copy);
       // The leader gets the error too, but would only retry.
       copy.catch((error: unknown) => {
         if (error instanceof InvariantViolation) replica.fail(error);
@@ -213,6 +224,15 @@ class ReplicaSealing {
     return { localBytes: fileBytes - remoteBytes, remoteBytes };
   }
 
+  giveUp(request: GiveUpRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
+    const work = withAnySignal([signal, this.#stopping.signal], (either) =>
+      giveUpSegments(this.#parts, this.#reconciler, request, either),
+    );
+    const tracked = work.finally(() => this.#requests.delete(tracked));
+    this.#requests.add(tracked);
+    return tracked;
+  }
+
   get #lost(): SealingStatus['lost'] {
     const { machine, segments } = this.#replica;
     return [...segments.remote.lost].flatMap(([id, problem]) => {
@@ -252,7 +272,7 @@ class ReplicaSealing {
     this.#replica.segments.onCopy = undefined;
     this.#unwatch();
     this.#stopping.abort(new LogboomError('SHUTTING_DOWN', 'the replica is stopping'));
-    await Promise.allSettled([...this.#tasks.flatMap(({ inProgress }) => inProgress ?? []), ...this.#copies]);
+    await Promise.allSettled([...this.#tasks.flatMap(({ inProgress }) => inProgress ?? []), ...this.#requests]);
     await this.#sealer.ended();
   }
 

@@ -13,7 +13,6 @@ import {
 import type { StateReader } from '../../lib/base/state-machine.js';
 import { erasedContent, readTailBatches, scanStoredBatches } from '../streams/index.js';
 import type { BatchEntry, BatchTools, ErasureMark, SealedSegment } from '../streams/index.js';
-import type { ReplicaSealingParts } from './types.js';
 
 export type RangeDescriptor = Omit<SealedSegment, keyof SegmentRef | 'sealLsn' | 'generation' | 'search'>;
 
@@ -93,7 +92,10 @@ export async function addErased(
 
 /** @throws LogboomError as `storedBatches` */
 export async function loadSegmentRange(
-  { replica: { reader }, environment }: ReplicaSealingParts,
+  {
+    replica: { reader },
+    environment,
+  }: { readonly replica: { readonly reader: StateReader }; readonly environment: BatchTools },
   bounds: LoadBounds,
   draft: SegmentDraft,
   signal: AbortSignal,

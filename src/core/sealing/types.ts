@@ -42,6 +42,8 @@ export type SealedReplica = Pick<
   | 'propose'
   | 'awaitApplied'
   | 'askToPurge'
+  | 'pastState'
+  | 'requireOwnRepository'
   | 'watchLeadership'
   | 'fail'
 >;

@@ -23,6 +23,8 @@ import {
   endOfKeys,
   storedIndexBytes,
   indexKey,
+  logicalIndexKey,
+  lsnOfRecordsKey,
   markEntryBytes,
   storedRecordsBytes,
   recordsKey,
@@ -30,6 +32,7 @@ import {
   startOfKeys,
   unsealed,
 } from './common/sealed-values.js';
+import { KnownCorruption } from './known-corruption.js';
 import { PairSnapshot } from './state-snapshot.js';
 import { StorePurge } from './store-purge.js';
 import type {
@@ -65,6 +68,7 @@ export class PairedStateStore implements StateStore {
   readonly #purge: StorePurge;
   /** The compactor and a purge must not work on the index at the same time. */
   readonly #indexLock = new Semaphore(1);
+  readonly #corruption = new KnownCorruption((database, key) => this.#readAgain(database, key));
   #mark: AppliedMark;
   #persistedLsn: Lsn;
   #dirtyBytes = 0;
@@ -279,7 +283,18 @@ export class PairedStateStore implements StateStore {
     const value = unsealed(this.#crc32, key, sealed);
     if (value !== undefined) return value;
     this.#metrics.corruptValues.add(1, this.#databaseLabels[database]);
+    this.#corruption.noteValue(database, key);
     throw corruptValue(database, this.#options.directory, key);
+  }
+
+  findCorruption(): Promise<string | undefined> {
+    return this.#corruption.find();
+  }
+
+  async #readAgain(database: DatabaseName, key: Uint8Array): Promise<unknown> {
+    if (database === 'index') return this.getIndex(logicalIndexKey(key));
+    const lsn = lsnOfRecordsKey(key);
+    return lsn === undefined ? undefined : this.getRecords([lsn]);
   }
 
   #reading<Value>(read: () => Value): Value {
@@ -301,6 +316,7 @@ export class PairedStateStore implements StateStore {
   #readError(error: unknown): LogboomError {
     const directory = this.#options.directory;
     if (error instanceof StoreCorruption) {
+      this.#corruption.noteUnreadable(error.message);
       return new LogboomError('DATA_CORRUPT', `${error.message}. ${replaceAdvice}`, {
         facts: { directory },
         cause: error,
@@ -434,7 +450,12 @@ export class PairedStateStore implements StateStore {
   ): Promise<StateStoreVerification> {
     const snapshot = await this.#view();
     try {
-      return await verifySnapshot(snapshot, this.#crc32, onProgress, signal, await viewOf?.(snapshot));
+      const outcome = await verifySnapshot(snapshot, this.#crc32, onProgress, signal, await viewOf?.(snapshot));
+      for (const { database, keyHex, problem } of outcome.damaged) {
+        if (keyHex === '') this.#corruption.noteUnreadable(problem);
+        else this.#corruption.noteValue(database, Buffer.from(keyHex, 'hex'));
+      }
+      return outcome;
     } finally {
       await snapshot.close();
     }

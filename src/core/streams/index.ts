@@ -30,6 +30,7 @@ export type { VerifiedBatch } from './format/record-batch.js';
 export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';
 export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
 export { isSameConfig } from './commands/stream-config.js';
+export { replayStream } from './stream-replay.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
 
 export {

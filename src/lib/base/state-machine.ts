@@ -84,6 +84,17 @@ export interface StateScan {
   scanIndex(range: { from: Uint8Array; to: Uint8Array; limit: number }): Promise<IndexEntry[]>;
 }
 
+/** An earlier state, as a base and the commands that lead from it to that state. The two sequences can be iterated once. */
+export interface PastState {
+  readonly baseLsn: Lsn;
+  /** The live index entries of the base, some at a time. */
+  readonly index: AsyncIterable<readonly IndexEntry[]> | readonly never[];
+  /** Returns a records value of the base. Calls must not overlap, and are fastest in LSN order. */
+  getRecords(lsn: Lsn): Promise<Uint8Array | undefined>;
+  /** The state machine's entries in LSN order, some at a time. */
+  readonly commands: AsyncIterable<readonly { readonly lsn: Lsn; readonly data: Uint8Array }[]>;
+}
+
 export interface NamedSegment extends SegmentRef {
   /** The LSN that sealed the segment, if the user allows it to be tiered to the repository. */
   readonly tieredLsn?: number;

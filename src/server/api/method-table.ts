@@ -436,6 +436,12 @@ export const methodTable: MethodTable = {
     route: routes.partitionLeader({ isIdempotent: true }),
     handle: ({ snapshots }, request, context) => snapshots.trim(request, context),
   },
+  GiveUpSegments: {
+    requires: onCluster('admin'),
+    // A second attempt would not report what the first has given up.
+    route: routes.partitionLeader({ isIdempotent: false }),
+    handle: ({ losses }, request, context) => losses.giveUp(request, context),
+  },
   TransferLeadership: {
     requires: onCluster('admin'),
     // A second attempt may meet another leader, which would transfer once more.

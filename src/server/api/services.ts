@@ -15,6 +15,7 @@ import type { Configuration } from '../config/index.js';
 import type { ClusterNodes } from './admin/cluster-nodes.js';
 import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
 import { DiagnoseMethod, type DiagnoseParts } from './admin/diagnose-method.js';
+import { GiveUpMethod } from './admin/give-up-method.js';
 import { GrowthMethod } from './admin/growth-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
 import { RepositoryMethods } from './admin/repository-methods.js';
@@ -63,7 +64,7 @@ export interface ServicesParts {
   /** Aborts when the node drains: sessions and tails end. */
   readonly drain: AbortSignal;
   readonly nodeFacts: () => NodeFacts;
-  readonly sealing: Pick<Sealing, 'statusOf' | 'bytesOf' | 'admitAppend'>;
+  readonly sealing: Pick<Sealing, 'statusOf' | 'bytesOf' | 'admitAppend' | 'giveUp'>;
   /** Finds the replica of any partition, including the metadata partition. @throws LogboomError PARTITION_NOT_FOUND */
   readonly replicaOf: (id: PartitionId) => ReturnType<SnapshotParts['replicaOf']> & TransferredReplica;
   readonly repository: SnapshotParts['repository'];
@@ -135,6 +136,7 @@ interface AdminServices {
   readonly growth: GrowthMethod;
   readonly snapshots: SnapshotMethods;
   readonly repository: RepositoryMethods;
+  readonly losses: GiveUpMethod;
   readonly transfers: TransferMethod;
   readonly verification: VerifyMethod;
   readonly membership: MembershipMethods;
@@ -312,6 +314,7 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
     diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, serviceFindings }),
     snapshots: new SnapshotMethods(parts),
     repository: new RepositoryMethods({ ...parts, membership: parts.cluster.membership }),
+    losses: new GiveUpMethod(parts),
     transfers: new TransferMethod({
       clock: environment.clock,
       nodeId,

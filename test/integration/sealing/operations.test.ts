@@ -109,9 +109,14 @@ test('appends wait for sealing that is slow, but not for an old backlog or for s
 test('status names the records of a file that is lost, and files go with their records', async () => {
   const directory = path.join(temporaryDirectory(), 'data');
   const sealing = { segmentBatches: 2, intervalMs: 20, scrubIntervalMs: 100 };
+  const before = await startLocalNode(directory, { ...settings, sealing });
+  await before.client.streams.create('app');
+  await appendBatches(before.client, 0, 6, 100);
+  // The log must not have the records any more. Its trim point is stored with the next write, and a restart empties its cache.
+  await before.client.cluster.trim(1);
+  await before.client.streams.create('other');
+  await before.stop();
   const { client } = await startLocalNode(directory, { ...settings, sealing });
-  await client.streams.create('app');
-  await appendBatches(client, 0, 6, 100);
   await eventually(async () => expect((await client.streams.get('app')).sealedRecords).toBe(600));
   const [replica] = (await client.cluster.partitions())[0]?.replicas ?? [];
   expect(replica?.sealing).toMatchObject({ segments: 3, fileBytes: (await client.streams.get('app')).diskBytes });

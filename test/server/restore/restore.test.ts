@@ -53,4 +53,8 @@ test('a restore found out after hours that its disk was too small for all partit
   const check = (freeBytes: number) => (): void => checkSpace(plan, asNodeId(1), '/data', freeBytes);
   expect(check(1200)).not.toThrow();
   expect(check(1199)).toThrow('have 1200 bytes together, and /data has 1199 free');
+
+  // History that stays in the repository takes no space.
+  const tiered = plan.partitions.map((partition) => ({ ...partition, snapshot: { ...snapshot, localBytes: 10 } }));
+  expect(() => checkSpace({ ...plan, partitions: tiered }, asNodeId(1), '/data', 30)).not.toThrow();
 });

@@ -197,6 +197,8 @@ export interface PartitionReplica<Result, Machine extends StateMachine<Result>> 
    */
   awaitApplied(lsn: Lsn, signal?: AbortSignal): Promise<void>;
   verify(onProgress?: (progress: VerificationProgress) => void, signal?: AbortSignal): Promise<ReplicaVerification>;
+  /** Describes a corrupt value that a read has met in the state store; undefined if there is none. */
+  findCorruption(): Promise<string | undefined>;
   storeBytes(): Promise<number>;
   /**
    * Takes a snapshot of all that is committed, and has it confirmed by a quorum and committed. Joins a snapshot in

@@ -2,7 +2,7 @@
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn, NodeId, PartitionId, ReplicaId, Term } from '../../../lib/base/ids.js';
 import type { PurgeProgress, VersionsProgress } from '../../../lib/base/ports/purge.js';
-import type { StateMachine, StateReader } from '../../../lib/base/state-machine.js';
+import type { PastState, StateMachine, StateReader } from '../../../lib/base/state-machine.js';
 import type { ConfChange, ConfState, RaftStatus, WireMessage } from '../../raft/types.js';
 import type { StateStore, StateStoreStats } from '../../state-store/index.js';
 import type { ArchiveState } from '../common/archive-state.js';
@@ -23,7 +23,9 @@ import type { TransferOptions } from '../consensus/leadership-transfer.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import { SegmentFiles, segmentsDirectory } from '../segments/segment-files.js';
 import { isSegmentRequest } from '../segments/segment-messages.js';
+import { CorruptionHandover } from './corruption-handover.js';
 import { ReplicaAssembly } from './replica-assembly.js';
+import { pastState, type PastStateRequest } from './replica-history.js';
 import type { ReplicaParts } from './replica-options.js';
 import type { PendingProposals } from './replica-proposals.js';
 import type { ReplicaReads } from './replica-reads.js';
@@ -39,6 +41,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   readonly replayed: { readonly from: Lsn; readonly to: Lsn };
   readonly segments: ReplicaSegments;
   readonly #components: ReplicaAssembly<Result, Machine>;
+  readonly #corruptionHandover: CorruptionHandover<Result, Machine>;
   /** The closure is allocated once, because it is called about twenty times a second. */
   readonly #tickNow = (): void => {
     const { group, reads } = this.#components;
@@ -51,6 +54,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.partitionId = components.partitionId;
     this.replicaId = components.replicaId;
     this.segments = components.segments;
+    this.#corruptionHandover = new CorruptionHandover(components);
     this.replayed = { from: components.watermarks.applied, to: components.parts.log.lastLsn };
   }
 
@@ -262,6 +266,26 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     // If the replica was removed meanwhile, its missing files must not be reported as damage.
     if (isLogboomError(lifecycle.fault, 'SHUTTING_DOWN')) lifecycle.throwIfStopped();
     return verification;
+  }
+
+  findCorruption(): Promise<string | undefined> {
+    return this.#components.processor.lastStore.findCorruption();
+  }
+
+  /** See {@link CorruptionHandover.step}. */
+  handOverIfCorrupt(): Promise<boolean> {
+    return this.stopped === undefined ? this.#corruptionHandover.step() : Promise.resolve(false);
+  }
+
+  /** See {@link pastState}. */
+  pastState(request: PastStateRequest): Promise<PastState | undefined> {
+    const { log, repository } = this.#components.parts;
+    return pastState(log, () => repository?.archive(this.partitionId), request);
+  }
+
+  /** An object's absence proves nothing without this. @throws LogboomError REPOSITORY_MISMATCH, REPOSITORY_UNAVAILABLE */
+  async requireOwnRepository(signal: AbortSignal): Promise<void> {
+    await this.#components.parts.repository?.archive(this.partitionId).requireSameRepository({ signal });
   }
 
   /** A running total of the bytes applied and sent to readers, which tells how busy the replica is. */

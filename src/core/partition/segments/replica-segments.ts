@@ -28,10 +28,12 @@ export interface ReplicaSegmentsParts {
   readonly remote: () => RemoteSegments;
 }
 
-/** Stores the segment that the leader is about to seal, from `holder`. */
+/** Stores the segment that the leader is about to seal, from `holder`. For a sealed one, it tries every way to get the file. */
 export type CopyHandler = (descriptor: Uint8Array, holder: ReplicaId, signal: AbortSignal) => Promise<void>;
 
 const timeoutsMs = { range: 30_000, copy: 120_000 };
+/** The answer to a request for a copy is empty, but an error counts against the limit too. */
+const errorBytesMax = 2 ** 16;
 
 export class ReplicaSegments {
   readonly files: SegmentFiles;
@@ -56,6 +58,17 @@ export class ReplicaSegments {
 
   get remote(): RemoteSegments {
     return this.#parts.remote();
+  }
+
+  get hasRepository(): boolean {
+    return this.#parts.fromRepository !== undefined;
+  }
+
+  /** @throws LogboomError SNAPSHOT_NOT_FOUND, SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, REPOSITORY_NOT_CONFIGURED, ... */
+  async fromRepository(segment: SegmentRef, signal: AbortSignal): Promise<Uint8Array> {
+    const { fromRepository } = this.#parts;
+    if (fromRepository !== undefined) return fromRepository(segment, signal);
+    throw new LogboomError('REPOSITORY_NOT_CONFIGURED', 'this node has no snapshots.repository');
   }
 
   get reads(): SegmentReader {
@@ -111,7 +124,7 @@ export class ReplicaSegments {
   async askToCopy(to: ReplicaId, descriptor: Uint8Array, signal: AbortSignal): Promise<void> {
     const { ask, partitionId, replicaId: holder } = this.#parts;
     const request = encodeSegmentRequest({ type: 'copy', holder, descriptor });
-    await ask(partitionId, to, request, { signal, timeoutMs: timeoutsMs.copy, answerBytesMax: 16 });
+    await ask(partitionId, to, request, { signal, timeoutMs: timeoutsMs.copy, answerBytesMax: errorBytesMax });
   }
 
   /** @throws LogboomError SEGMENT_UNAVAILABLE, DATA_CORRUPT, DISK_FULL, ... */

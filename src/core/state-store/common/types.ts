@@ -93,6 +93,8 @@ export interface StateStore extends StateReader {
     signal?: AbortSignal,
     viewOf?: (state: StateSnapshot) => Promise<LogicalView | undefined>,
   ): Promise<StateStoreVerification>;
+  /** Describes a corrupt value that a read has met and that is still stored; undefined if there is none. This reads no others. */
+  findCorruption(): Promise<string | undefined>;
   sizeBytes(): Promise<number>;
   /** Flushes first, unless `flush` is false. */
   close(options?: { flush?: boolean }): Promise<void>;

@@ -392,6 +392,7 @@ async function replicaMessage(replica: ShownReplica): Promise<ReplicaMessage> {
     // A replica whose store is closed or being reopened has no size to report, and status must show it all the same.
     storeBytes: await replica.storeBytes().catch(() => 0),
     fault: status.fault ?? '',
+    corruption: (await replica.findCorruption()) ?? '',
     groupTrimPoint: status.groupTrimPoint,
     archivedManifest: status.archivedManifest,
     snapshotFailure: status.snapshotFailure,

@@ -1,6 +1,6 @@
 /** A replica's sealing, as ListPartitions reports it. */
 import type { SealingStatus } from '../../../core/sealing/sealing.js';
-import { isTiered } from '../../../core/streams/index.js';
+import { isTiered, type SealedSegment } from '../../../core/streams/index.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { StreamsReplica } from '../../cluster/common/partitions.js';
 
@@ -14,19 +14,33 @@ export function sealingMessage(
   // A segment whose fetch has failed at most once will most likely arrive soon.
   const failed = missing.filter(({ segment, failures }) => failures > 1 && !lostIds.has(segment.id));
   const named = (all: SealingStatus['lost']): messages.MissingSegment[] =>
-    all.slice(0, namedMax).map(({ segment: { id, streamId, fromSeq, toSeq }, problem }) => ({
-      id,
-      stream: machine.streamById(streamId)?.name ?? '',
-      fromSeq,
-      toSeq,
-      problem,
-    }));
+    all.slice(0, namedMax).map((each) => segmentMessage(each, machine));
+  const givenUp = [...machine.segments.streamIds()].flatMap((id) => machine.segments.lostOf(id));
   return {
     ...same,
     missingCount: failed.length,
     missing: named(failed),
     lostCount: lost.length,
     lost: named(lost.toSorted((left, right) => left.segment.id - right.segment.id)),
+    givenUpCount: givenUp.length,
+    givenUp: named(givenUp.map((segment) => ({ segment, problem: '' }))),
     tieredStreams: [...machine.streams()].filter(({ config }) => isTiered(config)).length,
+  };
+}
+
+export function segmentMessage(
+  { segment, problem }: { readonly segment: SealedSegment; readonly problem: string },
+  machine: StreamsReplica['machine'],
+): messages.MissingSegment {
+  const { id, streamId, fromSeq, toSeq, firstAppendTimeMs, appendTimeMsMax } = segment;
+  const stream = machine.streamById(streamId)?.name ?? '';
+  return {
+    id,
+    stream,
+    fromSeq,
+    toSeq,
+    problem,
+    firstAppendUnixMs: firstAppendTimeMs,
+    lastAppendUnixMs: appendTimeMsMax,
   };
 }

@@ -37,6 +37,18 @@ function troubleOf(replica: Replica, partition: Partition, node: string): Troubl
     };
   }
   if (bootstrap) return bootstrapTrouble(bootstrap, partition.id, replica.learner);
+  if (replica.corruption) {
+    return {
+      code: 'REPLICA_CORRUPT',
+      severity: replica === leader ? 'blocked' : 'degraded',
+      what: ` is corrupt: ${replica.corruption}`,
+      action:
+        replica === leader
+          ? 'It hands over and is rebuilt as soon as the other replicas are a majority without it.'
+          : `\`logboom partition transfer-leader ${partition.id} --to ${replica.nodeId}\` has it rebuilt from the others.`,
+      details: { cause: replica.corruption },
+    };
+  }
   if (leader?.appliedLsn === appliedLsn && leader.stateHash !== replica.stateHash) {
     return {
       code: 'REPLICA_DIVERGED',

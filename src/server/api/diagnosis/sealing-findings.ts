@@ -19,7 +19,8 @@ const ordinarySegmentsMax = 4;
 export function sealingFindings(nodes: readonly Node[], partitions: readonly Partition[]): Finding[] {
   return [
     ...partitions.flatMap(({ id, replicas }) => replicas.flatMap((replica) => missingFindings(nodes, id, replica))),
-    ...ofLeaders(partitions, ({ sealing }) => failureFindings(sealing?.problem ?? '')),
+    ...partitions.flatMap(givenUpFindings),
+    ...ofLeaders(partitions, ({ sealing }) => (sealing === undefined ? [] : failureFindings(sealing))),
     ...backlogFindings(partitions),
   ];
 }
@@ -47,7 +48,7 @@ function missingFindings(nodes: readonly Node[], partition: number, { nodeId, se
       what: `node ${nodeId} (${nodeNameOf(nodes, nodeId)}) has no sound file of ${recordsText(first)}${more}: ${first.problem}`,
       action:
         'The node keeps trying. Bring back a node or the repository that has a copy, or free disk space if that is the cause. ' +
-        'If there is no copy, see "A damaged segment" in docs/operate/recovery.md.',
+        `If there is no copy, run \`logboom partition give-up ${partition}\`; see "A damaged segment" in docs/operate/recovery.md.`,
       nodes: [nodeId],
       partitions: [partition],
       details: segmentDetails(first, sealing.missingCount),
@@ -55,7 +56,24 @@ function missingFindings(nodes: readonly Node[], partition: number, { nodeId, se
   ];
 }
 
-function failureFindings(cause: string): Finding[] {
+/** The operator has accepted these losses, so they are only a note. */
+function givenUpFindings(partition: Partition): Finding[] {
+  const { givenUp = [], givenUpCount = 0 } = leaderOf(partition)?.sealing ?? {};
+  return givenUp.map((segment, at) => {
+    const [first, last] = [segment.firstAppendUnixMs, segment.lastAppendUnixMs].map((ms) => new Date(ms).toISOString());
+    const moreCount = at === givenUp.length - 1 ? givenUpCount - givenUp.length : 0;
+    const more = moreCount > 0 ? `, like ${plural(moreCount, 'further segment')} of the partition` : '';
+    return finding({
+      code: 'RECORDS_LOST',
+      severity: 'note',
+      what: `${recordsText(segment)}, appended from ${first} to ${last}, were given up${more}`,
+      partitions: [partition.id],
+      details: segmentDetails(segment, givenUpCount),
+    });
+  });
+}
+
+function failureFindings({ problem: cause, backlogBytes }: Sealing): Finding[] {
   if (cause === '') return [];
   const action =
     'Fix the cause; sealing is retried automatically. No record is lost, but until then they take more space, and snapshots slow down.';
@@ -63,9 +81,9 @@ function failureFindings(cause: string): Finding[] {
     finding({
       code: 'SEALING_FAILED',
       severity: 'degraded',
-      what: `sealing fails: ${cause}`,
+      what: `sealing fails: ${cause}${backlogBytes > 0 ? `; ${formatBytes(backlogBytes)} wait for it` : ''}`,
       action,
-      details: { cause },
+      details: { cause, backlog_bytes: `${backlogBytes}` },
     }),
   ];
 }

@@ -31,7 +31,8 @@ function lostFindings({ id, replicas }: Partition): Finding[] {
       severity: 'blocked',
       what: `${recordsText(segment)}${at === named.length - 1 ? more : ''} cannot be read: ${segment.problem}`,
       action:
-        'Put the object back from an older version or a backup of the bucket; see "An object is lost" in docs/operate/tiering.md.',
+        'Put the object back from an older version or a backup of the bucket; see "An object is lost" in docs/operate/tiering.md. ' +
+        `If there is no copy, run \`logboom partition give-up ${id} --segment ${segment.id}\`.`,
       partitions: [id],
       details: segmentDetails(segment, count),
     }),

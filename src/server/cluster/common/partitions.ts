@@ -9,7 +9,7 @@ import type { LocalReplicas } from './local-replicas.js';
 export type StreamsReplica = PartitionReplica<StreamsResult, StreamsStateMachine>;
 
 /** The part of a replica that operators see, for stream and metadata partitions alike. */
-export type ShownReplica = Pick<StreamsReplica, 'partitionId' | 'status' | 'storeBytes' | 'verify'>;
+export type ShownReplica = Pick<StreamsReplica, 'partitionId' | 'status' | 'storeBytes' | 'verify' | 'findCorruption'>;
 
 /** The services' access to a node's partitions. */
 export interface Partitions {

@@ -1,5 +1,5 @@
 /**
- * Asks the metadata leader to rebuild this node's diverged replicas (safety rule "Replicas are deterministic and
+ * Asks the metadata leader to rebuild this node's corrupt or diverged replicas (safety rule "Replicas are deterministic and
  * compared"). The replica leaves its group, its data is deleted, and a replica with a new id catches up from a snapshot
  * or the log. The request is rejected while the group would lose its majority, so it is repeated until the other
  * replicas are back.
@@ -16,7 +16,10 @@ const rebuildAgainMs = 600_000;
 
 export interface RebuilderParts {
   readonly environment: Pick<Environment, 'clock' | 'logger'>;
-  readonly replicas: { readonly diverged: readonly Pick<NodeReplica, 'partitionId' | 'replicaId'>[] };
+  readonly replicas: {
+    readonly diverged: readonly Pick<NodeReplica, 'partitionId' | 'replicaId'>[];
+    readonly all: readonly Pick<NodeReplica, 'partitionId' | 'replicaId' | 'handOverIfCorrupt'>[];
+  };
   readonly proposals: Pick<MetadataProposals, 'report'>;
 }
 
@@ -44,6 +47,11 @@ export class Rebuilder {
     for (const { partitionId, replicaId } of this.#parts.replicas.diverged) {
       if (this.#isDue(partitionId)) await this.#ask(partitionId, { type: 'replace-replica', partitionId, replicaId });
     }
+    for (const replica of this.#parts.replicas.all) {
+      const { partitionId, replicaId } = replica;
+      if ((await replica.handOverIfCorrupt()) && this.#isDue(partitionId))
+        await this.#ask(partitionId, { type: 'replace-replica', partitionId, replicaId });
+    }
   }
 
   #isDue(partitionId: PartitionId): boolean {
@@ -59,11 +67,11 @@ export class Rebuilder {
       await this.#parts.proposals.report([report]);
       this.#acceptedMs.set(partitionId, clock.monotonicMs());
       this.#problems.delete(partitionId);
-      logger.warn('rebuilding a diverged replica under a new id', facts);
+      logger.warn('rebuilding a corrupt or diverged replica under a new id', facts);
     } catch (error) {
       const problem = error instanceof Error ? error.message : String(error);
       if (this.#problems.get(partitionId) !== problem)
-        logger.warn('a diverged replica cannot be rebuilt yet', { ...facts, error: problem });
+        logger.warn('a corrupt or diverged replica cannot be rebuilt yet', { ...facts, error: problem });
       this.#problems.set(partitionId, problem);
     }
   }

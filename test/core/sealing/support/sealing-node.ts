@@ -166,6 +166,7 @@ export class SealingNode {
       segments,
       propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
       awaitApplied: async () => {},
+      pastState: async () => undefined,
       askToPurge: (lsn: number) => (this.wantedLsn = lsn),
       watchLeadership: (watcher: () => void) => {
         this.#onLeadership = watcher;

@@ -20,6 +20,7 @@ test('asks the metadata until it agrees; for the same partition again only after
   const rebuilder = new Rebuilder({
     environment: { clock, logger },
     replicas: {
+      all: [],
       get diverged() {
         return diverged;
       },
@@ -39,7 +40,7 @@ test('asks the metadata until it agrees; for the same partition again only after
   for (let second = 0; second < 4; second += 1) await clock.advance(1000);
   expect(asked).toEqual(Array(4).fill({ type: 'replace-replica', partitionId, replicaId: 5 }));
   // Told once, not every second.
-  expect(warnings).toEqual(['a diverged replica cannot be rebuilt yet']);
+  expect(warnings).toEqual(['a corrupt or diverged replica cannot be rebuilt yet']);
 
   refusal = undefined;
   await clock.advance(1000);

@@ -475,7 +475,11 @@ export interface Replica {
   /** The node's snapshots.maxAgeMs; 0 without automatic snapshots. */
   readonly snapshotMaxAgeMs: number;
   /** Not set for the metadata, or while the replica cannot be read. */
-  readonly sealing: Sealing | undefined;
+  readonly sealing:
+    | Sealing
+    | undefined;
+  /** A corrupt value that a read has met in its state store, and that is still there; empty if there is none. */
+  readonly corruption: string;
 }
 
 /** A replica's sealed history. The backlog and the problem are set by the leader only. */
@@ -506,6 +510,9 @@ export interface Sealing {
   readonly lost: readonly MissingSegment[];
   /** The partition's streams that have local limits. */
   readonly tieredStreams: number;
+  /** Segments that were given up and whose seqs are still retained; and the first ten of them. */
+  readonly givenUpCount: number;
+  readonly givenUp: readonly MissingSegment[];
 }
 
 export interface MissingSegment {
@@ -516,6 +523,27 @@ export interface MissingSegment {
   readonly toSeq: number;
   /** Why the last attempt to get it failed. */
   readonly problem: string;
+  /** The append times of its first and its last record. A server before 0.4.0 sends 0. */
+  readonly firstAppendUnixMs: number;
+  readonly lastAppendUnixMs: number;
+}
+
+export interface GiveUpSegmentsRequest {
+  readonly partition: number;
+  /** The ids of the segments. Without any, all that the leader knows to be missing, damaged or lost. */
+  readonly segments: readonly number[];
+  /** Only reports what would be given up. */
+  readonly dryRun: boolean;
+  /** Also gives up the segments that are in doubt. */
+  readonly force: boolean;
+}
+
+export interface GiveUpSegmentsResponse {
+  readonly givenUp: readonly MissingSegment[];
+  /** A copy was found or rebuilt. */
+  readonly recovered: readonly MissingSegment[];
+  /** No copy was found, but a replica or the repository has not said that it has none. */
+  readonly inDoubt: readonly MissingSegment[];
 }
 
 export interface SnapshotProgress {
@@ -4758,6 +4786,7 @@ function createBaseReplica(): Replica {
     unarchivedAgeMs: undefined,
     snapshotMaxAgeMs: 0,
     sealing: undefined,
+    corruption: "",
   };
 }
 
@@ -4846,6 +4875,9 @@ export const Replica: MessageFns<Replica> = {
     }
     if (message.sealing !== undefined) {
       Sealing.encode(message.sealing, writer.uint32(226).fork()).join();
+    }
+    if (message.corruption !== "") {
+      writer.uint32(234).string(message.corruption);
     }
     return writer;
   },
@@ -5087,6 +5119,14 @@ export const Replica: MessageFns<Replica> = {
             message.sealing = Sealing.decode(reader, reader.uint32());
             continue;
           }
+          case 29: {
+            if (tag !== 234) {
+              break;
+            }
+
+            message.corruption = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5138,6 +5178,7 @@ export const Replica: MessageFns<Replica> = {
     message.sealing = (object.sealing !== undefined && object.sealing !== null)
       ? Sealing.fromPartial(object.sealing)
       : undefined;
+    message.corruption = object.corruption ?? "";
     return message;
   },
 };
@@ -5160,6 +5201,8 @@ function createBaseSealing(): Sealing {
     lostCount: 0,
     lost: [],
     tieredStreams: 0,
+    givenUpCount: 0,
+    givenUp: [],
   };
 }
 
@@ -5212,6 +5255,12 @@ export const Sealing: MessageFns<Sealing> = {
     }
     if (message.tieredStreams !== 0) {
       writer.uint32(128).uint32(message.tieredStreams);
+    }
+    if (message.givenUpCount !== 0) {
+      writer.uint32(136).uint64(message.givenUpCount);
+    }
+    for (const v of message.givenUp) {
+      MissingSegment.encode(v!, writer.uint32(146).fork()).join();
     }
     return writer;
   },
@@ -5357,6 +5406,22 @@ export const Sealing: MessageFns<Sealing> = {
             message.tieredStreams = reader.uint32();
             continue;
           }
+          case 17: {
+            if (tag !== 136) {
+              break;
+            }
+
+            message.givenUpCount = longToNumber(reader.uint64());
+            continue;
+          }
+          case 18: {
+            if (tag !== 146) {
+              break;
+            }
+
+            message.givenUp.push(MissingSegment.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5390,12 +5455,14 @@ export const Sealing: MessageFns<Sealing> = {
     message.lostCount = object.lostCount ?? 0;
     message.lost = object.lost?.map((e) => MissingSegment.fromPartial(e)) || [];
     message.tieredStreams = object.tieredStreams ?? 0;
+    message.givenUpCount = object.givenUpCount ?? 0;
+    message.givenUp = object.givenUp?.map((e) => MissingSegment.fromPartial(e)) || [];
     return message;
   },
 };
 
 function createBaseMissingSegment(): MissingSegment {
-  return { id: 0, stream: "", fromSeq: 0, toSeq: 0, problem: "" };
+  return { id: 0, stream: "", fromSeq: 0, toSeq: 0, problem: "", firstAppendUnixMs: 0, lastAppendUnixMs: 0 };
 }
 
 export const MissingSegment: MessageFns<MissingSegment> = {
@@ -5414,6 +5481,12 @@ export const MissingSegment: MessageFns<MissingSegment> = {
     }
     if (message.problem !== "") {
       writer.uint32(42).string(message.problem);
+    }
+    if (message.firstAppendUnixMs !== 0) {
+      writer.uint32(48).int64(message.firstAppendUnixMs);
+    }
+    if (message.lastAppendUnixMs !== 0) {
+      writer.uint32(56).int64(message.lastAppendUnixMs);
     }
     return writer;
   },
@@ -5471,6 +5544,22 @@ export const MissingSegment: MessageFns<MissingSegment> = {
             message.problem = reader.string();
             continue;
           }
+          case 6: {
+            if (tag !== 48) {
+              break;
+            }
+
+            message.firstAppendUnixMs = longToNumber(reader.int64());
+            continue;
+          }
+          case 7: {
+            if (tag !== 56) {
+              break;
+            }
+
+            message.lastAppendUnixMs = longToNumber(reader.int64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5493,6 +5582,192 @@ export const MissingSegment: MessageFns<MissingSegment> = {
     message.fromSeq = object.fromSeq ?? 0;
     message.toSeq = object.toSeq ?? 0;
     message.problem = object.problem ?? "";
+    message.firstAppendUnixMs = object.firstAppendUnixMs ?? 0;
+    message.lastAppendUnixMs = object.lastAppendUnixMs ?? 0;
+    return message;
+  },
+};
+
+function createBaseGiveUpSegmentsRequest(): GiveUpSegmentsRequest {
+  return { partition: 0, segments: [], dryRun: false, force: false };
+}
+
+export const GiveUpSegmentsRequest: MessageFns<GiveUpSegmentsRequest> = {
+  encode(message: GiveUpSegmentsRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.partition !== 0) {
+      writer.uint32(8).uint32(message.partition);
+    }
+    if (message.segments.length !== 0) {
+      writer.uint32(18).fork();
+      for (const v of message.segments) {
+        writer.uint64(v);
+      }
+      writer.join();
+    }
+    if (message.dryRun !== false) {
+      writer.uint32(24).bool(message.dryRun);
+    }
+    if (message.force !== false) {
+      writer.uint32(32).bool(message.force);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GiveUpSegmentsRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGiveUpSegmentsRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.partition = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag === 16) {
+              message.segments.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 18) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.segments.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.dryRun = reader.bool();
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.force = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GiveUpSegmentsRequest>): GiveUpSegmentsRequest {
+    return GiveUpSegmentsRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GiveUpSegmentsRequest>): GiveUpSegmentsRequest {
+    const message = createBaseGiveUpSegmentsRequest() as any;
+    message.partition = object.partition ?? 0;
+    message.segments = object.segments?.map((e) => e) || [];
+    message.dryRun = object.dryRun ?? false;
+    message.force = object.force ?? false;
+    return message;
+  },
+};
+
+function createBaseGiveUpSegmentsResponse(): GiveUpSegmentsResponse {
+  return { givenUp: [], recovered: [], inDoubt: [] };
+}
+
+export const GiveUpSegmentsResponse: MessageFns<GiveUpSegmentsResponse> = {
+  encode(message: GiveUpSegmentsResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.givenUp) {
+      MissingSegment.encode(v!, writer.uint32(10).fork()).join();
+    }
+    for (const v of message.recovered) {
+      MissingSegment.encode(v!, writer.uint32(18).fork()).join();
+    }
+    for (const v of message.inDoubt) {
+      MissingSegment.encode(v!, writer.uint32(26).fork()).join();
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): GiveUpSegmentsResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseGiveUpSegmentsResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.givenUp.push(MissingSegment.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.recovered.push(MissingSegment.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 3: {
+            if (tag !== 26) {
+              break;
+            }
+
+            message.inDoubt.push(MissingSegment.decode(reader, reader.uint32()));
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<GiveUpSegmentsResponse>): GiveUpSegmentsResponse {
+    return GiveUpSegmentsResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<GiveUpSegmentsResponse>): GiveUpSegmentsResponse {
+    const message = createBaseGiveUpSegmentsResponse() as any;
+    message.givenUp = object.givenUp?.map((e) => MissingSegment.fromPartial(e)) || [];
+    message.recovered = object.recovered?.map((e) => MissingSegment.fromPartial(e)) || [];
+    message.inDoubt = object.inDoubt?.map((e) => MissingSegment.fromPartial(e)) || [];
     return message;
   },
 };
@@ -6099,6 +6374,18 @@ export const ClusterServiceDefinition = {
       requestType: TrimRequest as typeof TrimRequest,
       requestStream: false,
       responseType: TrimResponse as typeof TrimResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Gives up a partition's segments of which no copy is left, so that snapshots, trimming and erasure go on. Their records are
+     * then lost. A segment that some replica or the repository has, or can rebuild, is recovered instead. Needs feature level 4.
+     */
+    giveUpSegments: {
+      name: "GiveUpSegments",
+      requestType: GiveUpSegmentsRequest as typeof GiveUpSegmentsRequest,
+      requestStream: false,
+      responseType: GiveUpSegmentsResponse as typeof GiveUpSegmentsResponse,
       responseStream: false,
       options: {},
     },

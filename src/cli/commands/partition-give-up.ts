@@ -1,0 +1,82 @@
+/** `partition give-up`: the way out when no copy of a segment is left. */
+import { Option } from 'commander';
+import type { Command } from 'commander';
+import type { GivenUpSegments } from '../../client/index.js';
+import { makeContext, positiveArgument, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
+import type { CommonOptions } from '../common/context.js';
+import { CommandError } from '../common/failure.js';
+import { escapeControls, formatTime, plural } from '../common/format.js';
+import type { CommandIo } from '../common/io.js';
+
+interface GiveUpOptions extends CommonOptions {
+  readonly segment?: readonly number[];
+  readonly yes?: boolean;
+  readonly force?: boolean;
+}
+
+const help = `
+Asks every replica and the repository for the segments that the leader knows to
+be missing or damaged. A segment that one of them has, or can rebuild, is
+recovered. The others are listed with their records, and given up with --yes.
+
+That cannot be undone. Readers then get a gap, and snapshots, trimming and
+erasure go on. A segment stays if a node or the repository does not answer, and
+the exit code is then 1.
+
+Examples:
+  logboom partition give-up 3
+  logboom partition give-up 3 --yes
+  logboom partition give-up 3 --segment 4711 --yes
+`;
+
+export function addGiveUp(partition: Command, io: CommandIo): void {
+  const segment = new Option('--segment <id>', 'only this segment; can be repeated').argParser(
+    (text, earlier: readonly number[] = []) => [...earlier, positiveArgument(text)],
+  );
+  const command = partition
+    .command('give-up')
+    .description('give up the records of segments of which no copy is left')
+    .argument('<id>', 'number of the partition', positiveArgument)
+    .addOption(segment)
+    .option('-y, --yes', 'give them up, and do not only list them')
+    .option('--force', 'even if a node or the repository does not answer')
+    .addHelpText('after', help)
+    .action((id: number, options: GiveUpOptions) => giveUp(io, id, options));
+  withCommonOptions(command, io, ['text', 'json']);
+}
+
+async function giveUp(io: CommandIo, partition: number, options: GiveUpOptions): Promise<void> {
+  const context = makeContext(io, options.output);
+  const dryRun = options.yes !== true;
+  const request = { segments: options.segment, dryRun, force: options.force, signal: context.signal };
+  await withClient(options, async (client) => {
+    const result = await client.cluster.giveUpSegments(partition, request);
+    const isJson = context.format === 'json';
+    await context.output.write(
+      isJson ? toJsonLine({ partition, dryRun, ...result }) : resultText(partition, result, dryRun),
+    );
+    if (dryRun && result.givenUp.length > 0) context.note('nothing was given up: run the command again with --yes');
+    if (result.inDoubt.length === 0) return;
+    throw new CommandError(
+      'SEGMENT_UNAVAILABLE',
+      `${plural(result.inDoubt.length, 'segment')} may still have a copy`,
+      'Start the nodes that are down, and make the repository reachable. If they are gone for good, give --force.',
+    );
+  });
+}
+
+function resultText(partition: number, { givenUp, recovered, inDoubt }: GivenUpSegments, dryRun: boolean): string {
+  const linesOf = (verdict: string, segments: GivenUpSegments['givenUp']): string[] =>
+    segments.flatMap(({ id, stream, fromSeq, toSeq, firstAppendUnixMs, lastAppendUnixMs, problem }) => [
+      `${verdict}: segment ${id}, seqs ${fromSeq} to ${toSeq - 1} of ${stream}, ` +
+        `appended from ${formatTime(firstAppendUnixMs)} to ${formatTime(lastAppendUnixMs)}`,
+      ...(problem === '' ? [] : [`  ${problem}`]),
+    ]);
+  const lines = [
+    ...linesOf('recovered', recovered),
+    ...linesOf(dryRun ? 'no copy' : 'given up', givenUp),
+    ...linesOf('in doubt', inDoubt),
+  ];
+  if (lines.length === 0) lines.push(`partition ${partition}: no segment is known to be missing or damaged`);
+  return `${lines.map(escapeControls).join('\n')}\n`;
+}

@@ -1,0 +1,38 @@
+/** GiveUpSegments, on the partition's leader. */
+import type { Sealing } from '../../../core/sealing/sealing.js';
+import { LogboomError } from '../../../lib/base/errors.js';
+import { asPartitionId } from '../../../lib/base/ids.js';
+import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
+import type { Partitions } from '../../cluster/common/partitions.js';
+import type { CallContext } from '../common/context.js';
+import { segmentMessage } from './sealing-message.js';
+
+export interface GiveUpParts {
+  readonly partitions: Pick<Partitions, 'replicaOf'>;
+  readonly sealing: Pick<Sealing, 'giveUp'>;
+}
+
+export class GiveUpMethod {
+  readonly #parts: GiveUpParts;
+
+  constructor(parts: GiveUpParts) {
+    this.#parts = parts;
+  }
+
+  async giveUp(
+    { partition, segments: segmentIds, dryRun, force }: messages.GiveUpSegmentsRequest,
+    { signal }: CallContext,
+  ): Promise<messages.GiveUpSegmentsResponse> {
+    const replica = this.#parts.partitions.replicaOf(asPartitionId(partition));
+    if (replica === undefined) {
+      throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${partition} with segments`, {
+        facts: { partition },
+      });
+    }
+    await replica.awaitLinearizable(signal);
+    const examined = await this.#parts.sealing.giveUp(partition, { segmentIds, dryRun, force }, signal);
+    const having = (outcome: (typeof examined)[number]['outcome']): messages.MissingSegment[] =>
+      examined.filter((each) => each.outcome === outcome).map((each) => segmentMessage(each, replica.machine));
+    return { givenUp: having('given-up'), recovered: having('recovered'), inDoubt: having('in-doubt') };
+  }
+}
