@@ -241,12 +241,13 @@ export class NodeServer {
     const search = startSearch && this.#run(startSearch(parts));
     this.#storage.addPurgedPart((lsns) => search?.purge(lsns) ?? { isDone: true, waitsFor: '' });
     this.#sql = search && startSql && this.#run(startSql({ ...parts, archives: () => opened(this.#archives) }, search));
+    const alerts = alertPorts && this.#run(new AlertService({ ...parts, ports: alertPorts, pass, authenticator }));
     return {
       GroupService: this.#groups,
       ExportService: exports,
       QueryService: search,
       SqlService: this.#sql,
-      AlertService: alertPorts && this.#run(new AlertService({ ...parts, ports: alertPorts, pass, authenticator })),
+      AlertService: alerts,
       ErasureService: this.#run(
         new ErasureService({
           ...parts,
@@ -254,6 +255,7 @@ export class NodeServer {
           clusterId: () => this.clusterId,
           sealing: this.#storage.sealing,
           purge: (lsns) => this.#storage.purge(lsns),
+          scrubAlerts: alerts?.scrub,
           search: erasureSearch?.(parts, pass),
           exportedFiles: async (...call) => (await this.#archives?.filesWith(...call)) ?? [],
         }),

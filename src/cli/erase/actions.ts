@@ -101,7 +101,7 @@ async function confirm({ io, signal }: CommandContext, preview: ErasurePreview):
   const question =
     preview.records === 0
       ? 'Record an erasure of nothing?'
-      : 'Erase them for good, and delete the older snapshots of their partitions?';
+      : 'Erase them for good, and delete the older snapshots of their partitions, and those that hold alerts?';
   io.stderr.write(`${previewText(preview)}${question} [y/N] `);
   const lines = createInterface({ input: io.stdin, terminal: false, signal });
   const answer = await new Promise<string>((resolve) => lines.once('line', resolve).once('close', () => resolve('')));

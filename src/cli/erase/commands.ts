@@ -14,8 +14,8 @@ const overview = `
 Shows how many records the log query finds, with samples, and asks. It then
 hides them from every reader at once, and removes their bytes from all nodes
 and snapshots in the background. This cannot be undone. It also deletes the
-older snapshots of each partition that has a match, so no earlier state of
-those can be restored.
+older snapshots of each partition that has a match or stores alerts, so no
+earlier state of those can be restored.
 
 It covers all history unless you give --since or --until, but no record that
 is appended after it has counted. It needs the right "erase" on the topics.

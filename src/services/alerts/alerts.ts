@@ -27,6 +27,7 @@ import { applyRuleGroups, deleteRuleGroups } from './methods/changes.js';
 import { alertFindings } from './methods/findings.js';
 import { listAlerts, listRuleGroups } from './methods/listing.js';
 import { testRule } from './methods/rule-test.js';
+import { serveScrubbing, type ScrubAlerts } from './scrubbing.js';
 import type { PageParts } from './search/pages.js';
 import { AlertEntries, type AlertTableValue } from './state/entries.js';
 
@@ -47,6 +48,7 @@ const roundMs = 500;
 export class AlertService implements NodeService<'AlertService'> {
   readonly methods: ServiceMethods<'AlertService'>;
   readonly findings: FetchFindings;
+  readonly scrub: ScrubAlerts;
   readonly #parts: AlertServiceParts;
   readonly #table: SystemTable<AlertTableValue, AlertEntries>;
   readonly #engineParts: EngineParts;
@@ -77,6 +79,7 @@ export class AlertService implements NodeService<'AlertService'> {
       begin: () => new AlertEngine(this.#engineParts),
       onEnded: () => (this.#evaluating = undefined),
     });
+    this.scrub = serveScrubbing({ cluster: parts.cluster, pass, table: this.#table, term: this.#term });
     this.findings = serveLeaderFindings(parts, {
       stream: systemStreams.alerts,
       name: 'alert-findings',

@@ -1,9 +1,12 @@
 /** Nothing that is erased or deleted is sent or shown again. */
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
+import { sleep } from '../../../src/lib/base/ports/clock.js';
 import { withoutLogText } from '../../../src/services/alerts/common/problems.js';
 import { keys } from '../../../src/services/alerts/state/entries.js';
 import { eventually } from '../../support/patience.js';
+import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode } from '../../support/test-node.js';
+import { filesWith, untilDone } from '../erasure/support.js';
 import { callsOf } from '../groups/support.js';
 import { startWebhook } from './delivery/webhook.js';
 import { alertsOf, append, apply, statusesOf } from './support.js';
@@ -71,6 +74,9 @@ test('an error that release 0.3.0 has stored is shown and sent without its line'
     expect(told).toContain('shard 0, seq 7');
     expect(told).not.toContain('s3cret');
   }
+  await world.scrub();
+  expect(storedBy(world)).toContain('shard 0, seq 7');
+  expect(storedBy(world)).not.toContain('s3cret');
 });
 
 test.each([
@@ -92,6 +98,52 @@ test.each([
     ['resolved', labels],
   ]);
   expect(JSON.stringify(away.taken) + storedBy(world)).not.toContain('s3cret');
+});
+
+test.each([
+  ['another is left', ['boom s3cret', 'boom other']],
+  ['none is left', ['boom s3cret']],
+])('an erasure takes a record out of what level 3 has stored, and the alert goes on, if %s', async (_left, lines) => {
+  const world = new AlertWorld();
+  world.featureLevel = 3;
+  await world.apply([logRule]);
+  world.append('t', ...lines);
+  await world.pass(2);
+  world.erase('t', 's3cret');
+  await world.scrub();
+  expect(storedBy(world)).not.toContain('s3cret');
+  expect(await world.alerts()).toEqual([`L firing ${lines.length}`]);
+});
+
+test('an alert whose labels another record gives too forgets the erased one', async () => {
+  const world = new AlertWorld();
+  await world.apply([{ ...logRule, labels: { kind: '{{ slice $labels.line 0 4 }}' } }]);
+  world.append('t', 'boom s3cret', 'boom other');
+  await world.pass(2);
+  expect(storedBy(world)).toContain('s3cret');
+  world.erase('t', 's3cret');
+  await world.pass(70);
+  expect(await world.alerts()).toEqual(['L boom firing 2']);
+  expect(storedBy(world) + JSON.stringify(world.receivers[0].taken.at(-1))).not.toContain('s3cret');
+});
+
+test('an erasure waits for an evaluation that has read its records, and for a shard that does not respond', async () => {
+  const world = new AlertWorld();
+  world.append('t', 'boom s3cret');
+  vi.spyOn(world.queries, 'evaluate').mockImplementationOnce(async () => {
+    await sleep(world.clock, 3000);
+    return { series: [{ labels: { user: 's3cret' }, value: 1 }], topics: ['t'] };
+  });
+  await world.apply([{ alert: 'M', expr: 'count_over_time({topic="t"}[1m])' }], { intervalMs: 3_600_000 });
+  await world.pass(1);
+  world.erase('t', 's3cret');
+  const shardState = vi.spyOn(world.queries, 'shardState').mockRejectedValue(new Error('No leader.'));
+  const refused = expect(world.scrub()).rejects.toThrow('cannot be read');
+  await world.pass(3);
+  await refused;
+  shardState.mockRestore();
+  await world.scrub();
+  expect(storedBy(world)).not.toContain('s3cret');
 });
 
 test('an alert whose records have expired resolves with its labels, and without their lines', async () => {
@@ -162,4 +214,38 @@ test('on a node, an odd line silences no other, and an erasure withdraws just th
   expect((await alertsOf(call, 'Log'))[0]!.annotations).toEqual({ n: '503' });
   await eventually(() => expect(webhook.posts.filter(({ body }) => body.status === 'resolved')).toHaveLength(2));
   expect(JSON.stringify(webhook.posts)).not.toContain('s3cret');
+});
+
+test('when an erasure is done, no file has the labels that alerts have made of its records', async () => {
+  const repository = await temporaryDirectory();
+  const { node, directory } = await startTestNode({ flags: [`--snapshots-repository=${repository}`] });
+  const call = callsOf(() => node.api);
+  const topics = new Map<number, string>();
+  for (let at = 0; topics.size < 2; at += 1) {
+    const name = `topic-${at}`;
+    await call('CreateTopic', { name });
+    topics.set((await call('GetStream', { name })).stream!.partition, name);
+  }
+  const perUser = 'sum by (user) (count_over_time({topic=~"topic.*"} | logfmt [1h]))';
+  await apply(
+    call,
+    { alert: 'Log', expr: '{topic=~"topic.*"} | logfmt', labels: { user: '{{ $labels.user }}' } },
+    { alert: 'Made', expr: `sum by (who) (label_replace(${perUser}, "who", "$1", "user", "(.*)"))` },
+  );
+  const snapshotsWithLabels: string[] = [];
+  // One of the two topics is in another partition than the alerts.
+  for (const [own, topic] of topics) {
+    const secret = `s3cret${own}`;
+    await append(call, topic, ['user=ann', `user=${secret}`]);
+    await expect.poll(() => alertsOf(call)).toHaveLength(4);
+    const partition = [...topics.keys()].find((id) => id !== own);
+    await eventually(() => call('CreateSnapshot', { partition }));
+    snapshotsWithLabels.push(...(await filesWith(repository, secret)));
+
+    const { erasure } = await call('Erase', { query: `{topic="${topic}"} |= "${secret}"` });
+    expect((await untilDone(call, erasure?.id)).remains).toEqual([]);
+    expect([await filesWith(directory, secret), await filesWith(repository, secret)]).toEqual([[], []]);
+    expect((await alertsOf(call)).map(({ labels }) => labels['user'] ?? labels['who'])).toEqual(['ann', 'ann']);
+  }
+  expect(snapshotsWithLabels).not.toEqual([]);
 });

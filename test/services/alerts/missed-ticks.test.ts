@@ -1,6 +1,9 @@
 /** No evaluation of a metric rule is lost in silence. */
-import { expect, test } from 'vitest';
+import fc from 'fast-check';
+import { expect, test, vi } from 'vitest';
 import { LogboomError } from '../../../src/lib/base/errors.js';
+import { planRulesTask } from '../../../src/services/alerts/search/tasks.js';
+import { rounds } from '../../support/rounds.js';
 import { AlertWorld } from './world.js';
 
 const rule = { alert: 'M', expr: 'count_over_time({topic="t"}[10s])' };
@@ -93,4 +96,101 @@ test.each([
   const { story, taken } = world.receivers[0];
   expect(story).toEqual(['LogboomRuleFailing firing', ...own, 'LogboomRuleFailing resolved']);
   expect(taken[0]!.annotations['description']).toContain(text);
+});
+
+test('each series that lasts fires once and on time, whenever leaders are killed', async () => {
+  const seconds = (min: number, max: number): fc.Arbitrary<number> => fc.integer({ min, max });
+  const episodes = fc.array(fc.record({ from: seconds(1, 200), length: seconds(45, 90) }), {
+    minLength: 1,
+    maxLength: 4,
+  });
+  // A term of a quarter of a second ends while its rules catch up.
+  const kill = fc.record({ term: fc.constantFrom(0, 0.25, 7, 35), outage: seconds(1, 200), losesAnswer: fc.boolean() });
+  const property = fc.asyncProperty(
+    episodes,
+    fc.array(kill, { minLength: 1, maxLength: 4 }),
+    fc.constantFrom(0, 20_000),
+    async (all, kills, forMs) => {
+      const world = await worldWithSeries(0, 0, { forMs });
+      const startMs = world.clock.nowMs;
+      const spans = all.map(({ from, length }) => [startMs + 1000 * from, startMs + 1000 * (from + length)] as const);
+      world.seriesAt = (timeMs) =>
+        spans.flatMap(([fromMs, toMs], app) => (timeMs >= fromMs && timeMs < toMs ? [{ app: String(app) }] : []));
+      for (const { term, outage, losesAnswer } of kills) {
+        world.table.losesAnswer = losesAnswer;
+        await world.pass(term);
+        await world.failOver(outage);
+      }
+      await world.failOver(300, () => (world.table.losesAnswer = false));
+      await world.pass(5);
+      // A leader delays the resolution of an alert that it has sent late, and the next one does not.
+      await world.failOver(1);
+      await world.pass(2);
+      // A kill may cause the same change to be recorded twice.
+      const states = [...new Set(world.changes)]
+        .map(({ labels, state }) => `${labels['alertname']} ${state}`)
+        .filter((state) => state !== 'M pending');
+      expect(states.toSorted()).toEqual([...spans.map(() => 'M firing'), ...spans.map(() => 'M resolved')]);
+      for (const [app, [fromMs, toMs]] of spans.entries()) {
+        const last = world.receivers[0].taken.findLast(({ labels }) => labels['app'] === String(app))!;
+        for (const lateMs of [
+          last.activeUnixMs - fromMs,
+          last.firedUnixMs - last.activeUnixMs - forMs,
+          last.resolvedUnixMs - toMs,
+        ]) {
+          expect(lateMs).toBeGreaterThanOrEqual(0);
+          expect(lateMs).toBeLessThanOrEqual(10_000);
+        }
+      }
+    },
+  );
+  await fc.assert(property, { numRuns: rounds(30, 1000) });
+});
+
+const count = 'sum(count_over_time({topic="t"}[10s]))';
+const absence = { expr: 'absent_over_time({topic="t"}[10s])' };
+
+test.each([
+  [absence.expr, true],
+  [`${count} < 10`, true],
+  [`10 >= ${count}`, true],
+  [`(${count} or vector(0)) == 0`, true],
+  [`vector(1) unless ${count}`, true],
+  [`sum(${absence.expr}) > 0`, true],
+  [`${count} > 10`, false],
+  [`0.1 < ${count} / ${count}`, false],
+])('whether %s fires on silence is %s', (expr, firesOnSilence) => {
+  expect(planRulesTask.run([expr])).toMatchObject([{ firesOnSilence }]);
+});
+
+const outages: [string, (world: AlertWorld) => Promise<void>][] = [
+  ['the cluster', (world) => world.failOver(100)],
+  [
+    'a shard',
+    async (world) => {
+      const evaluate = vi.spyOn(world.queries, 'evaluate');
+      evaluate.mockRejectedValue(new LogboomError('NODE_UNREACHABLE', 'No leader.'));
+      await world.pass(100);
+      evaluate.mockRestore();
+    },
+  ],
+];
+const ownStatesOf = (world: AlertWorld): string[] => statesOf(world).filter((state) => state.startsWith('M'));
+
+test.each(outages)('an outage of %s is no absence if the senders catch up', async (_what, interrupt) => {
+  const world = await worldWithSeries(5, 130, absence);
+  await world.pass(1);
+  await interrupt(world);
+  await world.pass(60);
+  world.seriesAt = () => [];
+  await world.pass(120);
+  expect(ownStatesOf(world)).toEqual([]);
+});
+
+test.each(outages)('lines that stay missing after an outage of %s fire', async (_what, interrupt) => {
+  const world = await worldWithSeries(5, 50, absence);
+  await world.pass(1);
+  await interrupt(world);
+  await world.pass(140);
+  expect(ownStatesOf(world)).toEqual(['M firing', 'M resolved']);
 });

@@ -189,6 +189,11 @@ export class AlertWorld {
     return (await listRuleGroups(this.#term, request, context)).groups.flatMap(({ rules }) => rules);
   }
 
+  /** Does what an erasure asks of the alerts. */
+  scrub(): Promise<void> {
+    return this.#term.withdrawals.scrub();
+  }
+
   findings(): string[] {
     return alertFindings(this.#term, this.table.state.entries).map(({ code }) => code);
   }

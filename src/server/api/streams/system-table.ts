@@ -70,6 +70,12 @@ interface Compaction {
   readonly fromSeq: number;
   /** The keys that the table had at `fromSeq`, and that are not yet appended again. */
   readonly keys: string[];
+  readonly waiters: readonly CompactionWaiter[];
+}
+
+interface CompactionWaiter {
+  readonly resolve: () => void;
+  readonly reject: (error: unknown) => void;
 }
 
 /** The stream is compacted when it has more than twice the records or bytes that the table needs, plus this margin. */
@@ -85,6 +91,8 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   #cached: TableState<Entries>;
   #loading: Promise<void> | undefined;
   readonly #confirmations: { last: Promise<void>; next?: Promise<void> | undefined } = { last: Promise.resolve() };
+  /** The callers of `compact` that wait for a compaction to begin. */
+  readonly #compactionWaiters: CompactionWaiter[] = [];
   #isWriting = false;
   #compaction: Compaction | undefined;
   /** The size of the stream after this node last compacted it. */
@@ -152,6 +160,17 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
     return orAborted(stored, signal);
   }
 
+  /**
+   * Drops every record from before the call, so that the stream has no value that was replaced or removed by then.
+   * @throws LogboomError as an append
+   */
+  async compact(signal: AbortSignal): Promise<void> {
+    if ((await this.read(signal)) === this.#empty) return;
+    const compacted = new Promise<void>((resolve, reject) => this.#compactionWaiters.push({ resolve, reject }));
+    if (!this.#isWriting) void this.#write();
+    await orAborted(compacted, signal);
+  }
+
   /** Readers share the next confirmation of the leadership, so that thousands of them do not fill the replica's queue of reads. */
   #confirm(): Promise<void> {
     const confirmations = this.#confirmations;
@@ -167,11 +186,14 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   /** Batches and steps of a compaction alternate, so that a large table holds up no change for long. */
   async #write(): Promise<void> {
     this.#isWriting = true;
-    while (this.#queue.length > 0 || this.#compaction !== undefined) {
+    while (this.#queue.length > 0 || this.#compaction !== undefined || this.#compactionWaiters.length > 0) {
       if (this.#queue.length > 0) await this.#writeBatch();
       await this.#compactSome().catch((error: unknown) => {
-        // After any other failure a later change restarts the compaction.
-        if (!isLogboomError(error, 'SEQ_MISMATCH')) this.#compaction = undefined;
+        if (isLogboomError(error, 'SEQ_MISMATCH')) return;
+        for (const { reject } of [...(this.#compaction?.waiters ?? []), ...this.#compactionWaiters.splice(0)])
+          reject(error);
+        // A later change restarts the compaction.
+        this.#compaction = undefined;
       });
     }
     this.#isWriting = false;
@@ -255,11 +277,15 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
   }
 
   async #compactSome(): Promise<void> {
-    if (this.#compaction === undefined && !this.#isWasteful()) return;
+    if (this.#compaction === undefined && this.#compactionWaiters.length === 0 && !this.#isWasteful()) return;
     await this.readApplied();
     const state = this.#cached;
-    this.#compaction ??= { fromSeq: state.revision, keys: [...state.entries.keys()] };
-    const { fromSeq, keys } = this.#compaction;
+    this.#compaction ??= {
+      fromSeq: state.revision,
+      keys: [...state.entries.keys()],
+      waiters: this.#compactionWaiters.splice(0),
+    };
+    const { fromSeq, keys, waiters } = this.#compaction;
     const edits: TableEdit<Value>[] = [];
     const records: Uint8Array[] = [];
     let left = keys.length;
@@ -281,6 +307,7 @@ export class SystemTable<Value, Entries extends TableEntries<Value> = Map<string
     await this.#records.dropBefore(fromSeq);
     this.#compaction = undefined;
     this.#compactedBytes = this.#records.requireStream().storedBytes;
+    for (const { resolve } of waiters) resolve();
   }
 
   #isWasteful(): boolean {

@@ -30,6 +30,8 @@ export const alertLimits = {
   durationMs: 365 * 24 * 3_600_000,
   /** Missed ticks are made up from this far back, and for this long. */
   makeUp: { backMs: 3_600_000, forMs: 60_000 },
+  /** After an outage, senders get twice its length to catch up, and at most this long. */
+  catchUpMs: 2 * 60_000,
 } as const;
 
 export const defaultIntervalMs = 60_000;

@@ -29,6 +29,8 @@ export interface RuleAnalysis extends RulePlan {
   readonly selectors: readonly string[];
   /** Warnings that the query may not do what its author expects. */
   readonly pitfalls: readonly string[];
+  /** Whether a series can appear because lines are missing. */
+  readonly firesOnSilence?: boolean;
 }
 
 /** The position before the record `seq` of the stream that had this epoch. */

@@ -11,6 +11,7 @@ import { MetricRules } from './metric-rules.js';
 import type { EngineParts, TermParts } from './parts.js';
 import { Presenter } from './presenter.js';
 import { AlertSender } from './sender.js';
+import { Underway } from './underway.js';
 import { recordChanges, reportFailures, sweepAlerts } from './upkeep.js';
 import { RuleWarnings } from './warnings.js';
 import { Withdrawals } from './withdrawals.js';
@@ -34,7 +35,7 @@ export class AlertEngine {
 
   constructor(engine: EngineParts) {
     setMaxListeners(0, this.#ended.signal);
-    this.parts = { ...engine, signal: this.#ended.signal };
+    this.parts = { ...engine, signal: this.#ended.signal, underway: new Underway() };
     this.presenter = new Presenter(engine);
     this.withdrawals = new Withdrawals(this.parts);
     this.warnings = new RuleWarnings(this.parts);

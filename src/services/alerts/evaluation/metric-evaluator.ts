@@ -27,6 +27,21 @@ interface Run {
   readonly seen: Map<string, SeenSeries>;
 }
 
+/** What the schedule knows of the time before an evaluation. */
+interface Past {
+  /** This node has evaluated every tick since then. */
+  readonly watchedSinceMs: number;
+  /** Is called once the query has answered. Returns whether lines may be missing because of an outage. */
+  readonly awaitsSenders: () => boolean;
+}
+
+interface Outcome {
+  /** Nothing is stored, and the evaluation must be repeated. */
+  readonly isPostponed: boolean;
+  /** Describes the records or series that had to be left out. */
+  readonly loss?: string | undefined;
+}
+
 export class MetricEvaluator {
   readonly #parts: TermParts;
   readonly #presenter: Presenter;
@@ -36,11 +51,8 @@ export class MetricEvaluator {
     this.#presenter = presenter;
   }
 
-  /**
-   * If some records or series had to be left out, this reports the loss, and returns its description.
-   * @param watchedSinceMs this node has evaluated every tick since then
-   */
-  async evaluate(rule: Rule, atMs: number, watchedSinceMs: number): Promise<string | undefined> {
+  /** Reports a loss to the receivers too. */
+  async evaluate(rule: Rule, atMs: number, { watchedSinceMs, awaitsSenders }: Past): Promise<Outcome> {
     const { queries, signal } = this.#parts;
     const queryCaller = { signal, mayRead: readableBy(this.#parts, rule) };
     const seriesMax = alertsMaxOf(rule);
@@ -54,6 +66,8 @@ export class MetricEvaluator {
     const seen = await this.#identify(rule, series);
     const draft = await this.#draft();
     const active = draft.activeOf(rule);
+    const hasNews = [...seen.keys()].some((fingerprint) => active.get(fingerprint)?.firedMs === undefined);
+    if (awaitsSenders() && hasNews && (await this.#firesOnSilence(rule))) return { isPostponed: true };
     const added = [...seen.keys()].filter((fingerprint) => !active.has(fingerprint)).length;
     if (added > 0 && draft.activeCount + added > alertLimits.alerts)
       throw tooMany(`The cluster would have more than ${alertLimits.alerts} alerts. Aggregate by fewer labels.`);
@@ -66,7 +80,12 @@ export class MetricEvaluator {
     const lastValues = this.#presenter.values.get(rule.id) ?? new Map<string, number>();
     await this.#store(rule, { atMs, seen, lastValues }, [...rule.plan.topics, ...topics, ...sampled]);
     this.#presenter.values.set(rule.id, new Map([...seen].map(([fingerprint, { value }]) => [fingerprint, value])));
-    return loss;
+    return { isPostponed: false, loss };
+  }
+
+  async #firesOnSilence({ expr }: Rule): Promise<boolean> {
+    const [plan] = await this.#parts.queries.plan([expr], this.#parts.signal);
+    return plan !== undefined && !('problem' in plan) && plan.firesOnSilence === true;
   }
 
   /** Tells the receivers that an evaluation is lost for good, wholly or in part. */

@@ -32,6 +32,8 @@ const lazyMs = 30_000;
 const fewTicks = 3;
 /** The clock has been set if it moves this far against the monotonic one. */
 const leapMs = 60_000;
+/** An evaluation that waits for the senders is repeated this often. */
+const postponeMs = 5000;
 
 interface Schedule {
   rule: Rule;
@@ -48,6 +50,12 @@ interface Schedule {
   /** This node has evaluated every tick since then. */
   watchedSinceMs: number;
   lastMs: number;
+  /** The last time at which the query is known to have worked. */
+  answeredMs: number;
+  /** The rule could not be evaluated since `answeredMs`, so senders may have been cut off too. */
+  hasOutage: boolean;
+  /** The monotonic time until which senders may still be catching up. */
+  sendersDueMs: number;
 }
 
 /** Returns whether a retry is of no use, because the records of that time cause the error. */
@@ -70,13 +78,15 @@ export class MetricRules {
   /** The wall clock's lead over the monotonic one. */
   #leadMs: number;
   #leapedMs = 0;
+  readonly #termBeganMs: number;
 
   constructor(parts: TermParts, health: RuleHealthTracker, presenter: Presenter) {
     this.#parts = parts;
     this.#health = health;
     this.#presenter = presenter;
     this.#evaluator = new MetricEvaluator(parts, presenter);
-    this.#leadMs = nowMsOf(parts) - parts.environment.clock.monotonicMs();
+    this.#termBeganMs = nowMsOf(parts);
+    this.#leadMs = this.#termBeganMs - parts.environment.clock.monotonicMs();
   }
 
   /** The rules that miss ticks because evaluations take too long. */
@@ -101,10 +111,7 @@ export class MetricRules {
     }
     for (const rule of this.#rules.values()) {
       if (rule.plan.kind !== 'metric') continue;
-      const schedule = this.#schedules.get(rule.id) ?? {
-        ...{ rule, doneMs: evaluatedUntilMs(entries, rule) ?? nowMs, dueMs: 0, beganMs: undefined },
-        ...{ isSlow: false, failures: 0, attempts: 0, watchedSinceMs: 0, lastMs: 0 },
-      };
+      const schedule = this.#schedules.get(rule.id) ?? this.#newSchedule(entries, rule, nowMs);
       this.#schedules.set(rule.id, schedule);
       if (schedule.beganMs !== undefined) continue;
       // A new query is not evaluated at times before it was applied.
@@ -122,6 +129,30 @@ export class MetricRules {
     if (this.#schedules.size === 0 || !hasFourthLevel(this.#parts)) return;
     if (Math.abs(nowMsOf(this.#parts) - (evaluated?.untilMs ?? 0)) < lazyMs) return;
     await change(this.#parts, (draft) => storeEvaluated(draft, ({ id }) => this.#schedules.get(id)?.doneMs));
+  }
+
+  #newSchedule(entries: AlertEntries, rule: Rule, nowMs: number): Schedule {
+    const storedMs = evaluatedUntilMs(entries, rule);
+    return {
+      ...{ rule, doneMs: storedMs ?? nowMs, dueMs: 0, beganMs: undefined },
+      ...{ isSlow: false, failures: 0, attempts: 0, watchedSinceMs: 0, lastMs: 0 },
+      ...{
+        answeredMs: storedMs ?? nowMs,
+        hasOutage: storedMs !== undefined && rule.appliedMs <= this.#termBeganMs,
+        sendersDueMs: 0,
+      },
+    };
+  }
+
+  /** Ends the outage, if there is one. Senders back off for longer the longer they were refused. */
+  #awaitsSenders(schedule: Schedule): boolean {
+    const [nowMs, monotonicMs] = [nowMsOf(this.#parts), this.#parts.environment.clock.monotonicMs()];
+    if (schedule.hasOutage) {
+      const waitMs = Math.min(2 * (nowMs - schedule.answeredMs), alertLimits.catchUpMs);
+      schedule.sendersDueMs = Math.max(schedule.sendersDueMs, monotonicMs + waitMs);
+    }
+    [schedule.answeredMs, schedule.hasOutage] = [nowMs, false];
+    return monotonicMs < schedule.sendersDueMs;
   }
 
   /** Evaluates until the rule has reached the present. Each evaluation waits for a slot, so that other rules get their turns. */
@@ -169,12 +200,13 @@ export class MetricRules {
     this.#health.note(rule.id, { atMs: nowMs, tookMs, problem });
     metrics.evaluations.add(1, { outcome: problem === undefined ? 'ok' : 'failed' });
     metrics.evaluationSeconds.observe(tookMs / 1000);
-    schedule.attempts = isDone ? 0 : schedule.attempts + 1;
+    schedule.attempts = isDone || problem === undefined ? 0 : schedule.attempts + 1;
     schedule.failures = problem === undefined ? 0 : schedule.failures + 1;
     if (isDone) schedule.doneMs = atMs;
     const endedMs = nowMsOf(this.#parts);
     schedule.dueMs = tickAfter(rule, isDone ? atMs : endedMs);
     if (problem !== undefined) schedule.dueMs = Math.min(schedule.dueMs, endedMs + backoffMs(retry, schedule.failures));
+    else if (!isDone) schedule.dueMs = Math.min(schedule.dueMs, endedMs + postponeMs);
   }
 
   /** A tick is done once it is evaluated, or once the alert about its loss is stored. */
@@ -186,13 +218,17 @@ export class MetricRules {
     const { rule } = schedule;
     try {
       await this.#giveUpBefore(schedule, atMs, isOutOfTime);
-      const problem = await this.#evaluator.evaluate(rule, atMs, schedule.watchedSinceMs);
-      schedule.lastMs = atMs;
-      return { problem, isDone: true };
+      const past = { watchedSinceMs: schedule.watchedSinceMs, awaitsSenders: () => this.#awaitsSenders(schedule) };
+      const { isPostponed, loss } = await this.#parts.underway.track(this.#evaluator.evaluate(rule, atMs, past));
+      if (!isPostponed) schedule.lastMs = atMs;
+      return { problem: loss, isDone: !isPostponed };
     } catch (error) {
       this.#parts.stopIfBroken(error);
       const problem = problemOf(error);
-      if (!isFinal(error, schedule.attempts + 1)) return { problem, isDone: false };
+      if (!isFinal(error, schedule.attempts + 1)) {
+        schedule.hasOutage = true;
+        return { problem, isDone: false };
+      }
       const isDone = await this.#evaluator.reportLoss(rule, problem).then(
         () => true,
         (cause: unknown) => {

@@ -9,6 +9,7 @@ import { AlertDraft } from '../state/draft.js';
 import type { AlertTable, StateChange } from '../state/entries.js';
 import { reaches, type Rule } from '../state/rule.js';
 import type { AlertMetrics } from './metrics.js';
+import type { Underway } from './underway.js';
 
 export interface EngineParts {
   readonly environment: Pick<Environment, 'clock' | 'random' | 'logger'>;
@@ -32,13 +33,17 @@ export interface EngineParts {
 export interface TermParts extends EngineParts {
   /** Aborts when this node no longer leads. */
   readonly signal: AbortSignal;
+  readonly underway: Underway;
 }
 
 export const nowMsOf = ({ environment }: Pick<EngineParts, 'environment'>): number =>
   Math.floor(environment.clock.wallMs());
 
 /** Runs `plan` on the newest state, and stores its edits atomically. */
-export function change<Result>(parts: TermParts, plan: (draft: AlertDraft) => Result): Promise<Result> {
+export function change<Result>(
+  parts: Omit<TermParts, 'underway'>,
+  plan: (draft: AlertDraft) => Result,
+): Promise<Result> {
   const receivers = parts.receivers.map(({ name }) => name);
   return parts.table.change(parts.signal, (state) => {
     const draft = new AlertDraft(state, nowMsOf(parts), receivers);

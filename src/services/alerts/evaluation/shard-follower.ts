@@ -107,10 +107,12 @@ export class ShardFollower {
       this.#load((await this.#parts.table.readApplied()).entries, target);
       const ready = this.#ready(target);
       for (const { position, ids } of byPosition(this.#behind(ready, target))) {
-        await this.#scan(
-          ids.map((id) => ready.get(id) as Rule),
-          position,
-          target.end,
+        await this.#parts.underway.track(
+          this.#scan(
+            ids.map((id) => ready.get(id) as Rule),
+            position,
+            target.end,
+          ),
         );
       }
       if (clock.monotonicMs() >= this.#unstoredSinceMs + lazyMs) await this.#store(this.#positions, () => {});

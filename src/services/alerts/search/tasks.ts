@@ -49,6 +49,7 @@ function planOf(expr: string): RuleAnalysis {
     madeLabels: query.type === 'log' ? [] : madeLabelsOf(query),
     selectors: [...new Set(logs.map((log) => leafOf({ ...log, stages: [] }).query))],
     pitfalls: pitfallsOf(query),
+    firesOnSilence: query.type !== 'log' && firesOnSilence(query),
   };
 }
 
@@ -57,6 +58,15 @@ function madeLabelsOf(query: MetricQuery): string[] {
   if (query.type === 'aggregation') return madeLabelsOf(query.operand);
   if (query.type !== 'binary') return [];
   return [...(query.matching?.group?.names ?? []), ...madeLabelsOf(query.left), ...madeLabelsOf(query.right)];
+}
+
+function firesOnSilence(query: MetricQuery): boolean {
+  if (query.type === 'aggregation' || query.type === 'label-replace') return firesOnSilence(query.operand);
+  if (query.type !== 'binary') return query.type === 'range' && query.operation === 'absent_over_time';
+  const { operator, left, right } = query;
+  const lesser = operator.startsWith('<') ? left : operator.startsWith('>') ? right : undefined;
+  if (lesser !== undefined && lesser.type !== 'literal') return true;
+  return ['==', '!=', 'unless'].includes(operator) || firesOnSilence(left) || firesOnSilence(right);
 }
 
 export const planRulesTask: Task<readonly string[], (RuleAnalysis | { readonly problem: string })[]> = {

@@ -228,7 +228,7 @@ export class ErasureCoordinator {
       // Others can write to the files of an export, so no failure to read them may stop the partition.
       throw new Error(problemOf(cause), { cause });
     });
-    const remains = listed(this.#partitionsOf(entries, [erasure]).map((each) => removal.remains.get(each) ?? ''));
+    const remains = listed(removal.remainsOf(this.#partitionsOf(entries, [erasure])));
     await table.change(signal, (state) => {
       const finished = erasuresOf(state.entries)
         .filter((each) => !isOpen(each))

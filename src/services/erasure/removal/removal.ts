@@ -45,11 +45,13 @@ export class Removal {
   /** Whether all nodes except the absent ones were done in the last round. */
   awaitsOnlyAbsent = false;
   /** For each partition, a sentence on what its bucket still keeps, or ''. */
-  readonly remains: Map<PartitionId, string> = new Map();
-  readonly #partitions: readonly PartitionId[];
+  readonly #remains = new Map<PartitionId, string>();
+  readonly #partitions: Set<PartitionId>;
   readonly #parts: ErasureStepParts;
   readonly #steps: ErasureSteps;
   readonly #lsns = new Map<PartitionId, PartitionLsns>();
+  /** This is set once the alerts are scrubbed. They have no partition if the cluster has never had a rule. */
+  #alerts: { readonly partition: PartitionId | undefined; readonly remains: string } | undefined;
 
   constructor(
     parts: ErasureStepParts,
@@ -57,7 +59,7 @@ export class Removal {
     ids: readonly string[],
     partitions: readonly PartitionId[],
   ) {
-    this.#partitions = partitions;
+    this.#partitions = new Set(partitions);
     this.#parts = parts;
     this.#steps = steps;
     this.ids = new Set(ids);
@@ -67,12 +69,13 @@ export class Removal {
   async round(signal: AbortSignal): Promise<boolean> {
     const { nodes } = this.#parts.cluster;
     const { tableVersion } = nodes;
-    const partitions = this.#partitions;
-    if (partitions.length === 0) return true;
+    if (this.#partitions.size === 0) return true;
+    const ofAlerts = await this.#scrubAlerts(signal);
+    const partitions = [...this.#partitions];
     const ofPartitions = await inParallel(partitions, { width: callsAtOnce, signal }, (...call) =>
       this.#advance(call[0], call[1]),
     );
-    if (this.#waits(ofPartitions)) {
+    if (this.#waits([...ofPartitions, ofAlerts])) {
       [this.absent, this.awaitsOnlyAbsent] = [[], false];
       return false;
     }
@@ -90,6 +93,14 @@ export class Removal {
       return failure === undefined ? '' : `Partition ${id} cannot drop its marks: ${failure}.`;
     });
     return !this.#waits(ofMarks);
+  }
+
+  /** Returns what may be left of records in these partitions, as sentences of which some are empty. */
+  remainsOf(partitions: readonly PartitionId[]): string[] {
+    if (partitions.length === 0) return [];
+    const { partition, remains = '' } = this.#alerts ?? {};
+    const all = new Set(partition === undefined ? partitions : [...partitions, partition]);
+    return [...[...all].map((id) => this.#remains.get(id) ?? ''), remains];
   }
 
   /** A partition that is done has reported both LSNs. Without them a later step would succeed and remove nothing. */
@@ -110,6 +121,28 @@ export class Removal {
     return open.length > 0;
   }
 
+  /** The labels of alerts are made of records, so the partition that stores them has to be purged too. */
+  async #scrubAlerts(signal: AbortSignal): Promise<string> {
+    const { scrubAlerts } = this.#parts;
+    if (scrubAlerts === undefined || this.#alerts !== undefined || this.ids.size === 0) return '';
+    const failure = await tryStep(this.#parts, signal, async (limited) => {
+      let remains = '';
+      const partition = await scrubAlerts([...this.ids].join(), limited).catch((error: unknown) => {
+        if (!isLogboomError(error, 'UNIMPLEMENTED')) throw error;
+        remains =
+          'If there are alerts, their files may have text of the records: their leader runs an older release. Purge after the upgrade.';
+        return undefined;
+      });
+      limited.throwIfAborted();
+      this.#alerts = { partition, remains };
+      if (partition === undefined) return;
+      this.#partitions.add(partition);
+      // LSNs from an earlier round lie before the compaction of the alerts.
+      this.#lsns.delete(partition);
+    });
+    return failure === undefined ? '' : `The alerts cannot be checked for its text yet: ${failure}.`;
+  }
+
   async #advance(id: PartitionId, signal: AbortSignal): Promise<string> {
     let sentence = '';
     const failure = await tryStep(this.#parts, signal, async (limited) => {
@@ -126,7 +159,7 @@ export class Removal {
     const failure = await tryStep(this.#parts, signal, async (limited) => {
       const { isDone, waitsFor, remains } = await this.#steps.purgeVersions(id, this.#lsns.get(id) ?? {}, limited);
       const unchecked = `If the repository is a bucket with versions, old ones of partition ${id} may have the records: its leader runs an older release.`;
-      if (isDone) this.remains.set(id, remains ?? unchecked);
+      if (isDone) this.#remains.set(id, remains ?? unchecked);
       else sentence = `Partition ${id}: ${waitsFor}`;
     });
     return failure === undefined ? sentence : `Partition ${id} does not answer: ${failure}.`;

@@ -23,6 +23,8 @@ export interface ErasureStepParts {
   readonly sealing: Pick<Sealing, 'statusOf'>;
   /** Purges this node's files. */
   readonly purge: (lsns: ReadonlyMap<PartitionId, Lsn>) => PurgeProgress;
+  /** Takes the text of hidden records out of the alerts, and returns the partition whose files may still have it. */
+  readonly scrubAlerts?: ((erasures: string, signal: AbortSignal) => Promise<PartitionId | undefined>) | undefined;
 }
 
 /** The progress of a removal in one partition. */
