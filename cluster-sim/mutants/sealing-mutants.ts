@@ -35,7 +35,11 @@ export const sealingMutants = {
     provenBy: 'archived-segments-are-whole',
     patches: [
       replace('src/core/snapshot/write/segment-objects.ts', '[bytes]', '[bytes.with(0, bytes[0] ^ 1)]'),
-      replace('src/core/snapshot/write/segment-objects.ts', 'if (await archive.isSound(segment, signal))', 'if (true)'),
+      replace(
+        'src/core/snapshot/write/segment-objects.ts',
+        'if (await archive.isReadable(segment, signal))',
+        'if (true)',
+      ),
     ],
   },
   'segments-are-uploaded-again': {

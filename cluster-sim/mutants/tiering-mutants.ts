@@ -20,7 +20,7 @@ export const tieringMutants = {
   'gives-up-without-reading-back': {
     description: 'a replica trusts the manifest, and does not read the object before it gives up its file',
     provenBy: 'files-go-only-when-archived',
-    patches: [replace(remoteReads, 'await archived.archive.isSound(object, signal)', 'true')],
+    patches: [replace(remoteReads, 'await archived.archive.isReadable(object, signal)', 'true')],
   },
   'gives-up-without-being-asked': {
     description: 'a replica gives up the archived files of a stream that has no local limits',
