@@ -14,7 +14,6 @@ import { retrying, type RetryParts } from './retrying.js';
 import type { Api, RequestContext } from '../../server/api/api.js';
 import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
-import type { ResponseOf } from '../../lib/proto/methods.js';
 import type { DecodedGroup, DecodedRequest, DecodeJob, RequestJob } from './decode-task.js';
 import type { BatchesOfShard, GroupBatch } from './group-batches.js';
 import type { IngestLimits } from './limits.js';
@@ -216,7 +215,7 @@ export class WriteGroup {
       deadlineUnixMs,
       ownBatch: { contentCrc },
     };
-    const send = async (attempt: RequestContext): Promise<ResponseOf<'Append'>> => {
+    const send = async (attempt: RequestContext): Promise<{ repeated: boolean; throttleMs?: number | undefined }> => {
       if (this.#refusal !== undefined) throw this.#refusal;
       this.#appendCount += 1;
       return this.#parts.api.call('Append', request, attempt).catch((error: unknown) => {
