@@ -183,3 +183,20 @@ it('unpacks the streams of other topics while those of one wait for its rate lim
   for (const { sender } of slowed) sender.end();
   for (const { answer } of slowed) expect(await answer).toMatchObject({ status: 200, body: { accepted: 2 } });
 });
+
+it('unpacks no more than 32 streams at a time, however many topics are slowed', async () => {
+  const { node, open, records } = await start();
+  const holdsCount = (name: string, count: number) =>
+    expect.poll(async () => (await records(name)).length, { timeout: 20_000 }).toBe(count);
+  for (const name of ['a', 'b', 'c', 'd']) {
+    await node.api.call('CreateTopic', { name, config: { rateLimit: 1000 } }, {});
+    const streams = Array.from({ length: 8 }, () => open(name));
+    for (const { sender } of streams) sender.write(gzipSync('a\n'));
+    await holdsCount(name, 8);
+    for (const { sender } of streams) sender.write(gzipSync(`${'x'.repeat(100_000)}\n`));
+    await holdsCount(name, 16);
+  }
+  const { sender, answer } = open('other');
+  sender.write(gzipSync('b\n'));
+  expect(await answer).toMatchObject({ status: 429 });
+}, 60_000);
