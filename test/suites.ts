@@ -48,11 +48,7 @@ export const onlyInSoak = [
 ];
 
 /** `npm test` has at least one file of every kind, and follows a record from its append to a replica's bootstrap. */
-export const quickExamples = [
-  'integration/snapshots/append-to-bootstrap',
-  'integration/third-party/curl',
-  'released/stored-node',
-];
+export const quickExamples = ['integration/snapshots/append-to-bootstrap', 'integration/third-party/curl'];
 
 /** `npm test` leaves these to `npm run test:all`, to stay short. Add a file that takes over three seconds. */
 export const slow = [
@@ -64,7 +60,7 @@ export const slow = [
   'collect/{agent/files,tailer}/model',
   'contracts/{disks,object-stores}',
   'core/object-store/{file,gcs}',
-  'core/partition/archive/{purge,recovery-point,snapshot-failures,snapshots}',
+  'core/partition/archive/{history-guard,purge,recovery-point,snapshot-failures,snapshots}',
   'core/partition/{consensus/storage-faults,install/fetched-snapshots,install/import-permits,install/peer-snapshots}',
   'core/partition/{apply/store-failures,install/segments,replica/crashes}',
   'core/snapshot/{faults,tiering/descriptor-memory}',
@@ -74,18 +70,19 @@ export const slow = [
   'lib/own-logs/log-file',
   'lib/platform/worker-pool',
   'lib/zstd/server-zstd',
-  'node/{given-up-history,many-partitions,node-lifecycle,node-limits,repository-findings}',
+  'node/{given-up-history,lost-files,many-partitions,node-lifecycle,node-limits,repository-findings}',
   'server/api/{admin/diagnose-without-node-ca,admin/growth,agents/simulated-cluster}',
   'server/api/streams/{rate-limits,remote-reads,sealed-appends,sealed-reads}',
   'server/api/{local-api,streams/checkpoints,topics/audit,topics/local-limits,topics/topics,wire/wire}',
   'server/auth/{certificate-usage,permissions,tls,withdrawal}',
-  'server/restore/{after-restore,sealed-history,tiered-history,verify-and-restore}',
-  'services/alerts/{access,cluster,node}',
+  'server/restore/{after-restore,histories,lost-segments,sealed-history,tiered-history,verify-and-restore}',
+  'services/alerts/{access,cluster,erased,node}',
   'services/erasure/{access,invariants,node}',
   'services/export/{archive/earlier-records,archive/formats,archive/pagination,archive/trimmed,exporter,methods}',
   'services/groups/{expiry,lag-metrics,members,node,table}',
   'services/ingest/{groups,rate-limits,sink}',
-  'services/protocols/kafka/{access,administration,groups/membership,groups/offsets,leader-epochs,records/fetch,records/produce}',
+  'services/protocols/kafka/{access,administration,groups/membership,groups/offsets,leader-epochs}',
+  'services/protocols/kafka/records/{client-settings,fetch,produce}',
   'services/protocols/postgres/{connections,dialect,queries}',
   'services/protocols/{grpc/goaway,http/stalled-reader,http/streamed-append,loki/grafana,loki/from-loki,loki/ruler,otlp/server}',
   'services/query/{fan-out/fan-out,fan-out/large-queries,shard/searcher}',
