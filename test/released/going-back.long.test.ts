@@ -44,9 +44,12 @@ test.runIf(isSoak).each(releases)(
     await runWith(today);
     await client.append('s', ['held']);
     if (isBehind) {
-      const ofNextLevel =
-        featureLevel === 1 ? client.streams.resetTime('s') : client.topics.update('s', { time: 'auto' });
-      await expect(ofNextLevel).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
+      const callsOfLevels = [
+        () => client.streams.resetTime('s'),
+        () => client.topics.update('s', { time: 'auto' }),
+        () => client.cluster.giveUpSegments(1),
+      ];
+      await expect(callsOfLevels[featureLevel - 1]!()).rejects.toMatchObject({ reason: 'FEATURE_LEVEL_UNSUPPORTED' });
     }
     for (const partition of [0, 1]) await client.cluster.createSnapshot(partition);
     await client.append('s', ['only in the log']);
@@ -63,10 +66,11 @@ test.runIf(isSoak).each(releases)(
     await client.append('s', ['risen']);
     if (featureLevel > 1) await client.topics.update('s', { time: 'auto' });
     await client.cluster.createSnapshot(1);
-    expect(await byRelease('restore')).toMatchObject({
-      code: 1,
-      stderr: expect.stringContaining(featureLevel === 1 ? 'version 2' : 'version 5') as string,
-    });
+    // Level 4 leaves the layout of a stream alone, so 0.3.0 notices it only in the snapshot of the metadata.
+    const newLayout = ['version 2', 'version 5'][featureLevel - 1];
+    expect(await byRelease('restore')).toMatchObject(
+      newLayout === undefined ? { code: 0 } : { code: 1, stderr: expect.stringContaining(newLayout) as string },
+    );
     await client.cluster.createSnapshot(0);
     expect((await byRelease('restore')).stderr).toContain('FEATURE_LEVEL_UNSUPPORTED');
     if (featureLevel > 1) expect((await byRelease('verify')).stderr).toContain('FEATURE_LEVEL_UNSUPPORTED');
