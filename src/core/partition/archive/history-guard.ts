@@ -193,14 +193,18 @@ export class HistoryGuard {
     const stored = await this.#check(archive, signal);
     const own = this.#own;
     if (own.number <= (stored?.number ?? 0)) return own;
-    await archive.claims.store(own, { signal });
-    await this.#check(archive, signal);
+    await this.#check(archive, signal, await archive.claims.store(own, { signal }));
     return own;
   }
 
-  /** Returns the repository's newest claim, unless the repository has another history. */
-  async #check(archive: PartitionArchive, signal: AbortSignal): Promise<StoredClaim | undefined> {
-    const stored = await archive.claims.newest({ signal });
+  /**
+   * Returns the repository's newest claim, unless the repository has another history.
+   *
+   * @param met a claim that the caller has read, which a listing that lags may still omit
+   */
+  async #check(archive: PartitionArchive, signal: AbortSignal, met?: StoredClaim): Promise<StoredClaim | undefined> {
+    const listed = await archive.claims.newest({ signal });
+    const stored = (met?.number ?? 0) > (listed?.number ?? 0) ? met : listed;
     // Older releases make no claims, so without a current one the snapshots themselves are the evidence.
     const confirmedLsn = stored?.number === this.#own.number ? 0 : await archive.claims.confirmedLsn({ signal });
     const isForeign = (): boolean => this.#isForeignClaim(stored) || this.#isForeignSnapshot(confirmedLsn);

@@ -28,9 +28,7 @@ export class Claims {
 
   async newest(options: ObjectOptions): Promise<StoredClaim | undefined> {
     const [number] = await this.#numbers(options);
-    if (number === undefined) return undefined;
-    // The second attempt rules out a transfer error.
-    return { number, token: (await this.#tokenOf(number, options)) ?? (await this.#tokenOf(number, options)) };
+    return number === undefined ? undefined : this.#read(number, options);
   }
 
   /** This takes a read, which costs less than the listing of `newest`. */
@@ -44,9 +42,10 @@ export class Claims {
     }
   }
 
-  /** Stores the claim with put-if-absent. The caller must ask `newest` whether another was there. */
-  async store(claim: Claim, options: ObjectOptions): Promise<void> {
-    await this.#put(this.#objectOf(claim.number), encodeClaim(claim), options);
+  /** Stores the claim with put-if-absent. Returns the claim of that number which was there already, if any. */
+  async store(claim: Claim, options: ObjectOptions): Promise<StoredClaim | undefined> {
+    const outcome = await this.#put(this.#objectOf(claim.number), encodeClaim(claim), options);
+    return outcome === 'exists' ? this.#read(claim.number, options) : undefined;
   }
 
   /** Call only when the claim of that number has been found to be the caller's own. */
@@ -86,6 +85,11 @@ export class Claims {
     return (await this.#list(this.#archive.prefixes.claims, options)).flatMap((name) => parseClaimName(name) ?? []);
   }
 
+  async #read(number: number, options: ObjectOptions): Promise<StoredClaim> {
+    // The second attempt rules out a transfer error.
+    return { number, token: (await this.#tokenOf(number, options)) ?? (await this.#tokenOf(number, options)) };
+  }
+
   async #tokenOf(number: number, options: ObjectOptions): Promise<string | undefined> {
     const { store } = this.#archive.tools;
     const object = this.#objectOf(number);
@@ -106,9 +110,9 @@ export class Claims {
     return found.map(({ name }) => name.slice(prefix.length));
   }
 
-  async #put(object: string, bytes: Uint8Array, options: ObjectOptions): Promise<void> {
+  #put(object: string, bytes: Uint8Array, options: ObjectOptions): Promise<'created' | 'exists'> {
     const { store } = this.#archive.tools;
-    await onObject(store, object, () => store.putIfAbsent(object, [bytes], options));
+    return onObject(store, object, () => store.putIfAbsent(object, [bytes], options));
   }
 
   #objectOf(number: number): string {

@@ -115,6 +115,24 @@ test('a copy that has lost the race for a claim stays the loser after a restart'
   });
 });
 
+test.each([
+  ['a rival’s claim is noticed', true],
+  ['the cluster’s own claims are no second history', false],
+])('while listings lag, %s', (_, hasRival) => {
+  const objects = sharedObjects();
+  const list = objects.list.bind(objects);
+  objects.list = async (listed, options) => (listed.endsWith('/claims/') ? [] : list(listed, options));
+  if (hasRival) objects.put(`${prefix}claims/${claimName(1)}`, [encodeClaim({ number: 1, ...rival })]);
+  return three(7, clustered(objects), async (group, { replica }) => {
+    for (const round of [1, 2]) {
+      await appendMany(group, round);
+      if (hasRival) await expect(replica.snapshot()).rejects.toMatchObject(diverged);
+      else await replica.snapshot();
+    }
+    expect(namesIn(objects, 'manifests/')).toHaveLength(hasRival ? 0 : 2);
+  });
+});
+
 test('a damaged or deleted claim stops no snapshot', () => {
   const objects = sharedObjects();
   return three(4, clustered(objects), async (group, leader) => {
