@@ -244,18 +244,28 @@ export class RepositoryConnection implements RepositoryAccess {
 
   async #keepChecking(): Promise<void> {
     const { clock } = this.#environment;
-    const { checkEveryMs, retryMsMin, retryMsMax } = this.#options;
+    const { retryMsMin, retryMsMax } = this.#options;
     const { signal } = this.#stopping;
     let failures = 0;
     while (!signal.aborted) {
       const check = this.#check();
       if (this.isConnecting) this.firstCheck = check;
-      // A mismatch is checked again as soon as a failure is, because the right file system may be about to be mounted.
-      const isWell = (await check) && !this.#logMismatch();
-      failures = isWell ? 0 : failures + 1;
-      const retryMs = (): number => backoffMs({ minMs: retryMsMin, maxMs: retryMsMax }, failures);
-      await sleep(clock, isWell ? checkEveryMs : retryMs(), signal);
+      failures = (await check) ? 0 : failures + 1;
+      if (failures === 0) await this.#awaitNextCheck();
+      else await sleep(clock, backoffMs({ minMs: retryMsMin, maxMs: retryMsMax }, failures), signal);
     }
+  }
+
+  /** A mismatch is checked again soon and without backoff, because the right file system may be mounted at any moment. */
+  async #awaitNextCheck(): Promise<void> {
+    const { clock } = this.#environment;
+    const { checkEveryMs, retryMsMin } = this.#options;
+    const { signal } = this.#stopping;
+    const dueMs = clock.monotonicMs() + checkEveryMs;
+    // The first check usually ends before the node has its metadata, without which no mismatch shows.
+    while (this.pin?.isKnown === false && clock.monotonicMs() < dueMs && !signal.aborted)
+      await sleep(clock, retryMsMin, signal);
+    await sleep(clock, this.#logMismatch() ? retryMsMin : Math.max(0, dueMs - clock.monotonicMs()), signal);
   }
 
   async #check(): Promise<boolean> {
