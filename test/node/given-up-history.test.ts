@@ -112,8 +112,10 @@ test.each([
   const node = await start(directory, moved);
   const { archivedLsn } = await node.replica();
   await node.seal(30, 50);
-  await expect(node.snapshot()).rejects.toMatchObject({ reason: 'REPOSITORY_MISMATCH' });
-  await node.client.cluster.adoptRepository({ allowEmpty: leftOut === undefined });
+  if (leftOut === undefined) {
+    await expect(node.snapshot()).rejects.toMatchObject({ reason: 'REPOSITORY_MISMATCH' });
+    await node.client.cluster.adoptRepository({ allowEmpty: true });
+  }
   await expect(node.snapshot()).rejects.toThrow(new RegExp(`copy its ${node.prefix}/ here.*Moving the repository`));
   await expect(node.read()).rejects.toThrow('seqs 0 to 9');
   await someRounds();
@@ -150,7 +152,8 @@ test('a node that starts before its mount gives nothing to the empty directory, 
   expect(await namesIn(`${repository}/${node.prefix}`)).toEqual([]);
 
   await cp(`${directory}/unmounted`, repository, { recursive: true });
-  await expect.poll(() => findingsOf(node)).toEqual([]);
+  // The usual check of the repository comes only once a minute.
+  await expect.poll(() => findingsOf(node), { timeout: 30_000 }).toEqual([]);
   await node.snapshot();
   await expect.poll(node.files).toEqual([]);
   expect(await node.read()).toEqual(linesOf(0, 50));
@@ -178,6 +181,41 @@ test('during a move, history is read from the copy before the cluster has adopte
   expect(await node.client.cluster.adoptRepository()).toEqual({ repositoryId, previousRepositoryId: repositoryId });
   await node.snapshot();
   expect(await findingsOf(node)).toEqual([]);
+});
+
+test('a requested snapshot ends a move to a copy, but does not go back to the location before it', async () => {
+  const { directory, repository, node: before } = await withGivenUpFiles();
+  await before.stop();
+  const moved = `${directory}/moved`;
+  await cp(repository, moved, { recursive: true, filter: (name) => !name.endsWith('repository.json') });
+  const node = await start(directory, moved);
+  await node.seal(30, 40);
+  expect(await findingsOf(node)).toMatchObject([{ code: 'REPOSITORY_MISMATCH' }]);
+  await node.snapshot();
+  await expect.poll(node.files).toEqual([]);
+  expect([await findingsOf(node), await node.read()]).toEqual([[], linesOf(0, 40)]);
+  await node.stop();
+
+  await expect((await start(directory, repository)).snapshot()).rejects.toMatchObject({
+    reason: 'REPOSITORY_MISMATCH',
+  });
+});
+
+test('a move ends with a copy that lacks the newest snapshot, also before any segment is sealed', async () => {
+  const directory = await temporaryDirectory();
+  const [repository, moved] = [`${directory}/repository`, `${directory}/moved`];
+  const before = await start(directory, repository);
+  await before.snapshot();
+  await cp(repository, moved, { recursive: true, filter: (name) => !/repository\.json|\.staging|probe/.test(name) });
+  const { archivedLsn } = await before.snapshot();
+  await before.stop();
+  const node = await start(directory, moved);
+  expect((await node.snapshot()).archivedLsn).toBeGreaterThan(archivedLsn);
+  await node.stop();
+
+  await expect((await start(directory, repository)).snapshot()).rejects.toMatchObject({
+    reason: 'REPOSITORY_MISMATCH',
+  });
 });
 
 test('a trickle into many streams makes no small objects, although its records are beyond the limits', async () => {

@@ -51,7 +51,8 @@ function addCreate(snapshot: Command, io: CommandIo): void {
 Returns when the snapshot is complete in the repository, confirmed by a quorum
 of replicas, and committed. It has every record that was acknowledged before the
 command began. Only new data is uploaded. Appends and reads continue and have
-priority, so a snapshot takes longer under load.
+priority, so a snapshot takes longer under load. If all nodes see a copy of the
+cluster's repository, as after a move, the cluster adopts that copy.
 
 With --all, a failed partition does not stop the others; the exit code is then
 1. With --output json, each snapshot is one line.

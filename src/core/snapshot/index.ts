@@ -14,7 +14,7 @@ export {
 } from './format/manifest.js';
 export { PinnedSnapshot } from './write/pinned-snapshot.js';
 export { readProgress, removeProgress } from './restore/restore-progress.js';
-export { SnapshotRepository } from './repository.js';
+export { repositoryCreatedUnixMs, SnapshotRepository } from './repository.js';
 export { readIndexEntries, readRecordsEntries } from './read/index-reader.js';
 export { copyRemoteSegments } from './restore/remote-copy.js';
 export { restoreSnapshot, type RestoreSnapshotParts, type SegmentTarget } from './restore/restorer.js';

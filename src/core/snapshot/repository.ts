@@ -160,6 +160,13 @@ async function readId({ store }: SnapshotTools, signal: AbortSignal | undefined)
   }
 }
 
+/** Returns when the repository got its id. @throws LogboomError SNAPSHOT_NOT_FOUND, SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE */
+export async function repositoryCreatedUnixMs({ store }: SnapshotTools, signal: AbortSignal): Promise<number> {
+  const limits = { bytesMax: repositoryBytesMax, signal };
+  const bytes = await onObject(store, repositoryName, () => store.get(repositoryName, limits));
+  return JsonFieldReader.parse(repositoryName, bytes).integer('createdUnixMs', 0);
+}
+
 export function encodeRepository(id: string, createdUnixMs: number): Uint8Array {
   const fields = { formatVersion, id, createdUnixMs: Math.floor(createdUnixMs) };
   const content = { ...fields, sha256: checksum(fields.id, fields.createdUnixMs) };

@@ -414,7 +414,10 @@ export const methodTable: MethodTable = {
   CreateSnapshot: {
     requires: onCluster('admin'),
     route: routes.partitionLeader({ isIdempotent: true }),
-    handle: ({ snapshots }, request, context) => snapshots.create(request, context),
+    handle: async ({ repositoryMove, snapshots }, request, context) => {
+      await repositoryMove.finish(request.partition, context);
+      return snapshots.create(request, context);
+    },
   },
   ListSnapshots: {
     requires: onCluster('read', 'admin'),

@@ -19,6 +19,7 @@ import { GiveUpMethod } from './admin/give-up-method.js';
 import { GrowthMethod } from './admin/growth-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
 import { RepositoryMethods } from './admin/repository-methods.js';
+import { RepositoryMove } from './admin/repository-move.js';
 import { SnapshotMethods, type SnapshotParts } from './admin/snapshot-methods.js';
 import { StreamGrowth } from './admin/stream-growth.js';
 import { TransferMethod, type TransferredReplica } from './admin/transfer-method.js';
@@ -137,6 +138,7 @@ interface AdminServices {
   readonly snapshots: SnapshotMethods;
   readonly repository: RepositoryMethods;
   readonly losses: GiveUpMethod;
+  readonly repositoryMove: RepositoryMove;
   readonly transfers: TransferMethod;
   readonly verification: VerifyMethod;
   readonly membership: MembershipMethods;
@@ -301,6 +303,7 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
     leaders,
     ...accepted,
   });
+  const repository = new RepositoryMethods({ ...parts, membership: parts.cluster.membership });
   const streamGrowth = new StreamGrowth({ clock: environment.clock, router, sealing: parts.sealing });
   return {
     cluster,
@@ -313,8 +316,9 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
     }),
     diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, serviceFindings }),
     snapshots: new SnapshotMethods(parts),
-    repository: new RepositoryMethods({ ...parts, membership: parts.cluster.membership }),
     losses: new GiveUpMethod(parts),
+    repository,
+    repositoryMove: new RepositoryMove({ ...parts, clock: environment.clock, nodes, forwarding, adoption: repository }),
     transfers: new TransferMethod({
       clock: environment.clock,
       nodeId,

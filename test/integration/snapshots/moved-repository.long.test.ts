@@ -20,10 +20,11 @@ async function trimPoints(running: WrittenCluster): Promise<Map<number, number>>
 }
 
 /** What is written meanwhile is no matter; nor is what has gone while it was being copied, which makes it begin again. */
-function copyLive(from: string, to: string): void {
+function copyLive(from: string, to: string, hasIdentity: boolean): void {
+  const leftOut = hasIdentity ? ['.staging'] : ['.staging', 'repository.json'];
   for (let attempt = 1; ; attempt++) {
     try {
-      return cpSync(from, to, { recursive: true, filter: (source) => path.basename(source) !== '.staging' });
+      return cpSync(from, to, { recursive: true, filter: (source) => !leftOut.includes(path.basename(source)) });
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT' || attempt === 20) throw error;
     }
@@ -35,16 +36,17 @@ function unlessMismatch(error: unknown): void {
 }
 
 test.runIf(isSoak).each([
-  ['to an empty place', false],
-  ['by a copy that has its identity', true],
-])('a repository moves %s while the cluster runs', async (_how, isCopied) => {
+  ['to an empty place', false, false],
+  ['by a copy', true, false],
+  ['by a copy that has its identity', true, true],
+])('a repository moves %s while the cluster runs', async (_how, isCopied, hasIdentity) => {
   const [from, to] = [path.join(temporaryDirectory(), 'old'), path.join(temporaryDirectory(), 'new')];
   const running = await WrittenCluster.start(settingsWith(from), testSeed());
   const { cluster, client } = running;
   await running.progress(200);
   await running.snapshotAndTrim();
   // Snapshots go on while it is copied.
-  if (isCopied) copyLive(from, to);
+  if (isCopied) copyLive(from, to, hasIdentity);
 
   for (const [moved, host] of cluster.hosts.entries()) {
     expect(await running.during(host.process.stop())).toEqual({ code: 0, signal: null });
@@ -70,9 +72,8 @@ test.runIf(isSoak).each([
   // All of them see the new place; nothing needs the old one.
   renameSync(from, `${from}.gone`);
   const identity = (place: string): string => readFileSync(path.join(place, 'repository.json'), 'utf8');
-  expect(identity(to) === identity(`${from}.gone`)).toBe(isCopied);
-  await running.during(client.cluster.adoptRepository({ allowEmpty: !isCopied }));
-  await running.during(pause(1000));
+  expect(identity(to) === identity(`${from}.gone`)).toBe(hasIdentity);
+  if (!isCopied) await running.during(client.cluster.adoptRepository({ allowEmpty: true }).then(() => pause(1000)));
   // The last step of the move. A node that is killed before the metadata names its new repository rightly holds every trim, and it
   // reports that once a second, when it has seen an archived snapshot there.
   await running.snapshotAndTrim();

@@ -70,8 +70,6 @@ test('a restored cluster that is started with another repository takes no snapsh
   const refused = await snapshot(node);
   expect([refused.code, refused.errors]).toEqual([1, expect.stringContaining('Moving the repository')]);
   await cp(repository, other, { recursive: true, filter: (name) => !name.endsWith('/repository.json') });
-  expect(await snapshot(node)).toMatchObject({ code: 1 });
-  expect(await command(node, 'snapshot', 'adopt-repository')).toMatchObject({ code: 0 });
   expect(await snapshot(node)).toMatchObject({ code: 0 });
   expect(await linesOf(node)).toEqual(lines);
 });
@@ -84,7 +82,6 @@ test('a repository that lacks it takes no snapshot until it has been copied', as
     filter: (name) => !name.includes('/segments/'),
   });
   const node = await startTestNode({ flags: flagsFor(moved), directory: data });
-  expect(await command(node, 'snapshot', 'adopt-repository')).toMatchObject({ code: 0 });
   const refused = await snapshot(node);
   expect([refused.code, refused.errors]).toEqual([1, expect.stringContaining(`copy its ${cluster}/1/ here`)]);
 

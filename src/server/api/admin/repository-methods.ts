@@ -19,8 +19,8 @@ export interface RepositoryMethodsParts {
 }
 
 /** A node records the repository that it sees within about a second of its start. */
-const recordedWithinMs = 5000;
-const pollMs = 100;
+export const recordedWithinMs = 5000;
+export const pollMs = 100;
 
 export class RepositoryMethods {
   readonly #parts: RepositoryMethodsParts;

@@ -34,8 +34,8 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         severity: 'degraded',
         what: `${reporters.map(({ name }) => name).join(', ')}: ${message}`,
         action:
-          'Mount the cluster’s repository, or correct snapshots.repository. If you have moved it or it is lost, run ' +
-          `\`logboom snapshot adopt-repository\` once all nodes see the new one. ${meanwhile}`,
+          'Mount the cluster’s repository, or correct snapshots.repository. Once all nodes see a new one, run `logboom snapshot ' +
+          `create --all\` if it is a copy, or \`logboom snapshot adopt-repository\` if the old one is lost. ${meanwhile}`,
         nodes,
         details: { cause: message },
       });
