@@ -112,6 +112,8 @@ test.each([
   const node = await start(directory, moved);
   const { archivedLsn } = await node.replica();
   await node.seal(30, 50);
+  const unarchived = await node.files();
+  expect(unarchived).toHaveLength(2);
   if (leftOut === undefined) {
     await expect(node.snapshot()).rejects.toMatchObject({ reason: 'REPOSITORY_MISMATCH' });
     await node.client.cluster.adoptRepository({ allowEmpty: true });
@@ -120,7 +122,9 @@ test.each([
   await expect(node.read()).rejects.toThrow('seqs 0 to 9');
   await someRounds();
   const stuck = await node.replica();
-  expect([(await node.files()).length, stuck.archivedLsn]).toEqual([2, archivedLsn]);
+  // The segment that the read has missed may have been rebuilt from the log as well.
+  expect(await node.files()).toEqual(expect.arrayContaining(unarchived));
+  expect(stuck.archivedLsn).toBe(archivedLsn);
   expect(stuck.trimPoint).toBeLessThanOrEqual(archivedLsn!);
 
   await copy();
