@@ -243,6 +243,12 @@ describe('a time is right or marked', () => {
     ['UTC', '2026-03-14 06:00:00 INFO Using Eastern Standard Time'],
     ['Asia/Tokyo', 'Mar 14, 2026 3:00:00 nachm. org.shop.Main start'],
     ['Asia/Tokyo', 'Mar 14, 2026 3:00:00 下午 org.shop.Main start'],
+    ['Asia/Tokyo', '14 Mar 2026, 3:00:00 PTG INFO paid'],
+    ['Asia/Tokyo', '14.3.2026, 3:00:00 e pasdites INFO paid'],
+    ['America/Chicago', '14 Mar 2026, 1:00:00 PG INFO paid'],
+    ['America/Denver', '14 Mar 2026, 12:00:00 PG INFO paid'],
+    ['Asia/Dhaka', '2026-03-14 12:00:00 PG INFO paid'],
+    ['UTC', '2026-03-14 6:00:00 main INFO paid'],
     ['UTC', 'Mar 14, 2026 6:00:00 VORM. org.shop.Main start'],
     ['Asia/Tokyo', '{"time":"2026-03-14 3:00:00 午後"}'],
     ['UTC', 'level=info time=2026-03-14 3:00:00 pm JST msg=paid'],
@@ -391,3 +397,12 @@ it('a lone brace is an event of its own, whatever follows it in the buffer', () 
   expect(finder.findInLine(dated, 0, dated.length)).toBe(true);
   expect(finder.findInLine(Buffer.from("{'"), 0, 1)).toBe(false);
 });
+
+it.each(['14 Mar 2026, 3:00:00 alasiri INFO a', '[2026-03-14 3:00:00 CH] WARN a', '14 Mar 2026, 11:00:00 म.उ. INFO a'])(
+  'an unknown word that may stand for PM marks %j',
+  (text) => {
+    const finder = new EventTimeFinder({ nowMs: Date.UTC(2026, 2, 15) });
+    finder.findInLine(Buffer.from(text), 0, Buffer.byteLength(text));
+    expect(finder.problem).toContain('12 hours');
+  },
+);

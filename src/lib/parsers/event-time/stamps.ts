@@ -44,9 +44,15 @@ const separator = raw`(?:[T_:.|;\t-]|::|,? {1,2}|\xc2\xa0|,| [-@|] | at |\] ?\[|
 const clock = raw`(\d\d?)(?::(\d\d?):(\d\d?)|[.-](\d\d)[.-](\d\d)|:(\d\d))`;
 // After a comma or a colon, a number of another length is the next field, unless a zone follows it.
 const fraction = raw`(?:\.(\d+)|[,:](\d{3}|\d{6,7}|\d{9}|(?<=,)\d+(?=Z\b|[+-]\d\d:\d\d))(?![\d.])|:(\d\d?)(?![\d.:]))?(?!\d)`;
+/** PG may also be the name of a program, so it counts only after a date with Java's comma. */
+const malayMorning = raw`(?<=,(?: \d{4})? \d\d?:[\d:]{2,5}[ \x80-\xff]{1,3})PG`;
 /** The words for AM and PM in other languages, as Java and Windows write them. */
-const morning = asBytes(raw`vorm\.|dop\.|de\.|ap\.|上午|午前|오전|ÖÖ|öö|π\.μ\.|Π\.Μ\.|πμ|ص|ДП|дп`);
-const afternoon = asBytes(raw`nachm\.|odp\.|pop\.|du\.|ip\.|下午|午後|오후|ÖS|ös|μ\.μ\.|Μ\.Μ\.|μμ|م|ПП|пп`);
+const morning = asBytes(
+  raw`${malayMorning}|e paradites|vorm\.|dop\.|de\.|ap\.|上午|午前|오전|ÖÖ|öö|π\.μ\.|Π\.Μ\.|πμ|ص|ДП|дп`,
+);
+const afternoon = asBytes(
+  raw`PTG|e pasdites|nachm\.|odp\.|pop\.|du\.|ip\.|下午|午後|오후|ÖS|ös|μ\.μ\.|Μ\.Μ\.|μμ|م|ПП|пп`,
+);
 const foreignAfternoon = new RegExp(`^(?:${afternoon})$`, 'i');
 // Java writes a narrow no-break space before AM and PM.
 const gap = raw`(?: |\xe2\x80\xaf|\xc2\xa0)?`;
@@ -177,16 +183,30 @@ function stampOf(match: RegExpExecArray, seconds: number | undefined, fractionDi
   };
 }
 
-const levelAfterTime = /^ (?:INFO|WARN|ERROR|DEBUG|TRACE|FATAL|SEVERE|NOTICE|CRIT|FINE)/;
+const level = '(?:INFO|WARN|ERROR|DEBUG|TRACE|FATAL|SEVERE|NOTICE|CRIT|FINE)';
+const levelAfterTime = new RegExp(raw`^ +\W?${level}`);
+const wordsBeforeLevel = new RegExp(
+  raw`^((?: ?[A-Za-z.'\x80-\xff]{1,40})(?: [A-Za-z.'\x80-\xff]{1,40}){0,2})\]? +\W?${level}`,
+);
+/** The name of a thread or a program has none of these forms. */
+const foreignWord = /[\x80-\xff]|\.$|^ [A-Z]{2,4}$/;
 /** One or two words stand before a class or a logger, and perhaps a method. Without a package, the word must be in capitals. */
 const wordBeforeSource =
   /^ (?:[^ ]{1,24}(?: [^ ]{1,12})? [a-z]\w*\.[\w$.]+|[A-Z\x80-\xff][A-Z.\x80-\xff]{1,23} [\w$.]+)(?: [\w$<>]+)?$/;
 
-/** Whether a word in an unknown language may stand for PM, at the place where java.util.logging writes that. */
+/** Whether a word in an unknown language may stand for PM, before the line's level or where java.util.logging writes it. */
 export function mayBeAfternoon(head: string, { index, text, seconds = 0 }: TimestampMatch): boolean {
-  if (index > 0 || seconds < 3600 || seconds >= 13 * 3600 || !/, \d{4} \d\d?:\d\d:\d\d$/.test(text)) return false;
-  const rest = head.slice(text.length);
-  return !levelAfterTime.test(rest) && wordBeforeSource.test(rest);
+  if (index > 1 || seconds < 3600 || seconds >= 13 * 3600) return false;
+  // A clock of 12 hours pads no hour, and Java puts a comma before it.
+  const hasComma = /, [1-9]\d?[:.]\d\d(?:[:.]\d\d)?$/.test(text);
+  const isUnpadded = / [1-9]:\d\d(?::\d\d)?$/.test(text);
+  const isJavaHeader = /, \d{4} \d\d?:\d\d:\d\d$/.test(text);
+  if (!hasComma && !isUnpadded && !isJavaHeader) return false;
+  const rest = head.slice(index + text.length);
+  if (levelAfterTime.test(rest)) return false;
+  const words = wordsBeforeLevel.exec(rest)?.[1];
+  if (words !== undefined && (hasComma || foreignWord.test(words))) return true;
+  return isJavaHeader && wordBeforeSource.test(rest);
 }
 
 const weekday = new RegExp(raw`\b${weekdayName}$`, 'i');
