@@ -1127,6 +1127,10 @@ components:
               records: { type: integer }
               topics: { type: array, items: { $ref: '#/components/schemas/ErasedTopic' } }
               scope_token: { type: string }
+              missing_topics:
+                type: array
+                description: The names and patterns that fit no topic that was searched. They may be mistyped.
+                items: { type: string }
               others:
                 type: object
                 description: The records that stay, though a search for the query's text finds them.

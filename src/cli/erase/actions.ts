@@ -2,10 +2,12 @@
 import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, type Erasure, type ErasurePreview, type LogboomClient } from '../../client/index.js';
+import { LogboomError } from '../../lib/base/errors.js';
 import { auditTopic } from '../../lib/base/shards.js';
 import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
-import { plural } from '../common/format.js';
+import { escapeControls, formatTime, plural } from '../common/format.js';
+import { suggestName } from '../common/stream-names.js';
 import { isGlob, topicNames } from '../search/logql.js';
 import { expandGlobs } from '../search/run-search.js';
 import { erasureListText, leftoversText, othersText, previewJson, previewText } from './views.js';
@@ -37,18 +39,20 @@ const noMatchHint =
 const nanosOf = (ms: number | undefined): bigint | undefined =>
   ms === undefined ? undefined : BigInt(Math.round(ms)) * 1_000_000n;
 
-export const erase: Action = (...given) =>
-  eraseMatches(...given).catch((error: unknown) => {
-    if (isLogboomError(error, 'STREAM_NOT_FOUND'))
-      setHint(
-        error,
-        'See `logboom topic list`. If the topic was deleted, `logboom erase purge NAME` removes its bytes.',
-      );
+export const erase: Action = (client, ...given) =>
+  eraseMatches(client, ...given).catch(async (error: unknown) => {
+    if (isLogboomError(error, 'STREAM_NOT_FOUND')) {
+      const advice = (await suggestName(client, error, 'topic')) ?? 'See `logboom topic list`.';
+      setHint(error, `${advice} If the topic was deleted, \`logboom erase purge NAME\` removes its bytes.`);
+    }
     throw error;
   });
 
 const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const { io, output, signal } = context;
+  const { since, until } = flags;
+  if (since !== undefined && until !== undefined && since > until)
+    throw new UsageError(`--since (${formatTime(since)}) is not before --until (${formatTime(until)})`);
   if (!flags.yes && !flags.dryRun && !(io.stdin.isTTY === true && io.stderr.isTTY === true)) {
     throw new UsageError(
       'there is no terminal to ask on, and nothing was erased',
@@ -58,13 +62,20 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const topics = flags.topic === undefined ? undefined : await topicsOf(client, context, flags.topic);
   const times = { startNanos: nanosOf(flags.since), endNanos: nanosOf(flags.until) };
   const options = { topics, ...times, signal, deadlineMs: flags.searchDeadlineMs };
+  const checked = <Found extends Matches>(found: Found): Found => {
+    checkTopics(context, found, topics !== undefined);
+    return found;
+  };
   if (flags.dryRun) {
-    const preview = await client.erasures.preview(query, options);
+    const preview = checked(await client.erasures.preview(query, options));
     return output.write(context.format === 'json' ? previewJson(preview) : previewText(preview));
   }
   // With --yes there are no samples: the output of a script may well be logged.
-  const confirmed = flags.yes ? undefined : await confirm(context, await client.erasures.preview(query, options));
+  const confirmed = flags.yes
+    ? undefined
+    : await confirm(context, checked(await client.erasures.preview(query, options)));
   const erasure = await client.erasures.erase(query, { ...options, scopeToken: confirmed?.scopeToken });
+  if (confirmed === undefined) checked(erasure);
   const what = erasure.records === undefined ? 'the matches' : plural(erasure.records, 'record');
   // A user who has mistyped the query must not be told that the secret is gone.
   const isMiss = erasure.records === 0;
@@ -85,6 +96,22 @@ export const list: Action = async (client, context) => {
   if (erasures.length === 0) return context.note('there are no erasures');
   return context.output.write(erasureListText(erasures, context.columns));
 };
+
+type Matches = Pick<ErasurePreview, 'records' | 'missingTopics'>;
+
+/** A mistyped topic must not pass for one without a match. If other topics have matches, it is only a warning. */
+function checkTopics(context: CommandContext, { records, missingTopics = [] }: Matches, hasTopicFlag: boolean): void {
+  const [stream] = missingTopics;
+  if (stream === undefined) return;
+  const names = escapeControls(missingTopics.map((name) => JSON.stringify(name)).join(' or '));
+  const problem = `There is no topic ${names} ${hasTopicFlag ? 'among those of --topic' : 'that can be erased'}`;
+  if (records !== 0) return context.note(`${problem}. Compare the names with \`logboom topic list\`.`);
+  throw new LogboomError(
+    'STREAM_NOT_FOUND',
+    `${problem}, and nothing was erased.`,
+    hasTopicFlag ? {} : { facts: { stream } },
+  );
+}
 
 async function topicsOf(client: LogboomClient, context: CommandContext, given: string): Promise<string[]> {
   const names = topicNames(given);

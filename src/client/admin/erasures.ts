@@ -26,6 +26,8 @@ export interface EraseOptions extends CallOptions {
 
 export interface ErasurePreview extends Pick<messages.EraseResponse, 'records' | 'topics' | 'scopeToken' | 'others'> {
   readonly samples: readonly Hit[];
+  /** The names and patterns of the selector that fit no topic that was searched. It is absent if there are none. */
+  readonly missingTopics?: readonly string[];
 }
 
 export class Erasures {
@@ -37,8 +39,18 @@ export class Erasures {
 
   /** Reports what `erase` would erase, without changing anything. */
   async preview(query: string, options: EraseOptions = {}): Promise<ErasurePreview> {
-    const { records, topics, samples, scopeToken, others } = await this.#erase({ query, dryRun: true }, options);
-    return { records, topics, samples: hitsOf(samples), scopeToken, others };
+    const { records, topics, samples, scopeToken, others, missingTopics } = await this.#erase(
+      { query, dryRun: true },
+      options,
+    );
+    return {
+      records,
+      topics,
+      samples: hitsOf(samples),
+      scopeToken,
+      others,
+      ...(missingTopics.length > 0 && { missingTopics }),
+    };
   }
 
   /**
@@ -48,9 +60,12 @@ export class Erasures {
    *
    * @throws LogboomError ERASURE_INTERRUPTED, ERASURE_LIMIT_REACHED, and as a search
    */
-  async erase(query: string, options: EraseOptions = {}): Promise<Erasure & Partial<Pick<ErasurePreview, 'others'>>> {
-    const { erasure, others } = await this.#erase({ query }, options);
-    return { ...(erasure as Erasure), ...(others && { others }) };
+  async erase(
+    query: string,
+    options: EraseOptions = {},
+  ): Promise<Erasure & Partial<Pick<ErasurePreview, 'others' | 'missingTopics'>>> {
+    const { erasure, others, missingTopics } = await this.#erase({ query }, options);
+    return { ...(erasure as Erasure), ...(others && { others }), ...(missingTopics.length > 0 && { missingTopics }) };
   }
 
   /**

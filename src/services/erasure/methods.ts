@@ -52,6 +52,7 @@ export async function erase(
     ...shownCounts(caller, { records, topics: shown }),
     ...(isBlind && { records: undefined }),
     others: found.others,
+    missingTopics: found.missingTopics ?? [],
   };
   if (request.dryRun) return { ...counts, samples: found.samples, scopeToken: found.scopeToken };
 

@@ -71,6 +71,24 @@ test('it says that a search still finds the text, without repeating it', async (
   expect([rest.text, rest.errors.includes('logboom search')]).toEqual([expect.stringContaining('hid 1 record'), false]);
 });
 
+test('it names a topic of the selector that does not exist, and flags that are swapped', async () => {
+  await run(['topic', 'create', 'users']);
+  await run(['append', 'users'], { stdin: 'ada\n' });
+  for (const flags of [['--dry-run'], ['--yes', '--wait']]) {
+    const { code, text, errors } = await run(['erase', '{topic="usres"} |= "ada"', ...flags]);
+    expect([code === 0, text]).toEqual([false, '']);
+    expect(errors).toMatch(/no topic "usres"[^]*Did you mean users/);
+  }
+  expect((await run(['erase', '{topic=~"usr.*"}', '--dry-run'])).errors).toContain('no topic "usr.*"');
+  expect((await run(['erase', '{topic="usres"}', '--topic=users', '--dry-run'])).errors).toContain('no topic "usres"');
+  const none = await run(['erase', '{topic="users", app="x"}', '--topic=users,web', '--dry-run', '--until=1h']);
+  expect(none).toMatchObject({ code: 0, errors: '' });
+  const partly = await run(['erase', '{topic=~"users|ordres"} |= "ada"', '--yes']);
+  expect([partly.code, partly.errors]).toEqual([0, expect.stringContaining('no topic "ordres" that')]);
+  const swapped = await run(['erase', '{}', '--since=1h', '--until=2h']);
+  expect([swapped.code, swapped.errors]).toEqual([2, expect.stringMatching(/--since .* is not before --until/)]);
+});
+
 test('the list calls no erasure done without naming what the bucket keeps', () => {
   const erasure = Erasure.fromPartial({ id: 'e1', state: 'done', remains: ['The bucket keeps 1 old version.'] });
   expect(erasureListText([erasure], undefined)).toMatch(

@@ -105,6 +105,8 @@ test('it takes only the id that was asked for, and counts the other records with
   expect(await preview('{} | json | id != "guest"')).toMatchObject({ records: 3, others: undefined });
   expect(await preview('{} | json | id = "JSON"')).toMatchObject({ records: 0, others: { records: 1 } });
   expect((await ask('{} |= "a&b"')).headers.get('warning')).toContain('stay: 1.');
+  const mistyped = await ask('{topic="wbe"}');
+  expect([mistyped.status, mistyped.headers.get('warning')]).toEqual([204, expect.stringContaining('no topic wbe')]);
 
   await append(call, 'web', new Array<string>(1200).fill('many'));
   expect(await preview('{} |= "many" != "any"')).toMatchObject({ others: { records: 1000, isIncomplete: true } });

@@ -17,6 +17,8 @@ export interface ErasureMatches {
   readonly samples: readonly Hit[];
   readonly scopeToken: string;
   readonly others?: OtherRecords | undefined;
+  /** See `EraseResponse.missing_topics`. */
+  readonly missingTopics?: string[] | undefined;
 }
 
 export interface ErasureSearch {

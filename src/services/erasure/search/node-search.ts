@@ -20,7 +20,7 @@ import { decodeTailToken } from '../../query/fan-out/tail-token.js';
 import { formatQuery } from '../../query/logql/format.js';
 import type { ErasureSearch } from '../common/ports.js';
 import { Found, Others, type HitSink } from './hits.js';
-import { isMisreadByOlderNodes, textSearchOf } from './queries.js';
+import { isMisreadByOlderNodes, missingTopicsOf, textSearchOf } from './queries.js';
 
 type Search = (query: string, hits: HitSink) => Promise<string>;
 
@@ -42,7 +42,10 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
       const query = request.purgeOnly ? undefined : await parseInWorker(parts, request.query, context.signal);
       if (query?.type === 'log') requireExactNodes(parts, query);
       const search: Search = (text, hits) => readPages(parts, pass, { ...request, query: text }, context, hits);
-      const matches = found.within(decodeTailToken(await search(inErasureMode(request.query), found)));
+      const ends = decodeTailToken(await search(inErasureMode(request.query), found));
+      const searched = new Set(ends.map(({ stream }) => topicOfStream(stream)));
+      const missingTopics = query?.type === 'log' ? missingTopicsOf(query, request.topics, searched) : [];
+      const matches = { ...found.within(ends), missingTopics };
       const wider = query?.type === 'log' ? textSearchOf(query) : undefined;
       if (wider === undefined) return matches;
       const text = isLokiMode(request.query) ? inLokiMode(formatQuery(wider)) : formatQuery(wider);

@@ -25,10 +25,15 @@ export function deleteRoutes({ api, environment }: ListenerParts): HttpRoute[] {
       startUnixNanos: asField(startNanos),
       endUnixNanos: end === undefined ? undefined : asField(end + 1n),
     };
-    const { erasure, others } = await api.call('Erase', { query, ...request.tenants, ...range }, exchange.context);
+    const { erasure, others, missingTopics } = await api.call(
+      'Erase',
+      { query, ...request.tenants, ...range },
+      exchange.context,
+    );
+    const warnings = [...missingTopics.slice(0, 10).map(missingWarningOf), ...(others ? [warningOf(others)] : [])];
     exchange.send(204, undefined, {
       'x-delete-request-id': erasure?.id,
-      ...(others && { warning: warningOf(others) }),
+      ...(warnings.length > 0 && { warning: warnings.join(', ') }),
     });
   };
   const list = async (exchange: Exchange): Promise<void> => {
@@ -65,6 +70,12 @@ async function understoodParameters(exchange: Exchange): Promise<URLSearchParams
   // A script whose variable is not set would erase up to the newest record.
   if (known.text('end') === '') throw badParameter('end', 'is empty; leave it out to erase up to the newest record');
   return parameters;
+}
+
+/** A header takes only ASCII, and the name comes from the query. */
+function missingWarningOf(topic: string): string {
+  const name = topic.slice(0, 255).replace(/[^ -~]|["\\]/g, '?');
+  return `299 logboom "There is no topic ${name} among those searched, so nothing was erased from it."`;
 }
 
 function warningOf({ records, isIncomplete }: OtherRecords): string {

@@ -96,7 +96,11 @@ export interface EraseResponse {
   readonly samples: readonly Hit[];
   readonly scopeToken: string;
   /** Not set if there are none. */
-  readonly others: OtherRecords | undefined;
+  readonly others:
+    | OtherRecords
+    | undefined;
+  /** The names and patterns, of `topics` or of the selector's label `topic`, that fit no topic that was searched. They may be mistyped. */
+  readonly missingTopics: readonly string[];
 }
 
 /**
@@ -625,7 +629,15 @@ export const EraseRequest: MessageFns<EraseRequest> = {
 };
 
 function createBaseEraseResponse(): EraseResponse {
-  return { erasure: undefined, records: undefined, topics: [], samples: [], scopeToken: "", others: undefined };
+  return {
+    erasure: undefined,
+    records: undefined,
+    topics: [],
+    samples: [],
+    scopeToken: "",
+    others: undefined,
+    missingTopics: [],
+  };
 }
 
 export const EraseResponse: MessageFns<EraseResponse> = {
@@ -647,6 +659,9 @@ export const EraseResponse: MessageFns<EraseResponse> = {
     }
     if (message.others !== undefined) {
       OtherRecords.encode(message.others, writer.uint32(50).fork()).join();
+    }
+    for (const v of message.missingTopics) {
+      writer.uint32(58).string(v!);
     }
     return writer;
   },
@@ -712,6 +727,14 @@ export const EraseResponse: MessageFns<EraseResponse> = {
             message.others = OtherRecords.decode(reader, reader.uint32());
             continue;
           }
+          case 7: {
+            if (tag !== 58) {
+              break;
+            }
+
+            message.missingTopics.push(reader.string());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -739,6 +762,7 @@ export const EraseResponse: MessageFns<EraseResponse> = {
     message.others = (object.others !== undefined && object.others !== null)
       ? OtherRecords.fromPartial(object.others)
       : undefined;
+    message.missingTopics = object.missingTopics?.map((e) => e) || [];
     return message;
   },
 };
