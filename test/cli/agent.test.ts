@@ -173,6 +173,22 @@ pipelines:
     await expect(realpath(at('state'))).rejects.toThrow('ENOENT');
   });
 
+  test('warns of the syntax of other tools, and names the rules that never matched', async () => {
+    const at = await directoryWith({
+      'a.log': 'pin=1 tok=2\nnoise\n',
+      'agent.yaml': String.raw`pipelines:
+  - {name: a, topic: a, files: a.log, drop: [noise, ise, /up/], mask: ['/pin=\d+/', {pattern: '(tok=)\S+', with: '$1***'}]}`,
+    });
+    const { code, errors } = await runHere(['agent', '--dry-run', '--config', at('agent.yaml')]);
+    expect(code).toBe(0);
+    expect(errors.match(/the (mask|drop) '\S+' \w+/g)).toEqual([
+      String.raw`the mask '/pin=\d+/' matches`,
+      String.raw`the mask '(tok=)\S+' stores`,
+      "the drop '/up/' never",
+      String.raw`the mask '/pin=\d+/' never`,
+    ]);
+  });
+
   test('takes a file of central pipelines, which a running agent refuses', async () => {
     const at = await directoryWith({
       'p.yaml': 'pipelines:\n- {name: a, groups: [web], topic: a, files: /none/a.log, parser: logfmt}',

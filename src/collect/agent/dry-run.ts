@@ -7,6 +7,7 @@ import { Collectors } from './collectors.js';
 import type { AgentSettings } from './config/settings.js';
 import { printingRegistry } from './delivery/dry-run.js';
 import type { Printer } from './delivery/dry-run.js';
+import { redactionWarnings } from './processing/redaction-warnings.js';
 import { RunningPipelines } from './running-pipelines.js';
 
 /**
@@ -30,12 +31,15 @@ export async function dryRun(
   });
   try {
     await running.setLocal({ ...settings, pipelines });
+    for (const pipeline of settings.pipelines)
+      for (const warning of redactionWarnings(pipeline)) note(`pipeline ${pipeline.name}: ${warning}`);
     const unmatched = pipelines.flatMap((pipeline) =>
       [...collectors.matches(pipeline)].filter(([, files]) => files === 0),
     );
     for (const [glob] of unmatched) note(`the glob ${glob} matches no file`);
     await collectors.finish();
     const unread = await registry.drain();
+    for (const sentence of running.unmatchedRules()) note(sentence);
     return [
       ...running.status().flatMap(({ name, problem }) => (problem ? [`pipeline ${name}: ${problem}`] : [])),
       ...collectors.problems(),

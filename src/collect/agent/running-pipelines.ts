@@ -11,6 +11,7 @@ import type { RedactionCounts } from './common/redactor.js';
 import type { StateFiles } from './common/state-files.js';
 import type { AgentSettings } from './config/settings.js';
 import { loadProcessor, redactorOf } from './processing/load-processor.js';
+import { redactionWarnings } from './processing/redaction-warnings.js';
 import { createStateKey, readStateKey } from './processing/state-cipher.js';
 import { centralPolicy, localPolicy } from './read-policy.js';
 import type { ReadPolicy } from './read-policy.js';
@@ -104,6 +105,15 @@ export class RunningPipelines {
     });
   }
 
+  /** Returns a sentence for each mask and drop that has matched nothing so far. */
+  unmatchedRules(): string[] {
+    return this.#entries.flatMap(({ pipeline, outcome }) =>
+      (outcome instanceof Error ? [] : (outcome.redactor?.unmatched() ?? [])).map(
+        ({ kind, source }) => `pipeline ${pipeline.name}: the ${kind} '${source}' never matched`,
+      ),
+    );
+  }
+
   /** Waits for a change that is in progress, and makes none after it. */
   close(): Promise<void> {
     return this.#mutex.run(() => Promise.resolve((this.#settings = undefined)));
@@ -155,6 +165,8 @@ export class RunningPipelines {
     try {
       await policy.check(pipeline);
       const outcome = { ...completed, ...(await this.#processing(pipeline)), mayRead: policy.mayRead };
+      for (const problem of redactionWarnings(pipeline))
+        this.#logger.warn('a mask or drop may be mistaken', { pipeline: pipeline.name, problem });
       return { origin, pipeline, key, outcome };
     } catch (error) {
       return { origin, pipeline, key, outcome: error instanceof Error ? error : new Error(String(error)) };

@@ -82,3 +82,21 @@ export class LineDecoder {
 function strictDecoder(encoding: string): InstanceType<typeof TextDecoder> {
   return new TextDecoder(encoding, { fatal: true, ignoreBOM: true });
 }
+
+/** Converts lines to UTF-8 with U+FFFD for invalid bytes. A character may span two pieces of a line. */
+export class LenientDecoder {
+  readonly #decoder: InstanceType<typeof TextDecoder>;
+
+  /** @param before the bytes before the first piece, which may end with the beginning of its first character */
+  constructor(encoding: string, before: Buffer) {
+    this.#decoder = new TextDecoder(encoding, { ignoreBOM: true });
+    const lineStart = lineFeedOf(encoding).length === 2 ? -2 : before.lastIndexOf(10) + 1;
+    this.#decoder.decode(before.subarray(lineStart), { stream: true });
+  }
+
+  /** @param goesOn whether the line may continue, so that half a character at its end waits for the next piece */
+  decode(bytes: Buffer, goesOn: boolean): string {
+    const text = this.#decoder.decode(bytes, { stream: true });
+    return goesOn ? text : text + this.#decoder.decode();
+  }
+}

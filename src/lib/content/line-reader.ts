@@ -1,4 +1,4 @@
-import { textEncodingOf, LineDecoder, lineFeedOf, mayBecomeMark } from './encoding.js';
+import { textEncodingOf, LenientDecoder, LineDecoder, lineFeedOf, mayBecomeMark } from './encoding.js';
 import { lineEndsAt, type LineEnds } from './line-ends.js';
 import { LineSplitter } from './line-splitter.js';
 
@@ -7,6 +7,11 @@ export interface LineReaderOptions {
   readonly lineBytesMax: number;
   /** A name from `encodingNamed`, for content without a byte order mark. Default: the bytes stay as they are. */
   readonly encoding?: string | undefined;
+  /**
+   * A line that is invalid in `encoding` is converted too, with U+FFFD for its invalid bytes. A character that `finish`
+   * has cut goes to the rest of its line.
+   */
+  readonly isLenient?: boolean | undefined;
   /** If set, a byte order mark is ignored and only LF ends a line. */
   readonly binary?: boolean | undefined;
   /** A long run of NULs, as a power loss leaves it, ends a line and is skipped. */
@@ -23,13 +28,13 @@ export interface LineReaderStart {
   readonly offset: number;
   /** The first bytes of the content, four or more where it has them: they hold the byte order mark. */
   readonly head: Buffer;
-  /** The last bytes before `offset`, which show whether lines end in CR. */
+  /** The last bytes before `offset`, which show whether lines end in CR, and whether a character has begun. */
   readonly tail?: Buffer;
 }
 
 /**
- * A warning about a line, which keeps its bytes in each case:
- * - `invalid-encoding`: it is not valid in the encoding, and was not converted.
+ * A warning about a line:
+ * - `invalid-encoding`: it is not valid in the encoding, and keeps its bytes unless the reader is lenient.
  * - `cr-line-ends`: the only line has a CR within it, which was too little to take it for a line end.
  * - `utf-16-without-mark`: the content seems to be UTF-16, but has no byte order mark.
  */
@@ -65,6 +70,10 @@ export class LineReader {
   #head: Buffer = Buffer.alloc(0);
   #splitter: LineSplitter | undefined;
   #decoder: LineDecoder | undefined;
+  #lenient: LenientDecoder | undefined;
+  #unitBytes = 1;
+  /** The first byte of a UTF-16 code unit that `finish` has cut. A lenient reader reads it again with the second. */
+  #halfUnit: Buffer | undefined;
   readonly #beganAtStart: boolean;
 
   /** @throws ContentError FORMAT_UNSUPPORTED, as do `push` and `finish` */
@@ -107,7 +116,10 @@ export class LineReader {
 
   /** Adds the next bytes, which must stay unchanged until `next` has returned false. */
   push(chunk: Buffer): void {
-    if (this.#splitter) return this.#splitter.push(chunk);
+    const halfUnit = this.#halfUnit;
+    this.#halfUnit = undefined;
+    this.#firstOffset -= halfUnit?.length ?? 0;
+    if (this.#splitter) return this.#splitter.push(halfUnit ? Buffer.concat([halfUnit, chunk]) : chunk);
     this.#head = Buffer.concat([this.#head, chunk]);
     if (!mayBecomeMark(this.#head)) this.#openAtHead();
   }
@@ -153,6 +165,9 @@ export class LineReader {
     // three in UTF-8.
     const evenFragmentBytes = fragmentBytes && Math.max(2, Math.min(fragmentBytes, lineBytesMax / 6) & ~1);
     const lineFeed = lineFeedOf(name);
+    this.#unitBytes = lineFeed.length;
+    if (this.#decoder && this.#options.isLenient)
+      this.#lenient = new LenientDecoder(name, this.#wholeUnitsOf(start?.tail ?? Buffer.alloc(0), start?.offset ?? 0));
     this.#splitter = new LineSplitter(encodedBytesMax, lineFeed, skipsHoles, evenFragmentBytes);
     if (!binary) this.#splitter.lineEnds = lineEnds ?? (start ? lineEndsAt(head, start.tail, lineFeed) : 'unknown');
     return { splitter: this.#splitter, markBytes };
@@ -166,14 +181,32 @@ export class LineReader {
     this.warning = undefined;
     if (!this.isPartial) this.lineNumber += 1;
     this.isPartial = splitter.isPartial;
-    if (this.#decoder) this.#convert(this.#decoder);
+    if (this.#decoder) this.#convert(this.#decoder, !hasLineFeed || this.isPartial);
     if (this.oversizeBytes > 0) this.#cut();
     if (this.lineNumber === 1 && this.#beganAtStart && !this.#options.binary)
       this.warning ??= this.#suspicion(hasLineFeed);
   }
 
-  #convert(decoder: LineDecoder): void {
-    const text = decoder.toUtf8(this.buffer.subarray(this.start, this.end), this.oversizeBytes === 0);
+  /** Sets aside half a code unit at the end of `bytes`, which end at `offset`. */
+  #wholeUnitsOf(bytes: Buffer, offset: number): Buffer {
+    if (offset % this.#unitBytes === 0 || bytes.length === 0) return bytes;
+    this.#halfUnit = Buffer.from(bytes.subarray(-1));
+    return bytes.subarray(0, -1);
+  }
+
+  #convertLeniently(lenient: LenientDecoder, strict: LineDecoder, goesOn: boolean): Buffer {
+    const bytes = this.buffer.subarray(this.start, this.end);
+    const isWhole = this.oversizeBytes === 0;
+    const text = lenient.decode(goesOn ? this.#wholeUnitsOf(bytes, this.offset) : bytes, goesOn && isWhole);
+    if ((goesOn || text.includes('\ufffd')) && strict.toUtf8(bytes, isWhole) === undefined)
+      this.warning = 'invalid-encoding';
+    return Buffer.from(text);
+  }
+
+  #convert(decoder: LineDecoder, goesOn: boolean): void {
+    const text = this.#lenient
+      ? this.#convertLeniently(this.#lenient, decoder, goesOn)
+      : decoder.toUtf8(this.buffer.subarray(this.start, this.end), this.oversizeBytes === 0);
     if (text) [this.buffer, this.start, this.end] = [text, 0, text.length];
     else this.warning = 'invalid-encoding';
     if (this.end - this.start > this.#options.lineBytesMax) this.oversizeBytes ||= this.end - this.start;

@@ -46,6 +46,8 @@ export interface LineProcessor {
    * supported.
    */
   readonly fragmentBytes: number | undefined;
+  /** Whether masks or drops apply. They need every line in UTF-8, even one that is invalid in its encoding. */
+  readonly redacts?: boolean;
   /**
    * A line or a flush had more records than the output accepted. `catchUp` must write them before the source continues
    * or ends.

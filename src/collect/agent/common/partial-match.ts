@@ -49,7 +49,7 @@ export function isAnchored(source: string): boolean {
 }
 
 /** Returns the tokens of each top-level alternative. */
-function alternativesOf(source: string): string[][] {
+export function alternativesOf(source: string): string[][] {
   const alternatives: string[][] = [[]];
   let depth = 0;
   for (const [token] of source.matchAll(tokenPattern)) {

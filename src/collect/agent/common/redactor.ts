@@ -2,6 +2,7 @@
 import { isUtf8 } from '../../../lib/base/protobuf.js';
 import type { UserRegexp, MatchSpan } from '../../../lib/parsers/pattern.js';
 import type { CompiledRedaction } from '../../../server/pipelines/check-parsing.js';
+import { blurred, garbledPattern, hasTextBeyondAscii, isGarbledUtf16, mayBeGarbled } from './garbled-text.js';
 import { isAnchored, partialPattern } from './partial-match.js';
 import type { Labels } from './source.js';
 
@@ -50,6 +51,10 @@ const leadingWildcard = /^(\(\?\w+\))?\^?\.\*\??/;
 const splitCharacter = /(?:[\xc0-\xff]|[\xe0-\xff][\x80-\xbf]|[\xf0-\xff][\x80-\xbf]{2})$/;
 const whole: Piece = { start: 0, joint: undefined };
 
+/** The ledger's reason for a text on which `cannotDecide`. */
+export const garbledDetail =
+  "the text is not valid in its encoding, and may hide a match of a mask or drop; set the source's encoding, or let the writer use UTF-8";
+
 export class Redactor {
   readonly counts: RedactionCounts;
   /** Whether a drop may match in any later part of a record, so that no beginning shows that the record is kept. */
@@ -57,10 +62,16 @@ export class Redactor {
   readonly #rules: CompiledRedaction;
   readonly #labels = new WeakMap<Labels, Labels>();
   #partialRules: PartialRules | undefined;
+  /** The patterns that a wrong encoding can defeat, each with its forms for valid and for invalid UTF-8. */
+  readonly #beyondAscii: readonly { readonly pattern: UserRegexp; readonly garbled: UserRegexp[] }[];
+  readonly #matched = new Set<UserRegexp>();
 
   constructor(rules: CompiledRedaction, counts: RedactionCounts) {
     this.#rules = rules;
     this.counts = counts;
+    this.#beyondAscii = [...rules.drop, ...rules.mask.map(({ pattern }) => pattern)]
+      .filter(({ source }) => hasTextBeyondAscii(source))
+      .map((pattern) => ({ pattern, garbled: [] }));
     this.dropsAnywhere = rules.drop.some(({ source }) => !isAnchored(withoutLeadingWildcard(source)));
   }
 
@@ -74,18 +85,60 @@ export class Redactor {
   isDropped(bytes: Buffer): boolean {
     if (this.#rules.drop.length === 0) return false;
     const text = plainTextOf(bytes);
-    return this.#rules.drop.some((pattern) => pattern.test(text));
+    const { drop } = this.#rules;
+    const first = drop.find((pattern) => pattern.test(text));
+    if (first === undefined) return false;
+    for (const pattern of drop) if (!this.#matched.has(pattern) && pattern.test(text)) this.#matched.add(pattern);
+    return true;
+  }
+
+  /** Returns the rules that have matched no text so far. */
+  unmatched(): { kind: 'drop' | 'mask'; source: string }[] {
+    const among = (kind: 'drop' | 'mask', patterns: readonly UserRegexp[]): { kind: typeof kind; source: string }[] =>
+      patterns.filter((pattern) => !this.#matched.has(pattern)).map(({ source }) => ({ kind, source }));
+    return [
+      ...among('drop', this.#rules.drop),
+      ...among(
+        'mask',
+        this.#rules.mask.map(({ pattern }) => pattern),
+      ),
+    ];
+  }
+
+  /**
+   * Whether text that is invalid in its encoding may hide a match, so that the record must be withheld.
+   * @param isCut whether the text may end within a character
+   */
+  cannotDecide(bytes: Buffer, isCut = false): boolean {
+    return this.#mayHideMatch(isCut ? wholeCharactersOf(bytes) : bytes, true);
+  }
+
+  #mayHideMatch(bytes: Buffer, includesDrops: boolean): boolean {
+    if (this.#beyondAscii.length === 0 || !mayBeGarbled(bytes)) return false;
+    const rules = this.#beyondAscii.filter(({ pattern }) => includesDrops || !this.#rules.drop.includes(pattern));
+    if (isGarbledUtf16(bytes)) return rules.length > 0;
+    const isRaw = !isUtf8(bytes, 0, bytes.length);
+    // Half a character at the end of a decoded line has shifted nothing.
+    const text = isRaw ? plainTextOf(bytes) : plainTextOf(bytes).replace(/(?<!\ufffd)\ufffd$/, '');
+    if (!text.includes('\ufffd')) return false;
+    const rangesOf = (within: string, pattern: UserRegexp): Replacement[] =>
+      secretsIn(within, pattern).map(([start, end]) => ({ start, end, text: '' }));
+    return rules.some(({ pattern, garbled }) => {
+      const widened = (garbled[Number(isRaw)] ??= garbledPattern(pattern.source, isRaw));
+      return uncovered(rangesOf(blurred(text), widened), rangesOf(text, pattern)).length > 0;
+    });
   }
 
   /** Whether a record with this text would be dropped or masked. The counters do not change. */
   matches(bytes: Buffer): boolean {
-    return this.isDropped(bytes) || this.#find(bytes).length > 0;
+    return this.isDropped(bytes) || this.#find(bytes).length > 0 || this.cannotDecide(bytes);
   }
 
   /** Whether the patterns find more in two texts when these are joined. */
   matchesAcross(first: Buffer, second: Buffer): boolean {
     const joined = Buffer.concat([first, second]);
     if (this.isDropped(joined) && !this.isDropped(second)) return true;
+    if (this.cannotDecide(joined) && !this.cannotDecide(second)) return true;
     const shifted = (one: Replacement): Replacement => ({
       ...one,
       start: one.start + first.length,
@@ -121,7 +174,7 @@ export class Redactor {
 
   /**
    * Masks a value that is stored apart from its name. Patterns may find a secret by its name, so they are also run on
-   * the usual spellings, such as `name=value`.
+   * the usual spellings, such as `name=value`. A garbled value that may hide a match is masked whole.
    */
   maskField(name: string, value: Buffer, isCut = false): Masked {
     if (this.#rules.mask.length === 0) return { bytes: value, cutBytes: 0, withheldBytes: 0 };
@@ -133,7 +186,9 @@ export class Redactor {
     ] as const;
     const found = spellings.flatMap(([before, after]) => {
       const prefix = Buffer.from(before);
-      return this.#find(Buffer.concat([prefix, value, Buffer.from(after)])).map(({ start, end, text }) => ({
+      const spelled = Buffer.concat([prefix, value, Buffer.from(after)]);
+      if (this.#mayHideMatch(spelled, false)) return [{ start: 0, end: value.length, text: '***' }];
+      return this.#find(spelled).map(({ start, end, text }) => ({
         start: Math.max(0, start - prefix.length),
         end: Math.min(value.length, end - prefix.length),
         text,
@@ -183,9 +238,11 @@ export class Redactor {
     const text = bytes.toString();
     // UTF-16 that is taken for UTF-8 has a NUL beside each letter.
     const plain = text.replaceAll('\0', '');
-    const found = rules.flatMap(({ pattern, replacement }) =>
-      spansOf(plain, pattern).map(([start, end]) => ({ start, end, text: replacement })),
-    );
+    const found = rules.flatMap(({ pattern, replacement }) => {
+      const spans = spansOf(plain, pattern);
+      if (spans.length > 0) this.#matched.add(pattern);
+      return spans.map(([start, end]) => ({ start, end, text: replacement }));
+    });
     if (found.length === 0 || (plain.length === bytes.length && isUtf8(bytes, 0, bytes.length))) return found;
     const { starts, ends } = offsetsOf(text, bytes);
     return found.map((one) => ({ ...one, start: starts[one.start] as number, end: ends[one.end - 1] as number }));

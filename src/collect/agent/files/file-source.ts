@@ -188,6 +188,7 @@ export class FileSource implements AgentSource {
       const reading = new LogReader({
         lineBytesMax: limits.recordBytes,
         encoding,
+        isLenient: processor.redacts,
         fragmentBytes: processor.fragmentBytes,
         refusesNotText: format === 'plain',
         skipsHoles: true,

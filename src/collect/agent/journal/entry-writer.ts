@@ -86,6 +86,8 @@ export class EntryWriter {
     processor.flush(joined, true);
     const { value: buffer, cutBytes } = messageOf(entry);
     if (joined.hasWritten || redactor?.counts.droppedRecords !== droppedBefore || redactor?.drops(buffer)) return;
+    // The processor has withheld such a message.
+    if (redactor?.cannotDecide(buffer, cutBytes > 0)) return;
     const value = redactor?.mask(buffer, cutBytes > 0).bytes ?? buffer;
     joined.write(origin.labels, value, 0, value.length);
   }

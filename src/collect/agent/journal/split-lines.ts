@@ -4,6 +4,7 @@
  *
  * The line processor does the joining, so an open line is a processor's state, and is in the checkpoint.
  */
+import { createHash } from 'node:crypto';
 import type { LineProcessor } from '../common/line-processor.js';
 import type { RecordOutput } from '../common/source.js';
 import { messageLineOf } from './entry-writer.js';
@@ -43,11 +44,21 @@ interface OpenLine {
 type SavedOrigin = Omit<EntryOrigin, 'fields'> & { fields: [name: string, value: string, cutBytes: number][] };
 type SavedLine = [key: string, isSelected: boolean, ordinal: number | null, state: string, origin: SavedOrigin | null];
 
+interface Saved {
+  readonly lines?: SavedLine[];
+  readonly doubt?: Doubt;
+  readonly forgotten?: [digest: string, seconds: number][];
+}
+
 /** This equals the wait for the last line of a file. */
 const restMs = 10_000;
 const linesMax = 1000;
 /** The checkpoint needs about this much for a line without text. */
 const lineOverheadBytes = 512;
+/** The name of a forgotten line takes a twentieth of that, so more of them are kept. */
+const forgottenPerLine = 4;
+/** A line that was forgotten this long ago most likely has no writer any more. */
+const abandonedSeconds = 300;
 /** Earlier releases take every entry of the checkpoint for a position, and leave one with these fields alone. */
 const gonePosition = { done: 0, last: 0, files: {}, isGone: true };
 
@@ -57,6 +68,9 @@ export class SplitLines {
   /** The line that has waited longest comes first. */
   readonly #lines = new Map<string, OpenLine>();
   readonly #linesMax: number;
+  /** The lines that gave way, by the digest of their key, with the journal's time then. Their rests are withheld. */
+  readonly #forgotten: Map<string, number>;
+  #receivedMicros = 0;
   #doubt: Doubt | undefined;
   /** Undefined after a change. */
   #saved: Buffer | undefined;
@@ -66,7 +80,8 @@ export class SplitLines {
     this.#writer = writer;
     this.#selects = selects;
     this.#linesMax = Math.min(linesMax, Math.ceil(writer.limits.recordBytes / lineOverheadBytes));
-    const { lines = [], doubt } = JSON.parse(saved?.toString() ?? '{}') as { lines?: SavedLine[]; doubt?: Doubt };
+    const { lines = [], doubt, forgotten } = JSON.parse(saved?.toString() ?? '{}') as Saved;
+    this.#forgotten = new Map(forgotten);
     this.#doubt = doubt;
     for (const [key, isSelected, ordinal, state, origin] of lines) {
       const fields = (origin?.fields ?? []).map(([name, text, cutBytes]) => ({
@@ -90,7 +105,9 @@ export class SplitLines {
     const piece = pieceOf(entry, this.#writer.redacts);
     const { key, end, ordinal } = piece;
     const open = this.#lines.get(key);
-    const isRest = this.#isDoubted(piece, receivedMicros) || open !== undefined || (ordinal ?? 1) > 1;
+    this.#receivedMicros = receivedMicros;
+    const wasForgotten = this.#recall(key);
+    const isRest = this.#isDoubted(piece, receivedMicros) || wasForgotten || open !== undefined || (ordinal ?? 1) > 1;
     if (!isRest && end === 'line') {
       if (this.#selects(entry)) this.#writer.write(entry, receivedMicros, out);
       return;
@@ -118,6 +135,7 @@ export class SplitLines {
   /** Notes an entry from before the start. If its line goes on, the rest is withheld. */
   pass(entry: JournalEntry, out: RecordOutput): void {
     const { key, end, ordinal } = pieceOf(entry, true);
+    this.#recall(key);
     this.#saved = undefined;
     this.#lines.delete(key);
     if (end === 'line') return;
@@ -150,7 +168,7 @@ export class SplitLines {
   }
 
   save(): Buffer | undefined {
-    if (this.#lines.size === 0 && this.#doubt === undefined) return undefined;
+    if (this.#lines.size + this.#forgotten.size === 0 && this.#doubt === undefined) return undefined;
     if (this.#saved !== undefined) return this.#saved;
     const lines = [...this.#lines].map(([key, { isSelected, ordinal, state, origin }]): SavedLine => {
       const fields: SavedOrigin['fields'] = (origin?.fields ?? []).map((field) => [
@@ -160,7 +178,8 @@ export class SplitLines {
       ]);
       return [key, isSelected, ordinal ?? null, state?.toString('base64') ?? '', origin ? { ...origin, fields } : null];
     });
-    return (this.#saved = Buffer.from(JSON.stringify({ ...gonePosition, lines, doubt: this.#doubt })));
+    const forgotten = this.#forgotten.size > 0 ? [...this.#forgotten] : undefined;
+    return (this.#saved = Buffer.from(JSON.stringify({ ...gonePosition, lines, doubt: this.#doubt, forgotten })));
   }
 
   #newLine(entry: JournalEntry, ordinal: number | undefined): OpenLine {
@@ -202,9 +221,30 @@ export class SplitLines {
       if (excessBytes <= 0 && !isSurplus) return;
       excessBytes -= bytesOf(line);
       this.#cutOff(line, out);
-      if (isSurplus) this.#lines.delete(key);
+      if (isSurplus) this.#forget(key, line);
       else excessBytes += bytesOf(line);
     }
+  }
+
+  #forget(key: string, { ordinal }: OpenLine): void {
+    this.#lines.delete(key);
+    // A numbered piece shows by itself that it is a rest.
+    if (!this.#writer.redacts || ordinal !== undefined) return;
+    const seconds = Math.floor(this.#receivedMicros / 1e6);
+    this.#forgotten.set(digestOf(key), seconds);
+    for (const [digest, since] of this.#forgotten) {
+      if (this.#forgotten.size <= forgottenPerLine * this.#linesMax) return;
+      this.#forgotten.delete(digest);
+      // Now any stream may be the one whose line is open.
+      if (seconds - since < abandonedSeconds) this.beginDoubt(this.#receivedMicros);
+    }
+  }
+
+  /** Whether a line with this key was forgotten. The caller takes it over. */
+  #recall(key: string): boolean {
+    if (this.#forgotten.size === 0 || !this.#forgotten.delete(digestOf(key))) return false;
+    this.#saved = undefined;
+    return true;
   }
 
   #process(
@@ -238,6 +278,8 @@ function pieceOf(entry: JournalEntry, joinsPauses: boolean): Piece {
   const mayBeRest = ordinal === undefined && text('_COMM') !== 'dockerd';
   return { key: `${container} ${partialId ?? text('PRIORITY')}`, end: goesOn ? 'size' : 'line', ordinal, mayBeRest };
 }
+
+const digestOf = (key: string): string => createHash('sha256').update(key).digest('base64url').slice(0, 8);
 
 function withoutPieceFields(origin: EntryOrigin): EntryOrigin {
   const fields = origin.fields.filter(({ name }) => name !== '_LINE_BREAK' && !name.startsWith('CONTAINER_PARTIAL_'));

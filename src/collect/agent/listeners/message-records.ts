@@ -2,7 +2,7 @@
 import { LabelSets } from '../../../services/ingest/label-sets.js';
 import type { LabelPair, EncodedLabelSet } from '../../../services/ingest/label-sets.js';
 import type { MessageOutput } from '../../../services/protocols/common/fitting.js';
-import type { Redactor } from '../common/redactor.js';
+import { garbledDetail, type Redactor } from '../common/redactor.js';
 import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';
 
 export interface MessageRecord {
@@ -13,6 +13,8 @@ export interface MessageRecord {
   cutBytes: number;
   /** See `Masked.withheldBytes`. */
   withheldBytes?: number;
+  /** The whole record is withheld. See `Redactor.cannotDecide`. */
+  isGarbled?: boolean;
   /** The reason why the message did not parse. */
   unparsed: string | undefined;
 }
@@ -126,6 +128,7 @@ export function redacted(record: MessageRecord, redactor: Redactor, ownLabels: L
     attributes: attributes.map((pair) => (pair[0] === cutKey && cutBytes > 0 ? [cutKey, `${cutBytes}`] : pair)),
     cutBytes,
     withheldBytes: value.withheldBytes,
+    ...(redactor.cannotDecide(record.value, isUnfinished || record.cutBytes > 0) && { isGarbled: true }),
     unparsed: record.unparsed && redactor.maskText(record.unparsed),
   };
 }
@@ -133,6 +136,13 @@ export function redacted(record: MessageRecord, redactor: Redactor, ownLabels: L
 /** @param origin names the listener in the ledger */
 export function writeRecord(record: MessageRecord, origin: string, out: RecordOutput): void {
   const { labels, value, cutBytes, withheldBytes = 0, unparsed } = record;
+  if (record.isGarbled)
+    return out.loss({
+      labels,
+      cause: 'withheld',
+      bytes: value.length + cutBytes,
+      detail: `${origin}: ${garbledDetail}`,
+    });
   if (withheldBytes > 0)
     out.loss({
       labels,

@@ -89,6 +89,10 @@ export class SourceProcessor implements LineProcessor {
     return this.#options.format === 'plain' ? this.#plan.fragmentBytes : undefined;
   }
 
+  get redacts(): boolean {
+    return this.#plan.redactor !== undefined;
+  }
+
   get isBehind(): boolean {
     return this.#outputs.some(({ joiner }) => joiner.isBehind);
   }

@@ -7,7 +7,7 @@
  *
  * Text that may belong to a secret, and cannot wait for the rest, is withheld and reported to the ledger.
  */
-import type { Redactor } from '../common/redactor.js';
+import { garbledDetail, type Redactor } from '../common/redactor.js';
 import type { Labels, RecordOutput } from '../common/source.js';
 import { headless, TextEntry } from './entry.js';
 
@@ -25,6 +25,9 @@ export interface PiecesState {
   /** What the next record continues: the text of a partial match, which may be empty, a dropped record, or unknown text. */
   readonly carried: Buffer | 'dropped' | 'unknown' | undefined;
 }
+
+/** The reason why nothing of an entry is sent. */
+type Verdict = 'dropped' | 'unknown' | 'garbled';
 
 const noBytes: Buffer = Buffer.alloc(0);
 const lineFeed = Buffer.from('\n');
@@ -59,7 +62,7 @@ export class RecordPieces {
    * @param joint is set if the record continues in the next entry
    */
   take(entry: TextEntry, joint: Joint | undefined, out: RecordOutput): TextEntry | undefined {
-    const verdict = this.#verdict(entry);
+    const verdict = this.#verdict(entry, joint);
     if (verdict === 'dropped' && this.#redactor && this.state.carried !== 'dropped')
       this.#redactor.counts.droppedRecords += 1;
     const from = this.#passSent(entry.text, verdict === 'dropped');
@@ -68,7 +71,8 @@ export class RecordPieces {
     else if (verdict === 'dropped' && entry.problem !== undefined && entry.text.includes(lineFeed))
       this.#report(entry, entry.end - entry.start, details.broken, out);
     const piece = verdict === 'dropped' ? undefined : this.#piece(entry, from, verdict, joint, out);
-    const carried = joint === undefined ? undefined : (verdict ?? this.#toCarry(entry, joint));
+    const known = verdict === 'garbled' ? 'unknown' : verdict;
+    const carried = joint === undefined ? undefined : (known ?? this.#toCarry(entry, joint));
     if (carried !== this.state.carried) this.state = { ...this.state, carried };
     return piece;
   }
@@ -91,7 +95,7 @@ export class RecordPieces {
     let hasStopped = false;
     for (const [index, entry] of entries.entries()) {
       const own = index === entries.length - 1 ? joint : '\n';
-      const verdict = this.#verdict(entry);
+      const verdict = this.#verdict(entry, own);
       const from = this.#passSent(entry.text, verdict === 'dropped');
       if (verdict !== 'dropped' && from !== undefined) {
         const { bytes, start } = this.#withCarried(entry, from);
@@ -111,12 +115,14 @@ export class RecordPieces {
     return !hasStopped;
   }
 
-  #verdict(entry: TextEntry): 'dropped' | 'unknown' | undefined {
+  #verdict(entry: TextEntry, joint: Joint | undefined): Verdict | undefined {
     const { carried } = this.state;
     if (typeof carried === 'string' && this.#redactor) return carried;
     if (entry.problem === headless) return 'unknown';
     const texts = carried?.length ? [entry.text, this.#withCarried(entry, 0).bytes] : [entry.text];
-    return texts.some((text) => this.#redactor?.isDropped(text)) ? 'dropped' : undefined;
+    if (texts.some((text) => this.#redactor?.isDropped(text))) return 'dropped';
+    const isCut = joint === '' || entry.cutBytes > 0;
+    return this.#redactor?.cannotDecide(texts.at(-1) as Buffer, isCut) ? 'garbled' : undefined;
   }
 
   /** Returns the offset at which the new part of the text begins, or undefined if all of it was sent. */
@@ -139,11 +145,13 @@ export class RecordPieces {
   #piece(
     entry: TextEntry,
     from: number | undefined,
-    verdict: 'unknown' | undefined,
+    verdict: Exclude<Verdict, 'dropped'> | undefined,
     joint: Joint | undefined,
     out: RecordOutput,
   ): TextEntry | undefined {
     if (from === undefined) return undefined;
+    if (verdict === 'garbled')
+      return this.#report(entry, entry.end - entry.start - from + entry.cutBytes, garbledDetail, out);
     if (verdict === 'unknown') {
       // Blanks stand in for the text that was lost.
       const bytes = entry.text.toString('latin1', from).trim().length;

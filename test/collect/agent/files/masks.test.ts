@@ -71,3 +71,31 @@ test('what continues lost lines is withheld', async () => {
   await stored('1 first', '3 next', '5 last');
   expect(registry.losses.filter(({ cause }) => cause === 'withheld')).toHaveLength(2);
 });
+
+const foreign = (...patterns: string[]) => ({ mask: patterns.map((pattern) => ({ pattern, replacement: '***' })) });
+const bytesOf = (text: string): Buffer => Buffer.from(text, 'latin1');
+const password = '\x83p\x83X\x83\x8f\x81[\x83h';
+
+test.each([
+  ['gbk', '\xc3\xdc\xc2\xeb=hunter2 \xc3\n', '密码=*** \ufffd'],
+  ['shift_jis', `\x8b\xc9\x94\xe9 hunter2 \x93\n${password}=hunter2 \x96\xbc\x93\n`, 'パスワード=*** 名\ufffd'],
+  ['utf-16le', Buffer.from('密码=hunter2 \ud83d\n', 'utf16le').toString('latin1'), '密码=*** \ufffd'],
+])('a line that is invalid in %s is masked, dropped and marked', async (encoding, text, expected) => {
+  const { write, start, stored, registry } = await scene({ timings });
+  write('a.log', bytesOf(text));
+  await start({ encoding, ...(await masking({ ...foreign('(密码|パスワード)=(?<v>\\S+)'), drop: ['極秘'] })) });
+  await stored(expected);
+  expect(registry.records[0]?.attributes).toEqual({ parse_error: expect.stringContaining('encoding') as string });
+});
+
+test.each([
+  ['shift_jis', bytesOf(`a ${password}=hunter2 b\nc\n`), 5],
+  ['utf-16le', Buffer.from('a パスワード=hunter2 b\nc\n', 'utf16le'), 7],
+])('a pause within a character of %s hides no secret', async (encoding, bytes, at) => {
+  const { write, append, start, stored } = await scene({ timings });
+  write('a.log', bytes.subarray(0, at));
+  await start({ encoding, ...(await masking(foreign('パスワード=(?<v>\\S+)'))) });
+  await stored('a パ');
+  append('a.log', bytes.subarray(at));
+  await stored('a パ', 'スワード=*** b', 'c');
+});

@@ -145,3 +145,19 @@ test('the open lines are bounded, and those that give way are stored', async () 
   lines().flush(out, true);
   expect(out.texts).toEqual(Array(10).fill('x'.repeat(30_000)));
 });
+
+test.each([1.1, 5.1])('with %d times too many open lines, the rest of the oldest is withheld', async (times) => {
+  const { out, take } = await journalOf({ mask });
+  take('a password=hu', lineMax);
+  for (let stream = 0; stream < (times * limits.recordBytes) / 512; stream += 1)
+    take('x ', { ...lineMax, _STREAM_ID: String(stream) });
+  take('nter2', service);
+  expect([out.texts[0], out.texts.includes('nter2')]).toEqual(['a password=***', false]);
+  expect(out.losses.at(-1)).toMatchObject({ cause: 'withheld', bytes: 5 });
+});
+
+test('a garbled message that may hide a match is withheld', async () => {
+  const { out, take } = await journalOf({ mask: 'contraseña=(?<v>\\S+)' });
+  take('contrase\ufffda=hunter2', service);
+  expect([out.texts, out.losses]).toMatchObject([[], [{ cause: 'withheld' }]]);
+});

@@ -198,3 +198,37 @@ test.each<[object, RegExp]>([
 ])('%j is refused', (written, problem) => {
   expect(() => pipelineOf(written)).toThrow(problem);
 });
+
+const latin1 = (text: string): Buffer => Buffer.from(text, 'latin1');
+const named = (name: string): object => ({ mask: `${name}=(?<v>\\S+)` });
+
+test.each<[object, Buffer, boolean]>([
+  [named('contraseña'), latin1('contrase\xf1a=hunter2'), true],
+  [named('contrase\\x{f1}a'), latin1('contrase\xf1a=hunter2'), true],
+  [named('contraseña'), Buffer.from('contrase\ufffda=hunter2'), true],
+  [named('contraseña'), latin1('caf\xe9=1'), false],
+  [named('contraseña'), latin1('contrase\xc3\xb1a=hunter2 \xff'), false],
+  [named('密码'), latin1('\xc3\xdc\xc2\xeb=hunter2'), true],
+  [named('密码'), Buffer.from('妹苈\ufffd=hunter2'), true],
+  [named('密码'), latin1('user=jos\xe9'), false],
+  [named('密码'), Buffer.from('密码=hunter2', 'utf16le'), true],
+  [named('密码'), Buffer.from('user=ada', 'utf16le'), false],
+  [named('пароль'), Buffer.from('пароль=hunter2', 'utf16le'), true],
+  [named('пароль'), latin1('\xaf\xa0\xe0\xae\xab\xec=hunter2'), true],
+  [named('パスワード'), latin1('\x83p\x83X\x83\x8f\x81[\x83h=hunter2'), true],
+  [named('password'), latin1('password=\xf1'), false],
+  [{ drop: 'café' }, latin1('a caf\xe9'), true],
+])('%j on garbled text %#', async (rules, buffer, isWithheld) => {
+  const out = new Collected();
+  const processor = (await loadProcessor(pipelineOf(rules)))({ labels: {}, format: 'plain', limits, state: undefined });
+  processor.beginFile();
+  processor.push({ buffer, start: 0, end: buffer.length, offset: 0, oversizeBytes: 0, warning: undefined }, out);
+  const withheld = out.losses.filter(({ cause, detail }) => cause === 'withheld' && detail?.includes('encoding'));
+  expect([out.records.length, withheld.length]).toEqual(isWithheld ? [0, 1] : [1, 0]);
+  expect(everything(out)).not.toContain('hunter2');
+});
+
+test('a garbled field that may hide a match is masked whole', () => {
+  const redactor = redactorFor(named('contraseña'));
+  expect(redactor.maskField('CMD', latin1('a contrase\xf1a=hunter2')).bytes.toString()).toBe('***');
+});
