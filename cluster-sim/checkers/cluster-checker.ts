@@ -461,14 +461,29 @@ class Observation implements ReplicaObserver {
     );
   }
 
-  /** A group has let a replica go before its node deletes it: its vote may be needed until then. Only a corrupt one is rebuilt in place. */
+  onCorruptHandover(successor: number): void {
+    const record = this.#record;
+    const { checker } = this.#parts;
+    record.mayBeRebuilt =
+      checker.isDamaged(record.nodeId) && checker.record(record.partitionId, successor)?.discarded === false;
+  }
+
+  /**
+   * A group has let a replica go before its node deletes it: its vote may be needed until then. Only a corrupt one that has
+   * handed over is rebuilt in place, and the others must have all that it knows to be committed.
+   */
   onDiscarded(): void {
     const record = this.#record;
     const { newestConfiguration } = this.#truth;
     const { checker } = this.#parts;
     const staysWithData = (replica: number): boolean =>
       replica !== record.replicaId && checker.record(record.partitionId, replica)?.discarded === false;
-    const mayBeRebuilt = checker.isDamaged(record.nodeId) && isQuorum(newestConfiguration, staysWithData);
+    const hasCommitted = (replica: number): boolean =>
+      staysWithData(replica) && (checker.record(record.partitionId, replica)?.durableLsn ?? 0) >= record.commit;
+    const mayBeRebuilt =
+      record.mayBeRebuilt &&
+      isQuorum(newestConfiguration, staysWithData) &&
+      votersOf(newestConfiguration).some(hasCommitted);
     this.#verdict.require(
       mayBeRebuilt || !votersOf(newestConfiguration).includes(record.replicaId),
       'placement-keeps-majorities',

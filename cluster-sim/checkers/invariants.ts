@@ -122,7 +122,7 @@ export const invariants = {
     'At most one voter of a partition is joining and one is leaving, apart from those of a lost disk. Two may join a group with one voter.',
   'one-table-a-version': 'All nodes report the same cluster metadata for the same version.',
   'placement-keeps-majorities':
-    'A replica is deleted only after its group has removed it, unless its disk is damaged and the others are a majority with their data. In a new configuration, a majority of the replicas still has its data.',
+    'A replica is deleted only after its group has removed it, unless its disk is damaged, it has handed over for that, and the others are a majority that has every committed entry. In a new configuration, a majority of the replicas still has its data.',
   'removed-nodes-hold-nothing':
     'No replica is placed on a removed node. A node is told that it was removed or replaced only if it was.',
 } as const;

@@ -47,6 +47,8 @@ export class ReplicaRecord {
   /** The last configuration entry that came into force; a store that is reopened behind it takes nothing of that back. */
   inForceLsn = 0;
   isLeader = false;
+  /** It has handed over because it is corrupt, and had reason to. */
+  mayBeRebuilt = false;
   running = false;
   /** Its node has given it up. */
   discarded = false;

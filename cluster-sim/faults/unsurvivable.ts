@@ -110,7 +110,11 @@ const loseSegment: Loss = ({ cluster, history, books, membersOf, until }, partit
     .filter(({ retention }) => retention?.retentionBytes === 0 && retention.retentionAgeMs === 0)
     .flatMap((stream) => stream.segments);
   if (segments === undefined || kept.length === 0) return impossible;
-  const segment = cluster.random('losses').pick(kept);
+  // A segment that a log still has is rebuilt, so only the others put the telling of a loss to the test.
+  const trimPointOf = (node: SimulatedNode): number =>
+    cluster.checker.record(partitionId, node.replicaIdIn(partitionId))?.trimPoint ?? 0;
+  const beyondLogs = kept.filter(({ sealLsn }) => members.every((node) => trimPointOf(node) >= sealLsn));
+  const segment = cluster.random('losses').pick(beyondLogs.length > 0 ? beyondLogs : kept);
   const name = replicaOn(members[0] as SimulatedNode, partitionId)?.machine.streamById(segment.streamId)?.name;
   if (name === undefined || !members.every((node) => segments.hasSoundFile(node, segment))) return impossible;
   cluster.note(0, `END: all copies of ${segmentPath(segment)} are gone`);
@@ -143,7 +147,8 @@ const loseSegment: Loss = ({ cluster, history, books, membersOf, until }, partit
   // A replica whose log still has the records makes the very same file again.
   const isRebuilt = members.some((node) => segments.hasSoundFile(node, segment));
   cluster.verdict.require(isRebuilt || readBack !== 'whole', 'damage-is-told', what);
-  if (left === undefined && !isRebuilt) cluster.count('loss of all copies of a segment told');
+  if (left === undefined)
+    cluster.count(isRebuilt ? 'segments rebuilt after the loss of all copies' : 'loss of all copies of a segment told');
   return left;
 };
 

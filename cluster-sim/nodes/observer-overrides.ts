@@ -16,6 +16,7 @@ export function withOverrides(observer: ReplicaObserver, overrides: Partial<Repl
     onInstalled: (start, stateHash) => observer.onInstalled(start, stateHash),
     onFault: (error) => observer.onFault(error),
     onDiscarded: () => observer.onDiscarded(),
+    onCorruptHandover: (successor) => observer.onCorruptHandover(successor),
     ...overrides,
   };
 }

@@ -4,6 +4,10 @@ import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../src/client/index.js';
 import { noLogger } from '../../src/lib/base/ports/logger.js';
 import { runHere, type CommandResult } from '../cli/command-runner.js';
+import { definitionIn, linesIn } from '../services/export/support.js';
+import { callsOf } from '../services/groups/support.js';
+import { startKafkaNode } from '../services/protocols/kafka/support/kafka-node.js';
+import { fetchOne } from '../services/protocols/kafka/support/record-calls.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode, type TestNode } from '../support/test-node.js';
 
@@ -115,4 +119,45 @@ test('a file that the log no longer has is given up, and snapshots, trimming and
   const erased = await command(node, 'erase', '{topic="s"} |= "line 25"', '--yes', '--wait');
   expect(erased.code, erased.errors).toBe(0);
   expect(await linesOf(node)).toEqual(lines.filter((_, seq) => seq !== 25 && (seq < 10 || seq >= 20)));
+});
+
+test('HTTP, Kafka and a group get lost records marked, and an export reports them as a gap', async () => {
+  const [root, directory] = [await temporaryDirectory(), await temporaryDirectory()];
+  const before = await startTestNode({ flags, directory });
+  await clientOf(before).topics.create('s');
+  for (const line of lines) await before.append('s', [line]);
+  const files = await sealedFiles(before);
+  expect(await command(before, 'trim', '1')).toMatchObject({ code: 0 });
+  await before.call('createStream', { name: 'other' });
+  await before.stop();
+  const node = await startKafkaNode([...flags, '--api-enabled', `--export-allowed-locations=${root}`], directory);
+  const client = clientOf(node);
+  const giveUp = (): Promise<unknown> => rm(files[1]!, { force: true }).then(() => client.cluster.giveUpSegments(1));
+  await expect.poll(giveUp, patience).toMatchObject({ givenUp: [{ fromSeq: 10, toSeq: 20 }] });
+  const expected = lines.map((line, seq) => (seq >= 10 && seq < 20 ? 'lost' : line));
+
+  const page = await fetch(`${node.node.addresses.api}/v1/topics/s/records`);
+  const { records } = (await page.json()) as { records: { value: string; lost?: boolean }[] };
+  expect(records.map(({ lost, value }) => (lost ? `lost${value}` : value))).toEqual(expected);
+
+  const kafka = await node.connect();
+  const fetched: string[] = [];
+  while (fetched.length < lines.length) {
+    const { read } = await fetchOne(kafka, 's', fetched.length);
+    expect(read[0]).toMatchObject({ offset: fetched.length });
+    for (const { value, headers } of read)
+      fetched.push(`${headers?.some(([key]) => key === 'logboom.erased') ? 'lost' : ''}${String(value)}`);
+  }
+  expect(fetched).toEqual(expected);
+
+  const consumed: string[] = [];
+  for await (const record of client.consume('s', { group: 'g', untilEnd: true }))
+    consumed.push(record.lost ? `lost${record.text}` : record.text);
+  expect(consumed).toEqual(expected);
+
+  const call = callsOf(() => node.node.api);
+  await call('CreateExport', { definition: definitionIn(root, { topic: 's' }) });
+  expect((await call('FlushExport', { name: 'e' })).export).toMatchObject({ lagRecords: 0, lostRecords: 10 });
+  expect(linesIn(`${root}/e`)).toEqual(expected.filter((line) => line !== 'lost').sort());
+  expect((await call('DescribeExport', { name: 'e' })).shards[0]?.gaps).toMatchObject([{ firstSeq: 10, endSeq: 20 }]);
 });

@@ -81,6 +81,7 @@ export class FileReconciler {
    */
   async recover(segment: SealedSegment, holder?: ReplicaId): Promise<void> {
     const { replica, fetches, signal } = this.#parts;
+    this.#rebuilds.forgetFailure(segment);
     await replica.segments.files.readChecked(segment);
     await this.#store(segment, () => this.#fetchOrRebuild(segment, holder), fetches, signal);
   }

@@ -27,6 +27,11 @@ export class SegmentRebuilds {
     return isInStore(this.#parts, segment) ? this.#build(segment, this.#parts.replica.reader) : this.#fromLog(segment);
   }
 
+  /** Has the next rebuild replay the log again, since an earlier snapshot may have been put back. */
+  forgetFailure(segment: SealedSegment): void {
+    this.#notInLog.delete(segment);
+  }
+
   async #fromLog(segment: SealedSegment): Promise<Uint8Array | undefined> {
     const { replica, environment, signal } = this.#parts;
     if (this.#notInLog.has(segment)) return undefined;

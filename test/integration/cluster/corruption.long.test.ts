@@ -20,6 +20,55 @@ function filesBelow(directory: string): string[] {
   return entries.filter((entry) => entry.isFile()).map((entry) => path.join(entry.parentPath, entry.name));
 }
 
+/** Changes one byte of a value that is large enough to have a file of its own. Returns a function that undoes this. */
+function rot(dataDirectory: string, value: string): () => void {
+  const [blob] = filesBelow(path.join(dataDirectory, 'partitions', '1')).filter((file) =>
+    readFileSync(file).includes(value),
+  );
+  const intact = readFileSync(blob!);
+  const bytes = Buffer.from(intact);
+  bytes.write('R', bytes.indexOf(value));
+  writeFileSync(blob!, bytes);
+  return () => writeFileSync(blob!, intact);
+}
+
+test('a corrupt leader is kept while it has the last copy of another batch', { timeout: 4 * patienceMs }, async () => {
+  const cluster = await ClusterHosts.make({ ...settingsWith(await temporaryDirectory()), partitions: 1 });
+  await cluster.start();
+  const client = cluster.client({ ...patient, codec: 'none' });
+  const values = { one: 'one '.repeat(9000), two: 'two '.repeat(9000) };
+  for (const [name, value] of Object.entries(values)) {
+    await expect.poll(() => client.streams.create(name, { ifNotExists: true })).toBeDefined();
+    await client.append(name, [value], { producer: { id: 'p', firstRecordNumber: 0 } });
+  }
+  await until(client, 'all is persisted', ({ replicas }) =>
+    replicas.every((one) => one.persistedLsn === one.commitLsn),
+  );
+  const leader = await cluster.leaderOf(1, client);
+  const { replicaId } = replicaOn((await client.cluster.partitions())[0]!, leader)!;
+  const others = [1, 2, 3].filter((id) => id !== leader);
+  const [repair] = others.map((id) => rot(cluster.node(id).dataDirectory, values.two));
+  rot(cluster.node(leader).dataDirectory, values.one);
+  await expect(textsOf(client, 'one')).rejects.toMatchObject({ reason: 'DATA_CORRUPT' });
+
+  // No read has met the followers' damage, so only the leader's request can have found it.
+  const corruptNodes = async (): Promise<number[]> =>
+    (await client.cluster.diagnose()).findings
+      .flatMap(({ code, nodes }) => (code === 'REPLICA_CORRUPT' ? nodes : []))
+      .sort();
+  await expect.poll(corruptNodes, { interval: 200 }).toEqual([1, 2, 3]);
+  expect(replicaOn((await client.cluster.partitions())[0]!, leader)).toMatchObject({ replicaId, role: 'leader' });
+  expect(await textsOf(client, 'two')).toEqual([values.two]);
+
+  repair!();
+  await until(
+    client,
+    'the replica is rebuilt',
+    (partition) => (replicaOn(partition, leader)?.replicaId ?? 0) > replicaId,
+  );
+  for (const [name, value] of Object.entries(values)) await expect.poll(() => textsOf(client, name)).toEqual([value]);
+});
+
 test(
   'a corrupt leader is rebuilt once the others can do without it, and a segment is given up once all have answered',
   { timeout: 4 * patienceMs },
@@ -45,12 +94,7 @@ test(
     const leader = await cluster.leaderOf(1, client);
     const away = cluster.node((leader % 3) + 1);
     await away.process.kill();
-    const [blob] = filesBelow(path.join(cluster.node(leader).dataDirectory, 'partitions', '1')).filter((file) =>
-      readFileSync(file).includes(large),
-    );
-    const bytes = readFileSync(blob!);
-    bytes.write('R', bytes.indexOf(large));
-    writeFileSync(blob!, bytes);
+    rot(cluster.node(leader).dataDirectory, large);
     await expect(textsOf(client, 'tail')).rejects.toMatchObject({ reason: 'DATA_CORRUPT' });
     const { findings, partitions } = await client.cluster.diagnose();
     expect(findings).toContainEqual(

@@ -24,6 +24,7 @@ import type { ReplicaSegments } from '../segments/replica-segments.js';
 import { SegmentFiles, segmentsDirectory } from '../segments/segment-files.js';
 import { isSegmentRequest } from '../segments/segment-messages.js';
 import { CorruptionHandover } from './corruption-handover.js';
+import { answerVerifyRequest, isVerifyRequest } from './intact-peer.js';
 import { ReplicaAssembly } from './replica-assembly.js';
 import { pastState, type PastStateRequest } from './replica-history.js';
 import type { ReplicaParts } from './replica-options.js';
@@ -364,6 +365,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
    * do
    */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
+    if (isVerifyRequest(request)) return answerVerifyRequest(this, request, signal);
     if (isSegmentRequest(request)) return this.segments.answer(request, signal);
     return this.#components.snapshots.answerPeer(from, request, signal);
   }
@@ -413,6 +415,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
 
   /** See `ReplicaLifecycle.stop`. */
   stop(options: { readonly flush: boolean } = { flush: true }): Promise<void> {
+    this.#corruptionHandover.cancel();
     return this.#components.lifecycle.stop(options);
   }
 

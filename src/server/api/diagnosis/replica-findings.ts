@@ -44,7 +44,7 @@ function troubleOf(replica: Replica, partition: Partition, node: string): Troubl
       what: ` is corrupt: ${replica.corruption}`,
       action:
         replica === leader
-          ? 'It hands over and is rebuilt as soon as the other replicas are a majority without it.'
+          ? 'It hands over and is rebuilt as soon as the other replicas are a majority without it, and one of them has verified its data.'
           : `\`logboom partition transfer-leader ${partition.id} --to ${replica.nodeId}\` has it rebuilt from the others.`,
       details: { cause: replica.corruption },
     };
