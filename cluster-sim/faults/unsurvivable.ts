@@ -39,7 +39,9 @@ export function loseForGood(parts: LossParts): string | undefined {
   const random = cluster.random('losses');
   const partitionId = random.integer(1, cluster.plan.partitions);
   const losses = [loseRecord, loseLogs, loseMajority, ...(cluster.segments === undefined ? [] : [loseSegment])];
-  for (const loss of random.shuffled(losses)) {
+  // Most lost segments are rebuilt, so this loss must be frequent for a range of seeds to meet one that is not.
+  const first = cluster.plan.profile === 'sealing' && random.chance(0.5) ? [loseSegment] : [];
+  for (const loss of [...first, ...random.shuffled(losses)]) {
     const missing = loss(parts, partitionId);
     if (missing !== impossible) return missing;
   }
