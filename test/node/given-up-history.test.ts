@@ -209,6 +209,8 @@ test('a move ends with a copy that lacks the newest snapshot, also before any se
   const directory = await temporaryDirectory();
   const [repository, moved] = [`${directory}/repository`, `${directory}/moved`];
   const before = await start(directory, repository);
+  // A new cluster pins its repository within a second, which is longer than this node lives.
+  await before.client.cluster.adoptRepository({ allowEmpty: true });
   await before.snapshot();
   await cp(repository, moved, { recursive: true, filter: (name) => !/repository\.json|\.staging|probe/.test(name) });
   const { archivedLsn } = await before.snapshot();

@@ -24,6 +24,8 @@ const flagsFor = (repository: string): string[] => [
   '--sealing-interval-ms=20',
   '--state-store-flush-age-ms=100',
   '--retention-check-interval-ms=100',
+  '--trim-delay-ms=0',
+  '--trim-margin-entries=0',
 ];
 
 /** A stopped node that has given up its four segments. */
@@ -39,6 +41,9 @@ async function history() {
   expect(await snapshot(node)).toMatchObject({ code: 0 });
   await expect.poll(() => filesOf(node), patience).toEqual([]);
   expect(await verified()).toMatchObject({ segments: 4, damaged: [] });
+  // The log must not have the records, or it would rebuild a lost segment. The trim point is stored with the next write.
+  expect(await command(node, 'trim', '1')).toMatchObject({ code: 0 });
+  await node.call('createStream', { name: 'other' });
   await node.stop();
   const [cluster] = await clustersIn(repository);
   const segments = `${repository}/${cluster}/1/segments`;
