@@ -20,7 +20,8 @@ import { decodeTailToken } from '../../query/fan-out/tail-token.js';
 import { formatQuery } from '../../query/logql/format.js';
 import type { ErasureSearch } from '../common/ports.js';
 import { Found, Others, type HitSink } from './hits.js';
-import { isMisreadByOlderNodes, missingTopicsOf, textSearchOf } from './queries.js';
+import { missingTopicsOf } from './missing-topics.js';
+import { isMisreadByOlderNodes, textSearchOf } from './queries.js';
 
 type Search = (query: string, hits: HitSink) => Promise<string>;
 
@@ -43,8 +44,8 @@ export function nodeSearch(parts: QueryParts, pass: PassSharing): ErasureSearch 
       if (query?.type === 'log') requireExactNodes(parts, query);
       const search: Search = (text, hits) => readPages(parts, pass, { ...request, query: text }, context, hits);
       const ends = decodeTailToken(await search(inErasureMode(request.query), found));
-      const searched = new Set(ends.map(({ stream }) => topicOfStream(stream)));
-      const missingTopics = query?.type === 'log' ? missingTopicsOf(query, request.topics, searched) : [];
+      const topics = { named: request.topics, searched: [...new Set(ends.map(({ stream }) => topicOfStream(stream)))] };
+      const missingTopics = query?.type === 'log' ? await missingTopicsOf(parts, query, topics, context.signal) : [];
       const matches = { ...found.within(ends), missingTopics };
       const wider = query?.type === 'log' ? textSearchOf(query) : undefined;
       if (wider === undefined) return matches;

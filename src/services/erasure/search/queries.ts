@@ -1,6 +1,4 @@
 /** What an erasure derives from its log query. */
-import { FormatError } from '../../../lib/parsers/common/fields.js';
-import { UserRegexp } from '../../../lib/parsers/pattern.js';
 import type { LabelFilter, LogQuery, Stage } from '../../query/common/syntax.js';
 import { isErrorLabel } from '../../query/pipeline/stage.js';
 
@@ -43,38 +41,6 @@ function requiredTexts(filter: LabelFilter): string[][] {
 
 const isEquality = (filter: LabelFilter): filter is LabelFilter & { readonly type: 'text' } =>
   filter.type === 'text' && filter.operator === '=' && filter.value !== '';
-
-/** Returns the names and patterns, of `topics` or of the selector, that fit none of the searched topics. */
-export function missingTopicsOf(
-  { selector }: LogQuery,
-  topics: readonly string[],
-  searched: ReadonlySet<string>,
-): string[] {
-  const matchers = selector.filter(({ name }) => name === 'topic');
-  // A selector leaves topics out of the search, so those of `topics` may exist without being searched.
-  const names =
-    matchers.length === 0 ? topics : matchers.filter(({ operator }) => operator === '=').map(({ value }) => value);
-  const patterns = matchers
-    .filter(({ operator }) => operator === '=~')
-    // One name of a list may be mistyped while the others match. A list that `topics` narrows is meant to be wider.
-    .flatMap(({ value }) => (topics.length === 0 && /^[\w.*+|-]+$/.test(value) ? value.split('|') : [value]));
-  const missing = [
-    ...names.filter((name) => !searched.has(name)),
-    ...patterns.filter((pattern) => !mayMatchAny(pattern, searched)),
-  ];
-  return [...new Set(missing)].filter((name) => name !== '');
-}
-
-function mayMatchAny(pattern: string, topics: ReadonlySet<string>): boolean {
-  try {
-    const whole = new UserRegexp(`^(?:${pattern})$`);
-    return [...topics].some((topic) => whole.test(topic));
-  } catch (error) {
-    // A query may have a larger pattern than this class takes.
-    if (error instanceof FormatError) return true;
-    throw error;
-  }
-}
 
 /** When one of these stages fails, later filters see what it was to replace. */
 const rewriters: readonly Stage['type'][] = ['line-format', 'label-format', 'unpack'];
