@@ -15,6 +15,11 @@ async function textsOf(client: LogboomClient, stream: string): Promise<string[]>
   return texts;
 }
 
+/** Leaderships would otherwise be balanced ten seconds after the start, and the damaged replica would no longer lead. */
+async function keepLeaders(client: LogboomClient): Promise<void> {
+  await expect.poll(() => client.cluster.setSetting('leader-return-delay-ms', '3600000').then(() => true)).toBe(true);
+}
+
 function filesBelow(directory: string): string[] {
   const entries = readdirSync(directory, { recursive: true, withFileTypes: true });
   return entries.filter((entry) => entry.isFile()).map((entry) => path.join(entry.parentPath, entry.name));
@@ -36,6 +41,7 @@ test('a corrupt leader is kept while it has the last copy of another batch', { t
   const cluster = await ClusterHosts.make({ ...settingsWith(await temporaryDirectory()), partitions: 1 });
   await cluster.start();
   const client = cluster.client({ ...patient, codec: 'none' });
+  await keepLeaders(client);
   const values = { one: 'one '.repeat(9000), two: 'two '.repeat(9000) };
   for (const [name, value] of Object.entries(values)) {
     await expect.poll(() => client.streams.create(name, { ifNotExists: true })).toBeDefined();
@@ -83,6 +89,7 @@ test(
     });
     await cluster.start();
     const client = cluster.client({ ...patient, codec: 'none' });
+    await keepLeaders(client);
     for (const name of ['tail', 'sealed'])
       await expect.poll(() => client.streams.create(name, { ifNotExists: true })).toBeDefined();
     const large = 'rotten '.repeat(5000);
