@@ -21,7 +21,7 @@ async function start(settings: object = {}) {
 }
 
 test('the commands say what a change of the limits means, and show where the history is', async () => {
-  const { client, run, repository, files } = await start();
+  const { client, run, repository, files } = await start({ trim: { delayMs: 0, marginEntries: 0 } });
   await run('topic create web --retention-age 30d');
   for (let batch = 0; batch < 6; batch++)
     await client.append(
@@ -53,6 +53,10 @@ test('the commands say what a change of the limits means, and show where the his
     expect(replica?.sealing).toMatchObject({ localBytes: 0, remoteBytes: diskBytes, tieredStreams: 1 });
   });
   expect(await run('status')).toMatchObject({ code: 0 });
+
+  // The log must not have the records, or it would rebuild the segments. The trim point is stored with the next write.
+  await eventually(async () => expect((await client.cluster.trim(1)).trimPoint).toBeGreaterThan(0));
+  await run('topic create other');
 
   const objects = readdirSync(repository, { recursive: true, encoding: 'utf8' }).filter((name) =>
     name.includes('/segments/'),

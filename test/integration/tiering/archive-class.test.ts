@@ -36,7 +36,8 @@ test('such an object is stored again from the disk, and without a file it is a f
   const directory = temporaryDirectory();
   const repository = path.join(directory, 'repository');
   const sealing = { segmentBatches: 2, intervalMs: 20 };
-  const settings = { ...restlessSettings, partitions: 1, sealing, snapshots: { repository } };
+  const trim = { delayMs: 0, marginEntries: 0 };
+  const settings = { ...restlessSettings, partitions: 1, sealing, trim, snapshots: { repository } };
   const { node, client } = await startLocalNode(path.join(directory, 'data'), settings);
   const run = (line: string) => runHere(line.split(' '), { env: { LOGBOOM_ADDRESS: node.addresses.grpc } });
   const objectsIn = (folder: string): string[] =>
@@ -60,6 +61,9 @@ test('such an object is stored again from the disk, and without a file it is a f
     await snapshot();
     expect(readdirSync(path.join(directory, 'data', 'partitions', '1.segments'))).toEqual([]);
   });
+  // The log must not have the records, or the segment would be rebuilt from it.
+  await eventually(async () => expect((await client.cluster.trim(1)).trimPoint).toBeGreaterThan(0));
+  await snapshot();
   moved.add(segment);
   await eventually(async () => {
     await snapshot();
