@@ -13,6 +13,7 @@ import { getProducer } from '../../../src/core/streams/index.js';
 import { keyStreamId } from '../../../src/core/streams/format/keys.js';
 import { MemoryTransaction } from '../streams/support/memory-store.js';
 import { TestPartition } from '../streams/support/partition.js';
+import { tools } from '../streams/support/records.js';
 import { SealedPartition } from '../streams/support/sealed-partition.js';
 import { ManualClock } from '../../support/manual-clock.js';
 
@@ -63,7 +64,11 @@ function makeTask(producerIdleMs = 1000, more: Partial<RetentionTaskOptions> = {
       getRecords: (lsns) => store.getRecords(lsns),
       deletePhysically: async (deletion) => store.deletePhysically(deletion),
     },
-    segments: { reads: (partition as SealedPartition).history?.sealed?.files, files: { has: () => true } } as never,
+    segments: {
+      reads: (partition as SealedPartition).history?.sealed?.files,
+      files: { has: () => true },
+      batchTools: tools,
+    } as never,
     propose: async (command) => {
       if (failNext) throw failNext;
       const [result] = partition.applyEntries([command]);

@@ -160,6 +160,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'trim.bootstrapHoldMs': ['1h', 3_600_000],
   'snapshots.repository': ['/var/lib/snapshots', '/var/lib/snapshots'],
   'snapshots.automatic': ['false', false],
+  'snapshots.throttle': ['false', false],
   'snapshots.logBytes': ['64MiB', 64 * mib],
   'snapshots.maxAgeMs': ['10m', 600_000],
   'snapshots.keep': ['5', 5],

@@ -90,7 +90,7 @@ export class SealedPartition extends TestPartition {
     };
     const draft = { add: (added: TailBatch[]) => batches.push(...added) };
     const parts = { replica: { reader: this.store }, environment: tools };
-    const { facts } = await loadSegmentRange(parts as never, bounds, draft as never, new AbortController().signal);
+    const { facts } = await loadSegmentRange(parts, bounds, draft as never, new AbortController().signal);
     this.files.set(id, batches);
     const file = { id, sha256: id.toString(16).padStart(64, '0'), fileBytes: 1 };
     return {

@@ -7,7 +7,7 @@ test('a stop waited for a snapshot that somebody had asked for, and for a reposi
   const methods = new SnapshotMethods({
     replicaOf: () =>
       ({ snapshot: never, trim: never, status: {} }) as unknown as ReturnType<SnapshotParts['replicaOf']>,
-    repository: { archive: () => ({ manifests: never }) } as unknown as SnapshotParts['repository'],
+    repository: { readable: () => ({ manifests: never }) } as unknown as SnapshotParts['repository'],
   });
   const stop = new AbortController();
   const calls = [

@@ -177,7 +177,7 @@ export class SealedBench {
     const range = { streamId: stream.id, fromSeq: this.sealed.at(-1)?.toSeq ?? stream.firstSeq, toSeq: stream.nextSeq };
     const bounds = { ...range, weightMax: Infinity, batchesMax, spanMsMax: Infinity };
     const { facts } = await loadSegmentRange(
-      { replica: { reader: partition.store }, environment: batchTools } as never,
+      { replica: { reader: partition.store }, environment: batchTools },
       { ...bounds, marks: stream.erasures.marks },
       draft,
       signal,
