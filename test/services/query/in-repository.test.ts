@@ -19,6 +19,9 @@ async function startTiered(...more: string[]): Promise<{ node: TestNode; reposit
     '--partitions=1',
     `--snapshots-repository=${repository}`,
     '--snapshots-automatic=false',
+    '--retention-check-interval-ms=100',
+    '--trim-delay-ms=0',
+    '--trim-margin-entries=0',
     '--sealing-tail-batches=0',
     '--sealing-interval-ms=10',
     '--state-store-flush-age-ms=100',
@@ -49,7 +52,15 @@ async function leaveDisk(node: TestNode, topics: readonly string[]): Promise<voi
       return [await metricOf(node, 'logboom_sealing_remote_bytes'), ...(await Promise.all(left))].map(Math.sign);
     })
     .toEqual([1, 0, 0]);
+  // The log would rebuild a lost object. Its trim point is stored with the next write.
+  const { archivedLsn } = await client.cluster.createSnapshot(1);
+  await expect.poll(async () => (await client.cluster.trim(1)).trimPoint).toBe(archivedLsn);
+  await client.topics.update(topics[0]!, { localBytes: 2 });
 }
+
+/** Resolves when the state store has deleted its batches, so that neither it nor a snapshot can rebuild a lost object. */
+const released = (node: TestNode, batches: number): Promise<void> =>
+  expect.poll(() => metricOf(node, 'logboom_retention_deleted_batches_total')).toBeGreaterThanOrEqual(batches);
 
 test('search answers random queries as the naive evaluator does, and SQL as it did from the disk', async () => {
   const { node } = await startTiered('--sealing-segment-batches=7');
@@ -87,6 +98,7 @@ test('an object that is removed or damaged is an error or a gap that names its s
   await client.topics.create('web');
   const lines = Array.from({ length: 200 }, (_, seq) => `request ${seq} was served. `.repeat(8));
   for (let seq = 0; seq < lines.length; seq += 50) await node.append('web', lines.slice(seq, seq + 50));
+  await released(node, 4);
   await leaveDisk(node, ['web']);
   const objects = objectsIn(repository);
   rmSync(objects[1]!);
@@ -134,6 +146,7 @@ test('the command line names all seqs of lost objects that follow each other, an
   await clientOf(node).topics.create('web');
   const lines = Array.from({ length: 50 }, (_, at) => `request ${at} was served. `.repeat(8));
   for (let count = 0; count < 4; count++) await node.append('web', lines);
+  await released(node, 4);
   await leaveDisk(node, ['web']);
   for (const object of objectsIn(repository).slice(1, 3)) rmSync(object);
   const errorsOf = async (...words: string[]): Promise<string> =>
