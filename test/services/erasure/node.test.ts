@@ -94,9 +94,10 @@ test('it takes only the id that was asked for, and counts the other records with
   const ids = ['1790000000000000001', '1790000000000000002', '"guest"', '"a&b"', '"a\\u0026b"'];
   const lines = [...ids.map((id) => `{"id":${id}}`), 'not JSON'];
   await append(call, 'web', lines);
-  const ask = (query: string): Promise<Response> =>
+  const ask = (query: string, headers = {}): Promise<Response> =>
     fetch(`${node.addresses.api}/loki/api/v1/delete`, {
       method: 'POST',
+      headers,
       body: new URLSearchParams({ query, start: '0' }),
     });
   expect((await ask('{topic="web"} | json | id = 1790000000000000001 # why')).status).toBe(204);
@@ -106,7 +107,12 @@ test('it takes only the id that was asked for, and counts the other records with
   expect(await preview('{} | json | id = "JSON"')).toMatchObject({ records: 0, others: { records: 1 } });
   expect((await ask('{} |= "a&b"')).headers.get('warning')).toContain('stay: 1.');
   const mistyped = await ask('{topic="wbe"}');
-  expect([mistyped.status, mistyped.headers.get('warning')]).toEqual([204, expect.stringContaining('no topic wbe')]);
+  expect([mistyped.status, await mistyped.text()]).toEqual([404, expect.stringContaining('no topic wbe')]);
+  const tenant = await ask('{} |= "not JSON"', { 'x-scope-orgid': 'fake' });
+  expect([tenant.status, await tenant.text()]).toEqual([404, expect.stringContaining('no topic fake')]);
+  await append(call, 'web', ['spare']);
+  const partly = await ask('{topic=~"web|wbe"} |= "spare"');
+  expect([partly.status, partly.headers.get('warning')]).toEqual([204, expect.stringContaining('no topic wbe')]);
 
   await append(call, 'web', new Array<string>(1200).fill('many'));
   expect(await preview('{} |= "many" != "any"')).toMatchObject({ others: { records: 1000, isIncomplete: true } });

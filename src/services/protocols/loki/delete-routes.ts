@@ -30,6 +30,8 @@ export function deleteRoutes({ api, environment }: ListenerParts): HttpRoute[] {
       { query, ...request.tenants, ...range },
       exchange.context,
     );
+    // Few callers read a `Warning`, so a deletion that has missed its topics altogether is an error.
+    if (missingTopics.length > 0 && erasure?.records === 0) throw nothingErased(missingTopics);
     const warnings = [...missingTopics.slice(0, 10).map(missingWarningOf), ...(others ? [warningOf(others)] : [])];
     exchange.send(204, undefined, {
       'x-delete-request-id': erasure?.id,
@@ -70,6 +72,14 @@ async function understoodParameters(exchange: Exchange): Promise<URLSearchParams
   // A script whose variable is not set would erase up to the newest record.
   if (known.text('end') === '') throw badParameter('end', 'is empty; leave it out to erase up to the newest record');
   return parameters;
+}
+
+function nothingErased(missingTopics: readonly string[]): LogboomError {
+  return new LogboomError(
+    'STREAM_NOT_FOUND',
+    `There is no topic ${missingTopics.slice(0, 10).join(' or ')}, and nothing was erased. Check the selector, and X-Scope-OrgID, ` +
+      'which names a topic: without that header, all topics are searched.',
+  );
 }
 
 /** A header takes only ASCII, and the name comes from the query. */
