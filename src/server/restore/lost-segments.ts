@@ -91,7 +91,7 @@ export async function lostRecordsOf(
   );
 }
 
-/** For a dry run, which reads no segment: returns the records whose objects are missing or have the wrong size. */
+/** Returns the records whose objects are missing or have the wrong size. A dry run uses it, since it reads no segment. */
 export async function foreseeLosses(
   repository: SnapshotRepository,
   plan: RestorePlan,

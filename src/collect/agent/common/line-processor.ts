@@ -18,7 +18,7 @@ export interface SourceLine {
 
 /** Describes a line that its source has cut. */
 export interface LineCut {
-  /** It continues the previous line. If it is empty, only the line feed had been missing. */
+  /** Whether this text continues the previous line. An empty rest means that only the line feed was missing. */
   readonly isRest: boolean;
   /** Its line feed has not come. */
   readonly isUnfinished: boolean;

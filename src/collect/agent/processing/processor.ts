@@ -291,7 +291,7 @@ export class SourceProcessor implements LineProcessor {
     };
   }
 
-  /** Of a state that cannot be read, this keeps what shows where its records end, and adds a step that reports the loss. */
+  /** If the state is unreadable, only its record boundaries are kept, and a step in `steps` reports the loss. */
   #decode(bytes: Buffer, steps: ((out: RecordOutput) => void)[]): ProcessorState {
     const { labels, format } = this.#options;
     const { configuration, redactor, stateKey } = this.#plan;

@@ -14,7 +14,7 @@ import { otherVoters, unfitnessOf } from '../consensus/successors.js';
 import { IntactPeer } from './intact-peer.js';
 import type { ReplicaComponents } from './replica-components.js';
 
-/** For this long, the others' having stored the entry proves that they run. */
+/** A follower that has stored the empty entry counts as running for this long after its proposal. */
 const proofMs = 10_000;
 const transferMs = 5000;
 

@@ -21,7 +21,7 @@ const verifyKind = 7;
 const askLimits = { timeoutMs: 3_600_000, answerBytesMax: 2 ** 16 };
 /** Each request has the other replica read its whole partition. */
 const retry = { minMs: 1000, maxMs: 600_000 };
-/** For this long, a verification counts as current. */
+/** A verification expires after this time, because the other replica's disk may fail too. */
 const verifiedForMs = 60_000;
 
 export const isVerifyRequest = (bytes: Uint8Array): boolean => bytes[1] === verifyKind;

@@ -44,7 +44,7 @@ export class Removal {
   absent: readonly NodeId[] = [];
   /** Whether all nodes except the absent ones were done in the last round. */
   awaitsOnlyAbsent = false;
-  /** For each partition, a sentence on what its bucket still keeps, or ''. */
+  /** Each partition maps to a sentence that names what its bucket still keeps, or to '' if it keeps nothing. */
   readonly #remains = new Map<PartitionId, string>();
   readonly #partitions: Set<PartitionId>;
   readonly #parts: ErasureStepParts;
