@@ -1,6 +1,6 @@
 /**
  * Builds the file of a sealed segment again, as a last resort: from the state store, which keeps the batches until the replica has
- * had the file, or else from the log. The result counts only if it has the sealed hash, which another software version may not give.
+ * had the file, or else from the log. The result counts only if it has the sealed hash, which an older software version may not give.
  */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { sleep } from '../../lib/base/ports/clock.js';
@@ -59,7 +59,8 @@ export class SegmentRebuilds {
     const { machine, segments } = replica;
     const stream = machine.streamById(segment.streamId);
     if (stream === undefined) return undefined;
-    const draft = segments.codec.draft({ topic: topicOfStream(stream.name), blockBytes: segment.search?.blockBytes });
+    const { blockBytes, version: searchVersion } = segment.search ?? {};
+    const draft = segments.codec.draft({ topic: topicOfStream(stream.name), blockBytes, searchVersion });
     const marks = stream.erasures.marks.filter(({ lsn }) => lsn < segment.id);
     const bounds = { ...segment, weightMax: Infinity, batchesMax: Infinity, spanMsMax: Infinity, marks };
     await loadSegmentRange({ replica: { reader }, environment }, bounds, draft, signal);

@@ -77,6 +77,8 @@ export interface SegmentLayout {
   readonly topic: string;
   /** Undefined requests a plain file, which holds the unchanged payloads and no searchable columns. */
   readonly blockBytes: number | undefined;
+  /** The `version` of the search facts, to build an existing file again. The newest by default. */
+  readonly searchVersion?: number | undefined;
 }
 
 export interface BuiltSegment {

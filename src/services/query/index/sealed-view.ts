@@ -12,7 +12,7 @@ import type { SearchFacts } from '../../../lib/base/ports/segment-codec.js';
 import { allTime, type SeqRange } from '../common/records.js';
 import type { SearchSegment } from '../common/segments.js';
 import { overlap, overlaps, recordsIn } from '../common/spans.js';
-import { derivedVersion } from '../segment/directory.js';
+import { isKnownDerivedVersion } from '../segment/directory.js';
 
 export interface SealedView {
   /** The searchable segments, in seq order. */
@@ -121,7 +121,7 @@ function localSeqOf(
 /** A sealed file has the append times as they were stored, and a record without a time of its own is searched by that one. */
 function isSearchable({ search, fromSeq, appendTimeMsMax }: SealedSegment, { timeResets }: StreamView): boolean {
   const isReset = timeResets.some(({ belowSeq, timeMs }) => belowSeq > fromSeq && timeMs < appendTimeMsMax);
-  return search?.version === derivedVersion && !isReset;
+  return search !== undefined && isKnownDerivedVersion(search.version) && !isReset;
 }
 
 /** The times of a lost segment decide which queries report it. Without columns, only the time of its last append is known. */

@@ -11,7 +11,7 @@ import {
 } from '../../../lib/base/ports/segment-codec.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
 import type { StoredBatch, WholeBatch } from '../segment/batch-facts.js';
-import { derivedVersion } from '../segment/directory.js';
+import { derivedVersion, isKnownDerivedVersion } from '../segment/directory.js';
 import { encodeSegment, looksMostlyRandom } from '../segment/encode.js';
 import { bytesInMemory, PartFile } from '../segment/part-file.js';
 import { unreadable } from '../segment/part.js';
@@ -56,19 +56,19 @@ export function buildSealed(
 /** Returns undefined if the batches do not suit columns. */
 function withColumns(
   batches: readonly SealedBatch[],
-  { topic, blockBytes }: SegmentLayout,
+  { topic, blockBytes, searchVersion: version = derivedVersion }: SegmentLayout,
   name: string,
   scratch: ByteBuffer | undefined,
 ): BuiltSegment | undefined {
-  if (blockBytes === undefined || looksMostlyRandom(batches)) return undefined;
+  if (blockBytes === undefined || !isKnownDerivedVersion(version) || looksMostlyRandom(batches)) return undefined;
   try {
-    const options = { topic, blockBytes, textlessWeightMin: Infinity, nameOf: () => name };
+    const options = { topic, blockBytes, derivedVersion: version, textlessWeightMin: Infinity, nameOf: () => name };
     const { bytes, facts } = encodeSegment(batches, options);
     // The buffer is zeroed, so that old contents cannot pass the check where the decoder writes nothing.
     scratch?.written.fill(0);
     requireBatches(bytes, batches, name, scratch);
     const { blockCount, weight, minNanos, maxNanos } = facts;
-    return { bytes, search: { version: derivedVersion, blockBytes, blockCount, weight, minNanos, maxNanos } };
+    return { bytes, search: { version, blockBytes, blockCount, weight, minNanos, maxNanos } };
   } catch (error) {
     const isMalformed = error instanceof ProtobufError || isLogboomError(error, 'DATA_CORRUPT');
     if (isMalformed || error instanceof SegmentUnreadable) return undefined;

@@ -14,7 +14,12 @@ export const formatVersion = 3;
  * The version of the derived parts. It changes with the filters, and with the rules for a record's event time, level or
  * fields.
  */
-export const derivedVersion = 1;
+export const derivedVersion = 2;
+/**
+ * Sealed files keep the version that they were built with, so an earlier one stays searchable. It can also still be
+ * written, because a lost file is only accepted from a rebuild that gives the same bytes.
+ */
+export const isKnownDerivedVersion = (version: number): boolean => version >= 1 && version <= derivedVersion;
 /** The trailer holds the size and the checksum of the directory, the version and the magic number. */
 export const trailerBytes = 16;
 
@@ -88,6 +93,7 @@ export interface Contents extends SeqRange {
 
 /** The whole directory, including the parts that were derived for searches. */
 export interface Directory extends Contents {
+  readonly derivedVersion: number;
   readonly summary: Part;
   readonly groups: readonly RowGroup[];
   readonly stripes: readonly Part[];
@@ -96,7 +102,7 @@ export interface Directory extends Contents {
 export function writeDirectory(out: PartWriter, directory: Contents | Directory): void {
   writeContents(out, directory);
   if (!('summary' in directory)) return out.number(0);
-  out.number(derivedVersion);
+  out.number(directory.derivedVersion);
   out.part(directory.summary);
   for (const stripe of directory.stripes) out.part(stripe);
   for (const { blocks, parts } of directory.groups) {
@@ -179,17 +185,18 @@ function readBlock(input: PartReader, { fromSeq, toSeq }: SeqRange): StoredBlock
   };
 }
 
-/** @throws SegmentUnreadable, also for a plain file, and for one with another `derivedVersion` */
+/** @throws SegmentUnreadable, also for a plain file, and for one with an unknown derived version */
 export function readDirectory(input: PartReader): Directory {
   const contents = readContents(input);
-  if (input.number() !== derivedVersion) throw unreadable('it has nothing that this version can search by');
+  const version = input.number();
+  if (!isKnownDerivedVersion(version)) throw unreadable('it has nothing that this version can search by');
   const summary = input.part();
   const stripes = Array.from({ length: stripeCount }, () => input.part());
   const groups = contents.groups.map(({ parts, blocks }) => ({
     parts: { ...parts, fields: input.part() },
     blocks: blocks.map((block) => withFacts(block, input)),
   }));
-  return { ...contents, summary, groups, stripes };
+  return { ...contents, derivedVersion: version, summary, groups, stripes };
 }
 
 const probesMax = 32;

@@ -5,7 +5,7 @@ import { stripeCount, type BloomFilter } from '../filter/bloom.js';
 import { looksRandom } from '../filter/looks-random.js';
 import type { WholeBatch } from './batch-facts.js';
 import { writeHeaders, writeSpans } from './batch-table.js';
-import { nanosOf, spanOf } from './directory.js';
+import { derivedVersion as newestVersion, nanosOf, spanOf } from './directory.js';
 import { writeErased } from './erased-list.js';
 import { otherFields } from './field-list.js';
 import { SegmentFileWriter } from './file-writer.js';
@@ -21,6 +21,8 @@ export type SegmentFacts = Omit<SearchSegment, 'path'>;
 export interface EncodeOptions {
   readonly topic: string;
   readonly blockBytes: number;
+  /** The newest by default. */
+  readonly derivedVersion?: number;
   /** From this weight on, a segment whose values mostly look random is written without them. */
   readonly textlessWeightMin: number;
   /** The file has its own name in it, so that it is not taken for another. */
@@ -33,7 +35,7 @@ export interface EncodeOptions {
  */
 export function encodeSegment(
   batches: readonly WholeBatch[],
-  { topic, blockBytes, textlessWeightMin, nameOf }: EncodeOptions,
+  { topic, blockBytes, derivedVersion = newestVersion, textlessWeightMin, nameOf }: EncodeOptions,
 ): { readonly facts: SegmentFacts; readonly name: string; readonly bytes: Buffer } {
   const weight = sum(batches, ({ facts }) => weightOf(facts));
   const hasText = weight < textlessWeightMin || !looksMostlyRandom(batches);
@@ -53,6 +55,7 @@ export function encodeSegment(
     topic,
     fromSeq,
     hasText,
+    derivedVersion,
     filters: [],
     attributeNames,
     text: new PartWriter(2 ** 16),
@@ -82,7 +85,7 @@ export function encodeSegment(
     summary: file.store((out) => writeSummary(out, rows, order, listed)),
     stripes: storeStripes(file, draft.filters),
   };
-  return { facts, name, bytes: file.finish({ ...facts, ...parts, name, groups, packs: [] }) };
+  return { facts, name, bytes: file.finish({ ...facts, ...parts, name, derivedVersion, groups, packs: [] }) };
 }
 
 export const looksMostlyRandom = (batches: readonly WholeBatch[]): boolean =>

@@ -23,6 +23,7 @@ export interface SegmentWriteState {
   readonly topic: string;
   readonly fromSeq: number;
   readonly hasText: boolean;
+  readonly derivedVersion: number;
   /** The filters of the blocks written so far. */
   readonly filters: BloomFilter[];
   /** The attribute names of the groups written so far. The set includes `otherFields` if a group has too many to list. */

@@ -96,6 +96,15 @@ it('holds records of every kind in columns, and reads them as version 3 wrote th
     expect(essenceOf(await readAll(codecOver(file)))).toEqual(essenceOf(variedBatches));
 });
 
+it.each([
+  ['columns-v3', sampleBatches, 256],
+  ['varied-v3', variedBatches, 1024],
+])('builds %s again byte for byte with derived version 1, as a lost file needs', async (name, stored, blockBytes) => {
+  const { bytes, search } = await seal(stored, blockBytes, codecOver(), 1);
+  expect(search?.version).toBe(1);
+  expect(Buffer.compare(bytes, golden(name))).toBe(0);
+});
+
 it('gives its batches back whatever another version has derived from them', async () => {
   const { bytes } = await seal(sampleBatches, 256);
   const other = withDirectory(bytes, (input, directory) => {

@@ -23,8 +23,9 @@ export function seal(
   stored: readonly StoredBatch[],
   blockBytes: number | undefined,
   codec = codecOver(),
+  searchVersion?: number,
 ): Promise<BuiltSegment> {
-  const draft = codec.draft({ topic: 'web', blockBytes });
+  const draft = codec.draft({ topic: 'web', blockBytes, searchVersion });
   const batches = stored.map(({ facts, payload }) => ({ header: facts, payload }));
   draft.add(batches.slice(0, 1));
   draft.add(batches.slice(1));

@@ -119,12 +119,12 @@ describe('a segment file', () => {
     });
   });
 
-  it('is written as version 3 was', async () => {
-    const { path } = writeSample();
-    const hex = readFileSync(path)
-      .toString('hex')
-      .replaceAll(/.{128}/g, '$&\n');
-    await expect(`${basename(path)}\n${hex}\n`).toMatchFileSnapshot('golden/segment-v3.txt');
+  it('gives the same answers with derived version 1', () => {
+    const [name = '', ...hex] = readFileSync(new URL('golden/segment-v3.txt', import.meta.url), 'utf8').split('\n');
+    const old = parseDerivedFileName(folder, name)!;
+    writeFileSync(old.path, Buffer.from(hex.join(''), 'hex'));
+    expect(withSegmentFile(old, ({ directory }) => directory.derivedVersion)).toBe(1);
+    expect(answersOf(old)).toEqual(answersOf(writeSample()));
   });
 
   it('is not said to be of another version when it is cut', () => {
