@@ -1,10 +1,14 @@
 /** The rows of one block, each with its state in the search. A thread searches one block at a time. */
 import type { RecordView, SeqRange } from '../common/records.js';
 import { probeBuffer } from '../filter/byte-probe.js';
+import type { StageParser } from '../pipeline/parser.js';
 import { groupRowsMax, type Block, type GroupPart } from '../segment/directory.js';
+import type { FieldKind } from '../segment/field-list.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { RowView } from '../segment/row-view.js';
 import type { SegmentFile } from '../segment/segment-file.js';
+import type { Column } from '../segment/values.js';
+import { LineColumns } from './line-columns.js';
 import type { SegmentPeriod } from './period.js';
 
 export const rejected = 0;
@@ -29,6 +33,7 @@ export class BlockRows {
   readonly #firstRow: number;
   readonly #view = new RowView();
   #text: Buffer | undefined;
+  #lineColumns: LineColumns | undefined;
 
   constructor(file: SegmentFile, group: GroupReader, block: Block) {
     this.#file = file;
@@ -63,6 +68,49 @@ export class BlockRows {
   /** The offset at which `text` begins in the group's `bounds`. */
   get textStart(): number {
     return this.group.bounds[this.#firstRow] as number;
+  }
+
+  /**
+   * From now on, columns that the segment does not store are made from the block's bytes. A row that is rejected must
+   * stay so, because those columns omit it.
+   */
+  readLines(): void {
+    this.#lineColumns ??= new LineColumns(this);
+  }
+
+  get readsLines(): boolean {
+    return this.#lineColumns !== undefined;
+  }
+
+  /** Returns the same object for the same field, until `readLines` is called. */
+  column(kind: FieldKind, name: string): Column {
+    const stored = this.group.column(kind, name);
+    return this.#lineColumns === undefined ? stored : this.#lineColumns.completed(kind, name, stored);
+  }
+
+  /**
+   * Returns the parser's first non-empty value of the name in each stored line, or its failure under the error labels.
+   * The column is unknown until `readLines` is called.
+   */
+  parsedColumn(parser: StageParser, name: string): Column {
+    return this.#lineColumns?.parsed(parser, name);
+  }
+
+  mayHaveAttribute(name: string): boolean {
+    return this.group.mayHaveAttribute(name);
+  }
+
+  /** Visits the rows that are not rejected. */
+  eachRow(visit: (row: number, run: Run) => void): void {
+    const { states } = this;
+    for (const run of this.runs)
+      for (let row = run.from; row < run.to; row += 1) if (states[row] !== rejected) visit(row, run);
+  }
+
+  hasUnsureIn({ from, to }: Run): boolean {
+    const { states } = this;
+    for (let row = from; row < to; row += 1) if (states[row] === unsure) return true;
+    return false;
   }
 
   /** Marks the run's rows within the range and the period as passed, and rejects the others. */

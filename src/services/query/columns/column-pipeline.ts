@@ -63,7 +63,7 @@ export class ColumnPipeline {
 
   /** Returns every name that a row of the run may have after the last stage, or undefined if they cannot be listed. */
   allNames(group: GroupReader, run: Run): string[] | undefined {
-    const attributes = this.#hasParser ? undefined : group.attributeNames();
+    const attributes = this.#hasParser ? undefined : group.fieldNames('attributes');
     return attributes && [...run.labels.keys(), ...attributes, ...(this.#implied?.namesBeside(attributes) ?? [])];
   }
 
@@ -77,6 +77,7 @@ export class ColumnPipeline {
     });
   }
 
+  /** Applies the line filters, and then decides the unsure rows that remain by columns which are made from their bytes. */
   filterLines(rows: BlockRows): void {
     if (rows.runs.length === 0) return;
     for (const test of this.#lineTests) test.prepare(rows);
@@ -84,6 +85,13 @@ export class ColumnPipeline {
       test.apply(rows);
       rows.runs = rows.runs.filter((run) => rows.hasRowsIn(run));
     }
+    rows.readLines();
+    rows.runs = rows.runs.filter((run) => {
+      if (!rows.hasUnsureIn(run)) return true;
+      rows.change(run, unsure, passed);
+      for (const step of this.#steps) step(rows, run);
+      return rows.hasRowsIn(run);
+    });
   }
 
   /** Returns false if the stage cannot be evaluated on columns. */
@@ -104,7 +112,7 @@ export class ColumnPipeline {
       case 'logfmt':
         names = namesAfterParser(stage, { before: this.names, implied: this.#implied, isBehindDrop: this.#hasDrop });
         this.#hasParser = true;
-        this.#steps.push((rows, run) => leaveUnknown(rows, run, rows.group.column(stage.type, errorLabel)));
+        this.#steps.push((rows, run) => leaveUnknown(rows, run, rows.column(stage.type, errorLabel)));
         break;
       default:
         return false;

@@ -48,7 +48,7 @@ export class ColumnSamples {
     const { table, mayFail } = this.#collector;
     if (table.accumulator.ofAll === undefined) return rows.change(run, passed, unsure);
     const numbers = this.#unwrap?.apply(rows, run);
-    if (mayFail) leaveFailed(rows, run, this.#pipeline.names(rows.group, run, errorLabel));
+    if (mayFail) leaveFailed(rows, run, this.#pipeline.names(rows, run, errorLabel));
     const classes = this.#classify(rows, run);
     if (classes === undefined) return rows.change(run, passed, unsure);
     let period = this.#intervals.at(run.minMs, 0);
@@ -79,7 +79,7 @@ export class ColumnSamples {
     if (grouping.mode === 'without' && all === undefined) return undefined;
     const names =
       all === undefined ? grouping.names : [...new Set(all)].filter((name) => !grouping.names.includes(name));
-    const columns = names.map((name) => pipeline.names(rows.group, run, name));
+    const columns = names.map((name) => pipeline.names(rows, run, name));
     let ids: Uint16Array = oneClass;
     for (const column of columns) {
       if (column === undefined) return undefined;

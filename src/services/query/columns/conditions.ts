@@ -78,7 +78,7 @@ export function compileComparison(
     return comparisons[filter.operator](number, filter.value) ? verdicts.holds : verdicts.fails;
   };
   return (rows, run) => {
-    const column = resolver(rows.group, run, filter.name);
+    const column = resolver(rows, run, filter.name);
     if (typeof column !== 'object') {
       const verdict = column === undefined ? verdicts.unsure : verdictOf(column);
       if (verdict !== verdicts.holds) rows.change(run, open, fails(verdict) ? failed : unsure);

@@ -8,20 +8,21 @@ import type { Stage } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import type { ImpliedNames } from '../pipeline/implied.js';
 import { errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel } from '../pipeline/stage.js';
-import type { GroupReader, Run } from '../segment/group-reader.js';
+import type { Run } from '../segment/group-reader.js';
 import { firstCode, noCode, unknownCode, type Column, type ColumnValues } from '../segment/values.js';
+import type { BlockRows } from './block-rows.js';
 
 /** The column is valid for the rows of the run that have passed the stages so far. */
-export type ColumnResolver = (group: GroupReader, run: Run, name: string) => Column;
+export type ColumnResolver = (rows: BlockRows, run: Run, name: string) => Column;
 
 export function storedNames(implied: ImpliedNames | undefined): ColumnResolver {
-  return (group, { labels }, name) => {
+  return (rows, { labels }, name) => {
     if (isErrorLabel(name)) return '';
-    const stored = labels.get(name) ?? group.column('attributes', name);
+    const stored = labels.get(name) ?? rows.column('attributes', name);
     if (implied === undefined || name === detectedLevelLabel || isWhole(stored)) return stored;
     return firstOf(
       stored,
-      implied.ofSource(labels, name, (attribute) => group.mayHaveAttribute(attribute)),
+      implied.ofSource(labels, name, (attribute) => rows.mayHaveAttribute(attribute)),
     );
   };
 }
@@ -34,9 +35,9 @@ export function namesAfterDrop(
   if (labels.some((label) => typeof label !== 'string')) return undefined;
   const listed = new Set(labels);
   if (type === 'drop' && listed.has(errorLabel)) listed.add(errorDetailsLabel);
-  return (group, run, name) => {
+  return (rows, run, name) => {
     const isRemoved = type === 'drop' ? listed.has(name) : !listed.has(name) && !isErrorLabel(name);
-    return isRemoved ? '' : before(group, run, name);
+    return isRemoved ? '' : before(rows, run, name);
   };
 }
 
@@ -61,22 +62,22 @@ export function namesAfterParser(
   const keys = new Map(extractions.map(({ name, expression }) => [name, keyOf(expression)]));
   if (keys.size < extractions.length || [...keys.values()].some((key) => key === '' || isErrorLabel(key)))
     return undefined;
-  return (group, run, name) => {
-    const earlier = before(group, run, name);
+  return (rows, run, name) => {
+    const earlier = before(rows, run, name);
     if (isErrorLabel(name)) {
       if (type === 'logfmt' || isWhole(earlier)) return earlier;
-      return name === errorLabel ? firstOf(earlier, group.column(type, name)) : undefined;
+      return name === errorLabel ? firstOf(earlier, rows.column(type, name)) : undefined;
     }
     if (name.endsWith(extractedSuffix)) return isWhole(earlier) ? earlier : undefined;
     const key = keys.size === 0 ? name : keys.get(name);
     if (key === undefined || name === detectedLevelLabel || run.labels.has(name)) return earlier;
-    const isCompound = type === 'json' && keys.size > 0 && group.column('compoundKeys', key) !== '';
-    const parsed = isCompound ? undefined : group.column(type, key);
+    const isCompound = type === 'json' && keys.size > 0 && rows.column('compoundKeys', key) !== '';
+    const parsed = isCompound ? undefined : rows.column(type, key);
     if (parsed === '') return earlier;
     const mayBeImplied =
       implied !== undefined &&
-      (name === serviceLabel || implied.ofSource(run.labels, name, (each) => group.mayHaveAttribute(each)) !== '');
-    return mayBeImplied || (isBehindDrop && group.mayHaveAttribute(name)) ? undefined : firstOf(earlier, parsed);
+      (name === serviceLabel || implied.ofSource(run.labels, name, (each) => rows.mayHaveAttribute(each)) !== '');
+    return mayBeImplied || (isBehindDrop && rows.mayHaveAttribute(name)) ? undefined : firstOf(earlier, parsed);
   };
 }
 
@@ -115,6 +116,7 @@ function join(first: ColumnValues, second: Column): ColumnValues {
       hasUnknown: first.hasUnknown || second === undefined,
       text: (code) => (code < size ? first.text(code) : (second ?? '')),
       plainNumber: (code) => (code < size ? first.plainNumber(code) : NaN),
+      show: (code, into) => (code < size ? first.show?.(code, into) : undefined),
     };
   }
   const moved = (code: number): number => (code < firstCode ? code : size + code);
@@ -124,6 +126,7 @@ function join(first: ColumnValues, second: Column): ColumnValues {
     hasUnknown: first.hasUnknown || second.hasUnknown,
     text: (code) => (code < size ? first.text(code) : second.text(code - size)),
     plainNumber: (code) => (code < size ? first.plainNumber(code) : second.plainNumber(code - size)),
+    show: (code, into) => (code < size ? first.show?.(code, into) : second.show?.(code - size, into)),
   };
 }
 

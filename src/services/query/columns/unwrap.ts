@@ -29,7 +29,7 @@ export class ColumnUnwrap {
    * `unsure`.
    */
   apply(rows: BlockRows, run: Run): Float64Array {
-    const column = this.#pipeline.names(rows.group, run, this.#unwrap.name);
+    const column = this.#pipeline.names(rows, run, this.#unwrap.name);
     if (typeof column === 'object') this.#convert(rows, run, column);
     else {
       const number = column === undefined ? NaN : this.#parse(column);

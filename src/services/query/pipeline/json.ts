@@ -13,7 +13,7 @@ import type { BytesParser, StageParser } from './parser.js';
 import { isKeyOf, nameOfKey, setLineRange, textStart } from './parser.js';
 import type { StageFailure, StagePosition } from './stage.js';
 
-const nestingMax = 200;
+export const nestingMax = 200;
 export const notAnObject: StageFailure = { error: 'JSONParserErr', details: 'the line is not a JSON object' };
 /** The details become a label of series, so they say nothing that differs from line to line. */
 const invalidJson: StageFailure = { error: 'JSONParserErr', details: 'the line is not valid JSON' };

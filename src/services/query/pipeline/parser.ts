@@ -166,7 +166,7 @@ class ParserLayer extends Layer {
 }
 
 /** The character to which `labelName` maps each ASCII character that is not the first of a name. */
-const nameCharacters = Uint8Array.from({ length: 128 }, (_, byte) =>
+export const nameCharacters = Uint8Array.from({ length: 128 }, (_, byte) =>
   labelName(`a${String.fromCharCode(byte)}`).charCodeAt(1),
 );
 

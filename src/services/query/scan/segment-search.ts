@@ -244,9 +244,9 @@ class SegmentSearch {
     this.#halfCollected += 1;
     for (const run of rows.runs) {
       collector.addRun(rows, run);
-      const own = states.subarray(run.from, run.to);
-      for (let at = own.indexOf(unsure); at >= 0; at = own.indexOf(unsure, at + 1)) {
-        const entry = pipeline.run(rows.recordAt(run, run.from + at));
+      for (let row = run.from; row < run.to; row += 1) {
+        if (states[row] !== unsure) continue;
+        const entry = pipeline.run(rows.recordAt(run, row));
         if (entry !== undefined) collector.add(entry);
       }
     }

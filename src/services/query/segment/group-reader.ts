@@ -7,8 +7,9 @@ import { otherFields, readFieldList, type FieldKind, type FieldList } from './fi
 import { NumberColumn, type BlockDecoder } from './number-column.js';
 import { PartReader, unreadable, type Part } from './part.js';
 import type { RowView } from './row-view.js';
+import { LabelTable, RunLabels } from './run-labels.js';
 import type { SegmentFile } from './segment-file.js';
-import { StoredValues, type Column } from './values.js';
+import { readValues, type ByteValues, type StoredColumn } from './values.js';
 
 /** The rows of one source in a block: from `from` up to `to`, counted in the group. */
 export interface Run {
@@ -27,6 +28,9 @@ export interface Run {
 /** The parts that are needed to build a record, besides the text and the lengths. */
 export const recordParts = ['shapes', 'seqs', 'times', 'nanos'] as const;
 
+/** Up to this many runs in a block, their labels are decoded at once, and mostly found in the cache of `readLabels`. */
+const decodedRunsMax = 64;
+
 export class GroupReader {
   readonly rowCount: number;
   readonly #file: SegmentFile;
@@ -36,15 +40,18 @@ export class GroupReader {
   readonly #firstRows = [0];
   #focus: number | undefined;
   #runBytes: Buffer | undefined;
+  /** For each block that was reached: where its runs begin in `labelBytes`, and the first time of the run before. */
+  readonly #runStarts = [{ position: 0, minMs: 0 }];
+  #labels: LabelTable | undefined;
   readonly #runs = new Map<Block, Run[]>();
   #seqs: NumberColumn | undefined;
   #times: NumberColumn | undefined;
   #nanos: Buffer | undefined;
   #bounds: NumberColumn | undefined;
-  #shapes: StoredValues | undefined;
+  #shapes: ByteValues | undefined;
   #fields: FieldList | undefined;
   readonly #memory = new ColumnMemory();
-  readonly #values = new Map<Part, StoredValues>();
+  readonly #values = new Map<Part, ByteValues>();
 
   constructor(file: SegmentFile, group: RowGroup, topic: string) {
     let rows = 0;
@@ -100,18 +107,18 @@ export class GroupReader {
     return (this.#bounds ??= this.#readNumbers('lengths', this.#decodeBounds)).of(this.#focus);
   }
 
-  get shapes(): StoredValues {
-    return (this.#shapes ??= new StoredValues(this.#read('shapes'), this.#memory.codes(this.rowCount)));
+  get shapes(): ByteValues {
+    return (this.#shapes ??= readValues(this.#read('shapes'), this.#memory.codes(this.rowCount)));
   }
 
   /** Returns the same object for the same field. */
-  column(kind: FieldKind, name: string): Column {
+  column(kind: FieldKind, name: string): StoredColumn {
     const columns = this.#fieldList[kind];
     const listed = columns.get(columns.has(name) ? name : otherFields);
     if (typeof listed !== 'object') return listed;
     let values = this.#values.get(listed);
     if (values === undefined) {
-      values = new StoredValues(this.#file.read(listed), this.#memory.codes(this.rowCount));
+      values = readValues(this.#file.read(listed), this.#memory.codes(this.rowCount));
       this.#values.set(listed, values);
     }
     return values;
@@ -122,12 +129,10 @@ export class GroupReader {
     return attributes.has(name) || attributes.get(otherFields) !== '';
   }
 
-  /** Returns undefined if the group has too many attributes to list. */
-  attributeNames(): string[] | undefined {
-    const { attributes } = this.#fieldList;
-    return attributes.get(otherFields) === ''
-      ? [...attributes.keys()].filter((name) => name !== otherFields)
-      : undefined;
+  /** Returns undefined if the group has too many fields of the kind to list. */
+  fieldNames(kind: FieldKind): string[] | undefined {
+    const columns = this.#fieldList[kind];
+    return columns.get(otherFields) === '' ? [...columns.keys()].filter((name) => name !== otherFields) : undefined;
   }
 
   /** Points the view at the row, setting everything except the value. */
@@ -194,8 +199,16 @@ export class GroupReader {
   #readRuns(wanted: Block): Run[] {
     const input = new PartReader(this.labelBytes);
     const runs: Run[] = [];
-    let [row, minMs] = [0, 0];
-    for (const block of this.#group.blocks) {
+    const { blocks } = this.#group;
+    const starts = this.#runStarts;
+    const first = Math.min(blocks.indexOf(wanted), starts.length - 1);
+    const table =
+      wanted.runCount > decodedRunsMax ? (this.#labels ??= new LabelTable(this.#topic, input.bytes)) : undefined;
+    let { minMs } = starts[first] as (typeof starts)[number];
+    input.position = starts[first]?.position ?? 0;
+    let row = this.#firstRows[first] as number;
+    for (let number = first; number < blocks.length; number += 1) {
+      const block = blocks[number] as Block;
       const end = row + block.rowCount;
       for (let left = block.runCount; left > 0; left -= 1) {
         const labelsStart = input.skip(input.number());
@@ -206,10 +219,13 @@ export class GroupReader {
         minMs += input.signed();
         const maxMs = minMs + input.number();
         if (block !== wanted) continue;
-        const labels = readLabels(this.#topic, input.bytes, labelsStart, labelsEnd);
+        const labels = table
+          ? new RunLabels(table, labelsStart, labelsEnd)
+          : readLabels(this.#topic, input.bytes, labelsStart, labelsEnd);
         runs.push({ from, to: row, bytes, minMs, maxMs, labels, labelsStart, labelsEnd });
       }
       if (row !== end || block.runCount === 0) throw unreadable('the runs do not fill their block');
+      starts[number + 1] = { position: input.position, minMs };
       if (block === wanted) break;
     }
     return runs;

@@ -6,7 +6,7 @@ import type { Contents, StoredRowGroup } from './directory.js';
 import { fillErased } from './erased-list.js';
 import type { PartFile } from './part-file.js';
 import { PartReader, unreadable } from './part.js';
-import { StoredValues } from './values.js';
+import { readValues, type ByteValues } from './values.js';
 
 /** The columns of a group's rows, except their values. */
 export class GroupRows {
@@ -16,7 +16,7 @@ export class GroupRows {
   readonly nanos: Buffer;
   /** The value of a row is from `bounds[row]` up to `bounds[row + 1]` in the texts of all blocks, one after another. */
   readonly bounds: Uint32Array;
-  readonly shapes: StoredValues;
+  readonly shapes: ByteValues;
   readonly runBytes: Buffer;
   readonly runOfRow: Uint16Array;
   /** The start and end offset of each run's labels in `runBytes`. */
@@ -37,7 +37,7 @@ export class GroupRows {
     this.bounds.set(this.times, 1);
     readByBlock(file.read(parts.times), group, this.times, (input, times) => input.sums(times, 0, true));
     this.nanos = file.read(parts.nanos).raw(3 * rowCount);
-    this.shapes = new StoredValues(file.read(parts.shapes), new Uint16Array(rowCount));
+    this.shapes = readValues(file.read(parts.shapes), new Uint16Array(rowCount));
     this.runBytes = file.bytesOf(parts.runs);
     this.runOfRow = new Uint16Array(rowCount);
     this.#readRuns();

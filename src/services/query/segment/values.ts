@@ -1,4 +1,6 @@
 /** A column of texts: a dictionary, and a code for each row. */
+import { isAscii } from 'node:buffer';
+import { setLineRange, type MutableLine } from '../pipeline/parser.js';
 import type { Dictionary } from './dictionary.js';
 import { unreadable, type PartReader, type PartWriter } from './part.js';
 
@@ -20,6 +22,8 @@ export interface ColumnValues {
   text(code: number): string;
   /** Parses the text as a decimal number of up to 15 digits, without creating a string. Returns NaN for any other text. */
   plainNumber(code: number): number;
+  /** Points `into` at the bytes of `text(code)`, and returns it. Returns undefined if the column has only the string. */
+  show?(code: number, into: MutableLine): MutableLine | undefined;
 }
 
 /**
@@ -27,6 +31,8 @@ export interface ColumnValues {
  * unknown.
  */
 export type Column = string | ColumnValues | undefined;
+
+export type StoredColumn = string | ByteValues | undefined;
 
 /** In the file, this stands for the next code that no row has had yet, so that a column of distinct values has no large numbers. */
 const nextCode = firstCode;
@@ -51,7 +57,10 @@ export function writeValues(out: PartWriter, dictionary: Dictionary, codes: Uint
 
 const powersOfTen = Array.from({ length: 16 }, (_, power) => Number(`1e${power}`));
 
-export class StoredValues implements ColumnValues {
+/** Once this many texts of a column were needed, it is cheaper to decode all at once, and to slice the string. */
+const singleTextsMax = 64;
+
+export class ByteValues implements ColumnValues {
   readonly codes: Uint16Array;
   readonly size: number;
   readonly hasUnknown: boolean;
@@ -59,30 +68,30 @@ export class StoredValues implements ColumnValues {
   readonly bytes: Buffer;
   readonly bounds: Uint32Array;
   #texts: (string | undefined)[] | undefined;
+  #textCount = 0;
+  #asciiText: string | undefined;
 
-  /**
-   * @param codes is filled
-   * @throws SegmentUnreadable
-   */
-  constructor(input: PartReader, codes: Uint16Array) {
-    const used = firstCode + input.atMost(codes.length);
-    // Every byte is a code, so that none needs a check.
-    const size = (this.size = Math.max(used, byteCodes));
-    const bounds = (this.bounds = new Uint32Array(size + 1));
-    let end = 0;
-    for (let code = firstCode; code < size; code += 1) bounds[code + 1] = end += code < used ? input.number() : 0;
-    this.bytes = input.raw(end);
+  constructor(codes: Uint16Array, bytes: Buffer, bounds: Uint32Array, hasUnknown: boolean) {
     this.codes = codes;
-    const stored = input.bytes.subarray(input.position);
-    // A longer number can have this byte too, which only costs a scan of the rows.
-    this.hasUnknown = stored.includes(unknownCode);
-    if (used <= byteCodes) codes.set(input.raw(codes.length));
-    else if (readCodes(input, codes) !== used) throw unreadable('a column does not fit its dictionary');
+    this.size = bounds.length - 1;
+    this.hasUnknown = hasUnknown;
+    this.bytes = bytes;
+    this.bounds = bounds;
   }
 
   text(code: number): string {
     const texts = (this.#texts ??= new Array<string | undefined>(this.size).fill(undefined));
-    return (texts[code] ??= this.bytes.toString('utf8', this.bounds[code], this.bounds[code + 1]));
+    return (texts[code] ??= this.#decode(this.bounds[code] as number, this.bounds[code + 1] as number));
+  }
+
+  show(code: number, into: MutableLine): MutableLine {
+    setLineRange(into, this.bytes, this.bounds[code] as number, this.bounds[code + 1] as number);
+    return into;
+  }
+
+  #decode(start: number, end: number): string {
+    if (++this.#textCount === singleTextsMax && isAscii(this.bytes)) this.#asciiText = this.bytes.toString('latin1');
+    return this.#asciiText?.slice(start, end) ?? this.bytes.toString('utf8', start, end);
   }
 
   plainNumber(code: number): number {
@@ -109,11 +118,39 @@ export class StoredValues implements ColumnValues {
   }
 }
 
+/**
+ * @param codes is filled
+ * @throws SegmentUnreadable
+ */
+export function readValues(input: PartReader, codes: Uint16Array): ByteValues {
+  const used = firstCode + input.atMost(codes.length);
+  // Every byte is a code, so that none needs a check.
+  const size = Math.max(used, byteCodes);
+  const bounds = new Uint32Array(size + 1);
+  let end = 0;
+  for (let code = firstCode; code < size; code += 1) bounds[code + 1] = end += code < used ? input.number() : 0;
+  const bytes = input.raw(end);
+  if (used <= byteCodes) codes.set(input.raw(codes.length));
+  else if (readCodes(input, codes) !== used) throw unreadable('a column does not fit its dictionary');
+  const hasUnknown =
+    used <= byteCodes ? input.bytes.includes(unknownCode, input.position - codes.length) : codes.includes(unknownCode);
+  return new ByteValues(codes, bytes, bounds, hasUnknown);
+}
+
 /** Returns the code after the highest. */
 function readCodes(input: PartReader, codes: Uint16Array): number {
+  const { bytes } = input;
+  let at = input.position;
   let next = firstCode;
   for (let row = 0; row < codes.length; row += 1) {
-    const stored = input.number();
+    const low = bytes[at++] ?? 0x80;
+    let stored = low;
+    if (low >= 0x80) {
+      input.position = at - 1;
+      const high = bytes[at] ?? 0x80;
+      stored = high < 0x80 && high > 0 ? (low & 0x7f) | (high << 7) : input.number();
+      at = Math.max(at + 1, input.position);
+    }
     if (stored > next) throw unreadable('a column has a code before its entry');
     codes[row] = stored === nextCode ? next++ : stored < firstCode ? stored : stored - 1;
   }

@@ -259,9 +259,9 @@ it('keeps one array of codes for the services that many sources imply', async ()
   const query = inLokiMode('sum by (service_name) (count_over_time({service_name!="app-7"} [1s]))');
   expect((await compare(segment, batches, samplesOf(query)))?.blocksScanned).toBe(0);
   withSegmentFile(segment, (file) => {
-    const { group, runs } = new SegmentBlocks(file, 'web').rowsOf(0);
+    const rows = new SegmentBlocks(file, 'web').rowsOf(0);
     const names = storedNames(impliedNamesOf(query));
-    const arrays = runs.map((run) => (names(group, run, 'service_name') as ColumnValues).codes);
+    const arrays = rows.runs.map((run) => (names(rows, run, 'service_name') as ColumnValues).codes);
     expect([arrays.length, new Set(arrays).size]).toEqual([100, 1]);
   });
 });

@@ -101,7 +101,7 @@ describe('a segment file', () => {
       expect(texts('json', 'status')).toEqual(['200', '503', '', '']);
       expect(texts('logfmt', 'msg')).toEqual(['', '', '', '用户登录失败']);
       expect(texts('attributes', 'detected_level')).toEqual(['unknown', 'unknown', 'unknown', 'warn']);
-      expect([texts('json', 'absent'), group.attributeNames()]).toEqual(['', ['detected_level', 'trace_id']]);
+      expect([texts('json', 'absent'), group.fieldNames('attributes')]).toEqual(['', ['detected_level', 'trace_id']]);
     });
   });
 

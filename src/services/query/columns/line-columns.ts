@@ -1,0 +1,117 @@
+/**
+ * Makes the columns that a segment does not store from the bytes of one block. They have values only for the rows that
+ * are not rejected.
+ */
+import { detectedLevelLabel } from '../pipeline/detected-level.js';
+import type { LineBytes } from '../pipeline/needle.js';
+import type { BytesParser, MutableLine, StageParser } from '../pipeline/parser.js';
+import { errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel } from '../pipeline/stage.js';
+import type { FieldKind } from '../segment/field-list.js';
+import type { GroupReader, Run } from '../segment/group-reader.js';
+import { noCode, unknownCode, type ByteValues, type Column, type StoredColumn } from '../segment/values.js';
+import { findInJson, findInLogfmt, findInShape } from './field-finders.js';
+import { MadeValues } from './made-values.js';
+
+interface Rows {
+  readonly group: GroupReader;
+  lineAt(row: number): LineBytes;
+  /** Visits the rows that are not rejected. */
+  eachRow(visit: (row: number, run: Run) => void): void;
+}
+
+const range: MutableLine = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+
+/** The names that were asked of a parser that cannot list its own. The next block gets them all in one pass. */
+const askedNames = new WeakMap<StageParser, Set<string>>();
+const askedNamesMax = 32;
+
+export class LineColumns {
+  readonly #rows: Rows;
+  readonly #made = new Map<FieldKind | StageParser, Map<string, Column>>();
+
+  constructor(rows: Rows) {
+    this.#rows = rows;
+  }
+
+  /** Returns the stored column with its unknown values filled in. */
+  completed(kind: FieldKind, name: string, stored: StoredColumn): Column {
+    if (typeof stored === 'string' || stored?.hasUnknown === false || kind === 'compoundKeys') return stored;
+    const made = this.#madeBy(kind);
+    if (!made.has(name)) made.set(name, this.#complete(kind, name, stored));
+    return made.get(name);
+  }
+
+  parsed(parser: StageParser, name: string): Column {
+    if (isErrorLabel(name) ? !parser.canFail : parser.names?.includes(name) === false) return '';
+    const made = this.#madeBy(parser);
+    if (made.has(name)) return made.get(name);
+    const asked = askedNames.get(parser) ?? new Set(parser.canFail ? [errorLabel] : []);
+    askedNames.set(parser, asked);
+    if (asked.size < askedNamesMax) asked.add(name);
+    const errors = parser.canFail ? [errorDetailsLabel] : [];
+    const names = [...new Set([name, ...asked, ...errors, ...(parser.names ?? [])])].filter((each) => !made.has(each));
+    this.#parse(parser, names).forEach((values, at) => made.set(names[at] as string, values));
+    return made.get(name);
+  }
+
+  #madeBy(maker: FieldKind | StageParser): Map<string, Column> {
+    let made = this.#made.get(maker);
+    if (made === undefined) this.#made.set(maker, (made = new Map<string, Column>()));
+    return made;
+  }
+
+  #complete(kind: Exclude<FieldKind, 'compoundKeys'>, name: string, stored: ByteValues | undefined): Column {
+    const rows = this.#rows;
+    const { group } = rows;
+    const isAttribute = kind === 'attributes';
+    if (isErrorLabel(name) || (isAttribute && (name === detectedLevelLabel || name.endsWith(extractedSuffix))))
+      return stored;
+    let unknownRows = 0;
+    rows.eachRow((row) => void (unknownRows += Number((stored?.codes[row] ?? unknownCode) === unknownCode)));
+    if (unknownRows === 0) return stored;
+
+    const errors = isAttribute ? '' : group.column(kind, errorLabel);
+    const find = isAttribute ? findInShape : kind === 'json' ? findInJson : findInLogfmt;
+    const shapes = isAttribute ? group.shapes : undefined;
+    const values = new MadeValues(group.rowCount);
+    rows.eachRow((row, run) => {
+      const code = stored?.codes[row] ?? unknownCode;
+      if (code !== unknownCode) {
+        if (stored !== undefined && code !== noCode) values.set(row, stored.show(code, range));
+        return;
+      }
+      // Only a line that the segment's writer has parsed without an error is known to be valid.
+      if (typeof errors === 'object' ? errors.codes[row] !== noCode : errors !== '') return values.setUnknown(row);
+      if (isAttribute && run.labels.has(name)) return;
+      const value = find(shapes?.show(shapes.codes[row] as number, range) ?? rows.lineAt(row), name);
+      if (value !== undefined) values.set(row, value);
+    });
+    return values.finish();
+  }
+
+  #parse(parser: StageParser & Partial<BytesParser>, names: readonly string[]): ByteValues[] {
+    const rows = this.#rows;
+    const columns = names.map(() => new MadeValues(rows.group.rowCount));
+    const [errors, details] = [columns[names.indexOf(errorLabel)], columns[names.indexOf(errorDetailsLabel)]];
+    const fields = columns.map((values, at) => ({ values, name: names[at] as string }));
+    const wanted = fields.filter(({ name }) => !isErrorLabel(name));
+    rows.eachRow((row) => {
+      const failure = parser.read(rows.lineAt(row));
+      if (failure !== undefined) {
+        errors?.setText(row, failure.error);
+        details?.setText(row, failure.details);
+      }
+      for (let index = 0, count = parser.count(); index < count; index += 1) {
+        for (const { name, values } of wanted) {
+          if (!(parser.hasName?.(index, name) ?? parser.name(index) === name)) continue;
+          if (parser.showValue === undefined) values.setText(row, parser.value(index));
+          else {
+            parser.showValue(index, range);
+            values.set(row, range);
+          }
+        }
+      }
+    });
+    return columns.map((values) => values.finish());
+  }
+}

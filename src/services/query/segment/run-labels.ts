@@ -1,0 +1,122 @@
+/**
+ * The labels of a block that has many runs. Making a map for each would cost more than searching its few rows, so a
+ * label is decoded when it is asked for, once for each distinct value.
+ */
+import { visitAttributes } from '../../../lib/records/reader.js';
+import { labelName, topicLabel, type Labels } from '../common/records.js';
+import { extractedSuffix } from '../pipeline/stage.js';
+import { readLabels } from '../records/fields.js';
+import { Dictionary } from './dictionary.js';
+
+export class LabelTable {
+  readonly topic: string;
+  readonly bytes: Buffer;
+  /** Each label has the number of its name, and the start and the end of its value. */
+  readonly #labels: number[] = [];
+  readonly #keys = new Dictionary();
+  readonly #nameOfKey: number[] = [];
+  readonly #names = new Map<string, number>();
+  readonly #values = new Dictionary();
+  readonly #texts: string[] = [];
+
+  constructor(topic: string, bytes: Buffer) {
+    this.topic = topic;
+    this.bytes = bytes;
+  }
+
+  /** The end of the labels that were added so far. */
+  get end(): number {
+    return this.#labels.length;
+  }
+
+  attribute(bytes: Buffer, keyStart: number, keyEnd: number, valueStart: number, valueEnd: number): void {
+    if (valueStart === valueEnd) return;
+    const key = this.#keys.add(bytes, keyStart, keyEnd);
+    if (key === this.#nameOfKey.length) this.#addName(labelName(bytes.toString('utf8', keyStart, keyEnd)));
+    this.#labels.push(this.#nameOfKey[key] as number, valueStart, valueEnd);
+  }
+
+  /** Returns where the first label of this name is in `[from, to)`, or -1. */
+  find(name: string, from: number, to: number): number {
+    const number = this.#names.get(name);
+    if (number !== undefined) for (let at = from; at < to; at += 3) if (this.#labels[at] === number) return at;
+    return -1;
+  }
+
+  valueAt(at: number): string {
+    const start = this.#labels[at + 1] as number;
+    const end = this.#labels[at + 2] as number;
+    return (this.#texts[this.#values.add(this.bytes, start, end)] ??= this.bytes.toString('utf8', start, end));
+  }
+
+  #addName(plain: string): void {
+    const name = plain === topicLabel ? plain + extractedSuffix : plain;
+    if (!this.#names.has(name)) this.#names.set(name, this.#names.size);
+    this.#nameOfKey.push(this.#names.get(name) as number);
+  }
+}
+
+/** These labels equal those that `readLabels` gives for the same bytes. */
+export class RunLabels implements Labels {
+  readonly #table: LabelTable;
+  readonly #start: number;
+  readonly #end: number;
+  /** The labels are `[from, to)` of the table, once they have been added to it. */
+  #from = -1;
+  #to = -1;
+  #map: Labels | undefined;
+
+  constructor(table: LabelTable, start: number, end: number) {
+    this.#table = table;
+    this.#start = start;
+    this.#end = end;
+  }
+
+  get(name: string): string | undefined {
+    if (name === topicLabel) return this.#table.topic;
+    const at = this.#find(name);
+    return at < 0 ? undefined : this.#table.valueAt(at);
+  }
+
+  has(name: string): boolean {
+    return name === topicLabel || this.#find(name) >= 0;
+  }
+
+  get size(): number {
+    return this.#all.size;
+  }
+
+  forEach(visit: (value: string, name: string, labels: Labels) => void): void {
+    this.#all.forEach(visit);
+  }
+
+  entries(): ReturnType<Labels['entries']> {
+    return this.#all.entries();
+  }
+
+  keys(): ReturnType<Labels['keys']> {
+    return this.#all.keys();
+  }
+
+  values(): ReturnType<Labels['values']> {
+    return this.#all.values();
+  }
+
+  [Symbol.iterator](): ReturnType<Labels['entries']> {
+    return this.#all.entries();
+  }
+
+  get #all(): Labels {
+    return (this.#map ??= readLabels(this.#table.topic, this.#table.bytes, this.#start, this.#end));
+  }
+
+  #find(name: string): number {
+    const table = this.#table;
+    if (this.#to < 0) {
+      this.#from = table.end;
+      visitAttributes(table.bytes, this.#start, this.#end, table);
+      this.#to = table.end;
+    }
+    return table.find(name, this.#from, this.#to);
+  }
+}
