@@ -1,32 +1,22 @@
 /** Adds the rows that have passed to the samples of a range aggregation, many at a time. */
-import type { SeriesRow } from '../metrics/sample-table.js';
+import type { SamplePlace } from '../metrics/accumulators.js';
 import type { SampleCollector } from '../metrics/samples.js';
 import { errorLabel } from '../pipeline/stage.js';
-import { groupRowsMax } from '../segment/directory.js';
+import { groupRowsMax, nanosOf } from '../segment/directory.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
-import { noCode, type Column, type ColumnValues } from '../segment/values.js';
+import { noCode, type Column } from '../segment/values.js';
 import { passed, unsure, type BlockRows } from './block-rows.js';
 import type { ColumnPipeline } from './column-pipeline.js';
-import { leaveUnknown } from './conditions.js';
 import { Intervals, type KeyedPeriod } from './intervals.js';
+import { classesMax, RowClasses } from './row-classes.js';
 import type { ColumnUnwrap } from './unwrap.js';
 
-/** The rows of a run that have the same labels after the last stage are a class. */
-interface Classes {
-  /** The class of each row. */
-  readonly ids: Uint16Array;
-  readonly seriesOf: (row: number) => SeriesRow;
-}
-
-/** These arrays hold a class id for each row. */
-const oneClass = new Uint16Array(groupRowsMax);
-const combinedIds = new Uint16Array(groupRowsMax);
 /** The first row of each class in an interval, and the values of their rows, class after class. */
 const firstRows = new Uint32Array(groupRowsMax);
 const gathered = new Float64Array(groupRowsMax);
 /** These arrays are indexed by class, and are all zero between intervals. */
-const counts = new Uint32Array(2 ** 16);
-const sums = new Float64Array(2 ** 16);
+const counts = new Uint32Array(classesMax);
+const sums = new Float64Array(classesMax);
 /** Whether a limit or a missing range interrupted an interval, leaving `counts` and `sums` nonzero. */
 let isDirty = false;
 
@@ -35,22 +25,21 @@ export class ColumnSamples {
   readonly #pipeline: ColumnPipeline;
   readonly #unwrap: ColumnUnwrap | undefined;
   readonly #intervals: Intervals;
+  readonly #classes: RowClasses;
 
   constructor(collector: SampleCollector, pipeline: ColumnPipeline, unwrap: ColumnUnwrap | undefined) {
     this.#collector = collector;
     this.#pipeline = pipeline;
     this.#unwrap = unwrap;
+    this.#classes = new RowClasses(collector, pipeline);
     this.#intervals = new Intervals((nanos) => collector.intervalAt(nanos));
   }
 
   /** Rows that cannot be added become `unsure`. @throws LogboomError QUERY_LIMIT_EXCEEDED */
   addRun(rows: BlockRows, run: Run): void {
-    const { table, mayFail } = this.#collector;
-    if (table.accumulator.ofAll === undefined) return rows.change(run, passed, unsure);
     const numbers = this.#unwrap?.apply(rows, run);
-    if (mayFail) leaveFailed(rows, run, this.#pipeline.names(rows, run, errorLabel));
-    const classes = this.#classify(rows, run);
-    if (classes === undefined) return rows.change(run, passed, unsure);
+    if (this.#collector.mayFail) leaveFailed(rows, run, this.#pipeline.names(rows, run, errorLabel));
+    if (!this.#classes.classify(rows, run)) return rows.change(run, passed, unsure);
     let period = this.#intervals.at(run.minMs, 0);
     let from = run.from;
     if (!period.holds(run.minMs, run.maxMs)) {
@@ -58,12 +47,12 @@ export class ColumnSamples {
       for (let row = from; (row = nextOutside(times, row, run.to, period)) < run.to; row += 1) {
         const next = this.#periodOf(rows.group, row);
         if (next === period) continue;
-        this.#add(rows, from, row, period, classes, numbers);
+        if (from < row) this.#add(rows, run, from, row, period, numbers);
         from = row;
         period = next;
       }
     }
-    this.#add(rows, from, run.to, period, classes, numbers);
+    this.#add(rows, run, from, run.to, period, numbers);
   }
 
   #periodOf(group: GroupReader, row: number): KeyedPeriod {
@@ -72,48 +61,32 @@ export class ColumnSamples {
     return ms < period.end.ms ? period : this.#intervals.at(ms, group.nanosAt(row));
   }
 
-  #classify(rows: BlockRows, run: Run): Classes | undefined {
-    const { grouping } = this.#collector;
-    const pipeline = this.#pipeline;
-    const all = grouping.mode === 'by' ? undefined : pipeline.allNames(rows.group, run);
-    if (grouping.mode === 'without' && all === undefined) return undefined;
-    const names =
-      all === undefined ? grouping.names : [...new Set(all)].filter((name) => !grouping.names.includes(name));
-    const columns = names.map((name) => pipeline.names(rows, run, name));
-    let ids: Uint16Array = oneClass;
-    for (const column of columns) {
-      if (column === undefined) return undefined;
-      if (typeof column === 'string') continue;
-      leaveUnknown(rows, run, column);
-      ids = ids === oneClass ? column.codes : combine(rows, run, ids, column);
-    }
-    const known = new Map<number, SeriesRow>();
-    const seriesOf = (row: number): SeriesRow => {
-      let series = known.get(ids[row] as number);
-      if (series !== undefined) return series;
-      const values = columns.map((column) =>
-        typeof column === 'object' ? column.text(column.codes[row] as number) : (column ?? ''),
-      );
-      known.set(ids[row] as number, (series = this.#collector.seriesOf(names, values)));
-      return series;
-    };
-    return { ids, seriesOf };
-  }
-
   #add(
     rows: BlockRows,
+    run: Run,
     from: number,
     to: number,
     { key }: KeyedPeriod,
-    { ids, seriesOf }: Classes,
     numbers: Float64Array | undefined,
   ): void {
     if (key === undefined) return;
-    const { table, countsBytes } = this.#collector;
+    const { table, countsBytes, shard } = this.#collector;
+    const { accumulator } = table;
+    const classes = this.#classes;
+    const { ids } = classes;
+    const { states } = rows;
+    if (numbers !== undefined && accumulator.ofAll === undefined && accumulator.edge === undefined) {
+      for (let row = from; row < to; row += 1) {
+        if (states[row] !== passed) continue;
+        table.add(classes.seriesOf(row), key, accumulator.of(numbers[row] as number, placeOf(rows, run, row), shard));
+      }
+      return;
+    }
     if (isDirty) for (const array of [counts, sums]) array.fill(0);
     isDirty = true;
-    const classCount = count(rows.states, from, to, ids);
-    if (numbers !== undefined) gather(rows.states, from, to, ids, classCount, numbers);
+    const classCount = count(states, from, to, ids);
+    if (accumulator.edge !== undefined) findEdges(rows, from, to, ids, accumulator.edge);
+    else if (numbers !== undefined) gather(states, from, to, ids, classCount, numbers);
     else if (countsBytes && classCount > 0) sumBytes(rows, from, to, ids);
     for (let index = 0; index < classCount; index += 1) {
       const row = firstRows[index] as number;
@@ -121,16 +94,20 @@ export class ColumnSamples {
       const records = counts[id] as number;
       const sum = sums[id] as number;
       counts[id] = sums[id] = 0;
-      const state = numbers
-        ? table.accumulator.ofAll?.(gathered.subarray(sum - records, sum))
-        : countsBytes
-          ? sum
-          : records;
-      table.add(seriesOf(row), key, state);
+      const series = classes.seriesOf(row);
+      if (numbers === undefined) table.add(series, key, countsBytes ? sum : records);
+      else if (accumulator.edge === undefined) table.addAll(series, key, gathered, sum - records, sum);
+      else table.add(series, key, accumulator.of(numbers[sum - 1] as number, placeOf(rows, run, sum - 1), shard));
     }
     isDirty = false;
   }
 }
+
+const placeOf = ({ group }: BlockRows, { labels }: Run, row: number): SamplePlace => ({
+  seq: group.seqs[row] as number,
+  labels,
+  timeNanos: () => nanosOf(group.times[row] as number, group.nanosAt(row)),
+});
 
 /** A record with an error may fail the query, with a message that only the record itself can give. */
 function leaveFailed(rows: BlockRows, run: Run, errors: Column): void {
@@ -151,23 +128,6 @@ function nextOutside(times: Float64Array, from: number, to: number, { start, end
   return row;
 }
 
-function combine(
-  { states }: BlockRows,
-  { from, to }: Run,
-  ids: Uint16Array,
-  { codes, size }: ColumnValues,
-): Uint16Array {
-  const known = new Map<number, number>();
-  for (let row = from; row < to; row += 1) {
-    if (states[row] !== passed) continue;
-    const pair = (ids[row] as number) * size + (codes[row] as number);
-    let id = known.get(pair);
-    if (id === undefined) known.set(pair, (id = known.size));
-    combinedIds[row] = id;
-  }
-  return combinedIds;
-}
-
 /** Fills `counts` and `firstRows`, and returns how many classes have rows. */
 function count(states: Int32Array, from: number, to: number, ids: Uint16Array): number {
   const byClass = counts;
@@ -181,6 +141,21 @@ function sumBytes({ states, group: { bounds } }: BlockRows, from: number, to: nu
   for (let row = from; row < to; row += 1)
     if (states[row] === passed)
       (sums[ids[row] as number] as number) += (bounds[row + 1] as number) - (bounds[row] as number);
+}
+
+/** Afterwards `sums` holds each class's earliest or latest row plus one. The rows of a run are in the order of their seqs. */
+function findEdges({ states, group }: BlockRows, from: number, to: number, ids: Uint16Array, edge: 1 | -1): void {
+  const { times } = group;
+  for (let row = from; row < to; row += 1) {
+    if (states[row] !== passed) continue;
+    const id = ids[row] as number;
+    const best = (sums[id] as number) - 1;
+    const order =
+      best < 0
+        ? edge
+        : (times[row] as number) - (times[best] as number) || group.nanosAt(row) - group.nanosAt(best) || 1;
+    if (edge * order > 0) sums[id] = row + 1;
+  }
 }
 
 /** Afterwards `sums` holds the offset in `gathered` at which each class's values end. */

@@ -106,8 +106,9 @@ export class LocalSearches {
               await this.#check(search, permit, attempt);
               this.#requireReplica(shard);
               const found = await this.search(shard, search, { signal: attempt, onProgress, gapReasons, permit });
-              if (search.type !== 'samples' || request.samples?.binary === true) return found;
-              const input = { ...search, limits: configuration.query, partials: [found.partial], asJson: true };
+              if (search.type !== 'samples' || request.samples?.packedSums === true) return found;
+              const asJson = request.samples?.binary === true ? ('sums' as const) : true;
+              const input = { ...search, limits: configuration.query, partials: [found.partial], asJson };
               return { ...found, partial: await permit.workers.run(mergeSamplesTask, input, [], attempt) };
             }),
         );

@@ -32,7 +32,7 @@ export function shardRequestOf(shard: PinnedShard, search: ShardSearch): Init<Se
         ...range,
         startUnixNanos: String(steps.firstNanos),
         query,
-        samples: { leaf, stepMs, steps: steps.count, binary: true },
+        samples: { leaf, stepMs, steps: steps.count, binary: true, packedSums: true },
       };
     }
     case 'shapes': {

@@ -2,30 +2,47 @@
 import type { RecordView } from '../common/records.js';
 import { topicLabel } from '../common/records.js';
 import type { RangeAggregation } from '../common/syntax.js';
-import { exactOf, exactSum, exactSumOfSquares, plus, rounded, exactProduct } from './exact.js';
+import { exactOf, plus, rounded, exactProduct, RunningSum } from './exact.js';
 import type { Exact } from './exact.js';
 import { slidingQuantile } from './quantiles.js';
 import { slidingMerge } from './sliding.js';
 import type { Slider } from './sliding.js';
 import { ValueList } from './value-list.js';
 
+/** The fields of a record by which its sample is ordered. */
+export type SamplePlace = Pick<RecordView, 'seq' | 'labels' | 'timeNanos'>;
+
+/** A state as two lists of doubles, which are not both empty. */
+export type PackedState = readonly [ArrayLike<number>, ArrayLike<number>];
+
 /** The order and the grouping of merges never change the value of a window. */
 export interface Accumulator<State = unknown> {
   /** Returns the number of bytes that a state counts against query.resultBytes. */
   bytes(state: State): number;
-  of(value: number, record: RecordView, shard: number): State;
+  of(value: number, record: SamplePlace, shard: number): State;
   /**
    * Returns the same state as calling `of` on each value and merging the results. Only accumulators that need no record
    * have this method.
    *
-   * @param values at least one value; the caller may reuse the array
+   * @param values `[from, to)` has at least one value; the caller may reuse the array
+   * @param earlier is merged with the values, and may be modified
    */
-  ofAll?(values: Float64Array): State;
+  ofAll?(values: Float64Array, from: number, to: number, earlier?: State): State;
+  /** If this is set, only the earliest (-1) or the latest (1) sample affects a state. */
+  readonly edge?: 1 | -1;
+  /** Whether a state has the exact sum of its values. */
+  readonly isSum?: boolean;
   /** An implementation may modify `a` and return it. */
   merge(a: State, b: State): State;
   /** Converts a state to a value that JSON can hold. `load` converts it back. */
   save(state: State): unknown;
   load(saved: never): State;
+  /** Converts a state to doubles, which is faster than `save`, or returns undefined if it cannot. */
+  pack?(state: State): PackedState | undefined;
+  /** Converts back the lists `values[from, middle)` and `values[middle, to)`. */
+  unpack?(values: Float64Array, from: number, middle: number, to: number): State;
+  /** Returns the value of a window that has only this state. This is faster than making a slider. */
+  alone?(state: State): number;
   /** @param states the states of one series, ascending by time */
   slider(states: readonly State[]): WindowSlider;
 }
@@ -37,32 +54,37 @@ export type WindowSlider = (from: number, to: number, endNanos: bigint) => numbe
 type SavedNumber = number | string;
 const saveNumber = (value: number): SavedNumber => (Number.isFinite(value) ? value : String(value));
 
-/** Makes an accumulator whose windows are computed by merging states. `parts.merge` must not modify its arguments. */
-function merging<State>(parts: Omit<Accumulator<State>, 'slider'>, valueOf: (state: State) => number): Accumulator {
-  const merge = (a: State, b: State): State => parts.merge(a, b);
-  const constant =
-    (value: number): Slider =>
-    () =>
-      value;
+/**
+ * Makes an accumulator whose windows are computed by merging states.
+ *
+ * @param copy is needed if `parts.merge` modifies its first argument
+ */
+function merging<State>(
+  parts: Omit<Accumulator<State>, 'slider'> & Required<Pick<Accumulator<State>, 'alone'>>,
+  copy = (state: State): State => state,
+): Accumulator {
+  const merge = (a: State, b: State): State => parts.merge(copy(a), b);
   const slider = (states: readonly State[]): Slider => {
-    // When a query has very many series, most of them have a single state.
-    if (states.length === 1) return constant(valueOf(states[0] as State));
     const window = slidingMerge(states, merge);
-    return (from, to) => valueOf(window(from, to));
+    return (from, to) => parts.alone(window(from, to));
   };
   return { ...parts, slider };
 }
 
 function numbers(merge: (a: number, b: number) => number, divisor = 1): Accumulator {
-  const ofAll = (values: Float64Array): number => {
-    let state = values[0] ?? NaN;
-    for (let at = 1; at < values.length; at++) state = merge(state, values[at] ?? NaN);
-    return state;
-  };
-  return merging<number>(
-    { bytes: () => 16, of: (value) => value, ofAll, merge, save: saveNumber, load: Number },
-    (value) => value / divisor,
-  );
+  return merging<number>({
+    bytes: () => 16,
+    of: (value) => value,
+    ofAll(values, from, to, earlier) {
+      let state = earlier === undefined ? (values[from] as number) : merge(earlier, values[from] as number);
+      for (let at = from + 1; at < to; at++) state = merge(state, values[at] as number);
+      return state;
+    },
+    merge,
+    save: saveNumber,
+    load: Number,
+    alone: (value) => value / divisor,
+  });
 }
 
 /** Returns NaN only if both numbers are NaN. */
@@ -70,10 +92,10 @@ export const lesser = (a: number, b: number): number => (b < a || Number.isNaN(a
 export const greater = (a: number, b: number): number => (b > a || Number.isNaN(a) ? b : a);
 
 interface Moments {
-  readonly count: number;
-  readonly sum: Exact;
-  /** The sum of the squares, or zero if the query needs no variance. */
-  readonly squares: Exact;
+  count: number;
+  readonly sum: RunningSum;
+  /** The sum of the squares, if the query needs a variance. */
+  readonly squares: RunningSum | undefined;
 }
 
 type SavedExact = [string, number, SavedNumber];
@@ -83,41 +105,63 @@ const loadExact = ([mantissa, exponent, nonFinite]: SavedExact): Exact => ({
   exponent,
   nonFinite: Number(nonFinite),
 });
-const zero = exactOf(0);
+const noDoubles: readonly number[] = [];
 
-function moments(valueOf: (state: Moments) => number, hasSquares = false): Accumulator {
+function moments(alone: (state: Moments) => number, hasSquares = false): Accumulator {
+  const empty = (count: number): Moments => ({
+    count,
+    sum: new RunningSum(),
+    squares: hasSquares ? new RunningSum() : undefined,
+  });
+  const add = (state: Moments, value: number): Moments => {
+    state.count += 1;
+    state.sum.add(value);
+    state.squares?.addSquare(value);
+    return state;
+  };
+  const merge = (a: Moments, b: Moments): Moments => {
+    a.count += b.count;
+    a.sum.addSum(b.sum);
+    if (b.squares !== undefined) a.squares?.addSum(b.squares);
+    return a;
+  };
   return merging<Moments>(
     {
+      isSum: true,
       bytes: () => (hasSquares ? 96 : 64),
-      of(value) {
-        const sum = exactOf(value);
-        return { count: 1, sum, squares: hasSquares ? exactProduct(sum, sum) : zero };
+      of: (value) => add(empty(0), value),
+      ofAll(values, from, to, state = empty(0)) {
+        for (let at = from; at < to; at++) add(state, values[at] as number);
+        return state;
       },
-      ofAll: (values) => ({
-        count: values.length,
-        sum: exactSum(values),
-        squares: hasSquares ? exactSumOfSquares(values) : zero,
-      }),
-      merge: (a, b) => ({
-        count: a.count + b.count,
-        sum: plus(a.sum, b.sum),
-        squares: hasSquares ? plus(a.squares, b.squares) : zero,
-      }),
-      save: ({ count, sum, squares }) => [count, saveExact(sum), ...(hasSquares ? [saveExact(squares)] : [])],
-      load: ([count, sum, squares]: [number, SavedExact, SavedExact?]) => ({
-        count,
-        sum: loadExact(sum),
-        squares: squares === undefined ? zero : loadExact(squares),
-      }),
+      merge,
+      save: ({ count, sum, squares }) => [count, saveExact(sum.total), ...(squares ? [saveExact(squares.total)] : [])],
+      load([count, sum, squares]: [number, SavedExact, SavedExact?]) {
+        const state = empty(count);
+        state.sum.addExact(loadExact(sum));
+        if (squares !== undefined) state.squares?.addExact(loadExact(squares));
+        return state;
+      },
+      pack: ({ count, sum, squares }) =>
+        (sum.rest ?? squares?.rest) ? undefined : [[count, ...sum.levels], squares?.levels ?? noDoubles],
+      unpack(values, from, middle, to) {
+        const state = empty(values[from] as number);
+        for (let at = from + 1; at < to; at++) (at < middle ? state.sum : state.squares)?.addTerm(values[at] as number);
+        return state;
+      },
+      alone,
     },
-    valueOf,
+    (state) => merge(empty(0), state),
   );
 }
 
 /** Computes (n Σx² - (Σx)²) / n² exactly. With doubles the subtraction would cancel the significant digits. */
-function variance({ count, sum, squares }: Moments): number {
+function variance({ count, sum: { total }, squares }: Moments): number {
   return rounded(
-    plus(exactProduct(exactOf(count), squares), exactProduct(exactOf(-1), exactProduct(sum, sum))),
+    plus(
+      exactProduct(exactOf(count), (squares as RunningSum).total),
+      exactProduct(exactOf(-1), exactProduct(total, total)),
+    ),
     BigInt(count) ** 2n,
   );
 }
@@ -133,7 +177,7 @@ interface Point {
 
 const pointBytes = 64;
 
-function pointOf(value: number, record: RecordView, shard: number): Point {
+function pointOf(value: number, record: SamplePlace, shard: number): Point {
   return { nanos: record.timeNanos(), topic: record.labels.get(topicLabel) ?? '', shard, seq: record.seq, value };
 }
 
@@ -160,16 +204,15 @@ const loadPoint = ([nanos, topic, shard, seq, value]: SavedPoint): Point => ({
 });
 
 function edge(sign: 1 | -1): Accumulator {
-  return merging<Point>(
-    {
-      bytes: () => pointBytes,
-      of: pointOf,
-      merge: (a, b) => (sign * comparePoints(a, b) >= 0 ? a : b),
-      save: savePoint,
-      load: loadPoint,
-    },
-    (point) => point.value,
-  );
+  return merging<Point>({
+    bytes: () => pointBytes,
+    of: pointOf,
+    edge: sign,
+    merge: (a, b) => (sign * comparePoints(a, b) >= 0 ? a : b),
+    save: savePoint,
+    load: loadPoint,
+    alone: (point) => point.value,
+  });
 }
 
 function append<Item>(a: Item[], b: readonly Item[]): Item[] {
@@ -180,12 +223,10 @@ function append<Item>(a: Item[], b: readonly Item[]): Item[] {
 function quantile(parameter: number): Accumulator<ValueList> {
   return {
     bytes: (list) => 32 + 8 * list.length,
-    of(value) {
-      const values = new Float64Array(1);
-      values[0] = value;
-      return new ValueList(values);
-    },
-    ofAll: (values) => new ValueList(values.slice()),
+    of: (value) => new ValueList().push(value),
+    ofAll: (values, from, to, list = new ValueList()) => list.pushAll(values, from, to),
+    pack: (list) => list.pack(),
+    unpack: (values, from, middle, to) => ValueList.unpack(values, from, middle, to),
     merge: (a, b) => a.append(b),
     save(list) {
       const values = new Float64Array(list.length);
@@ -261,11 +302,11 @@ export function accumulatorOf(leaf: RangeAggregation): Accumulator {
     case 'bytes_rate':
       return numbers(add, seconds);
     case 'rate':
-      return leaf.unwrap === undefined ? numbers(add, seconds) : moments(({ sum }) => rounded(sum) / seconds);
+      return leaf.unwrap === undefined ? numbers(add, seconds) : moments(({ sum }) => sum.over(1) / seconds);
     case 'sum_over_time':
-      return moments(({ sum }) => rounded(sum));
+      return moments(({ sum }) => sum.over(1));
     case 'avg_over_time':
-      return moments(({ sum, count }) => rounded(sum, BigInt(count)));
+      return moments(({ sum, count }) => sum.over(count));
     case 'stdvar_over_time':
       return moments(variance, true);
     case 'stddev_over_time':

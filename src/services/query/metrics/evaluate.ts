@@ -2,7 +2,7 @@
 import { assert } from '../../../lib/base/assert.js';
 import { isLokiMode } from '../common/loki-mode.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
-import type { MetricQuery } from '../common/syntax.js';
+import type { MetricQuery, VectorOperation } from '../common/syntax.js';
 import { compilationOf } from '../pipeline/stage.js';
 import { compileAggregation } from './aggregations.js';
 import { compileLabelReplace } from './label-replace.js';
@@ -36,6 +36,9 @@ export const sampleBytes = 16;
  * enough for both sides of a ratio.
  */
 const fullLeavesMax = 2;
+
+/** The rounding of these aggregations depends on the order of their samples. */
+const summing: readonly VectorOperation[] = ['sum', 'avg', 'stdvar', 'stddev'];
 
 /** Returns the value of a constant expression, or undefined if the query gives a vector. */
 export function scalarOf(query: MetricQuery, asLoki = false): number | undefined {
@@ -101,15 +104,20 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: M
   const pushed = pushedDown(root);
   let leaves = 0;
   let leafBytes = 0;
-  const after = (operand: MetricQuery, apply: ReturnType<typeof compileAggregation>): Evaluator => {
-    const vectorAt = visit(operand);
-    return (step) => apply(vectorAt(step));
-  };
   const constant =
     (value: number): Evaluator =>
     () => [{ labels: noLabels, value }];
 
-  function visit(query: MetricQuery): Evaluator {
+  /** @param isOrdered whether the order of the samples affects the result; sorting many series takes long */
+  function visit(query: MetricQuery, isOrdered: boolean): Evaluator {
+    const after = (
+      operand: MetricQuery,
+      apply: ReturnType<typeof compileAggregation>,
+      needsOrder = isOrdered,
+    ): Evaluator => {
+      const vectorAt = visit(operand, needsOrder);
+      return (step) => apply(vectorAt(step));
+    };
     switch (query.type) {
       case 'literal':
       case 'vector':
@@ -122,11 +130,14 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: M
         table.addPartial(partial);
         leafBytes += table.bytes;
         if (leafBytes > fullLeavesMax * limits.resultBytes) throw tooManySamples(limits);
-        return rangeEvaluator(query, table, steps, limits);
+        return rangeEvaluator(query, table, steps, limits, isOrdered);
       }
-      case 'aggregation':
-        if (query.operand.type === 'range' && pushed[leaves]?.isCombined === true) return visit(query.operand);
-        return after(query.operand, compileAggregation(query, interning(limits)));
+      case 'aggregation': {
+        const { operand, operation } = query;
+        if (operand.type === 'range' && pushed[leaves]?.isCombined === true) return visit(operand, isOrdered);
+        const needsOrder = summing.includes(operation) || (isOrdered && !operation.startsWith('sort'));
+        return after(operand, compileAggregation(query, interning(limits)), needsOrder);
+      }
       case 'label-replace':
         return after(query.operand, compileLabelReplace(compilation, query, limits, interning(limits)));
       case 'binary': {
@@ -135,12 +146,12 @@ function compile(text: string, root: MetricQuery, { steps, limits, partials }: M
           return constant(scalarOperator(query.operator, asLoki)(left, right));
         if (left !== undefined) return after(query.right, compileWithScalar(query, left, 'left', asLoki));
         if (right !== undefined) return after(query.left, compileWithScalar(query, right, 'right', asLoki));
-        const [leftAt, rightAt] = [visit(query.left), visit(query.right)];
+        const [leftAt, rightAt] = [visit(query.left, isOrdered), visit(query.right, isOrdered)];
         // Matching makes label sets for the left operand, the right operand and the result.
         const apply = compileMatching(query, interning(limits, 3), asLoki);
         return (step) => apply(leftAt(step), rightAt(step));
       }
     }
   }
-  return visit(root);
+  return visit(root, steps.count === 1 && isSorted(root));
 }

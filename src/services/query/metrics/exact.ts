@@ -35,68 +35,79 @@ export function exactProduct(a: Exact, b: Exact): Exact {
   return { mantissa: a.mantissa * b.mantissa, exponent: a.exponent + b.exponent, nonFinite };
 }
 
+/** Between these magnitudes, neither sums nor squares overflow or lose digits to underflow. */
+const [tiny, huge] = [2 ** -400, 2 ** 400];
+const levelsMax = 4;
+
 /**
  * A sum that is held in a few doubles, each of which absorbs the rounding errors of the one before. Only the errors of
  * the last need a bigint.
  */
-class RunningSum {
-  readonly #levels = [0, 0, 0, 0];
-  #rest = exactOf(0);
+export class RunningSum {
+  readonly levels: number[] = [0];
+  rest: Exact | undefined;
+
+  add(value: number): void {
+    const magnitude = Math.abs(value);
+    if (magnitude > tiny && magnitude < huge) this.addTerm(value);
+    else if (value !== 0) this.addExact(exactOf(value));
+  }
+
+  addSquare(value: number): void {
+    if (Math.abs(value) > tiny && Math.abs(value) < huge) {
+      // Veltkamp's split gives two halves of 26 bits, whose products are exact.
+      const scaled = value * (2 ** 27 + 1);
+      const high = scaled - (scaled - value);
+      const low = value - high;
+      this.addTerm(high * high);
+      if (low === 0) return;
+      this.addTerm(2 * high * low);
+      this.addTerm(low * low);
+    } else if (value !== 0) this.addExact(exactProduct(exactOf(value), exactOf(value)));
+  }
+
+  addSum({ levels, rest }: RunningSum): void {
+    for (const level of levels) this.addTerm(level);
+    if (rest !== undefined) this.addExact(rest);
+  }
 
   /** @param term must be small enough that the sum cannot overflow */
-  add(term: number): void {
-    const levels = this.#levels;
+  addTerm(term: number): void {
+    const { levels } = this;
     let error = term;
     for (let level = 0; level < levels.length; level++) {
       // Knuth's two-sum gives the sum of two doubles and its rounding error.
-      const before = levels[level] ?? 0;
+      const before = levels[level] as number;
       const sum = before + error;
       const taken = sum - before;
       error = before - (sum - taken) + (error - taken);
       levels[level] = sum;
       if (error === 0) return;
     }
-    this.addExact(exactOf(error));
+    if (levels.length < levelsMax) levels.push(error);
+    else this.addExact(exactOf(error));
   }
 
   addExact(term: Exact): void {
-    this.#rest = plus(this.#rest, term);
+    this.rest = this.rest === undefined ? term : plus(this.rest, term);
   }
 
   get total(): Exact {
-    return this.#levels.reduce((total, level) => (level === 0 ? total : plus(total, exactOf(level))), this.#rest);
+    return this.levels.reduce(
+      (total, level) => (level === 0 ? total : plus(total, exactOf(level))),
+      this.rest ?? exactOf(0),
+    );
   }
-}
 
-/** Between these magnitudes, neither sums nor squares overflow or lose digits to underflow. */
-const [tiny, huge] = [2 ** -400, 2 ** 400];
-
-export function exactSum(values: Float64Array): Exact {
-  const sum = new RunningSum();
-  for (let at = 0; at < values.length; at++) {
-    const value = values[at] ?? NaN;
-    if (Math.abs(value) < huge) sum.add(value);
-    else sum.addExact(exactOf(value));
+  /** Returns the double nearest to the sum divided by a positive integer. */
+  over(divisor: number): number {
+    const { levels } = this;
+    // One operation on doubles is rounded correctly.
+    if (this.rest === undefined && levels.length === 1) return (levels[0] as number) / divisor;
+    if (this.rest === undefined && levels.length === 2 && divisor === 1)
+      return (levels[0] as number) + (levels[1] as number);
+    return rounded(this.total, BigInt(divisor));
   }
-  return sum.total;
-}
-
-export function exactSumOfSquares(values: Float64Array): Exact {
-  const sum = new RunningSum();
-  for (let at = 0; at < values.length; at++) {
-    const value = values[at] ?? NaN;
-    if (Math.abs(value) > tiny && Math.abs(value) < huge) {
-      // Veltkamp's split gives two halves of 26 bits, whose products are exact.
-      const scaled = value * (2 ** 27 + 1);
-      const high = scaled - (scaled - value);
-      const low = value - high;
-      sum.add(high * high);
-      if (low === 0) continue;
-      sum.add(2 * high * low);
-      sum.add(low * low);
-    } else if (value !== 0) sum.addExact(exactProduct(exactOf(value), exactOf(value)));
-  }
-  return sum.total;
 }
 
 /** The result may exceed the true length by up to three bits. */

@@ -1,4 +1,5 @@
 /** The labels of series. */
+import { assert } from '../../../lib/base/assert.js';
 import type { Grouping } from '../common/syntax.js';
 
 export type SeriesLabel = readonly [name: string, value: string];
@@ -41,7 +42,19 @@ export function valueOfLabel(labels: SeriesLabels, name: string): string {
 }
 
 export function grouped(labels: SeriesLabels, { mode, names }: Grouping): SeriesLabels {
-  return labelSetOf(labels.pairs.filter(([name]) => names.includes(name) === (mode === 'by')));
+  const isKept = (name: string): boolean => names.includes(name) === (mode === 'by');
+  const { key } = labels;
+  if (key.includes('\\')) return labelSetOf(labels.pairs.filter(([name]) => isKept(name)));
+  // Without escapes, each quote begins or ends a text, so the key need not be parsed.
+  let kept = '';
+  for (let start = 1; start < key.length - 1;) {
+    const nameEnd = key.indexOf('"', start + 2);
+    const end = key.indexOf('"', nameEnd + 3) + 2;
+    assert(nameEnd > start && end > nameEnd, () => 'the key of a series is cut short');
+    if (isKept(key.slice(start + 2, nameEnd))) kept += (kept === '' ? '' : ',') + key.slice(start, end);
+    start = end + 1;
+  }
+  return labelSetOfKey(`[${kept}]`);
 }
 
 /** An empty value removes the label. */
@@ -49,7 +62,23 @@ export function withLabels(labels: SeriesLabels, changes: readonly SeriesLabel[]
   return labelSetOf(new Map([...labels.pairs, ...changes]));
 }
 
-export function compareLabelSets({ pairs: a }: SeriesLabels, { pairs: b }: SeriesLabels): number {
+/** Orders by the names and values of the pairs. The keys decide up to their first escape, which avoids parsing them. */
+export function compareLabelSets(a: SeriesLabels, b: SeriesLabels): number {
+  const { key: first } = a;
+  const { key: second } = b;
+  let isInText = false;
+  for (let at = 0; at < first.length; at++) {
+    const one = first.charCodeAt(at);
+    const other = second.charCodeAt(at);
+    if (one === 0x5c || other === 0x5c) return comparePairs(a, b);
+    const end = isInText ? 0x22 : 0x5d;
+    if (one !== other) return one === end ? -1 : other === end ? 1 : one - other;
+    if (one === 0x22) isInText = !isInText;
+  }
+  return 0;
+}
+
+function comparePairs({ pairs: a }: SeriesLabels, { pairs: b }: SeriesLabels): number {
   for (let index = 0; index < a.length && index < b.length; index++) {
     const one = a[index] as SeriesLabel;
     const other = b[index] as SeriesLabel;

@@ -3,38 +3,38 @@
  * frames, so two partial results can be joined by concatenation. A frame, little-endian and padded to 8 bytes, has:
  *
  * - six 32-bit words: the mark, and the numbers of rows, states, values, bytes of keys and bytes of JSON;
- * - the values as doubles: one for a state that is a number, and for a list its single values and then its counted
- *   ones;
- * - 32-bit words: each row's number of states, each state's interval, and the doubles of both parts of each list (zero
+ * - the values as doubles: one for a state that is a number, and the two lists of a state that `Accumulator.pack` takes;
+ * - 32-bit words: each row's number of states, each state's interval, and the lengths of its two lists (zero
  *   for other states);
  * - the keys of the rows' label sets, with line feeds between;
- * - a JSON array of the states that are neither numbers nor lists.
+ * - a JSON array of the states that are neither numbers nor packed.
  *
- * Release 0.2.0 sends and expects a JSON array of `SavedRow` instead.
+ * Release 0.2.0 sends and expects a JSON array of `SavedRow` instead. Release 0.3.0 cannot unpack sums, and gets those so too.
  */
 import { assert } from '../../../lib/base/assert.js';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
-import type { Accumulator } from './accumulators.js';
-import { labelSetOf, labelSetOfKey } from './label-sets.js';
+import type { Dictionary } from '../segment/dictionary.js';
+import type { Accumulator, PackedState } from './accumulators.js';
+import type { Cells } from './cells.js';
+import { labelSetOf } from './label-sets.js';
 import type { SeriesLabels, SeriesLabel } from './label-sets.js';
-import { ValueList } from './value-list.js';
-
-export interface SeriesRow {
-  readonly labels: SeriesLabels;
-  /** The state of each interval, indexed by `Interval.key`. */
-  readonly states: Map<number, unknown>;
-}
 
 interface Table {
   readonly accumulator: Accumulator;
-  rowOf(labels: SeriesLabels): SeriesRow;
-  add(row: SeriesRow, interval: number, state: unknown): void;
+  readonly keys: Dictionary;
+  readonly cells: Cells;
+  readonly states: readonly unknown[];
+  labelSets(): SeriesLabels[];
+  seriesOf(labels: SeriesLabels): number;
+  seriesOfKey(bytes: Uint8Array, start: number, end: number): number;
+  add(series: number, interval: number, state: unknown): void;
 }
 
 type SavedRow = [labels: readonly SeriesLabel[], intervals: number[], states: unknown[]];
 
 /** The first byte of the mark cannot begin a JSON text, which distinguishes the two formats. */
 const mark = 0x4c42_5001;
+const lineFeed = 0x0a;
 const headWords = 6;
 const headBytes = 4 * headWords;
 
@@ -49,7 +49,7 @@ const padded = (bytes: number): number => Math.ceil(bytes / 8) * 8;
 function partsOf(
   buffer: ArrayBufferLike,
   start: number,
-): Record<'counts' | 'intervals' | 'singles' | 'counted', Uint32Array> & {
+): Record<'counts' | 'intervals' | 'firsts' | 'seconds', Uint32Array> & {
   values: Float64Array;
   keys: Buffer;
   json: Buffer;
@@ -67,8 +67,8 @@ function partsOf(
     values: new Float64Array(buffer, take(8 * values), values),
     counts: new Uint32Array(buffer, take(4 * rows), rows),
     intervals: new Uint32Array(buffer, take(4 * states), states),
-    singles: new Uint32Array(buffer, take(4 * states), states),
-    counted: new Uint32Array(buffer, take(4 * states), states),
+    firsts: new Uint32Array(buffer, take(4 * states), states),
+    seconds: new Uint32Array(buffer, take(4 * states), states),
     keys: Buffer.from(buffer, take(keyBytes), keyBytes),
     json: Buffer.from(buffer, take(jsonBytes), jsonBytes),
     end: padded(at),
@@ -76,62 +76,75 @@ function partsOf(
 }
 
 /** The result has a buffer of its own, and is empty if there are no rows. */
-export function encodePartial(rows: readonly SeriesRow[], accumulator: Accumulator): Uint8Array {
-  if (rows.length === 0) return new Uint8Array(0);
+export function encodePartial(table: Table): Uint8Array {
+  const { accumulator, states } = table;
+  const rows = table.keys.size;
+  if (rows === 0) return new Uint8Array(0);
+  const { starts, cells } = table.cells.bySeries(rows);
   const saved: unknown[] = [];
-  let [stateCount, valueCount] = [0, 0];
-  for (const { states } of rows) {
-    stateCount += states.size;
-    for (const state of states.values()) {
-      if (typeof state === 'number') valueCount += 1;
-      else if (state instanceof ValueList) {
-        state.compact();
-        valueCount += state.singles.length + state.counted.length;
-      } else saved.push(accumulator.save(state));
+  const packed: (PackedState | undefined)[] = [];
+  let valueCount = typeof states[0] === 'number' ? cells.length : 0;
+  if (valueCount === 0) {
+    for (const cell of cells) {
+      const lists = accumulator.pack?.(states[cell]);
+      packed.push(lists);
+      if (lists === undefined) saved.push(accumulator.save(states[cell]));
+      else valueCount += lists[0].length + lists[1].length;
     }
   }
-  const keysText = rows.map(({ labels }) => labels.key).join('\n');
   const jsonText = saved.length === 0 ? '' : JSON.stringify(saved);
-  const [keyBytes, jsonBytes] = [Buffer.byteLength(keysText), Buffer.byteLength(jsonText)];
+  const [keyBytes, jsonBytes] = [table.keys.content.length + rows - 1, Buffer.byteLength(jsonText)];
   const frame = new Uint8Array(
-    padded(headBytes + 8 * valueCount + 4 * rows.length + 12 * stateCount + keyBytes + jsonBytes),
+    padded(headBytes + 8 * valueCount + 4 * rows + 12 * cells.length + keyBytes + jsonBytes),
   );
-  new Uint32Array(frame.buffer).set([mark, rows.length, stateCount, valueCount, keyBytes, jsonBytes]);
-  const { values, counts, intervals, singles, counted, keys, json } = partsOf(frame.buffer, 0);
-  keys.write(keysText);
+  new Uint32Array(frame.buffer).set([mark, rows, cells.length, valueCount, keyBytes, jsonBytes]);
+  const { values, counts, intervals, firsts, seconds, keys, json } = partsOf(frame.buffer, 0);
+  writeKeys(table.keys, keys);
   json.write(jsonText);
-  let [stateAt, valueAt] = [0, 0];
-  const write = (state: unknown, interval: number): void => {
-    if (typeof state === 'number') values[valueAt++] = state;
-    else if (state instanceof ValueList) {
-      values.set(state.singles, valueAt);
-      valueAt += singles[stateAt] = state.singles.length;
-      values.set(state.counted, valueAt);
-      valueAt += counted[stateAt] = state.counted.length;
-    }
-    intervals[stateAt++] = interval;
+  for (let row = 0; row < rows; row += 1) counts[row] = (starts[row + 1] as number) - (starts[row] as number);
+  let valueAt = 0;
+  const write = (list: ArrayLike<number>): number => {
+    for (let at = 0; at < list.length; at += 1) values[valueAt + at] = list[at] as number;
+    valueAt += list.length;
+    return list.length;
   };
-  rows.forEach(({ states }, index) => {
-    counts[index] = states.size;
-    states.forEach(write);
-  });
+  for (let at = 0; at < cells.length; at += 1) {
+    const cell = cells[at] as number;
+    intervals[at] = table.cells.intervals[cell] as number;
+    if (packed.length === 0) values[at] = states[cell] as number;
+    else if (packed[at] !== undefined) {
+      firsts[at] = write((packed[at] as PackedState)[0]);
+      seconds[at] = write((packed[at] as PackedState)[1]);
+    }
+  }
   return frame;
 }
 
-export function encodeJsonPartial(rows: readonly SeriesRow[], accumulator: Accumulator): Uint8Array {
-  const saved = rows.map(({ labels, states }): SavedRow => [
-    labels.pairs,
-    [...states.keys()],
-    [...states.values()].map((state) => accumulator.save(state)),
-  ]);
+function writeKeys({ size, bounds, content: { bytes } }: Dictionary, target: Buffer): void {
+  for (let row = 0, from = 0, to = 0; row < size; row += 1) {
+    if (row > 0) target[to++] = lineFeed;
+    for (const end = bounds[row + 1] as number; from < end;) target[to++] = bytes[from++] as number;
+  }
+}
+
+export function encodeJsonPartial(table: Table): Uint8Array {
+  const { starts, cells } = table.cells.bySeries(table.keys.size);
+  const saved = table.labelSets().map(({ pairs }, row): SavedRow => {
+    const own = [...cells.subarray(starts[row], starts[row + 1])];
+    return [
+      pairs,
+      own.map((cell) => table.cells.intervals[cell] as number),
+      own.map((cell) => table.accumulator.save(table.states[cell])),
+    ];
+  });
   return new TextEncoder().encode(saved.length === 0 ? '' : JSON.stringify(saved));
 }
 
-/** Reads either format. Lists of values stay views of `partial`. */
+/** Reads either format. Long lists of values stay views of `partial`. */
 export function addPartialTo(table: Table, partial: Uint8Array): void {
   if (isJsonPartial(partial)) {
     for (const [pairs, intervals, states] of JSON.parse(asBuffer(partial).toString()) as SavedRow[]) {
-      const row = table.rowOf(labelSetOf(pairs));
+      const row = table.seriesOf(labelSetOf(pairs));
       intervals.forEach((interval, index) => table.add(row, interval, table.accumulator.load(states[index] as never)));
     }
     return;
@@ -142,22 +155,21 @@ export function addPartialTo(table: Table, partial: Uint8Array): void {
 
 /** Returns the offset at which the frame ends. */
 function addFrameTo(table: Table, buffer: ArrayBufferLike, start: number): number {
-  const { values, counts, intervals, singles, counted, keys, json, end } = partsOf(buffer, start);
+  const { values, counts, intervals, firsts, seconds, keys, json, end } = partsOf(buffer, start);
+  const { accumulator } = table;
   const saved = json.length === 0 ? undefined : (JSON.parse(json.toString()) as never[]);
-  let [stateAt, valueAt] = [0, 0];
-  const take = (length = 0): Float64Array => values.subarray(valueAt, (valueAt += length));
-  keys
-    .toString()
-    .split('\n')
-    .forEach((key, index) => {
-      const row = table.rowOf(labelSetOfKey(key));
-      for (const last = stateAt + (counts[index] ?? 0); stateAt < last; stateAt++) {
-        let state: unknown;
-        if (saved !== undefined) state = table.accumulator.load(saved[stateAt] as never);
-        else if (singles[stateAt] === 0 && counted[stateAt] === 0) state = values[valueAt++];
-        else state = new ValueList(take(singles[stateAt]), take(counted[stateAt]));
-        table.add(row, intervals[stateAt] ?? 0, state);
-      }
-    });
+  for (let row = 0, keyAt = 0, stateAt = 0, valueAt = 0, savedAt = 0; row < counts.length; row += 1) {
+    const keyStart = keyAt;
+    while (keyAt < keys.length && keys[keyAt] !== lineFeed) keyAt += 1;
+    const series = table.seriesOfKey(keys, keyStart, keyAt++);
+    for (const last = stateAt + (counts[row] as number); stateAt < last; stateAt += 1) {
+      const middle = valueAt + (firsts[stateAt] as number);
+      const after = middle + (seconds[stateAt] as number);
+      let state: unknown;
+      if (after > valueAt) state = accumulator.unpack?.(values, valueAt, middle, (valueAt = after));
+      else state = saved === undefined ? values[valueAt++] : accumulator.load(saved[savedAt++] as never);
+      table.add(series, intervals[stateAt] as number, state);
+    }
+  }
   return end;
 }

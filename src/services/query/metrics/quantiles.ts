@@ -19,7 +19,7 @@ export function slidingQuantile(items: readonly ValueList[], quantile: number): 
       budget -= window.values.length;
       start = end = from;
       const value = interpolate(quantile, window.values.length, selector(window));
-      freeBytes(window.values);
+      if (window.values.byteLength > Buffer.poolSize) freeBytes(window.values);
       return value;
     }
     const tree = (ranks ??= new Ranks(sorted(joined(items))));

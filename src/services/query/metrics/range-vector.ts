@@ -24,23 +24,37 @@ export type Evaluator = (step: number) => Vector;
 
 interface Cursor {
   readonly labels: SeriesLabels;
-  /** The keys of the series' intervals, in ascending order. */
-  readonly keys: readonly number[];
-  readonly slider: WindowSlider;
-  /** The intervals in the current window are `keys[from, to)`. */
+  /** The series' cells are `[start, end)` of `CellsBySeries.cells`, and those in the current window `[from, to)`. */
+  readonly start: number;
+  readonly end: number;
   from: number;
   to: number;
+  /** The slider is made when a window needs it. */
+  slider: WindowSlider | undefined;
   /** The index of the series' sample in the vector, or -1 while it has none. */
   place: number;
 }
 
-/** @throws LogboomError QUERY_LIMIT_EXCEEDED */
+/**
+ * @param isOrdered whether the order of a vector's samples must not depend on how the partial results were merged
+ * @throws LogboomError QUERY_LIMIT_EXCEEDED
+ */
 export function rangeEvaluator(
   leaf: RangeAggregation,
   table: SampleTable,
   steps: EvaluationSteps,
   limits: SampleLimits,
+  isOrdered: boolean,
 ): Evaluator {
+  const { accumulator, states } = table;
+  const { starts, cells } = table.cells.bySeries(table.keys.size);
+  const firstSteps = new Int32Array(cells.length);
+  const lastSteps = new Int32Array(cells.length);
+  for (let at = 0; at < cells.length; at++) {
+    const key = table.cells.intervals[cells[at] as number] as number;
+    firstSteps[at] = firstStepOf(key, steps);
+    lastSteps[at] = lastStepOf(key, steps);
+  }
   /**
    * Cursors are indexed by the next step at which their window gains or loses an interval, so a step costs nothing for
    * other series.
@@ -52,16 +66,29 @@ export function rangeEvaluator(
     else cursors.push(cursor);
   };
 
+  const cursors = table.labelSets().map((labels, series): Cursor => {
+    const start = starts[series] as number;
+    return { labels, start, end: starts[series + 1] as number, from: start, to: start, slider: undefined, place: -1 };
+  });
+  if (isOrdered) cursors.sort((a, b) => compareLabelSets(a.labels, b.labels));
   let samples = 0;
-  // The rows are sorted, so that sums over series add in the same order however the partial results were merged.
-  for (const { labels, states } of table.rows().sort((a, b) => compareLabelSets(a.labels, b.labels))) {
-    const keys = [...states.keys()].sort((a, b) => a - b);
+  for (const cursor of cursors) {
     // These samples cost time but no memory, so each counts as only one byte.
-    samples += stepsWithValues(keys, steps);
+    samples += stepsWithValues(cursor, firstSteps, lastSteps);
     if (samples > limits.resultBytes) throw tooManySamples(limits);
-    const slider = table.accumulator.slider(keys.map((key) => states.get(key)));
-    schedule({ labels, keys, slider, from: 0, to: 0, place: -1 }, firstStepOf(keys[0] ?? 0, steps));
+    if (cursor.start < cursor.end) schedule(cursor, firstSteps[cursor.start] as number);
   }
+
+  const valueOf = (cursor: Cursor, endNanos: bigint): number => {
+    const { start, end, from, to } = cursor;
+    if (to - from === 1 && accumulator.alone !== undefined) return accumulator.alone(states[cells[from] as number]);
+    if (cursor.slider === undefined) {
+      const own: unknown[] = [];
+      for (let at = start; at < end; at++) own.push(states[cells[at] as number]);
+      cursor.slider = accumulator.slider(own);
+    }
+    return cursor.slider(from - start, to - start, endNanos);
+  };
 
   const vector: Sample[] = [];
   const owners: Cursor[] = [];
@@ -80,15 +107,14 @@ export function rangeEvaluator(
   const evaluate: Evaluator = (step) => {
     const endNanos = steps.firstNanos + BigInt(step) * steps.stepNanos - leaf.offsetNanos;
     for (const cursor of due.get(step) ?? []) {
-      const { keys } = cursor;
-      while (cursor.to < keys.length && firstStepOf(keys[cursor.to] ?? 0, steps) <= step) cursor.to += 1;
-      while (cursor.from < cursor.to && lastStepOf(keys[cursor.from] ?? 0, steps) < step) cursor.from += 1;
-      let next = cursor.to < keys.length ? firstStepOf(keys[cursor.to] ?? 0, steps) : Infinity;
+      while (cursor.to < cursor.end && (firstSteps[cursor.to] as number) <= step) cursor.to += 1;
+      while (cursor.from < cursor.to && (lastSteps[cursor.from] as number) < step) cursor.from += 1;
+      let next = cursor.to < cursor.end ? (firstSteps[cursor.to] as number) : steps.count;
       if (cursor.from === cursor.to) remove(cursor);
       else {
         if (cursor.place < 0) cursor.place = owners.push(cursor) - 1;
-        vector[cursor.place] = { labels: cursor.labels, value: cursor.slider(cursor.from, cursor.to, endNanos) };
-        next = Math.min(next, (isSteady ? lastStepOf(keys[cursor.from] ?? 0, steps) : step) + 1);
+        vector[cursor.place] = { labels: cursor.labels, value: valueOf(cursor, endNanos) };
+        next = Math.min(next, (isSteady ? (lastSteps[cursor.from] as number) : step) + 1);
       }
       if (next < steps.count) schedule(cursor, next);
     }
@@ -100,12 +126,12 @@ export function rangeEvaluator(
   return (step) => (evaluate(step).length === 0 ? absent : []);
 }
 
-function stepsWithValues(keys: readonly number[], steps: EvaluationSteps): number {
+function stepsWithValues({ start, end }: Cursor, firstSteps: Int32Array, lastSteps: Int32Array): number {
   let count = 0;
   let next = 0;
-  for (const key of keys) {
-    const first = Math.max(next, firstStepOf(key, steps));
-    next = lastStepOf(key, steps) + 1;
+  for (let at = start; at < end; at++) {
+    const first = Math.max(next, firstSteps[at] as number);
+    next = (lastSteps[at] as number) + 1;
     count += next - first;
   }
   return count;

@@ -1,13 +1,14 @@
 /** The partial result of a range aggregation: a state for each series and interval that has samples. */
+import { isAscii } from 'node:buffer';
 import type { LogboomError } from '../../../lib/base/errors.js';
 import { limitExceeded } from '../common/errors.js';
+import { Dictionary } from '../segment/dictionary.js';
 import { accumulatorOf } from './accumulators.js';
 import type { Accumulator } from './accumulators.js';
-import type { SeriesLabels } from './label-sets.js';
-import { addPartialTo, encodePartial, type SeriesRow } from './partial-format.js';
+import { Cells } from './cells.js';
+import { labelSetOfKey, type SeriesLabels } from './label-sets.js';
+import { addPartialTo, encodePartial } from './partial-format.js';
 import type { LeafRange } from './push-down.js';
-
-export type { SeriesRow };
 
 /** The settings query.series and query.resultBytes. */
 export interface SampleLimits {
@@ -39,11 +40,17 @@ export function tooManySamples(limits: SampleLimits): LogboomError {
   );
 }
 
+/** Series are numbered from 0. Their labels stay bytes, and a count takes no object, so that many series cost little. */
 export class SampleTable {
   readonly accumulator: Accumulator;
+  /** The `key` of each series' labels, in UTF-8. */
+  readonly keys = new Dictionary();
+  readonly cells = new Cells();
+  /** The state of each cell. */
+  readonly states: unknown[] = [];
   readonly #leaf: LeafRange;
   readonly #limits: SampleLimits;
-  readonly #rows = new Map<string, SeriesRow>();
+  readonly #seriesFactor: number;
   /**
    * This size depends only on the samples, so the way that they were split into partial results cannot decide whether a
    * query is refused.
@@ -54,36 +61,62 @@ export class SampleTable {
     this.accumulator = accumulatorOf(leaf);
     this.#leaf = leaf;
     this.#limits = limits;
+    this.#seriesFactor = leaf.isReduced === true ? intermediateFactor : 1;
   }
 
   get bytes(): number {
     return this.#bytes;
   }
 
-  rows(): SeriesRow[] {
-    return [...this.#rows.values()];
-  }
-
-  /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
-  rowOf(labels: SeriesLabels): SeriesRow {
-    let row = this.#rows.get(labels.key);
-    if (row === undefined) {
-      const factor = this.#leaf.isReduced === true ? intermediateFactor : 1;
-      if (this.#rows.size >= factor * this.#limits.series) throw tooManySeries(this.#limits, factor);
-      this.#grow(labels.key.length);
-      this.#rows.set(labels.key, (row = { labels, states: new Map() }));
+  /** Returns the labels of each series. */
+  labelSets(): SeriesLabels[] {
+    const { keys } = this;
+    const bytes = keys.content.written;
+    const text = isAscii(bytes) ? bytes.toString('latin1') : undefined;
+    const sets: SeriesLabels[] = [];
+    for (let series = 0; series < keys.size; series += 1) {
+      const start = keys.start(series);
+      const end = keys.end(series);
+      sets.push(labelSetOfKey(text?.slice(start, end) ?? bytes.toString('utf8', start, end)));
     }
-    return row;
+    return sets;
   }
 
   /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
-  add(row: SeriesRow, interval: number, state: unknown): void {
-    const { accumulator } = this;
-    const old = row.states.get(interval);
+  seriesOf({ key }: SeriesLabels): number {
+    const bytes = Buffer.from(key);
+    return this.seriesOfKey(bytes, 0, bytes.length);
+  }
+
+  /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
+  seriesOfKey(bytes: Uint8Array, start: number, end: number): number {
+    const { size } = this.keys;
+    const series = this.keys.add(bytes, start, end);
+    if (series < size) return series;
+    if (size >= this.#seriesFactor * this.#limits.series) throw tooManySeries(this.#limits, this.#seriesFactor);
+    this.#grow(end - start);
+    return series;
+  }
+
+  /** The table may modify the state later. @throws LogboomError QUERY_LIMIT_EXCEEDED */
+  add(series: number, interval: number, state: unknown): void {
+    const { accumulator, states } = this;
+    const cell = this.cells.add(series, interval);
+    if (cell === states.length) {
+      states.push(state);
+      return this.#grow(accumulator.bytes(state));
+    }
+    const oldBytes = accumulator.bytes(states[cell]);
+    this.#grow(accumulator.bytes((states[cell] = accumulator.merge(states[cell], state))) - oldBytes);
+  }
+
+  /** Adds `values[from, to)`. The accumulator must have `ofAll`. @throws LogboomError QUERY_LIMIT_EXCEEDED */
+  addAll(series: number, interval: number, values: Float64Array, from: number, to: number): void {
+    const { accumulator, states } = this;
+    const cell = this.cells.add(series, interval);
+    const old = cell < states.length ? states[cell] : undefined;
     const oldBytes = old === undefined ? 0 : accumulator.bytes(old);
-    const merged = old === undefined ? state : accumulator.merge(old, state);
-    row.states.set(interval, merged);
-    this.#grow(accumulator.bytes(merged) - oldBytes);
+    this.#grow(accumulator.bytes((states[cell] = accumulator.ofAll?.(values, from, to, old))) - oldBytes);
   }
 
   /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
@@ -93,7 +126,7 @@ export class SampleTable {
 
   /** The bytes have a buffer of their own, which can be moved to another thread. */
   toPartial(): Uint8Array {
-    return encodePartial(this.rows(), this.accumulator);
+    return encodePartial(this);
   }
 
   #grow(bytes: number): void {

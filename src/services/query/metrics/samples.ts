@@ -15,7 +15,8 @@ import { parseLogqlBytes, parseDurationSeconds, parseNumber } from '../pipeline/
 import { excerpt, labelSetOf } from './label-sets.js';
 import { leafAt } from './push-down.js';
 import { SampleTable } from './sample-table.js';
-import type { SeriesRow, SampleLimits } from './sample-table.js';
+import type { SampleLimits } from './sample-table.js';
+import { SeriesKey } from './series-key.js';
 import { intervalAt, timeOfLeaf } from './windows.js';
 import type { Interval } from './windows.js';
 
@@ -36,21 +37,22 @@ export const unwrapConversions: Record<
 
 /** A trie of a record's label values, which finds its row without sorting them or building a key. */
 interface RowCache {
-  row: SeriesRow | undefined;
+  row: number | undefined;
   next: Map<string, RowCache> | undefined;
 }
 
 /** Without a limit, records with their fields in different orders could grow the trie without adding series. */
 const cacheNodesMax = 50_000;
 
-/** `add`, `count` and `seriesOf` throw LogboomError QUERY_LIMIT_EXCEEDED; `add` also QUERY_FAILED. */
+/** `add` and `count` throw LogboomError QUERY_LIMIT_EXCEEDED; `add` also QUERY_FAILED. */
 export class SampleCollector {
   /** Records outside this range are in no window. */
   readonly time: TimeRange;
   readonly #leaf: RangeAggregation;
+  /** The names are distinct and sorted. */
   readonly grouping: Grouping;
   readonly #steps: EvaluationSteps;
-  readonly #shard: number;
+  readonly shard: number;
   readonly table: SampleTable;
   readonly countsBytes: boolean;
   /** Whether a record that still has an error after the last stage may fail the query. */
@@ -63,6 +65,7 @@ export class SampleCollector {
   #interval: Interval = { startNanos: 0n, endNanos: 0n, key: undefined };
   #cache: RowCache = { row: undefined, next: undefined };
   #cacheNodes = 0;
+  readonly #key = new SeriesKey();
 
   /**
    * @param leaf the position among the query's range aggregations, counted from the left and from 0
@@ -72,9 +75,9 @@ export class SampleCollector {
     const { range, grouping } = leafAt(query, leaf);
     this.time = timeOfLeaf(range, steps);
     this.#leaf = range;
-    this.grouping = { mode: grouping.mode, names: [...new Set(grouping.names)] };
+    this.grouping = { mode: grouping.mode, names: [...new Set(grouping.names)].sort() };
     this.#steps = steps;
-    this.#shard = shard;
+    this.shard = shard;
     this.table = new SampleTable(range, limits);
     this.countsBytes = range.operation === 'bytes_over_time' || range.operation === 'bytes_rate';
     // Loki runs no parser for a total that needs none of its fields, so a line that does not parse is counted there.
@@ -99,18 +102,7 @@ export class SampleCollector {
       const advice = `Add | ${errorLabel}="" to skip such records, or | drop ${errorLabel} to count them.`;
       throw this.#failure(entry, entry.label(errorLabel), entry.label(errorDetailsLabel), advice);
     }
-    this.table.add(this.#rowOf(entry), key, this.table.accumulator.of(value, entry.record, this.#shard));
-  }
-
-  /** Returns the row of the series with these labels. If the grouping is `by`, `names` must be the grouping's names. */
-  seriesOf(names: readonly string[], values: readonly string[]): SeriesRow {
-    const isBy = this.grouping.mode === 'by';
-    let node = this.#cacheRoot();
-    values.forEach((value, at) => {
-      if (isBy) node = this.#child(node, value);
-      else if (value !== '') node = this.#child(this.#child(node, names[at] as string), value);
-    });
-    return (node.row ??= this.table.rowOf(labelSetOf(names.map((name, at) => [name, values[at] as string]))));
+    this.table.add(this.#rowOf(entry), key, this.table.accumulator.of(value, entry.record, this.shard));
   }
 
   /** Whether `count` does what adding each of the records would, given that the pipeline judges them `all`. */
@@ -133,9 +125,12 @@ export class SampleCollector {
     if (key === undefined || source.records === 0) return;
     const { labels } = source;
     const { names } = this.grouping;
-    const values = names.map((name) => labels.get(name) ?? this.#implied?.ofSource(labels, name, () => false) ?? '');
-    const row = this.seriesOf(names, values);
-    this.table.add(row, key, this.countsBytes ? source.bytes : source.records);
+    const writer = this.#key;
+    writer.begin();
+    for (const name of names)
+      writer.addText(name, labels.get(name) ?? this.#implied?.ofSource(labels, name, () => false) ?? '');
+    const { bytes, length } = writer.finish();
+    this.table.add(this.table.seriesOfKey(bytes, 0, length), key, this.countsBytes ? source.bytes : source.records);
   }
 
   /** Returns the encoded partial result, which is empty if there are no samples. */
@@ -184,13 +179,13 @@ export class SampleCollector {
     const { labels, seq } = entry.record;
     const line = JSON.stringify(excerpt(Buffer.from(entry.line().subarray(0, 512)).toString()));
     const cause = details === '' ? excerpt(error) : `${excerpt(error)} (${excerpt(details)})`;
-    const place = `topic ${labels.get(topicLabel) ?? ''}, shard ${this.#shard}, seq ${seq}`;
+    const place = `topic ${labels.get(topicLabel) ?? ''}, shard ${this.shard}, seq ${seq}`;
     return new LogboomError('QUERY_FAILED', `A stage failed with ${cause} on the line ${line} (${place}). ${advice}`, {
       facts: { error: excerpt(error) },
     });
   }
 
-  #rowOf(entry: PipelineEntry): SeriesRow {
+  #rowOf(entry: PipelineEntry): number {
     const { mode, names } = this.grouping;
     if (mode === 'by') return this.#rowBy(entry);
     const { labels, attributes, parsed } = entry.fields();
@@ -198,19 +193,19 @@ export class SampleCollector {
     for (const fields of [labels, attributes, parsed]) {
       for (const [name, value] of fields) if (!names.includes(name)) node = this.#child(this.#child(node, name), value);
     }
-    return (node.row ??= this.table.rowOf(
+    return (node.row ??= this.table.seriesOf(
       labelSetOf([...labels, ...attributes, ...parsed].filter(([name]) => !names.includes(name))),
     ));
   }
 
-  #rowBy(entry: PipelineEntry): SeriesRow {
+  #rowBy(entry: PipelineEntry): number {
     const { names } = this.grouping;
     let node = this.#cacheRoot();
     for (const name of names) node = this.#child(node, entry.label(name));
     if (node.row !== undefined) return node.row;
     const pairs = new Map(names.map((name) => [name, entry.label(name)]));
     checkLength(entry.record, pairs.values());
-    return (node.row = this.table.rowOf(labelSetOf(pairs)));
+    return (node.row = this.table.seriesOf(labelSetOf(pairs)));
   }
 
   #cacheRoot(): RowCache {

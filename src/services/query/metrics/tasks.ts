@@ -21,8 +21,8 @@ interface MergeSamplesInput {
   readonly steps: EvaluationSteps;
   readonly limits: SampleLimits;
   readonly partials: readonly Uint8Array[];
-  /** Selects the JSON format, which a node of release 0.2.0 expects. */
-  readonly asJson?: boolean;
+  /** Selects the JSON format, which a node of release 0.2.0 expects, and one of 0.3.0 for sums. */
+  readonly asJson?: boolean | 'sums';
 }
 
 interface EvaluateInput extends MetricEvaluation {
@@ -54,7 +54,8 @@ export const mergeSamplesTask: Task<MergeSamplesInput, Uint8Array> = {
   run({ query, leaf, limits, partials, asJson = false }) {
     const table = new SampleTable(leafAt(parseMetricQuery(query), leaf).range, limits);
     for (const partial of partials) table.addPartial(partial);
-    const merged = asJson ? encodeJsonPartial(table.rows(), table.accumulator) : table.toPartial();
+    const isJson = asJson === 'sums' ? table.accumulator.isSum === true : asJson;
+    const merged = isJson ? encodeJsonPartial(table) : table.toPartial();
     partials.forEach(freeBytes);
     return merged;
   },

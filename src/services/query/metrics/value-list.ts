@@ -17,7 +17,7 @@ class Doubles {
     return this.#length === this.#buffer.length ? this.#buffer : this.#buffer.subarray(0, this.#length);
   }
 
-  append(values: Float64Array): void {
+  append(values: ArrayLike<number>): void {
     const length = this.#length + values.length;
     if (length > this.#buffer.length) {
       const larger = new Float64Array(Math.max(length, 2 * this.#length));
@@ -30,58 +30,96 @@ class Doubles {
 }
 
 const none = new Float64Array(0);
+/** Up to this many values are kept in a plain array, because making a typed one costs more than all of them. */
+const fewMax = 48;
 
 export class ValueList {
   /** The number of values, including repeats. */
   length: number;
-  #singles: Doubles;
+  #few: number[] = [];
+  #singles: Doubles | undefined;
   #counted: Doubles | undefined;
 
   /** @param counted pairs of a value and how often it occurs */
-  constructor(singles: Float64Array, counted: Float64Array = none) {
-    this.#singles = new Doubles(singles);
+  constructor(singles: Float64Array = none, counted: Float64Array = none) {
+    this.#singles = singles.length === 0 ? undefined : new Doubles(singles);
     this.#counted = counted.length === 0 ? undefined : new Doubles(counted);
     this.length = singles.length;
     for (let at = 1; at < counted.length; at += 2) this.length += counted[at] as number;
   }
 
-  get singles(): Float64Array {
-    return this.#singles.values;
+  /** Reverses `pack`. A long list stays a view of `values`. */
+  static unpack(values: Float64Array, from: number, middle: number, to: number): ValueList {
+    if (middle === to && to - from <= fewMax) return new ValueList().pushAll(values, from, to);
+    return new ValueList(values.subarray(from, middle), values.subarray(middle, to));
   }
 
   get counted(): Float64Array {
     return this.#counted?.values ?? none;
   }
 
+  push(value: number): this {
+    this.length += 1;
+    if (this.#few.push(value) > fewMax) this.#moveFew();
+    return this;
+  }
+
+  pushAll(values: Float64Array, from: number, to: number): this {
+    if (to - from <= fewMax) for (let at = from; at < to; at++) this.push(values[at] as number);
+    else {
+      (this.#singles ??= new Doubles(none)).append(values.subarray(from, to));
+      this.length += to - from;
+    }
+    return this;
+  }
+
   append(other: ValueList): this {
-    this.#singles.append(other.singles);
+    if (other.#singles !== undefined) (this.#singles ??= new Doubles(none)).append(other.#singles.values);
     if (other.#counted !== undefined) (this.#counted ??= new Doubles(none)).append(other.counted);
-    this.length += other.length;
+    for (const value of other.#few) this.push(value);
+    this.length += other.length - other.#few.length;
     return this;
   }
 
   /** Counts equal values, if that halves the list. */
   compact(): void {
-    const counted = countEqual(this.singles, this.counted);
+    this.#moveFew();
+    const counted = countEqual(this.#singles?.values ?? none, this.counted);
     if (counted === undefined) return;
-    this.#singles = new Doubles(none);
+    this.#singles = undefined;
     this.#counted = new Doubles(counted);
   }
 
+  /** Returns the single values and the counted ones. */
+  pack(): readonly [ArrayLike<number>, ArrayLike<number>] {
+    if (this.#few.length === this.length) return [this.#few, none];
+    this.compact();
+    return [this.#singles?.values ?? none, this.counted];
+  }
+
   forEach(use: (value: number, count: number) => void): void {
-    const { singles, counted } = this;
-    for (const value of singles) use(value, 1);
+    const { counted } = this;
+    for (const value of this.#few) use(value, 1);
+    for (const value of this.#singles?.values ?? none) use(value, 1);
     for (let at = 0; at < counted.length; at += 2) use(counted[at] as number, counted[at + 1] as number);
   }
 
   /** Writes `length` values, and returns the index after the last. */
   copyTo(target: Float64Array, start: number): number {
-    const { singles, counted } = this;
-    target.set(singles, start);
-    let end = start + singles.length;
+    const { counted } = this;
+    let end = start;
+    for (const value of this.#few) target[end++] = value;
+    const singles = this.#singles?.values;
+    if (singles !== undefined) target.set(singles, end);
+    end += singles?.length ?? 0;
     for (let at = 0; at < counted.length; at += 2)
       target.fill(counted[at] as number, end, (end += counted[at + 1] as number));
     return end;
+  }
+
+  #moveFew(): void {
+    if (this.#few.length > 0) (this.#singles ??= new Doubles(none)).append(this.#few);
+    this.#few = [];
   }
 }
 

@@ -1,4 +1,5 @@
 /** Gathers the values of one field in the rows of a group. */
+import { compressZstd } from '../../../lib/zstd/sync.js';
 import { Dictionary } from './dictionary.js';
 import type { ListedColumn } from './field-list.js';
 import type { Part, PartWriter } from './part.js';
@@ -12,10 +13,19 @@ const figureBytesMax = 15;
 /** Fractions with all the digits of a double are worth a column too. */
 const fractionBytesMax = 24;
 /**
- * Ids and messages get no column, because it would be a second copy of them. Such values are recognized by being nearly
- * all distinct.
+ * A column of texts that are nearly all distinct is a second copy of them, so it is optional: the group keeps it only
+ * if it has bytes to spare.
  */
 const distinctTexts = { early: { count: 1024, share: 0.9 }, atEnd: { count: 64, share: 0.5 } };
+/** An optional column is given up early if its first entries compress to more than this each, as random ids do. */
+const optionalEntryBytesMax = 12;
+
+export interface ColumnStore {
+  /** Writes a part of the file, unless it would take more than `bytesMax`. */
+  store(write: (out: PartWriter) => void, bytesMax: number): Part | undefined;
+  /** The bytes that optional columns may still take. */
+  spareBytes: number;
+}
 
 export class ColumnBuilder {
   readonly #codes: Uint16Array;
@@ -24,8 +34,11 @@ export class ColumnBuilder {
   #values = 0;
   /** The number of dictionary entries that are not numeric. */
   #texts = 0;
+  readonly #allowsOptional: boolean;
+  #isSampled = false;
 
-  constructor(rowCount: number) {
+  constructor(rowCount: number, allowsOptional: boolean) {
+    this.#allowsOptional = allowsOptional;
     this.#codes = new Uint16Array(rowCount);
   }
 
@@ -39,22 +52,38 @@ export class ColumnBuilder {
     this.#values += 1;
     if (dictionary.size === size) return;
     if (!isFigure(bytes, start, end)) this.#texts += 1;
-    if (this.#isDistinct(distinctTexts.early) || dictionary.content.length > dictionaryBytesMax) this.#giveUp();
+    if (dictionary.content.length > dictionaryBytesMax) return this.#giveUp();
+    if (this.#isSampled || !this.#isDistinct(distinctTexts.early)) return;
+    this.#isSampled = true;
+    const bytesMax = optionalEntryBytesMax * dictionary.size;
+    if (!this.#allowsOptional || compressZstd(dictionary.content.written).length > bytesMax) this.#giveUp();
+  }
+
+  /** The size of the entries if the column is optional, and otherwise 0. */
+  get optionalBytes(): number {
+    return this.#isDistinct(distinctTexts.atEnd) ? (this.#dictionary?.content.length ?? 0) : 0;
   }
 
   setUnknown(row: number): void {
     this.#codes[row] = unknownCode;
   }
 
-  /** @param store writes a part of the file */
-  finish(store: (write: (out: PartWriter) => void) => Part): ListedColumn {
-    if (this.#isDistinct(distinctTexts.atEnd)) this.#giveUp();
+  finish(target: ColumnStore): ListedColumn {
+    if (this.optionalBytes > 0) {
+      const entries = this.#dictionary as Dictionary;
+      const write = (out: PartWriter): void => writeValues(out, entries, this.#codes);
+      // A distinct entry takes more than a byte, so a column with more entries is not even tried.
+      const part = target.spareBytes > entries.size ? target.store(write, target.spareBytes) : undefined;
+      target.spareBytes -= part?.length ?? 0;
+      if (part !== undefined) return part;
+      this.#giveUp();
+    }
     const codes = this.#codes;
     const dictionary = this.#dictionary ?? new Dictionary();
     const first = codes[0];
     let same = 1;
     while (same < codes.length && codes[same] === first) same += 1;
-    if (same < codes.length) return store((out) => writeValues(out, dictionary, codes));
+    if (same < codes.length) return target.store((out) => writeValues(out, dictionary, codes), Infinity);
     return first === unknownCode ? undefined : dictionary.content.written.toString();
   }
 

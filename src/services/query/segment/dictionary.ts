@@ -18,9 +18,15 @@ export class Dictionary {
 
   /** Returns the entry's number, which is `size - 1` afterwards if it is new. */
   add(bytes: Uint8Array, start: number, end: number): number {
-    let hash = seed;
-    for (let at = start; at < end; at += 1)
-      hash = Math.imul(hash ^ (hash >>> 15) ^ (bytes[at] as number), 0x9e3779b1 | 0);
+    let hash = seed + end - start;
+    let at = start;
+    // With a fourth byte in a step, a change in one step could be undone in the next, whatever the seed.
+    for (; at + 3 <= end; at += 3) {
+      const three = (bytes[at] as number) | ((bytes[at + 1] as number) << 8) | ((bytes[at + 2] as number) << 16);
+      hash = Math.imul(hash ^ (hash >>> 15) ^ three, 0x9e3779b1 | 0);
+    }
+    for (; at < end; at += 1) hash = Math.imul(hash ^ (hash >>> 15) ^ (bytes[at] as number), 0x9e3779b1 | 0);
+    hash = Math.imul(hash ^ (hash >>> 15), 0x9e3779b1 | 0);
     const slots = this.#slots;
     const mask = slots.length - 2;
     let slot = (hash ^ (hash >>> 16)) & mask;

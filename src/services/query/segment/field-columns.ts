@@ -7,7 +7,7 @@ import { logfmtPairsParser } from '../pipeline/logfmt.js';
 import type { LineBytes } from '../pipeline/needle.js';
 import { nameOfKey, type BytesParser, type MutableLine } from '../pipeline/parser.js';
 import { errorLabel, isErrorLabel } from '../pipeline/stage.js';
-import { ColumnBuilder } from './column-builder.js';
+import { ColumnBuilder, type ColumnStore } from './column-builder.js';
 import { Dictionary } from './dictionary.js';
 import { otherFields, type FieldList, type ListedColumn } from './field-list.js';
 
@@ -26,8 +26,6 @@ const logfmt = logfmtPairsParser(false);
 const notAnObjectError = Buffer.from(notAnObject.error);
 const field: MutableLine = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
-type Store = Parameters<ColumnBuilder['finish']>[0];
-
 export class FieldColumns {
   readonly #attributes: Columns;
   readonly #json: Columns;
@@ -39,10 +37,10 @@ export class FieldColumns {
   #equalsAt = -1;
   #text: Buffer | undefined;
 
-  constructor(rowCount: number) {
-    this.#attributes = new Columns(rowCount);
-    this.#json = new Columns(rowCount);
-    this.#logfmt = new Columns(rowCount);
+  constructor(rowCount: number, allowsOptional: boolean) {
+    this.#attributes = new Columns(rowCount, allowsOptional);
+    this.#json = new Columns(rowCount, allowsOptional);
+    this.#logfmt = new Columns(rowCount, allowsOptional);
     this.#level = this.#attributes.reserve(detectedLevelLabel);
     this.#jsonError = this.#json.reserve(errorLabel);
     this.#logfmtError = this.#logfmt.reserve(errorLabel);
@@ -70,7 +68,7 @@ export class FieldColumns {
     this.#logfmt.setParsed(row, logfmt);
   }
 
-  finish(store: Store): FieldList {
+  finish(store: ColumnStore): FieldList {
     return {
       attributes: this.#attributes.finish(store),
       json: this.#json.finish(store),
@@ -106,19 +104,21 @@ class Columns {
   /** The comment on `fieldKinds` explains these keys. */
   readonly compoundKeys = new Map<string, ListedColumn>([[otherFields, '']]);
   readonly #rowCount: number;
+  readonly #allowsOptional: boolean;
   readonly #byName = new Map<string, ColumnBuilder>();
   readonly #others: ColumnBuilder;
   /** Keys as lines have them, and the column of each. */
   readonly #keys = new Dictionary();
   readonly #byKey: (ColumnBuilder | undefined)[] = [];
 
-  constructor(rowCount: number) {
+  constructor(rowCount: number, allowsOptional: boolean) {
     this.#rowCount = rowCount;
+    this.#allowsOptional = allowsOptional;
     this.#others = this.reserve(otherFields);
   }
 
   reserve(name: string): ColumnBuilder {
-    const column = new ColumnBuilder(this.#rowCount);
+    const column = new ColumnBuilder(this.#rowCount, this.#allowsOptional);
     this.#byName.set(name, column);
     return column;
   }
@@ -141,8 +141,11 @@ class Columns {
     }
   }
 
-  finish(store: Store): Map<string, ListedColumn> {
-    return new Map([...this.#byName].map(([name, column]) => [name, column.finish(store)]));
+  /** Optional columns come last, the smallest first, so that the spare bytes serve the most fields. */
+  finish(store: ColumnStore): Map<string, ListedColumn> {
+    const columns = [...this.#byName];
+    if (this.#allowsOptional) columns.sort(([, a], [, b]) => a.optionalBytes - b.optionalBytes);
+    return new Map(columns.map(([name, column]) => [name, column.finish(store)]));
   }
 
   #set(column: ColumnBuilder | undefined, row: number, bytes: Buffer, start: number, end: number): void {

@@ -15,6 +15,14 @@ export class SegmentFileWriter {
     return this.storeBytes(this.#part.written);
   };
 
+  /** Like `store`, but writes nothing if the part would take more than `bytesMax`. */
+  readonly storeWithin = (write: (out: PartWriter) => void, bytesMax: number): Part | undefined => {
+    const part = this.store(write);
+    if (part.length <= bytesMax) return part;
+    this.#file.reset(part.offset);
+    return undefined;
+  };
+
   storeBytes(content: Uint8Array): Part {
     const compressed = compressZstd(content);
     return this.storeAsIs(compressed.length < content.length ? compressed : content, content.length);

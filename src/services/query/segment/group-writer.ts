@@ -34,6 +34,8 @@ export interface SegmentWriteState {
 
 /** The compression ratio that is assumed for labels and attributes when sizing a filter. */
 const fieldCompression = 3;
+/** The columns of fields whose values are mostly distinct may together take this share of the group's stored text. */
+const optionalColumnsShare = 1 / 8;
 
 export function writeGroup(draft: SegmentWriteState, blocks: readonly RowRange[]): RowGroup {
   return new GroupWriter(draft, draft.order.subarray(blocks[0]?.from, blocks.at(-1)?.to)).write(blocks);
@@ -51,7 +53,7 @@ class GroupWriter {
   constructor(draft: SegmentWriteState, records: Uint32Array) {
     this.#draft = draft;
     this.#records = records;
-    this.#fields = new FieldColumns(records.length);
+    this.#fields = new FieldColumns(records.length, draft.derivedVersion >= 2);
   }
 
   write(places: readonly RowRange[]): RowGroup {
@@ -59,7 +61,9 @@ class GroupWriter {
     const records = this.#records;
     const first = places[0]?.from ?? 0;
     const blocks = places.map(({ from, to }) => this.#writeBlock(from - first, to - first));
-    const fields = this.#fields.finish(file.store);
+    const textBytes = blocks.reduce((sum, { text }) => sum + text.length, 0);
+    const spareBytes = this.#draft.derivedVersion >= 2 ? optionalColumnsShare * textBytes : 0;
+    const fields = this.#fields.finish({ store: file.storeWithin, spareBytes });
     for (const [name, column] of fields.attributes)
       if (name !== otherFields || column !== '') this.#draft.attributeNames.add(name);
     const recordsOfBlocks = places.map(({ from, to }) => records.subarray(from - first, to - first));

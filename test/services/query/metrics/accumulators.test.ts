@@ -28,7 +28,7 @@ test.each([
     fc.property(fc.array(value, { minLength: 1, maxLength: 40 }), (values) => {
       const each = values.map((one) => accumulator.of(one, noRecord, 0)).reduce((a, b) => accumulator.merge(a, b));
       const array = Float64Array.from(values);
-      const all = accumulator.ofAll?.(array);
+      const all = accumulator.ofAll?.(array, 0, array.length);
       array.fill(-1);
       expect(valueOf(all)).toBe(valueOf(each));
       expect(accumulator.bytes(all)).toBe(accumulator.bytes(each));

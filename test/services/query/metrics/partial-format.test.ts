@@ -92,7 +92,7 @@ function quantilePartials(valueAt: (at: number) => number): Uint8Array[] {
   return Array.from({ length: 10 }, (_, piece) => {
     const table = new SampleTable(leafAt(metricQuery(quantileQuery), 0).range, limits);
     const values = Float64Array.from({ length: 100_000 }, (_, at) => valueAt(100_000 * piece + at));
-    table.add(table.rowOf(noLabels), 0, new ValueList(values));
+    table.add(table.seriesOf(noLabels), 0, new ValueList(values));
     return table.toPartial();
   });
 }

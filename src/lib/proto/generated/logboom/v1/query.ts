@@ -343,6 +343,8 @@ export interface ShardSamplesSearch {
   readonly steps: number;
   /** The caller also reads samples in the binary format. Release 0.2.0 reads and sends JSON only. */
   readonly binary: boolean;
+  /** The caller also reads sums that the binary format packs as doubles. Release 0.3.0 does not, and gets them as JSON. */
+  readonly packedSums: boolean;
 }
 
 /** All hits, in no order, with only what patterns need of them. */
@@ -3120,7 +3122,7 @@ export const ShardHitsSearch: MessageFns<ShardHitsSearch> = {
 };
 
 function createBaseShardSamplesSearch(): ShardSamplesSearch {
-  return { leaf: 0, stepMs: 0, steps: 0, binary: false };
+  return { leaf: 0, stepMs: 0, steps: 0, binary: false, packedSums: false };
 }
 
 export const ShardSamplesSearch: MessageFns<ShardSamplesSearch> = {
@@ -3136,6 +3138,9 @@ export const ShardSamplesSearch: MessageFns<ShardSamplesSearch> = {
     }
     if (message.binary !== false) {
       writer.uint32(32).bool(message.binary);
+    }
+    if (message.packedSums !== false) {
+      writer.uint32(40).bool(message.packedSums);
     }
     return writer;
   },
@@ -3185,6 +3190,14 @@ export const ShardSamplesSearch: MessageFns<ShardSamplesSearch> = {
             message.binary = reader.bool();
             continue;
           }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.packedSums = reader.bool();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3206,6 +3219,7 @@ export const ShardSamplesSearch: MessageFns<ShardSamplesSearch> = {
     message.stepMs = object.stepMs ?? 0;
     message.steps = object.steps ?? 0;
     message.binary = object.binary ?? false;
+    message.packedSums = object.packedSums ?? false;
     return message;
   },
 };
