@@ -13,6 +13,8 @@ const stride = 5;
 const keyIsCopy = 1;
 const valueIsCopy = 2;
 const valueIsNull = 4;
+/** The bits above the flags hold the field's depth. */
+const depthShift = 3;
 
 /**
  * `{"a":{"b":1.50},"c":["x"],"d":"\u00e9"}` has the fields `a.b` = `1.50`, `c` = `["x"]` and `d` = `é`. Arrays, empty objects,
@@ -43,7 +45,7 @@ export class JsonFields {
     this.count = 0;
     this.#used = 0;
     this.#flattenedKeyBytes = 0;
-    this.#readObject(0, 0, -1);
+    this.#readObject(0, 0, -1, 0);
   }
 
   keyBytes(index: number): Buffer {
@@ -75,6 +77,11 @@ export class JsonFields {
     return (this.#flags(index) & valueIsNull) !== 0;
   }
 
+  /** Distinguishes `{"a":{"b":1}}`, whose field has the depth 1, from `{"a.b":1}`. */
+  depth(index: number): number {
+    return this.#flags(index) >> depthShift;
+  }
+
   hasKey(index: number, key: Buffer): boolean {
     return isSame(this.keyBytes(index), this.keyStart(index), this.keyEnd(index), key);
   }
@@ -99,22 +106,23 @@ export class JsonFields {
    * The key of the object itself is `[parentStart, parentEnd)`, in the input or in the copies. The top-level object has
    * `parentEnd` -1.
    */
-  #readObject(parentFlags: number, parentStart: number, parentEnd: number): void {
+  #readObject(parentFlags: number, parentStart: number, parentEnd: number, depth: number): void {
     const { scanner } = this;
     const { input } = scanner;
     for (scanner.enterObject(); scanner.nextKey();) {
       let { start: keyStart, end: keyEnd } = scanner;
-      let flags = 0;
+      let flags = depth << depthShift;
       if (parentEnd >= 0 || scanner.bytes !== input) {
         keyStart = this.#used;
-        if (parentEnd >= 0) this.#copyParent(parentFlags === 0 ? input : this.#copies, parentStart, parentEnd);
+        if (parentEnd >= 0)
+          this.#copyParent((parentFlags & keyIsCopy) === 0 ? input : this.#copies, parentStart, parentEnd);
         keyEnd = this.#copy(scanner.bytes, scanner.start, scanner.end);
-        flags = keyIsCopy;
+        flags |= keyIsCopy;
       }
       if (scanner.peek() === 'object') {
         const { count } = this;
         const { position } = scanner;
-        this.#readObject(flags, keyStart, keyEnd);
+        this.#readObject(flags, keyStart, keyEnd, depth + 1);
         if (this.count === count) this.#add(keyStart, keyEnd, position, scanner.position, flags);
         continue;
       }

@@ -2,6 +2,7 @@
 import type { RecordView, SeqRange } from '../common/records.js';
 import { probeBuffer } from '../filter/byte-probe.js';
 import type { StageParser } from '../pipeline/parser.js';
+import { errorLabel } from '../pipeline/stage.js';
 import { groupRowsMax, type Block, type GroupPart } from '../segment/directory.js';
 import type { FieldKind } from '../segment/field-list.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
@@ -94,6 +95,13 @@ export class BlockRows {
    */
   parsedColumn(parser: StageParser, name: string): Column {
     return this.#lineColumns?.parsed(parser, name);
+  }
+
+  /** Returns the names of the fields that the parser finds in the stored lines, or undefined if they cannot be listed. */
+  fieldNames(kind: 'json' | 'logfmt'): string[] | undefined {
+    // Version 1 does not say whether a line has a field with the name of an error label.
+    if (this.#file.directory.derivedVersion < 2) return undefined;
+    return this.group.fieldNames(kind)?.filter((name) => name !== errorLabel);
   }
 
   mayHaveAttribute(name: string): boolean {

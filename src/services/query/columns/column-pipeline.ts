@@ -1,80 +1,105 @@
 /**
- * Evaluates a log query on the columns of a block. Stages are taken from the left for as long as columns can evaluate
- * them, and undecided rows are left to the query's own pipeline. So results are unchanged, and any query works.
+ * Evaluates the plan of a log query on the columns of a block. A row whose values a column does not know is left to the
+ * query's own pipeline. So results are unchanged, and any query works.
  */
+import { isErasureMode } from '../common/erasure-mode.js';
 import type { SeqRange } from '../common/records.js';
-import type { LogQuery, Stage } from '../common/syntax.js';
+import type { Stage } from '../common/syntax.js';
+import { escapeByte, withoutSequences } from '../pipeline/decolorize.js';
+import { effectsOf, theLine } from '../pipeline/effects.js';
 import { impliedNamesOf, type ImpliedNames } from '../pipeline/implied.js';
-import { errorLabel, isErrorLabel, type Compilation, type StagePosition } from '../pipeline/stage.js';
-import type { GroupReader, Run } from '../segment/group-reader.js';
+import { unpackParser } from '../pipeline/json.js';
+import { compileLineFilter } from '../pipeline/line-filter.js';
+import type { LineBytes } from '../pipeline/needle.js';
+import type { StageParser } from '../pipeline/parser.js';
+import { parserOf } from '../pipeline/pipeline.js';
+import type { Plan } from '../pipeline/plan.js';
+import { compilationOf, errorLabel, isErrorLabel, type Compilation, type StagePosition } from '../pipeline/stage.js';
+import type { Run } from '../segment/group-reader.js';
 import { passed, unsure, type BlockRows } from './block-rows.js';
-import {
-  compileComparison,
-  compileCondition,
-  compileVerdict,
-  fails,
-  leaveUnknown,
-  type ColumnStep,
-} from './conditions.js';
+import { compileComparison, compileCondition, compileVerdict, fails, type ColumnStep } from './conditions.js';
+import { unknownColumn } from './derived.js';
+import { ColumnTemplates, namesAfterAssignments, namesAfterTemplates } from './format-names.js';
 import { BlockLineFilter } from './line-test.js';
-import { namesAfterDrop, namesAfterParser, storedNames, type ColumnResolver } from './names.js';
+import { changedLines, linesOfColumn, storedLines, type Lines } from './lines.js';
+import {
+  GivenView,
+  namesAfter,
+  namesAfterDrop,
+  storedNames,
+  withErrors,
+  type ColumnResolver,
+  type Names,
+} from './names.js';
+import { fieldsOf, namesAfterParser } from './parser-names.js';
 import type { SegmentPeriod } from './period.js';
 
-const lineChangers: readonly Stage['type'][] = ['line-format', 'decolorize', 'unpack'];
+type LineFilter = Stage & { readonly type: 'line-filter' };
+
+/** Changes the states of the rows of some runs. */
+type BlockStep = (rows: BlockRows, runs: readonly Run[]) => void;
+
+const leaveAll: ColumnStep = (rows, run) => rows.change(run, passed, unsure);
 
 export class ColumnPipeline {
-  /** Resolves label names as they are after the last stage. */
-  names: ColumnResolver;
   readonly #compilation: Compilation;
+  /** A filter that is compiled twice must not count twice against the query's limit on regular expressions. */
+  readonly #copies: Compilation;
   readonly #implied: ImpliedNames | undefined;
   /** Each function returns whether a run's labels alone fail one matcher of the selector. */
   readonly #rulesOut: readonly ((run: Run) => boolean)[];
-  readonly #steps: ColumnStep[] = [];
-  readonly #lineTests: readonly BlockLineFilter[];
-  #hasParser = false;
-  #hasDrop = false;
+  readonly #steps: BlockStep[] = [];
+  /** The filters of the stored line. A record must pass all filters, so these can wait until few rows are left. */
+  readonly #lineTests: BlockLineFilter[] = [];
+  readonly #templates: ColumnTemplates;
+  /** The labels and lines after the stages that have been added. */
+  #names: Names;
+  #lines: Lines = storedLines;
 
-  constructor(compilation: Compilation, { selector, stages }: LogQuery) {
+  /** @param reads what the consumer takes from the rows that pass, without running the pipeline on their records */
+  constructor(compilation: Compilation, { selector, stages, decidingCount }: Plan, reads?: readonly string[]) {
     this.#compilation = compilation;
+    this.#copies = compilationOf(compilation.text);
     this.#implied = impliedNamesOf(compilation.text, selector);
-    const stored = (this.names = storedNames(this.#implied));
+    this.#names = storedNames(this.#implied);
+    this.#templates = new ColumnTemplates(stages.reduce((count, stage) => count + templatesIn(stage), 0));
     this.#rulesOut = selector.map(({ position, ...matcher }) => {
       const filter = { type: 'text', ...matcher } as const;
       const verdictOf = compileVerdict(filter, this.#placeOf({ position }));
-      this.#steps.push(compileComparison(filter, verdictOf, stored));
+      this.#addStep(compileComparison(filter, verdictOf, resolverOf(this.#names)));
       return ({ labels }) => {
         const value = isErrorLabel(filter.name) ? '' : labels.get(filter.name);
         return value !== undefined && fails(verdictOf(value));
       };
     });
-    if (!stages.every((stage) => this.#add(stage))) this.#steps.push((rows, run) => rows.change(run, passed, unsure));
-    // A record must pass all filters, so line filters can wait until the columns have left few rows.
-    const changed = stages.findIndex(({ type }) => lineChangers.includes(type));
-    this.#lineTests = stages
-      .slice(0, changed < 0 ? undefined : changed)
-      .flatMap((stage) => (stage.type === 'line-filter' ? [new BlockLineFilter(stage, this.#placeOf(stage))] : []))
-      .filter((test) => !test.passesAll);
+    for (const stage of reads === undefined ? stages.slice(0, decidingCount) : stages) this.#add(stage);
+    const lines = this.#lines;
+    if (reads?.includes(theLine) === true && lines !== storedLines)
+      this.#addStep((rows, run) => (lines.areStored(rows) ? undefined : leaveAll(rows, run)));
+    if (reads !== undefined && isErasureMode(compilation.text)) this.#addStep(leaveAll);
   }
+
+  /** Resolves label names as they are after the last stage. */
+  readonly names: ColumnResolver = (rows, run, name) => this.#names.column(name)(rows, run);
 
   /** Compiles a filter that follows `unwrap`. */
   conditionOf(stage: Stage & { readonly type: 'label-filter' }): ColumnStep {
-    return compileCondition(stage.filter, this.#placeOf(stage), this.names);
+    return compileCondition(stage.filter, this.#placeOf(stage), resolverOf(this.#names));
   }
 
   /** Returns every name that a row of the run may have after the last stage, or undefined if they cannot be listed. */
-  allNames(group: GroupReader, run: Run): string[] | undefined {
-    const attributes = this.#hasParser ? undefined : group.fieldNames('attributes');
-    return attributes && [...run.labels.keys(), ...attributes, ...(this.#implied?.namesBeside(attributes) ?? [])];
+  allNames(rows: BlockRows, run: Run): string[] | undefined {
+    const names = this.#names.list(rows, run);
+    return names && withErrors(names);
   }
 
-  /** Applies everything except the line filters, without reading text. */
+  /** Applies what the stored columns can decide, without reading text. */
   select(rows: BlockRows, range: SeqRange, period: SegmentPeriod): void {
-    rows.runs = rows.runs.filter((run) => {
-      if (!period.touches(run.minMs, run.maxMs) || this.#rulesOut.some((rulesOut) => rulesOut(run))) return false;
-      rows.begin(run, range, period);
-      for (const step of this.#steps) step(rows, run);
-      return rows.hasRowsIn(run);
-    });
+    rows.runs = rows.runs.filter(
+      (run) => period.touches(run.minMs, run.maxMs) && !this.#rulesOut.some((rulesOut) => rulesOut(run)),
+    );
+    for (const run of rows.runs) rows.begin(run, range, period);
+    this.#apply(rows, rows.runs);
   }
 
   /** Applies the line filters, and then decides the unsure rows that remain by columns which are made from their bytes. */
@@ -83,45 +108,124 @@ export class ColumnPipeline {
     for (const test of this.#lineTests) test.prepare(rows);
     for (const test of this.#lineTests) {
       test.apply(rows);
-      rows.runs = rows.runs.filter((run) => rows.hasRowsIn(run));
+      dropEmptyRuns(rows);
     }
     rows.readLines();
-    rows.runs = rows.runs.filter((run) => {
-      if (!rows.hasUnsureIn(run)) return true;
-      rows.change(run, unsure, passed);
-      for (const step of this.#steps) step(rows, run);
-      return rows.hasRowsIn(run);
-    });
+    const open = rows.runs.filter((run) => rows.hasUnsureIn(run));
+    for (const run of open) rows.change(run, unsure, passed);
+    if (open.length > 0) this.#apply(rows, open);
   }
 
-  /** Returns false if the stage cannot be evaluated on columns. */
-  #add(stage: Stage): boolean {
-    let names: ColumnResolver | undefined;
+  /** A column is made for all runs at once, so each step finishes the block before the next one begins. */
+  #apply(rows: BlockRows, runs: readonly Run[]): void {
+    for (const step of this.#steps) step(rows, runs);
+    dropEmptyRuns(rows);
+  }
+
+  #addStep(step: ColumnStep): void {
+    this.#steps.push((rows, runs) => applyToRuns(step, rows, runs));
+  }
+
+  #add(stage: Stage): void {
+    const place = this.#placeOf(stage);
+    const [names, lines] = [this.#names, this.#lines];
     switch (stage.type) {
       case 'line-filter':
-        return true;
+        return this.#addLineFilter(stage);
       case 'label-filter':
-        this.#steps.push(this.conditionOf(stage));
-        return true;
+        this.#addStep(this.conditionOf(stage));
+        // An erasure doubts some values, and may then go on to a comparison that fails where a search has stopped.
+        if (isErasureMode(place.text) && effectsOf(stage).fails !== 'never')
+          this.#names = namesAfter(names, (name) => (name === errorLabel ? unknownColumn : names.column(name)));
+        return;
       case 'drop':
       case 'keep':
-        names = namesAfterDrop(stage, this.names);
-        this.#hasDrop = true;
-        break;
-      case 'json':
-      case 'logfmt':
-        names = namesAfterParser(stage, { before: this.names, implied: this.#implied, isBehindDrop: this.#hasDrop });
-        this.#hasParser = true;
-        this.#steps.push((rows, run) => leaveUnknown(rows, run, rows.column(stage.type, errorLabel)));
-        break;
-      default:
-        return false;
+        this.#names = namesAfterDrop(stage, place, names);
+        return;
+      case 'label-format':
+        this.#names = namesAfterAssignments(stage.assignments, names, (template, seen) =>
+          this.#templates.columnOf(template, place, seen),
+        );
+        return;
+      case 'line-format': {
+        const column = this.#templates.columnOf(stage.template, place, names);
+        this.#names = namesAfterTemplates(names, [column]);
+        this.#lines = linesOfColumn(column);
+        return;
+      }
+      case 'decolorize':
+        this.#lines = changedLines(lines, withoutSequences, escapeByte);
+        return;
+      default: {
+        const fields = fieldsOf(stage, place, parserOf(stage, place), lines);
+        if (fields.step !== undefined) this.#addStep(fields.step);
+        this.#names = namesAfterParser(fields, names, this.#implied);
+        if (stage.type === 'unpack') this.#lines = changedLines(lines, unpacking());
+      }
     }
-    this.names = names ?? this.names;
-    return names !== undefined;
+  }
+
+  #addLineFilter(stage: LineFilter): void {
+    const lines = this.#lines;
+    const test = new BlockLineFilter(stage, this.#placeOf(stage));
+    if (test.passesAll) return;
+    if (lines === storedLines) return void this.#lineTests.push(test);
+    if (stage.scope !== undefined) return this.#addStep(leaveAll);
+    const place = { ...this.#copies, position: stage.position };
+    const matches = lines.parsedBy(parserOfFilter(stage, place))(matchName);
+    const filter = { type: 'text', name: matchName, operator: '!=', value: '' } as const;
+    const byRow = compileComparison(filter, compileVerdict(filter, place), (rows, run) => matches(rows, run));
+    this.#steps.push((rows, runs) => (lines.areStored(rows) ? test.apply(rows) : applyToRuns(byRow, rows, runs)));
   }
 
   #placeOf({ position }: Pick<StagePosition, 'position'>): StagePosition {
     return { ...this.#compilation, position };
   }
+}
+
+const resolverOf =
+  ({ column }: Names): ColumnResolver =>
+  (rows, run, name) =>
+    column(name)(rows, run);
+
+/** A run without rows is passed over, so that no column is read for it. */
+function applyToRuns(step: ColumnStep, rows: BlockRows, runs: readonly Run[]): void {
+  for (const run of runs) if (rows.hasRowsIn(run)) step(rows, run);
+}
+
+function dropEmptyRuns(rows: BlockRows): void {
+  rows.runs = rows.runs.filter((run) => rows.hasRowsIn(run));
+}
+
+function templatesIn(stage: Stage): number {
+  return stage.type === 'label-format' ? stage.assignments.length : Number(stage.type === 'line-format');
+}
+
+function unpacking(): (line: LineBytes) => LineBytes {
+  const parser = unpackParser();
+  return (line) => {
+    parser.read(line);
+    return parser.newLine?.() ?? line;
+  };
+}
+
+const matchName = 'matches';
+
+/** Presents a line filter as a parser that finds one field in the lines which pass. */
+function parserOfFilter(stage: LineFilter, place: StagePosition): StageParser {
+  const view = new GivenView();
+  const filter = compileLineFilter(stage, place, view);
+  let count = 0;
+  return {
+    names: [matchName],
+    canFail: false,
+    read(line) {
+      view.givenLine = line;
+      count = Number(filter.enter());
+      return undefined;
+    },
+    count: () => count,
+    name: () => matchName,
+    value: () => 'yes',
+  };
 }

@@ -1,103 +1,142 @@
 /**
  * Resolves a label name to its column after a stage. The rules mirror the views of pipeline/, and yield unknown where
- * they could differ.
+ * they could differ. A column is computed only when it is read.
  */
-import { labelName } from '../common/records.js';
-import { serviceLabel } from '../common/service-name.js';
 import type { Stage } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
+import { compileDropOrKeep } from '../pipeline/drop-keep.js';
+import { effectsOf, errorLabels } from '../pipeline/effects.js';
 import type { ImpliedNames } from '../pipeline/implied.js';
-import { errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel } from '../pipeline/stage.js';
+import type { LineBytes } from '../pipeline/needle.js';
+import { StoredView } from '../pipeline/plain-entry.js';
+import { errorDetailsLabel, errorLabel, isErrorLabel, type StagePosition, type View } from '../pipeline/stage.js';
+import type { Budget } from '../pipeline/templates/values.js';
 import type { Run } from '../segment/group-reader.js';
 import { firstCode, noCode, unknownCode, type Column, type ColumnValues } from '../segment/values.js';
 import type { BlockRows } from './block-rows.js';
+import { computed, emptyColumn, type ColumnOf } from './derived.js';
 
 /** The column is valid for the rows of the run that have passed the stages so far. */
 export type ColumnResolver = (rows: BlockRows, run: Run, name: string) => Column;
 
-export function storedNames(implied: ImpliedNames | undefined): ColumnResolver {
-  return (rows, { labels }, name) => {
-    if (isErrorLabel(name)) return '';
-    const stored = labels.get(name) ?? rows.column('attributes', name);
-    if (implied === undefined || name === detectedLevelLabel || isWhole(stored)) return stored;
-    return firstOf(
-      stored,
-      implied.ofSource(labels, name, (attribute) => rows.mayHaveAttribute(attribute)),
-    );
+/** The labels at one place in a pipeline. */
+export interface Names {
+  readonly column: (name: string) => ColumnOf;
+  /** Returns the column as it is before the first stage. */
+  readonly stored: (name: string) => ColumnOf;
+  /** Returns every name that a row of the run may have besides its error, or undefined if they cannot be listed. */
+  readonly list: (rows: BlockRows, run: Run) => readonly string[] | undefined;
+  /** Whether a stage may have removed or replaced the record's own value. A parser still cannot use that name. */
+  readonly mayBeChanged: (name: string) => boolean;
+}
+
+/** A query that keeps all labels asks for the names in the records, whose number has no limit. */
+const cachedNamesMax = 1024;
+
+function byName(columnOf: Names['column']): Names['column'] {
+  const known = new Map<string, ColumnOf>();
+  return (name) => {
+    let column = known.get(name);
+    if (column !== undefined) return column;
+    if (known.size === cachedNamesMax) known.clear();
+    known.set(name, (column = columnOf(name)));
+    return column;
   };
 }
 
-/** Returns undefined for a stage that compares values. */
+export function storedNames(implied: ImpliedNames | undefined): Names {
+  const column = byName((name) => {
+    if (isErrorLabel(name)) return emptyColumn;
+    const own: ColumnOf = (rows, { labels }) => labels.get(name) ?? rows.column('attributes', name);
+    if (implied === undefined || name === detectedLevelLabel) return own;
+    return eitherOf(own, (rows, { labels }) => implied.ofSource(labels, name, (each) => rows.mayHaveAttribute(each)));
+  });
+  const list: Names['list'] = ({ group }, { labels }) => {
+    const attributes = group.fieldNames('attributes');
+    return attributes && [...labels.keys(), ...attributes, ...(implied?.namesBeside(attributes) ?? [])];
+  };
+  return { column, stored: column, list, mayBeChanged: () => false };
+}
+
+/** `columnOf` is not asked for the details of an error, which only its record can give. */
+export function namesAfter(before: Names, columnOf: Names['column'], list = before.list): Names {
+  const column: Names['column'] = byName((name) =>
+    name === errorDetailsLabel
+      ? computed([column(errorLabel)], ([error]) => (error === '' ? '' : undefined))
+      : columnOf(name),
+  );
+  return { ...before, column, list };
+}
+
+/** Shows the values of one row of some columns to a stage that was written for records. */
+export class GivenView extends StoredView {
+  givenLine: LineBytes | undefined;
+  #names: readonly string[] = [];
+  #values: readonly string[] = [];
+  #budget: Budget | undefined;
+
+  give(names: readonly string[], values: readonly string[], budget?: Budget): void {
+    this.#names = names;
+    this.#values = values;
+    this.#budget = budget;
+  }
+
+  override line(): LineBytes {
+    return this.givenLine ?? super.line();
+  }
+
+  override label(name: string): string {
+    return this.#values[this.#names.indexOf(name)] ?? '';
+  }
+
+  override budget(): Budget {
+    return this.#budget ?? super.budget();
+  }
+}
+
 export function namesAfterDrop(
-  { type, labels }: Stage & { readonly type: 'drop' | 'keep' },
-  before: ColumnResolver,
-): ColumnResolver | undefined {
-  if (labels.some((label) => typeof label !== 'string')) return undefined;
-  const listed = new Set(labels);
-  if (type === 'drop' && listed.has(errorLabel)) listed.add(errorDetailsLabel);
-  return (rows, run, name) => {
-    const isRemoved = type === 'drop' ? listed.has(name) : !listed.has(name) && !isErrorLabel(name);
-    return isRemoved ? '' : before(rows, run, name);
+  stage: Stage & { readonly type: 'drop' | 'keep' },
+  place: StagePosition,
+  before: Names,
+): Names {
+  const effects = effectsOf(stage);
+  const input = new GivenView();
+  const output = compileDropOrKeep(stage, place, input).output as View;
+  const columnOf = (name: string): ColumnOf => {
+    if (effects.removes(name)) return emptyColumn;
+    if (!effects.writes(name)) return before.column(name);
+    return computed([before.column(name)], (values) => {
+      input.give([name], values);
+      return output.label(name);
+    });
+  };
+  const kept = stage.labels.map((label) => (typeof label === 'string' ? label : label.name));
+  return {
+    ...namesAfter(before, columnOf, stage.type === 'keep' ? () => kept : before.list),
+    mayBeChanged: (name) => effects.writes(name) || before.mayBeChanged(name),
   };
 }
 
-interface ParserPlace {
-  readonly before: ColumnResolver;
-  readonly implied: ImpliedNames | undefined;
-  /** Whether an earlier stage may have removed an attribute. The parser still cannot use that attribute's name. */
-  readonly isBehindDrop: boolean;
-}
-
-/**
- * The result applies to rows whose `__error__` for this parser is known. Returns undefined for a stage that parses
- * lines differently from the segment's writer.
- */
-export function namesAfterParser(
-  stage: Stage & { readonly type: 'json' | 'logfmt' },
-  { before, implied, isBehindDrop }: ParserPlace,
-): ColumnResolver | undefined {
-  const { type, extractions } = stage;
-  if (type === 'logfmt' && stage.isStrict) return undefined;
-  const keyOf = type === 'json' ? topLevelKeyOf : labelName;
-  const keys = new Map(extractions.map(({ name, expression }) => [name, keyOf(expression)]));
-  if (keys.size < extractions.length || [...keys.values()].some((key) => key === '' || isErrorLabel(key)))
-    return undefined;
-  return (rows, run, name) => {
-    const earlier = before(rows, run, name);
-    if (isErrorLabel(name)) {
-      if (type === 'logfmt' || isWhole(earlier)) return earlier;
-      return name === errorLabel ? firstOf(earlier, rows.column(type, name)) : undefined;
-    }
-    if (name.endsWith(extractedSuffix)) return isWhole(earlier) ? earlier : undefined;
-    const key = keys.size === 0 ? name : keys.get(name);
-    if (key === undefined || name === detectedLevelLabel || run.labels.has(name)) return earlier;
-    const isCompound = type === 'json' && keys.size > 0 && rows.column('compoundKeys', key) !== '';
-    const parsed = isCompound ? undefined : rows.column(type, key);
-    if (parsed === '') return earlier;
-    const mayBeImplied =
-      implied !== undefined &&
-      (name === serviceLabel || implied.ofSource(run.labels, name, (each) => rows.mayHaveAttribute(each)) !== '');
-    return mayBeImplied || (isBehindDrop && rows.mayHaveAttribute(name)) ? undefined : firstOf(earlier, parsed);
-  };
-}
-
-/**
- * Returns the key of `key`, or of `["key"]` as Grafana writes it. Returns '' for other expressions, and for a key that
- * is no valid name.
- */
-function topLevelKeyOf(expression: string): string {
-  const [, bare, quoted] = /^(?:([a-zA-Z_]\w*)|\["([a-zA-Z_]\w*)"\])$/.exec(expression) ?? [];
-  return bare ?? quoted ?? '';
-}
+/** Returns each name once, with those of an error. */
+export const withErrors = (names: readonly string[]): string[] => [...new Set([...names, ...errorLabels])];
 
 /** Whether no later value can override the column in any row. */
-const isWhole = (column: Column): boolean => column === undefined || (typeof column === 'string' && column !== '');
+export const isWhole = (column: Column): boolean =>
+  column === undefined || (typeof column === 'string' && column !== '');
+
+/** Like `firstOf`, but reads the second column only if a row may need it. */
+export function eitherOf(first: ColumnOf, second: ColumnOf): ColumnOf {
+  return (rows, run) => {
+    const column = first(rows, run);
+    return isWhole(column) ? column : firstOf(column, second(rows, run));
+  };
+}
 
 /** Joined columns are cached for as long as their group lives. */
 const joined = new WeakMap<ColumnValues, Map<Column, ColumnValues>>();
 
 /** Returns a column with the first non-empty value of each row. */
-function firstOf(first: Column, second: Column): Column {
+export function firstOf(first: Column, second: Column): Column {
   if (typeof first !== 'object') return first === '' ? second : first;
   if (second === '') return first;
   if (first.size + (typeof second === 'object' ? second.size : 1) > 2 ** 16) return undefined;

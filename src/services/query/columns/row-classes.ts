@@ -87,7 +87,7 @@ export class RowClasses {
   }
 
   #listNames(rows: BlockRows, run: Run): boolean {
-    const all = this.#pipeline.allNames(rows.group, run);
+    const all = this.#pipeline.allNames(rows, run);
     if (all === undefined) return false;
     if (all.length === this.#listed.length && all.every((name, at) => name === this.#listed[at])) return true;
     const { names } = this.#collector.grouping;

@@ -1,6 +1,5 @@
 /** Turns the records that pass the pipeline of a range aggregation into a partial result. */
 import { LogboomError } from '../../../lib/base/errors.js';
-import { isLokiMode } from '../common/loki-mode.js';
 import { topicLabel } from '../common/records.js';
 import type { PipelineEntry, SourceCount, TimeRange } from '../common/records.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
@@ -14,14 +13,12 @@ import { errorDetailsLabel, errorLabel } from '../pipeline/stage.js';
 import { parseLogqlBytes, parseDurationSeconds, parseNumber } from '../pipeline/units.js';
 import { excerpt, labelSetOf } from './label-sets.js';
 import { leafAt } from './push-down.js';
+import { countsBytes, mayFail } from './reads.js';
 import { SampleTable } from './sample-table.js';
 import type { SampleLimits } from './sample-table.js';
 import { SeriesKey } from './series-key.js';
 import { intervalAt, timeOfLeaf } from './windows.js';
 import type { Interval } from './windows.js';
-
-const stagesWithoutErrors: readonly Stage['type'][] = ['line-filter', 'drop', 'keep', 'decolorize'];
-const stagesWithoutConditions: readonly Stage['type'][] = [...stagesWithoutErrors, 'json', 'logfmt', 'unpack'];
 
 /** Loki keeps only these errors for a query that asks for them. Those of label filters and of `unwrap` still fail it. */
 const parserErrors: readonly string[] = ['JSONParserErr', 'LogfmtParserErr'];
@@ -79,11 +76,8 @@ export class SampleCollector {
     this.#steps = steps;
     this.shard = shard;
     this.table = new SampleTable(range, limits);
-    this.countsBytes = range.operation === 'bytes_over_time' || range.operation === 'bytes_rate';
-    // Loki runs no parser for a total that needs none of its fields, so a line that does not parse is counted there.
-    const isTotal = grouping.mode === 'by' && grouping.names.length === 0 && range.unwrap === undefined;
-    const harmless = isTotal && isLokiMode(text) ? stagesWithoutConditions : stagesWithoutErrors;
-    this.mayFail = range.log.stages.some((stage) => !harmless.includes(stage.type));
+    this.countsBytes = countsBytes(range);
+    this.mayFail = mayFail(text, { range, grouping });
     this.#asksForErrors =
       (grouping.mode === 'by' && grouping.names.includes(errorLabel)) ||
       [...range.log.stages, ...(range.unwrap?.filters ?? [])].some(readsError);

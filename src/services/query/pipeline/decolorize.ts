@@ -5,6 +5,8 @@ import { literalOf, Needle } from './needle.js';
 import type { CompiledStage, View } from './stage.js';
 import { Layer } from './stage.js';
 
+/** A line without this byte has no control sequence. */
+export const escapeByte = 0x1b;
 const introducer = new Needle(literalOf('\u001b['));
 
 class PlainLayer extends Layer {
@@ -28,7 +30,7 @@ export function compileDecolorize(input: View): CompiledStage {
   };
 }
 
-function withoutSequences(line: LineBytes): LineBytes {
+export function withoutSequences(line: LineBytes): LineBytes {
   const { bytes, start, end } = line;
   const first = introducer.find(bytes, start, end);
   if (first < 0) return line;

@@ -69,6 +69,7 @@ export function jsonParser({ text }: Pick<StagePosition, 'text'>): BytesParser {
     name: (index) => nameOfKey(fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     hasName: (index, name) => isKeyOf(name, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     value: (index) => (isSkipped(index) ? '' : fields.valueText(index)),
+    depth: (index) => fields.depth(index),
     showKey: (index, into) => setLineRange(into, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     showValue(index, into) {
       const start = fields.valueStart(index);
@@ -159,7 +160,7 @@ function pathTree(paths: readonly (readonly (string | number)[])[]): PathNode {
 }
 
 /** Parses a path such as `a.b[0]["c d"]`. */
-function parsePath(expression: string, { text, position }: StagePosition): (string | number)[] {
+export function parsePath(expression: string, { text, position }: StagePosition): (string | number)[] {
   const step = /(?:^|(?!^)\.)([^\s.[\]"]+)|\[ *(?:(\d+)|"((?:[^"\\]|\\.)*)") *\]/y;
   const path: (string | number)[] = [];
   do {

@@ -17,6 +17,8 @@ export interface StageParser {
   /** Returns `name(index) === name`, but is faster. */
   hasName?(index: number, name: string): boolean;
   value(index: number): string;
+  /** Points `into` at the bytes of `value(index)`, which spares a column the strings. */
+  showValue?(index: number, into: MutableLine): void;
   /** Returns the line that replaces the parsed one, if any. */
   newLine?(): LineBytes | undefined;
 }
@@ -31,6 +33,8 @@ export type MutableLine = { -readonly [Field in keyof LineBytes]: LineBytes[Fiel
 export interface BytesParser extends StageParser {
   /** Points `into` at the raw key, which `nameOfKey` turns into the field's name. */
   showKey(index: number, into: MutableLine): void;
+  /** Returns the number of objects between the line's own and the field. */
+  depth?(index: number): number;
   /** Points `into` at the bytes of `value(index)`. */
   showValue(index: number, into: MutableLine): void;
 }

@@ -4,7 +4,7 @@ import { isLokiMode } from '../common/loki-mode.js';
 import type { Literal } from '../common/records.js';
 import type { LineBytes } from './needle.js';
 import { literalOf, Needle } from './needle.js';
-import type { StageParser } from './parser.js';
+import { setLineRange, type StageParser } from './parser.js';
 import type { StagePosition } from './stage.js';
 
 const unnamed = '_';
@@ -68,6 +68,8 @@ export function patternParser(expression: string, place: StagePosition): StagePa
     name: (index) => names[index] as string,
     hasName: (index, name) => names[index] === name,
     value: (index) => source.toString('utf8', places[2 * index], places[2 * index + 1]),
+    showValue: (index, into) =>
+      setLineRange(into, source, places[2 * index] as number, places[2 * index + 1] as number),
   };
 }
 

@@ -24,6 +24,7 @@ import type { StageParser } from './parser.js';
 import { parserStage } from './parser.js';
 import { patternParser } from './pattern.js';
 import { StoredView, ViewEntry } from './plain-entry.js';
+import { planOf, type Plan } from './plan.js';
 import { regexpParser } from './regexp-parser.js';
 import { compileSelector } from './selector.js';
 import type { Compilation, CompiledStage, Known, StagePosition, MatchVerdict, View } from './stage.js';
@@ -36,8 +37,13 @@ export { compileLabelFilter } from './label-filter.js';
  * @param query must be the same object for all parts of a metric query
  * @throws LogboomError QUERY_INVALID, QUERY_NOT_SUPPORTED
  */
-export function compilePipeline(text: string, log: LogQuery, query = compilationOf(text)): QueryPipeline {
-  return new CompiledPipeline(query, log, impliedNamesOf(text, log.selector));
+export function compilePipeline(
+  text: string,
+  log: LogQuery,
+  query = compilationOf(text),
+  plan = planOf(log),
+): QueryPipeline {
+  return new CompiledPipeline(query, log, plan, impliedNamesOf(text, log.selector));
 }
 
 const parserTypes: readonly Stage['type'][] = ['json', 'logfmt', 'regexp', 'pattern', 'unpack'];
@@ -52,23 +58,36 @@ class CompiledPipeline implements QueryPipeline {
   readonly #implied: ImpliedNames | undefined;
   readonly #hasParser: boolean;
   readonly #stored: StoredView;
+  /** The selector and the planned stages, in the order of the query. */
   readonly #stages: CompiledStage[];
+  /** The same in the order of the plan: those that decide whether a record passes, and those that only shape its entry. */
+  readonly #deciding: readonly CompiledStage[];
+  readonly #shaping: readonly CompiledStage[];
+  #isShaped = false;
   readonly #entry: PipelineEntry;
 
-  constructor(query: Compilation, { selector, stages }: LogQuery, implied: ImpliedNames | undefined) {
+  constructor(query: Compilation, { selector, stages }: LogQuery, plan: Plan, implied: ImpliedNames | undefined) {
     this.#implied = implied;
-    this.#hasParser = stages.some((stage) => parserTypes.includes(stage.type));
+    this.#hasParser = plan.stages.some((stage) => parserTypes.includes(stage.type));
     this.#stored = new StoredView(this.#implied);
     let view: View = this.#stored;
     this.#stages = [compileSelector(selector, query, view)];
+    // Views keep the order of the query, and with it the order of errors. A filter that is entered before an earlier
+    // stage reads only labels that the stage's view passes through.
+    const planned = [...this.#stages];
     for (const stage of stages) {
+      // A stage that the plan leaves out is still compiled, which checks it.
       const compiled = compileStage(stage, { ...query, position: stage.position }, view, this.#implied);
+      if (!plan.stages.includes(stage)) continue;
+      planned[1 + plan.stages.indexOf(stage)] = compiled;
       this.#stages.push(compiled);
       view = compiled.output ?? view;
     }
-    this.#entry = new ViewEntry(view);
-    const literals = before(this.#stages, (stage) => stage.changesLine).flatMap((stage) => stage.literals ?? []);
-    const fields = before(this.#stages, (stage) => stage.setsLabels)
+    this.#deciding = planned.slice(0, 1 + plan.decidingCount);
+    this.#shaping = planned.slice(1 + plan.decidingCount);
+    this.#entry = new ViewEntry(view, this.#shaping.length === 0 ? undefined : this.#shape);
+    const literals = before(planned, (stage) => stage.changesLine).flatMap((stage) => stage.literals ?? []);
+    const fields = before(planned, (stage) => stage.setsLabels)
       .flatMap(({ equalities = [] }) => equalities)
       .filter(({ name }) => implied === undefined || !isDerived(name));
     this.requirements = { literals, fields };
@@ -106,9 +125,16 @@ class CompiledPipeline implements QueryPipeline {
 
   run(record: RecordView): PipelineEntry | undefined {
     this.#stored.show(record);
-    for (const stage of this.#stages) if (!stage.enter()) return undefined;
+    for (const stage of this.#deciding) if (!stage.enter()) return undefined;
+    this.#isShaped = false;
     return this.#entry;
   }
+
+  readonly #shape = (): void => {
+    if (this.#isShaped) return;
+    for (const stage of this.#shaping) stage.enter();
+    this.#isShaped = true;
+  };
 }
 
 function before(stages: CompiledStage[], isEnd: (stage: CompiledStage) => boolean | undefined): CompiledStage[] {
@@ -122,22 +148,11 @@ function compileStage(
   input: View,
   implied: ImpliedNames | undefined,
 ): CompiledStage {
-  const parsing = (parser: StageParser): CompiledStage => parserStage(parser, input, implied);
   switch (stage.type) {
     case 'line-filter':
       return compileLineFilter(stage, place, input);
     case 'label-filter':
       return compileLabelFilterStage(stage.filter, place, input);
-    case 'json':
-      return parsing(stage.extractions.length > 0 ? jsonExtractor(stage.extractions, place) : jsonParser(place));
-    case 'logfmt':
-      return parsing(logfmtParser(stage));
-    case 'regexp':
-      return parsing(regexpParser(stage.expression, place));
-    case 'pattern':
-      return parsing(patternParser(stage.expression, place));
-    case 'unpack':
-      return parsing(unpackParser());
     case 'decolorize':
       return compileDecolorize(input);
     case 'drop':
@@ -147,5 +162,23 @@ function compileStage(
       return compileLineFormat(stage.template, place, input);
     case 'label-format':
       return compileLabelFormat(stage.assignments, place, input);
+    default:
+      return parserStage(parserOf(stage, place), input, implied);
+  }
+}
+
+/** @param stage must be a parser */
+export function parserOf(stage: Stage, place: StagePosition): StageParser {
+  switch (stage.type) {
+    case 'json':
+      return stage.extractions.length > 0 ? jsonExtractor(stage.extractions, place) : jsonParser(place);
+    case 'logfmt':
+      return logfmtParser(stage);
+    case 'regexp':
+      return regexpParser(stage.expression, place);
+    case 'pattern':
+      return patternParser(stage.expression, place);
+    default:
+      return unpackParser();
   }
 }

@@ -85,14 +85,22 @@ export class StoredView implements View {
 }
 
 export class ViewEntry implements PipelineEntry {
-  readonly #view: View;
+  readonly #last: View;
+  readonly #complete: (() => void) | undefined;
 
-  constructor(view: View) {
-    this.#view = view;
+  /** @param complete is called before the line or a label is read */
+  constructor(view: View, complete?: () => void) {
+    this.#last = view;
+    this.#complete = complete;
+  }
+
+  get #view(): View {
+    this.#complete?.();
+    return this.#last;
   }
 
   get record(): RecordView {
-    return this.#view.record();
+    return this.#last.record();
   }
 
   line(): Uint8Array {

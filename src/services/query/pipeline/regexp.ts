@@ -6,6 +6,7 @@ import { invalidQuery } from '../common/errors.js';
 import type { Literal } from '../common/records.js';
 import type { LineBytes } from './needle.js';
 import { bytesOfLine, Needle } from './needle.js';
+import type { Program } from './regexp-captures.js';
 import { literalsOfRegexp } from './regexp-literals.js';
 import type { StagePosition } from './stage.js';
 
@@ -101,6 +102,10 @@ export class Regexp {
 
   get groupCount(): number {
     return this.#engine.groupCount();
+  }
+
+  get program(): Program {
+    return this.#engine.re2().prog as Program;
   }
 
   test(text: string): boolean {

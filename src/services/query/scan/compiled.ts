@@ -5,9 +5,11 @@ import { ColumnUnwrap } from '../columns/unwrap.js';
 import { invalidQuery } from '../common/errors.js';
 import type { QueryPipeline } from '../common/records.js';
 import type { LogQuery, MetricQuery, Query } from '../common/syntax.js';
-import { leavesOf } from '../logql/leaves.js';
 import { parseQuery } from '../logql/parse.js';
+import { pushedDown } from '../metrics/push-down.js';
+import { readsOf } from '../metrics/reads.js';
 import { compileLabelFilter, compilePipeline } from '../pipeline/pipeline.js';
+import { planOf } from '../pipeline/plan.js';
 import { compilationOf } from '../pipeline/stage.js';
 
 const cachedMax = 32;
@@ -51,10 +53,11 @@ export function metricQueryOf(text: string): MetricQuery {
 /** Returns one pipeline per range aggregation, from the left. */
 export const leafPipelinesOf: (text: string) => readonly QueryPipeline[] = cached((text) => {
   const compilation = compilationOf(text);
-  return leavesOf(metricQueryOf(text)).map(({ log, unwrap }) => {
+  return pushedDown(metricQueryOf(text)).map((leaf) => {
+    const { log, unwrap } = leaf.range;
     // The filters are compiled here only to validate them. Each sample collector compiles its own.
     for (const filter of unwrap?.filters ?? []) compileLabelFilter(text, filter, compilation);
-    return compilePipeline(text, log, compilation);
+    return compilePipeline(text, log, compilation, planOf(log, readsOf(text, leaf)));
   });
 });
 
@@ -67,9 +70,11 @@ export interface ColumnQuery {
 export const columnQueriesOf: (text: string) => readonly ColumnQuery[] = cached((text) => {
   const query = queryOf(text);
   const compilation = compilationOf(text);
-  if (query.type === 'log') return [{ columns: new ColumnPipeline(compilation, query) }];
-  return leavesOf(query).map(({ log, unwrap }) => {
-    const columns = new ColumnPipeline(compilation, log);
+  if (query.type === 'log') return [{ columns: new ColumnPipeline(compilation, planOf(query)) }];
+  return pushedDown(query).map((leaf) => {
+    const { log, unwrap } = leaf.range;
+    const reads = readsOf(text, leaf);
+    const columns = new ColumnPipeline(compilation, planOf(log, reads), reads);
     return { columns, unwrap: unwrap && new ColumnUnwrap(unwrap, columns) };
   });
 });

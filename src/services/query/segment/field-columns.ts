@@ -10,6 +10,7 @@ import { errorLabel, isErrorLabel } from '../pipeline/stage.js';
 import { ColumnBuilder, type ColumnStore } from './column-builder.js';
 import { Dictionary } from './dictionary.js';
 import { otherFields, type FieldList, type ListedColumn } from './field-list.js';
+import { KeySpellings } from './key-spellings.js';
 
 /** These limits apply per kind and group, and bound the memory and time that thousands of distinct keys take. */
 const columnsMax = 256;
@@ -37,10 +38,10 @@ export class FieldColumns {
   #equalsAt = -1;
   #text: Buffer | undefined;
 
-  constructor(rowCount: number, allowsOptional: boolean) {
-    this.#attributes = new Columns(rowCount, allowsOptional);
-    this.#json = new Columns(rowCount, allowsOptional);
-    this.#logfmt = new Columns(rowCount, allowsOptional);
+  constructor(rowCount: number, isVersion2: boolean) {
+    this.#attributes = new Columns(rowCount, isVersion2);
+    this.#json = new Columns(rowCount, isVersion2, isVersion2 ? new KeySpellings() : undefined);
+    this.#logfmt = new Columns(rowCount, isVersion2);
     this.#level = this.#attributes.reserve(detectedLevelLabel);
     this.#jsonError = this.#json.reserve(errorLabel);
     this.#logfmtError = this.#logfmt.reserve(errorLabel);
@@ -104,21 +105,26 @@ class Columns {
   /** The comment on `fieldKinds` explains these keys. */
   readonly compoundKeys = new Map<string, ListedColumn>([[otherFields, '']]);
   readonly #rowCount: number;
-  readonly #allowsOptional: boolean;
+  readonly #isVersion2: boolean;
   readonly #byName = new Map<string, ColumnBuilder>();
   readonly #others: ColumnBuilder;
   /** Keys as lines have them, and the column of each. */
   readonly #keys = new Dictionary();
   readonly #byKey: (ColumnBuilder | undefined)[] = [];
+  /** The depth at which each key was seen last. */
+  readonly #depths: number[] = [];
+  /** The spellings are given up once a key has gone unrecorded. */
+  #spellings: KeySpellings | undefined;
 
-  constructor(rowCount: number, allowsOptional: boolean) {
+  constructor(rowCount: number, isVersion2: boolean, spellings?: KeySpellings) {
     this.#rowCount = rowCount;
-    this.#allowsOptional = allowsOptional;
+    this.#spellings = spellings;
+    this.#isVersion2 = isVersion2;
     this.#others = this.reserve(otherFields);
   }
 
   reserve(name: string): ColumnBuilder {
-    const column = new ColumnBuilder(this.#rowCount, this.#allowsOptional);
+    const column = new ColumnBuilder(this.#rowCount, this.#isVersion2);
     this.#byName.set(name, column);
     return column;
   }
@@ -131,20 +137,23 @@ class Columns {
   setParsed(row: number, parser: BytesParser): void {
     for (let index = 0, count = parser.count(); index < count; index += 1) {
       parser.showKey(index, field);
-      const column = this.#columnOfKey(field);
+      const column = this.#columnOfKey(field, parser.depth?.(index) ?? 0);
       parser.showValue(index, field);
       this.#set(column, row, field.bytes, field.start, field.end);
       // An array or an empty object has no value, and is shown by where it begins.
       if (field.start < field.end || (field.bytes[field.start] !== 0x5b && field.bytes[field.start] !== 0x7b)) continue;
       parser.showKey(index, field);
-      this.#noteCompound(nameOfKey(field.bytes, field.start, field.end));
+      const name = nameOfKey(field.bytes, field.start, field.end);
+      this.#noteCompound(name);
+      this.#spellings?.exclude(name);
     }
   }
 
   /** Optional columns come last, the smallest first, so that the spare bytes serve the most fields. */
   finish(store: ColumnStore): Map<string, ListedColumn> {
+    this.#spellings?.addTo(this.compoundKeys);
     const columns = [...this.#byName];
-    if (this.#allowsOptional) columns.sort(([, a], [, b]) => a.optionalBytes - b.optionalBytes);
+    if (this.#isVersion2) columns.sort(([, a], [, b]) => a.optionalBytes - b.optionalBytes);
     return new Map(columns.map(([name, column]) => [name, column.finish(store)]));
   }
 
@@ -153,10 +162,17 @@ class Columns {
     else column?.set(row, bytes, start, end);
   }
 
-  #columnOfKey({ bytes, start, end }: LineBytes): ColumnBuilder | undefined {
-    if (this.#keys.size === keysMax || end - start > nameLengthMax) return this.#columnOfNewKey(bytes, start, end);
+  #columnOfKey({ bytes, start, end }: LineBytes, depth: number): ColumnBuilder | undefined {
+    if (this.#keys.size === keysMax || end - start > nameLengthMax) {
+      this.#spellings = undefined;
+      return this.#columnOfNewKey(bytes, start, end);
+    }
     const key = this.#keys.add(bytes, start, end);
     if (key === this.#byKey.length) this.#byKey.push(this.#columnOfNewKey(bytes, start, end));
+    if (this.#depths[key] !== depth) {
+      this.#depths[key] = depth;
+      this.#spellings?.add(bytes.toString('utf8', start, end), depth);
+    }
     return this.#byKey[key];
   }
 
@@ -175,9 +191,9 @@ class Columns {
     this.compoundKeys.set(hasCapacity ? name : otherFields, undefined);
   }
 
-  /** Returns undefined for the error labels, because a query never sees a record's own field under those names. */
+  /** A query sees a field with the name of an error label only with a suffix, so it counts among the other fields. */
   #columnOf(name: string): ColumnBuilder | undefined {
-    if (isErrorLabel(name)) return undefined;
+    if (isErrorLabel(name)) return this.#isVersion2 ? this.#others : undefined;
     const hasCapacity = this.#byName.size < columnsMax && name.length <= nameLengthMax;
     return this.#byName.get(name) ?? (hasCapacity ? this.reserve(name) : this.#others);
   }

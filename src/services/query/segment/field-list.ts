@@ -7,13 +7,16 @@ import { unreadable, type Part, type PartReader, type PartWriter } from './part.
  * unknown for the lines that it has not read to their end; its other columns say nothing of those.
  *
  * `compoundKeys` has no values. A name is unknown there if the JSON column differs from what `| json name="name"`
- * gives: a line has an array or an object under that key, or another key that gives the name.
+ * gives: a line has an array or an object under that key, or another key that gives the name. If that other key is the
+ * only one, the name has its spelling instead (key-spellings.ts).
  */
 export const fieldKinds = ['attributes', 'json', 'logfmt', 'compoundKeys'] as const;
 export type FieldKind = (typeof fieldKinds)[number];
 
 /** No field has this name. Its column is that of all fields which have none of their own. */
 export const otherFields = '';
+
+export const spellingOf = (key: string, depth: number): string => `${depth} ${key}`;
 
 /** A column that is the same in all rows needs no part. */
 export type ListedColumn = string | Part | undefined;

@@ -3,11 +3,19 @@ import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { storedNames } from '../../../../src/services/query/columns/names.js';
+import { inErasureMode } from '../../../../src/services/query/common/erasure-mode.js';
 import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
 import { allTime, type QueryBatch } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { ShardSearch, SearchStats } from '../../../../src/services/query/common/shard-search.js';
+import type { LogQuery } from '../../../../src/services/query/common/syntax.js';
+import { parseQuery } from '../../../../src/services/query/logql/parse.js';
+import { allLabels, theLine, withErrorPair } from '../../../../src/services/query/pipeline/effects.js';
 import { impliedNamesOf } from '../../../../src/services/query/pipeline/implied.js';
+import { compilePipeline } from '../../../../src/services/query/pipeline/pipeline.js';
+import { planOf, wholeEntry, type Plan } from '../../../../src/services/query/pipeline/plan.js';
+import { compilationOf } from '../../../../src/services/query/pipeline/stage.js';
+import { BatchReader } from '../../../../src/services/query/records/batch-reader.js';
 import { searchBatches } from '../../../../src/services/query/scan/batch-scan.js';
 import { packBatches, type PackedHits } from '../../../../src/services/query/scan/packing.js';
 import { SegmentBlocks } from '../../../../src/services/query/scan/segment-blocks.js';
@@ -86,6 +94,8 @@ const jsonValues = [
   '[1]',
   '{}',
   '{"b":2}',
+  '{"b":"x"}',
+  '{"b":{"n":1}}',
 ];
 const secondMs = 1000;
 
@@ -114,6 +124,8 @@ function raggedLines(random: SeededRandom): Line[] {
     () => `\ufeff${json()}`,
     () => `ERROR ${logfmt()}`,
     () => '',
+    () => `\u001b[31m${random.pick([json, logfmt])()}\u001b[0m`,
+    () => JSON.stringify({ [key()]: random.pick(ofFields), _entry: random.pick([json, logfmt])() }),
   ]);
   return times(random.between(1, 120), (at) => ({
     value: random.pick(kinds)(),
@@ -138,6 +150,18 @@ function logQuery(random: SeededRandom): string {
     ])();
   const condition = (): string =>
     random.below(3) > 0 ? comparison() : `(${condition()} ${random.pick(['and', 'or', 'or'])} ${condition()})`;
+  const target = (): string => name().replace('__error__', 'b');
+  const template = (): string =>
+    `\`${random.pick([
+      `{{.${name()}}}`,
+      `{{.${name()}}}`,
+      `a={{.${name()}}} n={{.${name()}}}`,
+      `{"b":"{{.${name()}}}"}`,
+      `{{div 2 .${name()}}}`,
+      `{{if .${name()}}}x{{end}}`,
+      '{{__line__}}',
+      '{{len .}}',
+    ])}\``;
   const stages = [
     ...times(3, () => () => '| json'),
     ...times(3, () => () => `| ${condition()}`),
@@ -151,16 +175,15 @@ function logQuery(random: SeededRandom): string {
     () => `| ${random.pick(['drop', 'keep'])} ${name()}, ${random.pick([name, name, matcher])()}`,
     () =>
       `${random.pick(['|=', '|= "" !=', '|~', '|= anywhere', '|= "" != anywhere'])} "${random.pick(['', 'x', 'a', 'error'])}"`,
-    () =>
-      random.pick([
-        '| json a="a.b"',
-        '| logfmt --strict',
-        '| line_format "{{.a}}"',
-        '| label_format a=b',
-        '| pattern "<a> <_>"',
-      ]),
+    () => `| json ${name()}=\`${random.pick(['a.b', 'a.b', '["a.b"]', 'a.b.n', 'n.b', 'a[0]', '[0]'])}\``,
+    () => random.pick(['| logfmt --strict', '| unpack', '| decolorize']),
+    () => `| line_format ${template()}`,
+    ...times(2, () => () => `| label_format ${target()}=${random.pick([name, template])()}`),
+    () => `| label_format a=${random.pick([name, template])()}, b=${random.pick([name, template])()}`,
+    () => `| pattern \`${random.pick(['', '<_>=', '<_>":'])}<${name()}>${random.pick([' <_>', ',<k8>', ''])}\``,
+    () => `| regexp \`${random.pick(['', '=', ':"'])}(?P<${name()}>[\\w.é]+)\``,
   ];
-  return `{${times(random.below(2), matcher).join()}} ${times(random.below(4), () => random.pick(stages)()).join(' ')}`;
+  return `{${times(random.below(2), matcher).join()}} ${times(random.below(6), () => random.pick(stages)()).join(' ')}`;
 }
 
 function metricQuery(random: SeededRandom): string {
@@ -221,7 +244,8 @@ it('any query gives the same on columns as on records', async () => {
     const lines = raggedLines(random);
     const batches = times(Math.ceil(lines.length / 10), (at) => batchOf(10 * at, lines.slice(10 * at, 10 * at + 10)));
     const { segment } = writeBatches(folder, batches, { blockBytes: random.pick([64, 1024, 2 ** 20]) });
-    const inMode = (query: string): string => (random.below(2) === 0 ? inLokiMode(query) : query);
+    const inMode = (query: string): string =>
+      random.pick([inLokiMode(query), inLokiMode(query), query, query, inErasureMode(query)]);
     const time = random.pick([allTime, { startNanos: 1_000_000_000n, endNanos: 5_000_000_001n }]);
     for (let round = 0; round < 8; round += 1) {
       const fromSeq = random.pick([0, 0, random.below(lines.length)]);
@@ -238,6 +262,39 @@ it('any query gives the same on columns as on records', async () => {
   });
   await fc.assert(property, { numRuns, seed: testSeed() });
   expect(counted).toBeGreaterThan(numRuns);
+});
+
+it('a plan changes nothing that is read', () => {
+  const property = fc.property(fc.noBias(fc.noShrink(fc.nat())), (seed) => {
+    const random = new SeededRandom(seed);
+    const batch = batchOf(0, raggedLines(random));
+    for (let round = 0; round < 20; round += 1) {
+      const mode = random.pick([inLokiMode, inErasureMode, (query: string) => query]);
+      const text = mode(`${logQuery(random)} ${logQuery(random).replace(/^.*?} /, '|= "" ')}`);
+      const log = parseQuery(text) as LogQuery;
+      const some = withErrorPair(times(random.below(3), () => random.pick([...names, theLine])));
+      const reads = random.pick([wholeEntry, some, some]);
+      const resultsOf = (plan: Plan): unknown[] => {
+        const pipeline = compilePipeline(text, log, compilationOf(text), plan);
+        const reader = new BatchReader('web');
+        const results: unknown[] = [];
+        for (reader.open(batch); reader.next();) {
+          const entry = pipeline.run(reader);
+          const read = (part: string): unknown => {
+            if (part === theLine) return entry && Buffer.from(entry.line()).toString();
+            return part === allLabels
+              ? Object.values(entry?.fields() ?? {}).map((kind) => [...kind].sort())
+              : entry?.label(part);
+          };
+          results.push(JSON.stringify(entry && reads.map(read)));
+        }
+        return results;
+      };
+      const asWritten = { ...log, decidingCount: log.stages.length };
+      expect(resultsOf(planOf(log, reads)), `${text} for ${reads.join()}`).toEqual(resultsOf(asWritten));
+    }
+  });
+  fc.assert(property, { numRuns: rounds(15, 2000), seed: testSeed() });
 });
 
 it('takes as many regular expressions as a search of records does', async () => {
@@ -261,7 +318,7 @@ it('keeps one array of codes for the services that many sources imply', async ()
   withSegmentFile(segment, (file) => {
     const rows = new SegmentBlocks(file, 'web').rowsOf(0);
     const names = storedNames(impliedNamesOf(query));
-    const arrays = rows.runs.map((run) => (names(rows, run, 'service_name') as ColumnValues).codes);
+    const arrays = rows.runs.map((run) => (names.column('service_name')(rows, run) as ColumnValues).codes);
     expect([arrays.length, new Set(arrays).size]).toEqual([100, 1]);
   });
 });
@@ -304,6 +361,23 @@ describe('a query reads no text', () => {
     ['sum by (req_route) (count_over_time({} | json | status >= 400 or nobody="x" [1s]))', true],
     ['quantile_over_time(0.9, {app="app-0"} | json | unwrap ms [1s]) by (pod)', true],
     ['avg_over_time({app="app-1"} | logfmt | at != 2 | unwrap duration(took) [1s]) by (at)', true],
+    ['sum by (code) (count_over_time({app="app-0"} | json | label_format code=status [1s]))', true],
+    [
+      'sum by (c) (count_over_time({app="app-0"} | json | label_format c=`{{div .status 100}}xx {{.zone}}` [1s]))',
+      true,
+    ],
+    ['sum by (r) (count_over_time({app="app-0"} | json r="req.route", s="status" | s >= 300 [1s]))', true],
+    ['sum by (status) (count_over_time({app="app-0"} | json | line_format "{{.id}}" | status > 200 [1s]))', true],
+    ['sum(count_over_time({app="app-0"} | json | line_format "{{.status}} {{.req_route}}" |= "0 /r1" [1s]))', true],
+    ['sum by (n) (count_over_time({app="app-0"} | json | line_format "{{.req_route}}" | pattern "/r<n>" [1s]))', true],
+    [
+      'sum by (zone) (count_over_time({} | decolorize | regexp "(?P<x>.)" | pattern "<y> <_>" | zone!="z1" [1s]))',
+      true,
+    ],
+    ['sum by (pod) (count_over_time({pod=~".+"} | unpack | logfmt --strict | drop __error__ [1s]))', true],
+    ['sum by (zone, at) (count_over_time({} | logfmt | drop zone="z1" | keep zone, at=~"[01]" [1s]))', true],
+    ['count_over_time({app="app-1"} | logfmt [1s])', true],
+    ['count_over_time({app="app-0"} | json | keep status [1s])', true],
     ['sum by (id) (count_over_time({app="app-0"} | json [1s]))', false],
     ['sum(count_over_time({} |= "plain" [1s]))', false],
   ])('for %s: %s', async (query, isOnColumns) => {

@@ -237,13 +237,29 @@ export const logfmt: Step = changing('| logfmt', (row) => {
   for (const [key, value] of pairsOf(row)) row.extract(key, value);
 });
 
+/** For lines without quoted values: the first word that is no pair and no bare key ends them. */
+export const strictLogfmt: Step = changing('| logfmt --strict', (row) => {
+  for (const word of row.line.toString().match(/\S+/g) ?? []) {
+    const [, key, value = ''] = /^([^="]+)(?:=([^="]*))?$/.exec(word) ?? [];
+    if (key === undefined) return row.fail('LogfmtParserErr');
+    row.extract(key, value);
+  }
+});
+
+export const unpack: Step = changing('| unpack', (row) => {
+  const { _entry: line, ...labels } = objectOf(row);
+  if (typeof line !== 'string') return;
+  for (const [key, value] of Object.entries(labels)) if (typeof value === 'string') row.extract(key, value);
+  row.line = Buffer.from(line);
+});
+
 export function logfmtKey(name: string, key: string): Step {
   return changing(name === key ? `| logfmt ${name}` : `| logfmt ${name}=${quoted(key)}`, (row) =>
     row.extract(name, pairsOf(row).find(([each]) => each === key)?.[1] ?? ''),
   );
 }
 
-function capturing(text: string, expression: RegExp): Step {
+export function capturing(text: string, expression: RegExp): Step {
   return changing(text, (row) => {
     const groups: Record<string, string | undefined> = expression.exec(row.line.toString())?.groups ?? {};
     for (const [name, value] of Object.entries(groups)) row.extract(name, value ?? '');

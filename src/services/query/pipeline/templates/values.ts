@@ -32,10 +32,14 @@ export class Budget {
   readonly #lengthMax: number;
   #work: number;
 
-  /** The limits depend on the stored line, so that a chain of stages that each double their input is bounded too. */
-  constructor(storedLineBytes: number) {
+  /**
+   * The limits depend on the stored line, so that a chain of stages that each double their input is bounded too.
+   *
+   * @param share the part of a record's work that is allowed
+   */
+  constructor(storedLineBytes: number, share = 1) {
     this.#lengthMax = 256 * 1024 + 4 * storedLineBytes;
-    this.#work = 16 * this.#lengthMax;
+    this.#work = 16 * share * this.#lengthMax;
   }
 
   /** Throws if a text of this length is too long. Callers check before they make the text, where they can. */

@@ -1,0 +1,32 @@
+/** What a range aggregation reads of the entries that pass its log query. */
+import { isLokiMode } from '../common/loki-mode.js';
+import type { RangeAggregation, Stage } from '../common/syntax.js';
+import { allLabels, errorLabels, namesInFilter, theLine, withErrorPair } from '../pipeline/effects.js';
+import type { PushedDownLeaf } from './push-down.js';
+
+const stagesWithoutErrors: readonly Stage['type'][] = ['line-filter', 'drop', 'keep', 'decolorize'];
+const stagesWithoutConditions: readonly Stage['type'][] = [...stagesWithoutErrors, 'json', 'logfmt', 'unpack'];
+
+type Leaf = Pick<PushedDownLeaf, 'range' | 'grouping'>;
+
+export const countsBytes = ({ operation }: RangeAggregation): boolean =>
+  operation === 'bytes_over_time' || operation === 'bytes_rate';
+
+/** Whether a record that still has an error after the last stage may fail the query. */
+export function mayFail(text: string, { range, grouping }: Leaf): boolean {
+  // Loki runs no parser for a total that needs none of its fields, so a line that does not parse is counted there.
+  const isTotal = grouping.mode === 'by' && grouping.names.length === 0 && range.unwrap === undefined;
+  const harmless = isTotal && isLokiMode(text) ? stagesWithoutConditions : stagesWithoutErrors;
+  return range.log.stages.some((stage) => !harmless.includes(stage.type));
+}
+
+export function readsOf(text: string, leaf: Leaf): readonly string[] {
+  const { range, grouping } = leaf;
+  const { unwrap } = range;
+  return withErrorPair([
+    ...(grouping.mode === 'by' ? grouping.names : [allLabels]),
+    ...(unwrap === undefined ? [] : [unwrap.name, ...unwrap.filters.flatMap(({ filter }) => namesInFilter(filter))]),
+    ...(countsBytes(range) ? [theLine] : []),
+    ...(mayFail(text, leaf) ? errorLabels : []),
+  ]);
+}
