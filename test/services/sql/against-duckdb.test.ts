@@ -41,7 +41,7 @@ test('random statements get the same answers, with and without pushdown', async 
   const plain = await plainDuckDb(await appendRandomRows(clientOf(node), random, topics));
   await indexCaughtUp(node);
 
-  const count = rounds(20, 200);
+  const count = rounds(24, 300);
   const seen = { withRows: 0, withSkips: 0 };
   for (let round = 0; round < count; round++) {
     const { text, parameters } = randomStatement(random, ['web', 'audit']);

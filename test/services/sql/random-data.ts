@@ -79,7 +79,31 @@ function recordOf(
   const attributes: Record<string, string> = {};
   if (random.below(3) > 0) attributes['level'] = random.pick(levels.slice(0, 1 + (batch % 3)));
   if (random.below(4) === 0) attributes['code'] = String(random.pick([200, 404, 500]));
-  return { value: Buffer.concat(parts), timestampNanos: random.below(200) === 0 ? undefined : nanos, attributes };
+  const value = batch % 3 === 1 && random.below(8) > 0 ? Buffer.from(jsonLine(random, batch)) : Buffer.concat(parts);
+  return { value, timestampNanos: random.below(200) === 0 ? undefined : nanos, attributes };
+}
+
+/** Each value as a line spells it, and as DuckDB's `->>` gives it. */
+const jsonValues: readonly (readonly [written: string, text: string])[] = [
+  ['500', '500'],
+  ['"500"', '500'],
+  ['-0', '0'],
+  ['1.50', '1.5'],
+  ['1e2', '100.0'],
+  ['true', 'true'],
+  ['NaN', 'NaN'],
+  ['"timeout"', 'timeout'],
+  [String.raw`"t\u0069meout"`, 'timeout'],
+  [String.raw`"\/a \"q\" \\u0041 \u00e9"`, String.raw`/a "q" \u0041 é`],
+  [String.raw`[ "\u000aext" ]`, String.raw`["\next"]`],
+  ['""', ''],
+];
+
+function jsonLine(random: SeededRandom, batch: number): string {
+  const value = (): string => random.pick(jsonValues.slice(batch % 4, batch % 2 === 0 ? undefined : 6))[0];
+  const member = (): string =>
+    random.pick([`"a":${value()}`, `"a.b":${value()}`, `"a":{"b":${value()}}`, `"c":${value()}`]);
+  return `{${Array.from({ length: random.between(1, 3) }, member).join()}${random.below(30) === 0 ? ',' : ''}}`;
 }
 
 export interface RandomStatement {
@@ -104,8 +128,19 @@ export function randomStatement(random: SeededRandom, [first, second]: readonly 
       () => `(${value(text)}::TIMESTAMPTZ - INTERVAL ${random.below(20)} SECOND)`,
     );
   };
+  const member = (t: string): string =>
+    `try(${t}line${random.pick(["->>'a'", "->>'c'", "->>'a.b'", "->>'$.a.b'", "->'a'->>'b'", "::JSON->>'c'"])})`;
+  const memberText = (): string => value(random.pick(jsonValues)[1]);
   const leaf = (t: string): string =>
     oneOf(
+      () => `${member(t)} = ${memberText()}`,
+      () => `${member(t)} IN (${memberText()}, ${memberText()})`,
+      () =>
+        `${member(t)} ${random.pick(['LIKE', 'ILIKE'])} ${value(random.pick(['%timeo%', '%next%', 'TIME%', '%.5']))}`,
+      () => `regexp_matches(${member(t)}, ${value(random.pick(['imeout|true', 'next', '^5']))})`,
+      () => `contains(lower(${t}line), ${value(word())})`,
+      () =>
+        `regexp_matches(${t}${random.pick(['line', "attributes->>'level'"])}, ${value(random.pick(['ERR|warn', 'Task']))}, 'i')`,
       () => `${t}time ${comparison()} ${instant()}`,
       () => `${instant()} ${comparison()} ${t}time`,
       () => `${t}time ${random.pick(['', 'NOT '])}BETWEEN ${instant()} AND ${instant()}`,

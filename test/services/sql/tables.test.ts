@@ -13,6 +13,7 @@ test('topics are tables', async () => {
   const node = await startTestNode({ flags: ['--query-block-bytes=1KiB', '--query-index-interval-ms=10'] });
   await columnsAndNames(node);
   await pushdown(node);
+  await pushdownOfFields(node);
   await longScans(node);
   await parameters(node);
   await formats(node);
@@ -80,6 +81,33 @@ async function pushdown(node: TestNode): Promise<void> {
     const answer = await ask(node, `SELECT count(*) FROM web WHERE ${condition}`, { parameters: given });
     expect(rowsIn(answer), condition).toEqual([[count]]);
     expect(answer.stats.recordsScanned, condition).toBe(scanned);
+  }
+}
+
+async function pushdownOfFields(node: TestNode): Promise<void> {
+  const client = clientOf(node);
+  await client.topics.create('events');
+  const line = (at: number): string =>
+    JSON.stringify({ status: 200 + (at % 5), user: { id: `u${at}` }, msg: at % 50 ? 'done' : 'timed out' });
+  for (const pod of ['Alpha', 'beta'])
+    await client.append(
+      'events',
+      Array.from({ length: 100 }, (_, at) => line(at)),
+      { labels: { pod } },
+    );
+  await indexCaughtUp(node);
+  const cases: [condition: string, count: number][] = [
+    ["(line->>'status') = '204'", 40],
+    ["try(line->>'$.user.id') IN ('u1', 'u22')", 4],
+    ["(line->'user'->>'id') = 'u7' AND json_extract_string(line, 'status') = '202'", 2],
+    ["(line->>'msg') ILIKE 'TIMED%'", 4],
+    ["contains(lower(line), 'timed')", 4],
+    ["(attributes->>'pod') ILIKE '%ALPH%'", 100],
+    ["regexp_matches(attributes->>'pod', 'BETA|gamma', 'i')", 100],
+  ];
+  for (const [condition, count] of cases) {
+    const answer = await ask(node, `SELECT count(*) FROM events WHERE ${condition}`);
+    expect([rowsIn(answer), answer.stats.recordsScanned], condition).toEqual([[[count]], count]);
   }
 }
 

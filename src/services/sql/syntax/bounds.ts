@@ -2,6 +2,7 @@
  * The bounds that a condition puts on a record, in terms of the search index. An operation here may widen bounds, but
  * must never narrow them.
  */
+import { randomBytes } from 'node:crypto';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { allTime } from '../../query/common/records.js';
 import { pipelineOf } from '../../query/scan/compiled.js';
@@ -18,6 +19,14 @@ interface FieldBounds {
   readonly other?: string;
 }
 
+/** The field of the JSON line at this path, as LogQL writes it, has one of the values. */
+interface MemberBounds {
+  readonly path: string;
+  readonly values: readonly string[];
+}
+
+type Groups = readonly (readonly string[])[];
+
 export interface Bounds {
   /** The event time, in nanoseconds. */
   readonly time: ClosedInterval;
@@ -25,7 +34,10 @@ export interface Bounds {
   readonly shard: ClosedInterval;
   readonly fields: readonly FieldBounds[];
   /** Groups of regular expressions for literals. The line matches one expression of each group. */
-  readonly lines: readonly (readonly string[])[];
+  readonly lines: Groups;
+  /** The same for the line or its form without escapes. */
+  readonly decodedLines: Groups;
+  readonly members: readonly MemberBounds[];
 }
 
 const counts: ClosedInterval = [0n, BigInt(Number.MAX_SAFE_INTEGER - 1)];
@@ -35,6 +47,8 @@ export const unbounded: Bounds = {
   shard: counts,
   fields: [],
   lines: [],
+  decodedLines: [],
+  members: [],
 };
 
 /** These limits keep the query within the limits of LogQL. */
@@ -54,6 +68,8 @@ export const both = (a: Bounds, b: Bounds): Bounds => ({
   shard: overlap(a.shard, b.shard),
   fields: [...a.fields, ...b.fields].slice(0, groupsMax),
   lines: [...a.lines, ...b.lines].slice(0, groupsMax),
+  decodedLines: [...a.decodedLines, ...b.decodedLines].slice(0, groupsMax),
+  members: [...a.members, ...b.members].slice(0, groupsMax),
 });
 
 export const either = (a: Bounds, b: Bounds): Bounds => ({
@@ -66,8 +82,16 @@ export const either = (a: Bounds, b: Bounds): Bounds => ({
       ? []
       : [{ name, values: union(values, other.values), patterns: union(patterns, other.patterns) }];
   }),
-  lines: a.lines.slice(0, b.lines.length).map((group, index) => union(group, b.lines[index] ?? [])),
+  lines: eitherGroups(a.lines, b.lines),
+  decodedLines: eitherGroups(a.decodedLines, b.decodedLines),
+  members: a.members.flatMap(({ path, values }) => {
+    const other = b.members.find((member) => member.path === path);
+    return other === undefined ? [] : [{ path, values: union(values, other.values) }];
+  }),
 });
+
+const eitherGroups = (a: Groups, b: Groups): Groups =>
+  a.slice(0, b.length).map((group, index) => union(group, b[index] ?? []));
 
 /** Returns a regular expression that matches exactly the text. */
 const quoted = (text: string): string => text.replaceAll(/[\\.+*?()|[\]{}^$]/g, '\\$&');
@@ -90,14 +114,14 @@ export function containing(pieces: readonly string[], { ignoresCase = false } = 
  * Returns the bounds of a line that matches DuckDB's regular expression. Only the literals that the expression requires
  * are used, because the two engines need not agree on the rest, and DuckDB's is quicker.
  */
-export function matching(regexp: string): Bounds {
+export function matching(regexp: string, boundsOfPieces = containing): Bounds {
   const query = `{} |~ ${stringOf(regexp)}`;
   const groups = isValid(query) ? pipelineOf(query).requirements.literals : [];
   return groups
     .filter((group) => group.length > 0)
     .map((group) =>
       group
-        .map(({ bytes, ignoresCase }) => containing([Buffer.from(bytes).toString()], { ignoresCase }))
+        .map(({ bytes, ignoresCase }) => boundsOfPieces([Buffer.from(bytes).toString()], { ignoresCase }))
         .reduce(either),
     )
     .reduce(both, unbounded);
@@ -122,6 +146,49 @@ export function fieldBoundsOf(name: string, pieces: readonly string[] = []): Bou
 export const fieldOtherThan = (name: string, other: string): Bounds =>
   other.includes('\uFFFD') ? fieldBoundsOf(name) : withField({ name, values: [], patterns: [someText], other });
 
+/** Returns the bounds of an attribute that exists and meets what the given bounds ask of a line. */
+export const fieldLike = (name: string, { lines }: Bounds): Bounds =>
+  lines
+    .slice(0, 2)
+    .map((group) => withField({ name, values: [], patterns: group.map((each) => `${anyText}(?:${each})${anyText}`) }))
+    .reduce(both, fieldBoundsOf(name));
+
+const decoded = ({ lines }: Bounds): Bounds => ({ ...unbounded, decodedLines: lines });
+
+/** Returns the bounds of a JSON line whose field has this text. */
+export function memberBoundsOf(keys: readonly string[], text: string): Bounds {
+  // DuckDB writes arrays, objects and fractions anew, so the line may spell them otherwise.
+  if (/^$|^[[{]|^-?\d+(?:\.\d+)?(?:e[+-]?\d+)?$|\uFFFD/.test(text) && !/^-?\d+$/.test(text))
+    return memberContaining([text]);
+  const path = keys.map((key) => `["${key}"]`).join('');
+  return { ...decoded(containing(text.split('\\'))), members: [{ path, values: text === '0' ? ['0', '-0'] : [text] }] };
+}
+
+/**
+ * Returns the bounds of a JSON line with a field that contains each of the pieces. Only words are certain to be in the
+ * line as well, and not a first letter that may be the end of an escape which DuckDB has written.
+ */
+export function memberContaining(pieces: readonly string[], options = {}): Bounds {
+  const words = pieces.flatMap((piece) => piece.match(/[a-z]+/gi) ?? []).map((word) => word.replace(/^[a-fnrtu]/i, ''));
+  return decoded(
+    containing(
+      words.filter((word) => word.length >= 3),
+      options,
+    ),
+  );
+}
+
+/** A parser does not replace a label, so the fields get names that no sender can know. */
+const memberPrefix = `field_${randomBytes(8).toString('hex')}_`;
+
+/** DuckDB also reads some lines that are not JSON to LogQL, such as those with NaN, so lines with an error pass. */
+function stagesOf(members: readonly MemberBounds[]): string {
+  if (members.length === 0) return '';
+  const extractions = members.map(({ path }, index) => `${memberPrefix}${index}=${stringOf(path)}`);
+  const filters = members.map(({ values }, index) => matchersOf({ name: memberPrefix + index, values, patterns: [] }));
+  return ` | json ${extractions.join()}${filters.map((filter) => ` | ${filter.join()} or __error__!=""`).join('')}`;
+}
+
 function matchersOf({ name, values, patterns, other }: FieldBounds): string[] {
   const [only, ...more] = values;
   if (only !== undefined && more.length + patterns.length === 0) return [`${name}=${stringOf(only)}`];
@@ -131,11 +198,13 @@ function matchersOf({ name, values, patterns, other }: FieldBounds): string[] {
   return other === undefined ? [matcher] : [matcher, `${name}!=${stringOf(other)}`];
 }
 
-export function filterOf({ time, seq, shard, fields, lines }: Bounds): ScanFilter {
+export function filterOf({ time, seq, shard, fields, lines, decodedLines, members }: Bounds): ScanFilter {
   const matchers = fields.flatMap(matchersOf);
-  const stages = lines
-    .filter((group) => group.length <= alternativesMax)
-    .map((group) => ` |~ ${group.map(stringOf).join(' or ')}`);
+  const filtersOf = (operator: string, groups: Groups): string[] =>
+    groups
+      .filter((group) => group.length <= alternativesMax)
+      .map((group) => ` ${operator} ${group.map(stringOf).join(' or ')}`);
+  const stages = [...filtersOf('|~', lines), ...filtersOf('|~ decoded', decodedLines), stagesOf(members)];
   const selector = `{${matchers.filter((matcher) => isValid(`{${matcher}}`)).join(',')}}`;
   const query = selector + stages.filter((stage) => isValid(`{}${stage}`)).join('');
   const [low, high] = overlap(time, unbounded.time);

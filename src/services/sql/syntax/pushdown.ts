@@ -3,9 +3,21 @@
  * only requirement is to omit no row that could change the result. A condition that is not understood gives no bounds.
  */
 import { extractionOf } from './attributes.js';
-import { both, containing, either, fieldBoundsOf, fieldOtherThan, matching, unbounded } from './bounds.js';
+import {
+  both,
+  containing,
+  either,
+  fieldBoundsOf,
+  fieldLike,
+  fieldOtherThan,
+  matching,
+  memberBoundsOf,
+  memberContaining,
+  unbounded,
+} from './bounds.js';
 import type { Bounds, ClosedInterval } from './bounds.js';
 import type { Constant } from './constants.js';
+import { jsonFieldOf } from './json-paths.js';
 import { folded, nodesOf, plainCallOf, type SqlNode } from './tree.js';
 
 /** The keys of the result are the nodes of table references. */
@@ -78,6 +90,9 @@ function withoutBackslashEscape(node: SqlNode): SqlNode {
   };
 }
 
+/** `try` only turns an error into NULL, which meets no condition. */
+const withoutTry = (node: SqlNode): SqlNode => (node.type === 'OPERATOR_TRY' ? (node.children?.[0] ?? node) : node);
+
 class Conditions {
   readonly #alias: string;
   readonly #mergesColumns: boolean;
@@ -104,6 +119,8 @@ class Conditions {
         const [subject, ...list] = first?.type === 'COMPARE_IN' ? (first.children ?? []) : [];
         return list.map((each) => this.#differ(subject, each)).reduce(both, unbounded);
       }
+      case 'OPERATOR_TRY':
+        return first === undefined ? unbounded : this.boundsOf(first);
       case 'COMPARE_NOTEQUAL':
         return both(this.#differ(node.left, node.right), this.#differ(node.right, node.left));
       case 'OPERATOR_IS_NOT_NULL':
@@ -143,9 +160,8 @@ class Conditions {
       return within(column, [BigInt(Math.floor(Number(text))), BigInt(Math.ceil(Number(text)))]);
     }
     if (relation !== 'equal' || type !== 'VARCHAR') return unbounded;
-    if (column === 'line') return containing([text]);
-    const name = this.#attributeOf(subject);
-    return name === undefined ? unbounded : fieldBoundsOf(name, [text]);
+    const keys = this.#keysOf(subject);
+    return keys === undefined ? this.#consisting(subject, [text], false) : memberBoundsOf(keys, text);
   }
 
   /** Returns the bounds of a subject that is not NULL and differs from `other`. */
@@ -158,19 +174,41 @@ class Conditions {
 
   /** Returns the bounds of a call `NAME(subject, 'TEXT')`. */
   #match(node: SqlNode): Bounds {
-    const { name = '', operands: [subject, argument, ...more] = [] } = plainCallOf(withoutBackslashEscape(node)) ?? {};
-    const constant = argument && this.#constants.get(argument);
-    if (subject === undefined || constant?.type !== 'VARCHAR' || more.length > 0) return unbounded;
-    const { text } = constant;
+    const { name = '', operands: [subject, ...others] = [] } = plainCallOf(withoutBackslashEscape(node)) ?? {};
+    const [text, options = '', ...more] = others.map((other) => {
+      const constant = this.#constants.get(other);
+      return constant?.type === 'VARCHAR' ? constant.text : null;
+    });
+    if (subject === undefined || typeof text !== 'string' || more.length > 0) return unbounded;
     const pieces = piecesByFunction.get(name)?.(text);
-    const ignoresCase = name === '~~*';
-    const attribute = this.#attributeOf(subject);
-    if (attribute !== undefined && pieces !== undefined) return fieldBoundsOf(attribute, ignoresCase ? [] : pieces);
-    if (this.#columnOf(subject) !== 'line') return unbounded;
-    if (pieces !== undefined) return containing(pieces, { ignoresCase });
+    if (pieces !== undefined) return others.length > 1 ? unbounded : this.#consisting(subject, pieces, name === '~~*');
     // An escape could name U+FFFD or a single byte.
     const isRegexp = (name === 'regexp_matches' || name === 'regexp_full_match') && !/\uFFFD|\\[xC0-7]/.test(text);
-    return isRegexp ? matching(text) : unbounded;
+    if (!isRegexp || (options !== '' && options !== 'i')) return unbounded;
+    return this.#within(subject, (boundsOfPieces) => matching(options === 'i' ? `(?i)${text}` : text, boundsOfPieces));
+  }
+
+  /** Returns the bounds of a subject that consists of the pieces, with any text between them. */
+  #consisting(subject: SqlNode, pieces: readonly string[], ignoresCase: boolean): Bounds {
+    const name = ignoresCase ? undefined : this.#attributeOf(subject);
+    if (name !== undefined) return fieldBoundsOf(name, pieces);
+    const { name: outer, operands: [inner, ...more] = [] } = plainCallOf(subject) ?? {};
+    if (outer === 'lower' && inner !== undefined && more.length === 0) return this.#consisting(inner, pieces, true);
+    return this.#within(subject, (boundsOfPieces) => boundsOfPieces(pieces, { ignoresCase }));
+  }
+
+  /** Applies a search for texts to the line, an attribute or a field of the line. */
+  #within(subject: SqlNode, search: (boundsOfPieces: typeof containing) => Bounds): Bounds {
+    if (this.#columnOf(subject) === 'line') return search(containing);
+    const name = this.#attributeOf(subject);
+    if (name !== undefined) return fieldLike(name, search(containing));
+    return this.#keysOf(subject) === undefined ? unbounded : search(memberContaining);
+  }
+
+  /** Returns the keys in `line->'a'->>'b'`, or undefined for any other expression. */
+  #keysOf(node: SqlNode): readonly string[] | undefined {
+    const field = jsonFieldOf(withoutTry(node), this.#constants);
+    return field && this.#columnOf(field.subject) === 'line' ? field.keys : undefined;
   }
 
   /** Returns the name in `attributes->>'name'`, or undefined for any other expression. */

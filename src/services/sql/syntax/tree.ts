@@ -45,6 +45,9 @@ export interface SqlNode {
   readonly right?: SqlNode;
   readonly child?: SqlNode;
   readonly children?: readonly SqlNode[];
+  readonly lhs?: SqlNode;
+  readonly expr?: SqlNode;
+  readonly syntax_type?: string;
   readonly input?: SqlNode;
   readonly lower?: SqlNode;
   readonly upper?: SqlNode;
