@@ -77,6 +77,9 @@ function resultText(partition: number, { givenUp, recovered, inDoubt }: GivenUpS
     ...linesOf(dryRun ? 'no copy' : 'given up', givenUp),
     ...linesOf('in doubt', inDoubt),
   ];
-  if (lines.length === 0) lines.push(`partition ${partition}: no segment is known to be missing or damaged`);
+  if (lines.length === 0)
+    lines.push(
+      `partition ${partition}: no segment is known to be missing or damaged; \`logboom snapshot create ${partition}\` looks for missing objects`,
+    );
   return `${lines.map(escapeControls).join('\n')}\n`;
 }

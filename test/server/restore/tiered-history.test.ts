@@ -93,7 +93,24 @@ test('a repository that lacks it takes no snapshot until it has been copied', as
   await cp(`${repository}/${cluster}`, `${moved}/${cluster}`, { recursive: true });
   await rm(repository, { recursive: true });
   expect(await snapshot(node)).toMatchObject({ code: 0 });
+  expect(await command(node, 'status')).toMatchObject({ code: 0 });
   expect(await linesOf(node)).toEqual(lines);
+});
+
+test('after the loss of the repository, status names all of it, and one command gives it up', async () => {
+  const { directory, data } = await history();
+  const node = await startTestNode({ flags: flagsFor(`${directory}/empty`), directory: data });
+  expect(await command(node, 'snapshot', 'adopt-repository', '--allow-empty')).toMatchObject({ code: 0 });
+  await node.append('s', ['line 40']);
+  const refused = await snapshot(node);
+  expect([refused.code, refused.errors]).toEqual([1, expect.stringContaining('`logboom partition give-up 1`')]);
+  const status = await command(node, 'status');
+  expect([status.code, status.text.match(/of topic s cannot be read/g)?.length]).toEqual([1, 4]);
+
+  expect(await command(node, 'partition', 'give-up', '1', '--yes')).toMatchObject({ code: 0 });
+  expect(await snapshot(node)).toMatchObject({ code: 0 });
+  expect(await command(node, 'status')).toMatchObject({ code: 0 });
+  expect(await linesOf(node)).toEqual(['line 40']);
 });
 
 test('a lost object costs its own records only: snapshots and a restore go on, and putting it back mends it', async () => {

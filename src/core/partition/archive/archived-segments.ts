@@ -26,6 +26,8 @@ export class ArchivedSegments {
   readonly names: ArchivedNames;
   readonly #parts: ArchivedSegmentsParts;
   readonly #lost = new Map<number, string>();
+  /** The lost segments that keep a snapshot from following the one of this LSN. No manifest here need name them. */
+  #absent: { readonly ids: Set<number>; readonly archivedLsn: number } | undefined;
   /** The ids of the segments that could not be read. */
   readonly #suspects = new Set<number>();
   /** The objects in an archive class that were suspected already. */
@@ -50,7 +52,21 @@ export class ArchivedSegments {
 
   /** See `RemoteSegments.lost`. */
   get lost(): ReadonlyMap<number, string> {
+    if (this.#absent?.archivedLsn !== this.#parts.committed.state.archivedLsn) this.#forgetAbsent();
     return this.#lost;
+  }
+
+  /** The segments count as lost until a snapshot succeeds, or fails for others. */
+  noteAbsent(ids: readonly number[]): void {
+    this.#forgetAbsent();
+    this.#absent = { ids: new Set(ids), archivedLsn: this.#parts.committed.state.archivedLsn };
+    for (const id of ids)
+      this.#lost.set(id, 'the repository lacks it; if that was moved or replaced, copy the old one into it');
+  }
+
+  #forgetAbsent(): void {
+    for (const id of this.#absent?.ids ?? []) this.#lost.delete(id);
+    this.#absent = undefined;
   }
 
   /** Schedules a check of the segment's object. A damaged object is repaired if any replica has the file. */
@@ -60,7 +76,7 @@ export class ArchivedSegments {
 
   /** The segment counts as lost until a later check finds its object intact. */
   noteLost(id: number, problem: string): void {
-    if (!this.#lost.has(id)) {
+    if (!this.lost.has(id)) {
       const facts = { segment: id, problem };
       this.#parts.environment.logger.error('a segment is lost: neither the repository nor a replica has it', facts);
     }
@@ -78,9 +94,12 @@ export class ArchivedSegments {
   }
 
   #takeMarks(names: SegmentObjects, before: SegmentObjects): void {
-    for (const id of this.#lost.keys()) if (before.get(id)?.place === 'missing') this.#lost.delete(id);
-    for (const { id, name, place } of names.values())
-      if (place === 'missing') this.#lost.set(id, `the object ${name} is missing`);
+    for (const id of this.lost.keys()) if (before.get(id)?.place === 'missing') this.#lost.delete(id);
+    for (const { id, name, place } of names.values()) {
+      if (place !== 'missing') continue;
+      this.#lost.set(id, `the object ${name} is missing`);
+      this.#absent?.ids.delete(id);
+    }
   }
 
   /**
@@ -199,7 +218,7 @@ export class ArchivedSegments {
       this.#suspects.delete(id);
       try {
         if (segment !== undefined) await this.#repair(segment);
-        this.#lost.delete(id);
+        if (segment !== undefined || this.#absent?.ids.has(id) !== true) this.#lost.delete(id);
       } catch (error) {
         if (isLogboomError(error, 'SEGMENT_UNAVAILABLE')) this.noteLost(id, error.message);
         // The segment goes to the back of the queue, so that it does not block the repair of the others.

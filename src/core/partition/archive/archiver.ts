@@ -45,6 +45,7 @@ export interface ArchiverParts extends ArchivingContext {
   readonly throttle: SnapshotThrottle;
   readonly history: Pick<HistoryGuard, 'claim'>;
   readonly wasLostBeforeFork: NonNullable<WriteSnapshotParts['wasLostBeforeFork']>;
+  readonly onAbsent: NonNullable<WriteSnapshotParts['onAbsent']>;
   readonly facts: Pick<SnapshotFacts, 'nodeId' | 'softwareVersion'>;
   readonly metrics: ArchivingMetrics;
   readonly segments: Pick<ReplicaSegments, 'files' | 'load'>;
@@ -232,6 +233,7 @@ export class Archiver {
           loadSegment: (segment, loading) => this.#parts.segments.load(segment, loading),
           hasFile: (segment) => this.#parts.segments.files.takesSpace(segment),
           wasLostBeforeFork: this.#parts.wasLostBeforeFork,
+          onAbsent: this.#parts.onAbsent,
           remoteLsn: committed.remoteLsn,
           isFirst: committed.state.archivedLsn === 0,
           signal,

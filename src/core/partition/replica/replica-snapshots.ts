@@ -150,6 +150,7 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
       segments,
       history,
       wasLostBeforeFork: (segment, loading) => this.#archivedSegments.wasLostBeforeFork(segment, loading),
+      onAbsent: (ids) => this.#archivedSegments.noteAbsent(ids),
       schedule: this.#schedule,
       collection: this.#collection,
       throttle: parts.throttle,

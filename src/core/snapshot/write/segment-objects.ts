@@ -28,6 +28,8 @@ export interface SegmentSources {
   readonly wasLostBeforeFork?: (segment: SegmentRef, signal: AbortSignal) => Promise<boolean>;
   /** Whether this replica has a file of the segment, sound or not. */
   readonly hasFile?: (segment: SegmentRef) => boolean;
+  /** This is told all evicted segments that the repository lacks, when the snapshot fails for one of them. */
+  readonly onAbsent?: (ids: readonly number[]) => void;
 }
 
 interface FoundObject {
@@ -120,6 +122,29 @@ export function isEvicted(segment: SegmentRef, found: FoundObject, sources: Segm
   return (found.wasRemote || isRestored) && hasFile?.(segment) === false;
 }
 
+function mayBeEvicted(sealed: NamedSegment, found: FoundObject, sources: SegmentSources): boolean {
+  return (sealed.tieredLsn ?? Infinity) <= (sources.remoteLsn ?? 0) || isEvicted(sealed, found, sources);
+}
+
+/**
+ * If a snapshot has failed for a segment that its repository lacks, reports all such segments. The operator can then copy
+ * them or give them up in one step, and does not learn of one with each attempt.
+ */
+export function reportAbsent(
+  error: unknown,
+  all: readonly NamedSegment[],
+  find: (segment: SegmentRef) => FoundObject,
+  sources: SegmentSources,
+): void {
+  if (!isLogboomError(error, 'SEGMENT_UNAVAILABLE') || !('repository' in error.facts)) return;
+  const absent = all.filter((sealed) => {
+    const found = find(sealed);
+    const isFailed = `${sealed.id}` === `${error.facts['segment']}`;
+    return isFailed || (!found.hasCopy && mayBeEvicted(sealed, found, sources) && sources.hasFile?.(sealed) !== true);
+  });
+  sources.onAbsent?.(absent.map(({ id }) => id));
+}
+
 interface SegmentToKeep {
   readonly sealed: NamedSegment;
   readonly segment: ManifestSegment;
@@ -141,8 +166,8 @@ export async function keepSegment(
   sources: SegmentSources,
   signal: AbortSignal,
 ): Promise<'found' | 'uploaded' | 'missing'> {
-  const { loadSegment, hasFile, remoteLsn = 0, isFirst = false } = sources;
-  const wasEvicted = (sealed.tieredLsn ?? Infinity) <= remoteLsn || isEvicted(segment, found, sources);
+  const { loadSegment, hasFile, isFirst = false } = sources;
+  const wasEvicted = mayBeEvicted(sealed, found, sources);
   // An earlier snapshot has already asked the replicas for this segment, and thousands of segments may be missing.
   const isHopeless = wasEvicted && found.wasMissing && !found.hasCopy && hasFile?.(segment) !== true;
   if (loadSegment === undefined || isHopeless) return 'missing';
@@ -164,11 +189,16 @@ export async function keepSegment(
   return 'uploaded';
 }
 
-function notMoved({ tools, prefixes }: ArchivedObjects, { id }: SegmentRef, cause: LogboomError): LogboomError {
+function notMoved(
+  { tools, prefixes, partitionId }: ArchivedObjects,
+  { id }: SegmentRef,
+  cause: LogboomError,
+): LogboomError {
   return new LogboomError(
     'SEGMENT_UNAVAILABLE',
     `segment ${id} has left the disks, and ${tools.store.description} lacks it. If the cluster had another snapshot repository ` +
-      `before, keep that one and copy its ${prefixes.partition} here: see "Moving the repository" in docs/operate/recovery.md`,
+      `before, keep that one and copy its ${prefixes.partition} here: see "Moving the repository" in docs/operate/recovery.md. ` +
+      `If there is no copy, run \`logboom partition give-up ${partitionId}\``,
     { facts: { segment: id, repository: tools.store.description }, cause },
   );
 }

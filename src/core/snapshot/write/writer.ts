@@ -28,7 +28,7 @@ import {
 import { chunkName, manifestName, segmentObjectName } from '../format/names.js';
 import { StepThrottle } from './step-throttle.js';
 import { RecordsPlan, type RecordsStep } from './records-plan.js';
-import { findObjects, isEvicted, keepSegment, type SegmentSources } from './segment-objects.js';
+import { findObjects, isEvicted, keepSegment, reportAbsent, type SegmentSources } from './segment-objects.js';
 import { indexPages } from '../common/state-pages.js';
 import type {
   IndexChunk,
@@ -266,7 +266,12 @@ export class SnapshotWriter {
         this.#requireTime();
       };
       await this.#start(fileBytes, async () => {
-        const kept = await keepSegment(this.#archive, { sealed, segment, found, admit }, this.#parts, signal);
+        const kept = await keepSegment(this.#archive, { sealed, segment, found, admit }, this.#parts, signal).catch(
+          (error: unknown) => {
+            reportAbsent(error, this.#sealed, find, this.#parts);
+            throw error;
+          },
+        );
         if (kept === 'missing') segments[at] = { ...segment, place: kept };
         else this.#noteKept(segment, kept);
         this.#progress(fileBytes);
