@@ -123,7 +123,8 @@ const hints: Readonly<Record<string, string>> = {
   SNAPSHOT_EXPIRED:
     'Run the command again; data that was already uploaded is reused. See snapshots.bytesPerSecond and snapshots.collectGraceMs.',
   SNAPSHOT_NOT_FOUND: 'See `logboom snapshot list`, or take one with `logboom snapshot create --all`.',
-  SNAPSHOT_CORRUPT: 'Take a new snapshot with `logboom snapshot create --all`; see docs/operate/recovery.md.',
+  SNAPSHOT_CORRUPT:
+    '`logboom snapshot verify` lists the damage; see "A snapshot is damaged" in docs/operate/recovery.md.',
   STATE_DIVERGED:
     'In a cluster, the replica is rebuilt automatically. See `logboom cluster status`, and docs/operate/recovery.md for possible causes.',
   STATE_DISPUTED: 'Keep all data directories, and see docs/operate/recovery.md.',

@@ -118,6 +118,10 @@ export function trimFindings(nodes: readonly Node[], partitions: readonly Partit
   return ofLeaders(partitions, ({ nodeId, trimHolds, trimHeldBecause }) =>
     explainHolds(trimHolds, trimHeldBecause)
       .filter(({ kind }) => !unreportedHolds.has(kind))
+      // No node can prove anything to a leader that cannot use the repository itself.
+      .filter(
+        ({ kind }) => kind !== 'REPOSITORY_NOT_PROVED' || !trimHolds.some(({ code }) => code === 'REPOSITORY_PROBLEM'),
+      )
       .map((held) => naming(held, lacking?.get(nodeId)))
       .map(({ kind, reason, action, details }) => {
         const what = `the Raft log is not trimmed: ${reason}`;

@@ -20,7 +20,8 @@ const actions: ReadonlyMap<string, string> = new Map(
       'Set snapshots.repository on every node to one location that all nodes can access, such as s3://BUCKET/PREFIX or a shared ' +
       'directory, and restart them one after another; see docs/operate/snapshots.md.',
     NO_SNAPSHOT:
-      'Take a snapshot with `logboom snapshot create --all`, or wait until one is due (snapshots.logBytes, snapshots.maxAgeMs).',
+      'Take a snapshot with `logboom snapshot create --all`, or wait until one is due (snapshots.logBytes, snapshots.maxAgeMs). ' +
+      'The metadata of a single node takes `logboom snapshot create 0`.',
     SNAPSHOT_UNDER_WAY: 'Nothing to do: trimming resumes when the snapshot is archived.',
     SNAPSHOT_FAILED: `Fix the cause. The snapshot is retried automatically; \`logboom snapshot create --all\` retries now. ${untilThen}`,
     SNAPSHOT_NOT_READABLE:
@@ -43,8 +44,8 @@ const actions: ReadonlyMap<string, string> = new Map(
       'A cluster needs a snapshot repository to trim. Set snapshots.repository on every node to one location that all nodes can access, leave ' +
       'trim.mode out, and restart them one after another; see docs/operate/snapshots.md.',
     REPOSITORY_PROBLEM:
-      'See docs/operate/object-storage.md for the repository’s requirements. The node retries automatically, and logs ' +
-      `when it succeeds. ${untilThen}`,
+      'Do what `logboom status` advises for the repository; docs/operate/object-storage.md has its requirements. The node ' +
+      `retries automatically. ${untilThen}`,
   } satisfies Record<TrimHoldCode, string>),
 );
 

@@ -418,6 +418,11 @@ describe('snapshots and trimming', () => {
     ]);
   });
 
+  test('followers are not blamed for a repository that their leader cannot use', () => {
+    const held = heldBy(trimHolds.repositoryProblem('it is away'), trimHolds.repositoryNotProved([asReplicaId(2)]));
+    expect(diagnose(nodes, [led(1, held)])).toMatchObject([{ details: { hold: 'REPOSITORY_PROBLEM' } }]);
+  });
+
   test('a log that nothing will trim needs attention once it is large, or its disk is full', () => {
     const growing = (second: NodeInfo, hold: TrimHold): unknown[] =>
       diagnose([node(1), second, node(3)], [led(1, heldBy(hold))]).filter(({ code }) => code === 'LOG_GROWS_UNBOUNDED');
