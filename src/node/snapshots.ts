@@ -58,7 +58,9 @@ export function connectRepository(
     pin,
     location: snapshots.repository,
     open: async (signal) => {
-      store ??= await onObjectStore(snapshots.repository, () => openObjectStore(location, environment, { signal }));
+      store ??= await onObjectStore(snapshots.repository, () =>
+        openObjectStore(location, environment, { signal, followsLinks: true }),
+      );
       const graceMs = snapshots.collectGraceMs;
       const options = { store, clock, random, crc32, sha256, compressor, logger, graceMs };
       const repository = await SnapshotRepository.open(options, { signal });

@@ -133,13 +133,16 @@ async function verify(io: CommandIo, only: number | undefined, options: VerifyOp
       const refusal = await restoreRefusal(context, repository, cluster, options);
       if (refusal !== undefined) refusals.push(refusal);
     }
-    if (verified === 0) throw new CommandError('SNAPSHOT_NOT_FOUND', `there is no such snapshot in ${url}`);
+    if (verified === 0) {
+      const hint = 'Check the location, the partition and --cluster. `logboom snapshot create --all` takes snapshots.';
+      throw new CommandError('SNAPSHOT_NOT_FOUND', `there is no such snapshot in ${url}`, hint);
+    }
     const refused = refusals.map(({ message }) => message);
     if (bad.length > 0) {
       throw new CommandError(
         'SNAPSHOT_CORRUPT',
         [`verification failed for partition ${bad.join(', ')}`, ...refused].join('; '),
-        'See "A snapshot is damaged" in docs/operate/recovery.md.',
+        `${copyAdvice} Otherwise see "A snapshot is damaged" in docs/operate/recovery.md.`,
       );
     }
     const [first] = refusals;
@@ -147,9 +150,14 @@ async function verify(io: CommandIo, only: number | undefined, options: VerifyOp
   }).catch(rethrowWithoutNodeAdvice);
 }
 
+const copyAdvice = 'If the repository is a copy, check that the copy is complete.';
+
+/** Whether the error is about the location or its `repository.json`, and not about a snapshot in it. */
+const isOfIdentity = (error: unknown): boolean => isLogboomError(error) && error.facts['object'] === 'repository.json';
+
 /** These commands open the repository themselves: no node tries again, and no node's log says more. */
 function rethrowWithoutNodeAdvice(error: unknown): never {
-  if (isLogboomError(error) && error.reason === 'REPOSITORY_UNAVAILABLE')
+  if (isLogboomError(error) && (error.reason === 'REPOSITORY_UNAVAILABLE' || isOfIdentity(error)))
     setHint(
       error,
       'Check the path or URL of the repository, and run the command again. See docs/operate/object-storage.md.',
@@ -346,21 +354,24 @@ async function restore(io: CommandIo, options: RestoreCommandOptions, flags: rea
           await onRestored({ ...partition, streams: undefined, ...(lost.length > 0 && { lost }) });
         }
         await showNotices();
-        if (skipsForSegment(plan)) context.note(spareSegmentAdvice);
+        for (const advice of adviceOnSkips(plan)) context.note(advice);
         context.note('nothing was written: this was a dry run');
         return;
       }
       const plan = await restoreNode(environment, repository, configuration, request);
       await showNotices();
       context.note(nextSteps(plan, target, options));
-      if (skipsForSegment(plan)) context.note(spareSegmentAdvice);
+      for (const advice of adviceOnSkips(plan)) context.note(advice);
     }),
   );
   await work.catch((error: unknown) => {
     // The default hints assume a running cluster.
-    const isOfSnapshots = isLogboomError(error) && error.reason.startsWith('SNAPSHOT_');
-    const hint = 'See "All nodes are lost" in docs/operate/recovery.md.';
+    const isOfSnapshots = isLogboomError(error) && error.reason.startsWith('SNAPSHOT_') && !isOfIdentity(error);
+    const hint = `${copyAdvice} See "All nodes are lost" in docs/operate/recovery.md.`;
     if (isOfSnapshots) throw new CommandError(error.reason, error.message, hint);
+    const isUnwritable =
+      isLogboomError(error, 'REPOSITORY_REFUSED') && ['DENIED', 'FULL'].includes(`${error.facts['code']}`);
+    if (isUnwritable && options.dryRun !== true) setHint(error, writeAdvice);
     if (isLogboomError(error, 'INVALID_ARGUMENT') && 'clusters' in error.facts)
       setHint(error, 'Compare times and sizes with --cluster ID --dry-run: the newest cluster may be an empty one.');
     if (isLogboomError(error, 'DATA_DIRECTORY_MISMATCH'))
@@ -423,8 +434,20 @@ function partitionText(
   return `${lines.join('\n')}\n`;
 }
 
-const skipsForSegment = ({ partitions }: RestorePlan): boolean =>
-  partitions.some(({ skipped }) => skipped.some(({ problem }) => problem.includes('/segments/')));
+function adviceOnSkips({ partitions }: RestorePlan): string[] {
+  const skipsFor = (cause: RegExp): boolean =>
+    partitions.some(({ skipped }) => skipped.some(({ problem }) => cause.test(problem)));
+  return [
+    ...(skipsFor(/of the snapshot repository/) ? [incompleteCopyAdvice] : []),
+    ...(skipsFor(/\/segments\//) ? [spareSegmentAdvice] : []),
+  ];
+}
+
+const incompleteCopyAdvice = `${copyAdvice} A restore from the whole one, into an empty directory, may bring back the skipped snapshots.`;
+
+const writeAdvice =
+  'A restore also writes to the repository. Give this user the space and the permissions of docs/operate/object-storage.md. ' +
+  'If the repository must stay read-only, copy it to a writable place, and restore from there.';
 
 /** All snapshots since a segment was sealed share it, so one object can cost hours that one file would bring back. */
 const spareSegmentAdvice =

@@ -11,7 +11,7 @@
 import { createHash } from 'node:crypto';
 import { orAborted } from '../../lib/async/abort.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
-import { isDiskError, syncIfThere, type Disk, type DiskFile } from '../../lib/base/ports/disk.js';
+import { isDiskError, syncIfThere, type Disk, type DiskEntry, type DiskFile } from '../../lib/base/ports/disk.js';
 import { nextIdentity, type Random } from '../../lib/base/ports/random.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { checkListLimit, checkNameBeginning, checkObjectName, isObjectName } from './names.js';
@@ -49,6 +49,8 @@ export interface FileObjectStoreOptions {
   readonly random: Random;
   /** Opens the directory without creating anything in it, so it need not be writable. */
   readonly onlyRead?: boolean;
+  /** Whether listings follow symbolic links, as reads and writes do. Otherwise they leave links out. */
+  readonly followsLinks?: boolean;
 }
 
 export class FileObjectStore implements ObjectStore {
@@ -59,6 +61,7 @@ export class FileObjectStore implements ObjectStore {
   readonly #staging: string;
   /** A path that exists as long as the file system is mounted. */
   readonly #mark: string;
+  readonly #followsLinks: boolean;
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -68,11 +71,19 @@ export class FileObjectStore implements ObjectStore {
   readonly #operations = new Semaphore(operationsMax);
   #cleanedMs = Number.NEGATIVE_INFINITY;
 
-  private constructor({ directory, disk, clock, random, onlyRead = false }: FileObjectStoreOptions) {
+  private constructor({
+    directory,
+    disk,
+    clock,
+    random,
+    onlyRead = false,
+    followsLinks = false,
+  }: FileObjectStoreOptions) {
     this.description = `file://${directory}`;
     this.#root = directory === '/' ? '' : directory.replace(/\/+$/, '');
     this.#staging = `${this.#root}/${stagingName}`;
     this.#mark = onlyRead ? directory : this.#staging;
+    this.#followsLinks = followsLinks;
     this.#disk = disk;
     this.#clock = clock;
     this.#random = random;
@@ -289,7 +300,7 @@ export class FileObjectStore implements ObjectStore {
     const { prefix, after, limit, signal, found } = request;
     // A directory may have 100,000 files, so all but the cheapest work on each is done between the calls to the disk.
     const rest = prefix.slice(above.length);
-    const children = (await this.#entries(above))
+    const children = (await this.#entries(above, rest))
       .map(({ name, kind }) => ({ own: kind === 'directory' ? `${name}/` : name, kind }))
       .filter(({ own, kind }) => kind !== 'other' && (own.startsWith(rest) || rest.startsWith(own)))
       .sort((a, b) => (a.own < b.own ? -1 : 1));
@@ -307,12 +318,37 @@ export class FileObjectStore implements ObjectStore {
     }
   }
 
-  async #entries(above: string): Promise<readonly { readonly name: string; readonly kind: string }[]> {
+  /** @param rest the part of the listing's prefix below this directory; links outside of it are not followed */
+  async #entries(above: string, rest: string): Promise<readonly DiskEntry[]> {
+    let entries: DiskEntry[];
     try {
-      return await this.#disk.entries(`${this.#root}/${above}`.replace(/\/$/, '') || '/');
+      entries = await this.#disk.entries(`${this.#root}/${above}`.replace(/\/$/, '') || '/');
     } catch (error) {
       if (isDiskError(error, 'ENOENT')) return [];
       throw error;
+    }
+    if (!this.#followsLinks) return entries;
+    for (const [at, { name, kind }] of entries.entries()) {
+      if (kind !== 'other' || !isObjectName(name)) continue;
+      if (`${name}/`.startsWith(rest) || rest.startsWith(`${name}/`))
+        entries[at] = { name, kind: await this.#kindBehind(this.#pathOf(above + name)) };
+    }
+    return entries;
+  }
+
+  /** A link without a target must not look like an empty folder, because the target may be unmounted. */
+  async #kindBehind(link: string): Promise<DiskEntry['kind']> {
+    try {
+      return (await this.#disk.status(link)).kind;
+    } catch (error) {
+      // A link to a directory above it has led the listing in a circle.
+      if (isDiskError(error) && (error.cause as { code?: string } | undefined)?.code === 'ELOOP') return 'other';
+      if (!isDiskError(error, 'ENOENT')) throw error;
+      throw new ObjectStoreError(
+        'UNAVAILABLE',
+        `${this.description}: the target of the symbolic link ${link} is missing: mount it, or delete the link.`,
+        { cause: error },
+      );
     }
   }
 
@@ -449,9 +485,10 @@ export class FileObjectStore implements ObjectStore {
   }
 
   #vanished(cause?: unknown): ObjectStoreError {
+    const ifMounted = this.#mark === this.#staging ? ' If it is, and only that directory was lost, create it.' : '';
     return new ObjectStoreError(
       'UNAVAILABLE',
-      `${this.description}: the directory is gone (${this.#mark} is missing); is it mounted?`,
+      `${this.description}: the directory is gone (${this.#mark} is missing); is it mounted?${ifMounted}`,
       { cause },
     );
   }

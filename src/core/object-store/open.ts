@@ -13,6 +13,8 @@ export type ObjectStoreEnvironment = Pick<Environment, 'clock' | 'random' | 'dis
 export interface OpeningOptions extends ObjectOptions {
   /** Opens the store for reading only. The store is not probed and nothing is created in it, so it need not be writable. */
   readonly withoutProbe?: boolean;
+  /** Whether a directory's listings follow symbolic links. */
+  readonly followsLinks?: boolean;
   /** The prefix of the names that the probe uses. */
   readonly probePrefix?: string;
   readonly s3?: Pick<S3Options, 'limits' | 'client'>;
@@ -65,8 +67,27 @@ async function openDirectory(
   options: OpeningOptions,
 ): Promise<ProbedStore> {
   const onlyRead = options.withoutProbe === true;
-  const store = await FileObjectStore.open({ directory, ...environment, onlyRead }, options);
+  const followsLinks = options.followsLinks === true;
+  await refuseMistyped(directory, environment);
+  const store = await FileObjectStore.open({ directory, ...environment, onlyRead, followsLinks }, options);
   return { store, probe: (request) => probePutIfAbsent(store, environment.random, request, options.probePrefix) };
+}
+
+/** The path up to a part such as `s3:` of a URL that lacks a slash, `host:` of an NFS export, `~` or `$BACKUP`. */
+const mistypedPattern = /^.*?\/(~|\$[^/]+|[^/]+:|(?:s3|gs|file):[^/]+)(?=\/|$)/i;
+
+/**
+ * Such a location is a valid relative path, so the objects would silently go to the node's own disk. A directory that
+ * exists stays in use, because it may hold the only copies.
+ */
+async function refuseMistyped(directory: string, { disk }: ObjectStoreEnvironment): Promise<void> {
+  const [path, part] = mistypedPattern.exec(directory) ?? [];
+  if (path === undefined || (await disk.exists(path).catch(() => true))) return;
+  throw new ObjectStoreError(
+    'INVALID',
+    `${directory} looks mistyped, because "${part}" would be the name of a local directory. Write a full path, ` +
+      'file:///path, s3://bucket/prefix or gs://bucket/prefix. If you do mean this directory, create it first.',
+  );
 }
 
 function makeGcs(

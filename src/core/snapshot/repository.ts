@@ -45,21 +45,47 @@ export class SnapshotRepository {
   }
 
   /**
-   * Opens an existing repository.
+   * Opens an existing repository, and writes nothing. Its id is empty if it has snapshots and no `repository.json`, like
+   * a copy that was made for a move.
    *
    * @throws LogboomError as {@link open}, and SNAPSHOT_NOT_FOUND
    */
   static async find(options: SnapshotOptions, { signal }: ObjectOptions = {}): Promise<SnapshotRepository> {
     const tools = toolsOf(options);
     const id = await readId(tools, signal);
-    if (id !== undefined) return new SnapshotRepository(id, tools);
+    const repository = new SnapshotRepository(id ?? '', tools);
+    const reading = signal === undefined ? {} : { signal };
+    if (id !== undefined || (await repository.#hasSnapshots(reading))) return repository;
+    const { description } = tools.store;
     throw new LogboomError(
       'SNAPSHOT_NOT_FOUND',
-      `${tools.store.description} is not a snapshot repository: it has no ${repositoryName}`,
-      {
-        facts: { repository: tools.store.description, object: repositoryName },
-      },
+      `${description} is not a snapshot repository: it has no ${repositoryName} and no snapshots${await repository.#nearMiss(reading)}`,
+      { facts: { repository: description, object: repositoryName } },
     );
+  }
+
+  async #hasSnapshots(options: ObjectOptions): Promise<boolean> {
+    for (const cluster of await this.clusters(options)) {
+      for (const id of await this.partitions(cluster, options))
+        if ((await this.partition(cluster, id).manifests(options)).length > 0) return true;
+    }
+    return false;
+  }
+
+  /** Returns advice if the location is one level above or below a repository, and otherwise an empty string. */
+  async #nearMiss(options: ObjectOptions): Promise<string> {
+    for (const folder of await this.clusters(options)) {
+      if (await this.#hasBelow(`${folder}/${repositoryName}`, options))
+        return `. Its folder ${folder} is one: add that to the location`;
+      if (await this.#hasBelow(`${folder}/manifests/`, options))
+        return '. It is the folder of one cluster: give the location above it';
+    }
+    return '';
+  }
+
+  async #hasBelow(prefix: string, options: ObjectOptions): Promise<boolean> {
+    const { store } = this.#tools;
+    return (await onObject(store, prefix, () => store.list(prefix, { ...options, limit: 1 }))).length > 0;
   }
 
   partition(clusterId: string, partitionId: PartitionId): PartitionArchive {
@@ -82,10 +108,8 @@ export class SnapshotRepository {
     return folders.filter(isClusterId);
   }
 
-  async hasObjectsOf(clusterId: string, options: ObjectOptions = {}): Promise<boolean> {
-    const { store } = this.#tools;
-    const prefix = `${clusterId}/`;
-    return (await onObject(store, prefix, () => store.list(prefix, { ...options, limit: 1 }))).length > 0;
+  hasObjectsOf(clusterId: string, options: ObjectOptions = {}): Promise<boolean> {
+    return this.#hasBelow(`${clusterId}/`, options);
   }
 
   /** The cluster's partitions that have any object in the repository, ascending. */
@@ -152,7 +176,9 @@ async function readId({ store }: SnapshotTools, signal: AbortSignal | undefined)
   } catch (error) {
     if (isLogboomError(error, 'SNAPSHOT_NOT_FOUND')) return undefined;
     if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
-    const advice = 'This file identifies the repository: put it back as it was, or use an empty repository.';
+    const advice =
+      'This file only identifies the repository: put it back as it was, or delete it. A running cluster then needs ' +
+      'a rolling restart, and `logboom snapshot adopt-repository`.';
     throw new LogboomError('SNAPSHOT_CORRUPT', `${error.message} (${store.description}). ${advice}`, {
       facts: error.facts,
       cause: error,

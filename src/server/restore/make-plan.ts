@@ -5,7 +5,13 @@ import { nextIdentity } from '../../lib/base/ports/random.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
 import { initialSlotPattern, MetadataMachine } from '../../core/metadata/index.js';
-import { localSegmentsOf, manifestSha256, snapshotBytes, readIndexEntries } from '../../core/snapshot/index.js';
+import {
+  localSegmentsOf,
+  lostManifests,
+  manifestSha256,
+  snapshotBytes,
+  readIndexEntries,
+} from '../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive, SnapshotRepository } from '../../core/snapshot/index.js';
 import { restoreSalt } from '../../core/streams/index.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
@@ -152,8 +158,12 @@ async function chooseSnapshot(
   { without, allowMissing, signal }: ChoiceOptions,
 ): Promise<Choice> {
   const confirmed = await archive.confirmations({ signal });
-  const skipped: SkippedSnapshot[] = [];
   const manifests = await archive.manifests({ signal });
+  const skipped = lostManifests(confirmed, manifests).map(({ name, lsn }): SkippedSnapshot => ({
+    manifest: name,
+    lsn,
+    problem: `${archive.prefixes.manifests}${name} of the snapshot repository is missing`,
+  }));
   const excluded = await excludedHistory(
     archive,
     manifests.filter(({ name }) => confirmed.has(name)),

@@ -2,7 +2,7 @@
 import { noLogger } from '../../lib/base/ports/logger.js';
 import { noMetrics } from '../../lib/base/ports/metrics.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
-import { openObjectStore, parseObjectStoreLocation } from '../../core/object-store/index.js';
+import { openObjectStore, parseObjectStoreLocation, type ObjectStore } from '../../core/object-store/index.js';
 import { onObjectStore, SnapshotRepository } from '../../core/snapshot/index.js';
 import { nodeEnvironmentParts } from '../../lib/platform/node-environment.js';
 import { ServerZstd } from '../../lib/zstd/server-zstd.js';
@@ -11,7 +11,8 @@ import { ServerZstd } from '../../lib/zstd/server-zstd.js';
  * Opens an existing repository, calls `use`, and closes the repository.
  *
  * @param url in the format of the setting snapshots.repository
- * @param writes whether `use` writes to the repository; if not, it may be full or read-only
+ * @param writes whether `use` writes to the repository; if not, it may be full or read-only.
+ * A repository that lacks its id gets one only for writes
  * @throws LogboomError CONFIGURATION_INVALID, SNAPSHOT_NOT_FOUND if there is no repository, REPOSITORY_UNAVAILABLE,
  * REPOSITORY_REFUSED
  */
@@ -23,16 +24,29 @@ export async function withRepository<Result>(
   const location = parseObjectStoreLocation('snapshots.repository', url, process.cwd());
   const compressor = new ServerZstd();
   const environment: Environment = { ...nodeEnvironmentParts, compressor, logger: noLogger, metrics: noMetrics };
-  try {
+  const withStore = async <Value>(
+    withoutProbe: boolean,
+    work: (options: Environment & { readonly store: ObjectStore }) => Promise<Value>,
+  ): Promise<Value> => {
     const store = await onObjectStore(url, () =>
-      openObjectStore(location, environment, { signal, withoutProbe: !writes }),
+      openObjectStore(location, environment, { signal, withoutProbe, followsLinks: true }),
     );
     try {
-      const repository = await SnapshotRepository.find({ ...environment, store }, { signal });
-      return await use(repository, environment);
+      return await work({ ...environment, store });
     } finally {
       await store.close();
     }
+  };
+  try {
+    if (!writes)
+      return await withStore(true, async (options) =>
+        use(await SnapshotRepository.find(options, { signal }), environment),
+      );
+    // Opening for writes creates directories and probes, which a mistyped location must not get.
+    await withStore(true, (options) => SnapshotRepository.find(options, { signal }));
+    return await withStore(false, async (options) =>
+      use(await SnapshotRepository.open(options, { signal }), environment),
+    );
   } finally {
     await compressor.stop();
   }

@@ -33,6 +33,20 @@ export function unlessUnusable(error: unknown): undefined {
   return undefined;
 }
 
+/** Whether a manifest is intact, and only in the wrong place, as after its folder was renamed. */
+export const isMisplaced = ({ facts }: LogboomError): boolean => 'home' in facts;
+
+/**
+ * Returns the confirmed snapshots that are newer than every manifest. A manifest is stored before its confirmation and is
+ * collected only behind a newer one, so theirs are lost, as by an interrupted copy.
+ *
+ * @param manifests listed after the confirmations
+ */
+export function lostManifests(confirmed: ReadonlySet<string>, manifests: readonly ManifestEntry[]): ManifestEntry[] {
+  const newest = manifests[0]?.lsn ?? 0;
+  return [...confirmed].flatMap((name) => parseManifestName(name) ?? []).filter(({ lsn }) => lsn > newest);
+}
+
 /**
  * Read access to one partition's objects in the repository. All methods can reject with LogboomError
  * REPOSITORY_UNAVAILABLE or REPOSITORY_REFUSED, or with the reason of `signal`.
@@ -243,7 +257,12 @@ export class ArchivedObjects implements ChunkSource {
     const manifest = await inSlices(this.tools.clock, parseManifestInSteps(object, bytes));
     if (manifest.clusterId !== this.clusterId || manifest.partitionId !== this.partitionId) {
       const owner = `partition ${manifest.partitionId} of cluster ${manifest.clusterId}`;
-      throw corrupt(object, `belongs to ${owner}`);
+      const home = `${manifest.clusterId}/${manifest.partitionId}/`;
+      throw new LogboomError(
+        'SNAPSHOT_CORRUPT',
+        `${object} of the snapshot repository belongs to ${owner}: its folder must be named ${home}`,
+        { facts: { object, home } },
+      );
     }
     if (manifest.lsn !== entry.lsn || manifest.term !== entry.term) {
       throw corrupt(object, `has LSN ${manifest.lsn} and term ${manifest.term}, which is not what its name says`);

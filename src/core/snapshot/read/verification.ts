@@ -9,7 +9,7 @@ import { createHash } from 'node:crypto';
 import { linkAbort } from '../../../lib/async/abort.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { ObjectOptions } from '../../object-store/types.js';
-import type { ArchivedObjects } from './archived-objects.js';
+import { isMisplaced, lostManifests, type ArchivedObjects } from './archived-objects.js';
 import { Bandwidth } from '../common/bandwidth.js';
 import { chunkHeaderBytes } from '../format/chunk.js';
 import { indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
@@ -64,6 +64,8 @@ interface FoundManifest extends ManifestEntry {
   readonly manifest: Manifest | undefined;
   readonly isConfirmed: boolean;
   readonly problems: string[];
+  /** This is set if only its confirmation is left. */
+  readonly isLost?: true;
 }
 
 /** @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_REFUSED; the reason of the signal */
@@ -121,7 +123,7 @@ class Verification {
         await this.#verify(one.manifest, one.problems);
         await this.#verifySegments(one.manifest, one.problems);
       }
-      if (one.problems.length > 0 && (await this.#isGone(one.name))) continue;
+      if (one.problems.length > 0 && !one.isLost && (await this.#isGone(one.name))) continue;
       const { name, lsn, term, isConfirmed, problems, manifest } = one;
       const bytes = manifest === undefined ? 0 : snapshotBytes(manifest);
       snapshots.push({ name, lsn, term, isConfirmed, createdUnixMs: manifest?.createdUnixMs, bytes, problems });
@@ -152,8 +154,12 @@ class Verification {
   async #findManifests(): Promise<FoundManifest[]> {
     const archive = this.#archive;
     const confirmed = await archive.confirmations(this.#reading);
-    const found: FoundManifest[] = [];
-    for (const entry of await archive.manifests(this.#reading)) {
+    const manifests = await archive.manifests(this.#reading);
+    const found = lostManifests(confirmed, manifests).map((entry): FoundManifest => {
+      const problems = [`${archive.prefixes.manifests}${entry.name} of the snapshot repository is missing`];
+      return { ...entry, manifest: undefined, isConfirmed: true, problems, isLost: true };
+    });
+    for (const entry of manifests) {
       const problems: string[] = [];
       const isConfirmed = confirmed.has(entry.name);
       const read = await this.#attempt(problems, `${archive.prefixes.manifests}${entry.name}`, () =>
@@ -176,7 +182,8 @@ class Verification {
     } catch (error) {
       if (!isDamage(error) && !isLogboomError(error, 'SNAPSHOT_VERSION_UNSUPPORTED')) throw error;
       problems.push(error.message);
-      if (isLogboomError(error, 'SNAPSHOT_CORRUPT') && !isMissing(error)) this.#damaged.set(object, error.message);
+      if (isLogboomError(error, 'SNAPSHOT_CORRUPT') && !isMissing(error) && !isMisplaced(error))
+        this.#damaged.set(object, error.message);
       return undefined;
     }
   }
