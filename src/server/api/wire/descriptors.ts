@@ -19,11 +19,18 @@ function parseFiles(): protobuf.Root {
   return root;
 }
 
+type MessageTypes = Record<'request' | 'response', protobuf.Type>;
+
+const byPath = new Map<string, MessageTypes>();
+
 /** The fields of both types have their names in camel case. */
-export function messageTypesOf(method: Method<unknown, unknown>): Record<'request' | 'response', protobuf.Type> {
+export function messageTypesOf(method: Method<unknown, unknown>): MessageTypes {
+  const known = byPath.get(method.path);
+  if (known !== undefined) return known;
   parsed ??= parseFiles();
   const { resolvedRequestType: request, resolvedResponseType: response } =
     parsed.lookupService(method.service).methods[method.name] ?? {};
   assert(!!request && !!response, () => `the proto files have no method ${method.path}`);
+  byPath.set(method.path, { request, response });
   return { request, response };
 }

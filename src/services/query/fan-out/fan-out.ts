@@ -64,8 +64,11 @@ async function serveQuery(
       ),
   );
   const { type, messages, nextPageToken = '', tailToken = '' } = result;
-  const head = encodeColdResponse(methods.Query, { type, stats: run.stats, done: false });
-  for (const message of messages) await write(Buffer.concat([head, message]));
+  let head: Buffer | undefined;
+  for (const message of messages) {
+    head ??= encodeColdResponse(methods.Query, { type, stats: run.stats, done: false });
+    await write(Buffer.concat([head, message]));
+  }
   await write({ type, stats: run.stats, done: true, nextPageToken, tailToken, gaps: run.gaps });
 }
 

@@ -6,9 +6,10 @@ import { refuseShardName, topicNotFound } from '../../../server/api/topics/topic
 import { linkAbort, orAborted } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
+import { ifInTime } from '../../../lib/async/if-in-time.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
-import { isSystemStream, shardName, topicOfStream } from '../../../lib/base/shards.js';
+import { auditTopic, isSystemStream, isUnlisted, shardName, topicOfStream } from '../../../lib/base/shards.js';
 import { leaderWaitMs } from '../../../server/cluster/leadership/leaders.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
@@ -39,12 +40,18 @@ export interface ShardListing {
   readonly gaps: readonly Gap[];
 }
 
+type ListedStream = Pick<Stream, 'name' | 'epoch' | 'firstSeq' | 'nextSeq' | 'shardCount' | 'deleting' | 'erasedLsn'>;
+
 export const readPermission = { on: 'stream', anyOf: ['read'] } as const;
 
 const topicsMax = 10_000;
 const callsAtOnce = 32;
 /** This many streams are listed in about a millisecond. */
 const streamsAtOnce = 128;
+/** The same for streams that are read from a replica, without a message. */
+const ledStreamsAtOnce = 1024;
+/** Leaders here that take longer to confirm a read are asked like any other, so that each partition fails by itself. */
+const confirmationMs = 100;
 /** The approximate memory that a query holds per shard. */
 const shardBytes = 512;
 /** The timeout for an unresponsive leader leaves time for an election. */
@@ -82,7 +89,7 @@ export function selectedTopicsOf(query: Query): string[] | undefined {
 class Lister {
   readonly #parts: ListingParts;
   readonly #context: CallContext;
-  readonly #streams = new Map<string, Stream>();
+  readonly #streams = new Map<string, ListedStream>();
   readonly #missed = new Map<string, LogboomError>();
   /** A partition is waited for once, not for each of its shards. */
   readonly #failed = new Map<PartitionId, LogboomError>();
@@ -106,20 +113,9 @@ class Lister {
   /** Lists each partition separately, so that one without a leader does not hide the others. */
   async list(prefix: string): Promise<void> {
     const partitions = this.#parts.cluster.nodes.partitions.map(({ id }) => id);
-    const options = { width: partitions.length, signal: this.#context.signal };
-    await inParallel(partitions, options, async (partition, signal) => {
-      const failure = await this.#ask(partition, signal, (context) => this.#listPartition(partition, prefix, context));
-      if (failure === undefined) return;
-      // A replica here may be behind, but it can name the missing shards.
-      const { services } = this.#parts;
-      const known = services.hasReplica(partition)
-        ? services.router.replica(partition).machine.sortedStreamNames()
-        : [];
-      for (const name of known) if (name.startsWith(prefix) && this.#mayRead(name)) this.#miss(name, failure);
-      if (prefix !== '') return;
-      const message = `the topics of partition ${partition} cannot be listed: ${failure.message}`;
-      this.#unlisted.push(gapOf(shardOf(''), { reason: failure.reason, message }));
-    });
+    const led = this.#ledHere(partitions);
+    const others = partitions.filter((partition) => !led.has(partition));
+    await Promise.all([this.#listLed([...led], prefix), others.length > 0 && this.#listEach(others, prefix)]);
     if (this.#failed.size === 0) return;
     for (const name of new Set([...this.#streams.values()].flatMap(shardsOf))) {
       const failure = this.#failed.get(this.#parts.services.router.partitionOf(name));
@@ -153,7 +149,7 @@ class Lister {
     return !isSystemStream(stream) && this.#context.caller.mayOn(stream, readPermission.anyOf);
   }
 
-  #add(stream: Stream): void {
+  #add(stream: ListedStream): void {
     this.#streams.set(stream.name, stream);
     this.#parts.hold?.(shardBytes);
     if (this.#streams.size <= shardsMax) return;
@@ -163,6 +159,58 @@ class Lister {
 
   #miss(stream: string, failure: LogboomError): void {
     if (!this.#streams.has(stream)) this.#missed.set(stream, failure);
+  }
+
+  /** Returns as many of the partitions that this node leads as can be listed in one turn of the event loop. */
+  #ledHere(partitions: readonly PartitionId[]): Set<PartitionId> {
+    const { cluster, services } = this.#parts;
+    const led = new Set<PartitionId>();
+    let streams = 0;
+    for (const partition of partitions) {
+      if (!services.hasReplica(partition) || cluster.leaders.routeOf(partition)?.type !== 'local') continue;
+      streams += services.router.replica(partition).machine.streamCount;
+      if (streams <= ledStreamsAtOnce) led.add(partition);
+    }
+    return led;
+  }
+
+  /** Reads the replicas directly after a linearizable read, which spares most queries a call for each partition. */
+  async #listLed(partitions: readonly PartitionId[], prefix: string): Promise<void> {
+    if (partitions.length === 0) return;
+    const { environment, services } = this.#parts;
+    const limit = { ms: confirmationMs, signal: this.#context.signal };
+    const replicas = await ifInTime(environment.clock, limit, async () => {
+      const all = partitions.map((partition) => services.router.replica(partition));
+      await Promise.all(all.map(async (replica) => replica.awaitLinearizable()));
+      return all;
+    });
+    if (replicas === undefined) return this.#listEach(partitions, prefix);
+    for (const { machine } of replicas) {
+      for (const name of machine.sortedStreamNames()) {
+        const stream = name.startsWith(prefix) && this.#mayRead(name) ? machine.streamByName(name) : undefined;
+        if (stream === undefined || (isUnlisted(stream) && !prefix.startsWith(auditTopic))) continue;
+        const { epoch, firstSeq, nextSeq, sharding, erasures } = stream;
+        const [shardCount, deleting] = [sharding?.shardCount ?? 1, sharding?.isDeleting ?? false];
+        this.#add({ name, epoch, firstSeq, nextSeq, shardCount, deleting, erasedLsn: erasures.lastLsn || undefined });
+      }
+    }
+  }
+
+  async #listEach(partitions: readonly PartitionId[], prefix: string): Promise<void> {
+    const options = { width: partitions.length, signal: this.#context.signal };
+    await inParallel(partitions, options, async (partition, signal) => {
+      const failure = await this.#ask(partition, signal, (context) => this.#listPartition(partition, prefix, context));
+      if (failure === undefined) return;
+      // A replica here may be behind, but it can name the missing shards.
+      const { services } = this.#parts;
+      const known = services.hasReplica(partition)
+        ? services.router.replica(partition).machine.sortedStreamNames()
+        : [];
+      for (const name of known) if (name.startsWith(prefix) && this.#mayRead(name)) this.#miss(name, failure);
+      if (prefix !== '') return;
+      const message = `the topics of partition ${partition} cannot be listed: ${failure.message}`;
+      this.#unlisted.push(gapOf(shardOf(''), { reason: failure.reason, message }));
+    });
   }
 
   async #getStreams(names: readonly string[]): Promise<void> {
@@ -240,7 +288,7 @@ class Lister {
 }
 
 /** Returns the shards of a topic whose existence follows from this one. Only the first shard stores the count. */
-function shardsOf({ name, shardCount }: Stream): string[] {
+function shardsOf({ name, shardCount }: ListedStream): string[] {
   const { topic, index } = shardOf(name);
   return Array.from({ length: Math.max(shardCount, index + 1) }, (_, each) => shardName(topic, each));
 }
