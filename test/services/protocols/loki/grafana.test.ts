@@ -9,7 +9,7 @@ import { Grafana, nowNanos, type Labels, type Result, type Series, type Stream }
 
 const served = new ServedCommands([
   ...['--partitions=2', '--api-enabled', '--api-port=0', '--read-tail-keepalive-ms=100'],
-  ...['--query-sources=20', '--query-result-bytes=3MiB'],
+  ...['--query-sources=20', '--query-series=100', '--query-result-bytes=3MiB'],
 ]);
 const tenant = (name: string): Grafana => new Grafana(served.node.addresses.api, { 'x-scope-orgid': name });
 
@@ -242,6 +242,26 @@ describe('the label browser and completion', () => {
         ],
       },
     ]);
+  });
+
+  it('get the volume of each label name where the streams are more than a query may have', async () => {
+    const crowded = tenant('crowded');
+    await crowded.push(
+      ...Array.from({ length: 120 }, (_, pod) => ({
+        stream: { app: 'web', pod: `p${pod}`, ...(pod % 3 === 0 && { json: 'yes' }) },
+        values: [[at(pod % 2 === 0 ? 5 : 30), 'ab'] as [bigint, string]],
+      })),
+    );
+    const volumes = async (more: object): Promise<unknown> => {
+      const asked = { ...range, query: '{app="web"} # all', aggregateBy: 'labels', step: '20s', ...more };
+      const { data, warnings } = await crowded.get<Result<Series>>('index/volume_range', asked);
+      expect(warnings).toBeUndefined();
+      return Object.fromEntries(data.result.map(({ metric, values }) => [Object.keys(metric).join(), values]));
+    };
+    const twice = (bytes: number): unknown => [20, 40].map((seconds) => [t0 + seconds, `${bytes}`]);
+    const [all, some] = [twice(120), twice(40)];
+    expect(await volumes({})).toEqual({ app: all, pod: all, service_name: all, topic: all, json: some });
+    expect(await volumes({ targetLabels: 'pod,json' })).toEqual({ json: some, pod: some });
   });
 
   it('are told of a list that is cut short', async () => {

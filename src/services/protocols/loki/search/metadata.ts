@@ -1,4 +1,4 @@
-/** Loki's metadata routes: labels, series, sizes, fields and patterns. */
+/** Loki's metadata routes: labels, series, totals, fields and patterns. */
 import { ResultType, type ListSourcesResponse } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import type { RequestInit } from '../../../../lib/proto/methods.js';
 import { inLokiMode } from '../../../query/common/loki-mode.js';
@@ -10,19 +10,15 @@ import { write } from '../../http/server/sending.js';
 import type { lokiFieldsTask } from './fields-task.js';
 import type { lokiPatternsTask } from './patterns-task.js';
 import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
-import type {
-  lokiNamesTask,
-  lokiSelectorTask,
-  lokiSourcesTask,
-  lokiVolumeTask,
-  SourcesJob,
-  VolumeJob,
-} from './sources-tasks.js';
+import { renderSources, type SourcesJob } from './source-lists.js';
+import type { lokiSourcesTask } from './sources-tasks.js';
 import { lokiWarningsOf } from './warnings.js';
 
 type Sources = EncodedResult<ListSourcesResponse>;
 
 const selectorsMax = 16;
+/** Rendering a list of this size costs this thread no more than passing it to a worker and back. */
+const shortListBytes = 64 * 1024;
 
 export async function labels(searches: Searches, request: LokiRequest): Promise<void> {
   const found = await sourcesOf(searches, request, browsedRange(request), { namesOnly: true });
@@ -56,40 +52,6 @@ export async function indexStats(searches: Searches, request: LokiRequest): Prom
   const { blocksCounted = 0, blocksScanned = 0 } = all.rest.stats ?? {};
   const fields = { streams: all.count, chunks: blocksCounted + blocksScanned, warnings: warningsOfSources([all]) };
   await sendList(searches, request, 'totals', [totals], fields);
-}
-
-export async function volume(searches: Searches, request: LokiRequest): Promise<void> {
-  const range = request.range();
-  const { by, ...aggregation } = await aggregationOf(searches, request);
-  const found = await sourcesOf(searches, request, range, { by });
-  const timeMs = Number(range.endNanos / 1_000_000n);
-  const warnings = warningsOfSources([found]) ?? [];
-  await sendVolume(searches, request, { ...aggregation, messages: found.messages, timeMs, warnings });
-}
-
-/** A sample has the bytes of the step that ends with it. */
-export async function volumeRange(searches: Searches, request: LokiRequest): Promise<void> {
-  const range = request.range();
-  const stepMs = request.stepMs(range);
-  const { by, ...aggregation } = await aggregationOf(searches, request);
-  // The line break ends a comment.
-  const bytes = `bytes_over_time(${request.query()}\n[${stepMs}ms])`;
-  const startNanos = range.startNanos + nanosOfMs(stepMs);
-  const endNanos = range.endNanos > range.startNanos ? range.endNanos + nanosOfMs(stepMs) - 1n : startNanos;
-  const windows = { startNanos: range.startNanos, endNanos: endNanos + 1n };
-  const all = by.length > 0 ? undefined : await sourcesOf(searches, request, windows, { namesOnly: true });
-  const names =
-    all === undefined
-      ? by
-      : await searches.run<typeof lokiNamesTask>(request.exchange, 'loki-names', { messages: all.messages });
-  const { messages, rest } = await searches.query(request.exchange, {
-    query: inLokiMode(`sum by (${names.join(', ')}) (${bytes})`),
-    ...request.tenants,
-    ...rangeFields({ startNanos, endNanos }),
-    stepMs,
-  });
-  const warnings = [...new Set([...(lokiWarningsOf(rest.gaps) ?? []), ...((all && warningsOfSources([all])) ?? [])])];
-  await sendVolume(searches, request, { ...aggregation, messages, timeMs: undefined, warnings });
 }
 
 /** Lists the fields of the newest lines, or the values of the field that the path names. */
@@ -137,7 +99,7 @@ function browsedRange(request: LokiRequest): Range {
   return { startNanos: startNanos - nanosOfMs(1000), endNanos: endNanos + nanosOfMs(1000) };
 }
 
-function sourcesOf(
+export function sourcesOf(
   searches: Searches,
   request: LokiRequest,
   range: Range,
@@ -148,23 +110,7 @@ function sourcesOf(
   return searches.sources(request.exchange, { ...request.tenants, ...rangeFields(range), ...more, selector });
 }
 
-/** An empty `by` stands for all labels of the matching streams. */
-async function aggregationOf(
-  searches: Searches,
-  request: LokiRequest,
-): Promise<Pick<VolumeJob, 'targets' | 'isByName' | 'limit'> & { readonly by: readonly string[] }> {
-  const { exchange, parameters } = request;
-  const aggregateBy = parameters.text('aggregateBy') ?? 'series';
-  if (aggregateBy !== 'series' && aggregateBy !== 'labels')
-    throw badParameter('aggregateBy', 'must be series or labels');
-  const targets = parameters.list('targetLabels').map(labelName);
-  const names = await searches.run<typeof lokiSelectorTask>(exchange, 'loki-selector', { selector: request.query() });
-  const isByName = aggregateBy === 'labels';
-  const by = isByName ? targets : ([targets, names].find(({ length }) => length > 0) ?? [topicLabel]);
-  return { by, targets, isByName, limit: request.limit('limit', 100) };
-}
-
-function warningsOfSources(found: readonly Sources[]): string[] | undefined {
+export function warningsOfSources(found: readonly Sources[]): string[] | undefined {
   return lokiWarningsOf(
     found.flatMap(({ rest }) => rest.gaps),
     found.some(({ rest }) => rest.truncated) &&
@@ -180,14 +126,14 @@ async function sendList(
   fields: object = { warnings: warningsOfSources(found) },
 ): Promise<void> {
   const job = { messages: found.flatMap(({ messages }) => messages), list, fields };
-  await sendJson(searches, request, await searches.run<typeof lokiSourcesTask>(request.exchange, 'loki-sources', job));
+  const isShort = job.messages.reduce((sum, { length }) => sum + length, 0) <= shortListBytes;
+  const json = isShort
+    ? renderSources(job)
+    : await searches.run<typeof lokiSourcesTask>(request.exchange, 'loki-sources', job);
+  await sendJson(searches, request, json);
 }
 
-async function sendVolume(searches: Searches, request: LokiRequest, job: VolumeJob): Promise<void> {
-  await sendJson(searches, request, await searches.run<typeof lokiVolumeTask>(request.exchange, 'loki-volume', job));
-}
-
-function sendJson(searches: Searches, { exchange }: LokiRequest, json: Uint8Array): Promise<void> {
+export function sendJson(searches: Searches, { exchange }: LokiRequest, json: Uint8Array): Promise<void> {
   return searches.send(exchange, [json], async () => {
     exchange.response.writeHead(200, { 'content-type': 'application/json' });
     await write(exchange, json);

@@ -8,6 +8,7 @@ import { instantQuery, rangeQuery } from './queries.js';
 import { LokiRequest } from './request.js';
 import { tail } from './tail.js';
 import { drilldownLimits, serveFormatQuery } from './tools.js';
+import { volume, volumeRange } from './volumes.js';
 
 type Handler = (searches: Searches, request: LokiRequest) => Promise<void>;
 
@@ -19,8 +20,8 @@ const handlers: Readonly<Record<string, Handler>> = {
   'label/:name/values': metadata.labelValues,
   series: metadata.series,
   'index/stats': metadata.indexStats,
-  'index/volume': metadata.volume,
-  'index/volume_range': metadata.volumeRange,
+  'index/volume': volume,
+  'index/volume_range': volumeRange,
   detected_labels: metadata.detectedLabels,
   detected_fields: metadata.detectedFields,
   'detected_field/:name/values': metadata.detectedFields,

@@ -3,64 +3,13 @@
  * volumes.
  */
 import { ListSourcesResponse, QueryResponse, type Series } from '../../../../lib/proto/generated/logboom/v1/query.js';
-import { invalidQuery } from '../../../query/common/errors.js';
-import { parseQuery } from '../../../query/logql/parse.js';
 import { objectOf, renderingTask } from '../../http/search/rendering.js';
 import type { Messages } from '../../http/search/searches.js';
 import { samplesOf } from './result-task.js';
+import { renderSources } from './source-lists.js';
 import { lokiWarningsOf } from './warnings.js';
 
-export interface SourcesJob extends Messages {
-  readonly list: 'names' | 'values' | 'series' | 'detected-labels' | 'totals';
-  /** Further fields of the response, which override those of the list. */
-  readonly fields: object;
-}
-
-export const lokiSourcesTask = renderingTask('loki-sources', ({ messages, list, fields }: SourcesJob) => {
-  const response = ListSourcesResponse.decode(Buffer.concat(messages));
-  return JSON.stringify({ ...lists[list](response), ...fields });
-});
-
-const lists: Record<SourcesJob['list'], (response: ListSourcesResponse) => object> = {
-  names: ({ labelNames }) => ({ status: 'success', data: labelNames }),
-  values: ({ sources }) => ({
-    status: 'success',
-    data: sources.flatMap(({ labels }) => labels.map(({ value }) => value)),
-  }),
-  series({ sources }) {
-    // A source may match several selectors.
-    const unique = new Map(sources.map(({ labels }) => [JSON.stringify(labels), objectOf(labels)]));
-    return { status: 'success', data: [...unique.values()] };
-  },
-  'detected-labels'({ sources }) {
-    const values = new Map<string, Set<string>>();
-    for (const { key, value } of sources.flatMap(({ labels }) => labels))
-      values.set(key, (values.get(key) ?? new Set<string>()).add(value));
-    const names = [...values.keys()].sort();
-    return { detectedLabels: names.map((label) => ({ label, cardinality: values.get(label)?.size })) };
-  },
-  totals: ({ sources }) => ({
-    entries: sum(sources.map(({ records }) => records)),
-    bytes: sum(sources.map(({ bytes }) => bytes)),
-  }),
-};
-
-/** Returns the label names of a ListSources response. */
-export const lokiNamesTask = {
-  name: 'loki-names',
-  run: ({ messages }: Messages): readonly string[] => ListSourcesResponse.decode(Buffer.concat(messages)).labelNames,
-} as const;
-
-/** Returns the names of the labels in a selector. */
-export const lokiSelectorTask = {
-  name: 'loki-selector',
-  run({ selector }: { readonly selector: string }): string[] {
-    const query = parseQuery(selector);
-    if (query.type !== 'log' || query.stages.length > 0)
-      throw invalidQuery(selector, 0, 'a volume takes a selector alone, such as {app="web"}');
-    return [...new Set(query.selector.map(({ name }) => name))];
-  },
-} as const;
+export const lokiSourcesTask = renderingTask('loki-sources', renderSources);
 
 export interface VolumeJob extends Messages {
   /**
@@ -72,22 +21,25 @@ export interface VolumeJob extends Messages {
   readonly targets: readonly string[];
   /** The result has one series per label name, summed over its values. */
   readonly isByName: boolean;
+  /** If this is set, the series of each message are the sum for the label name at the same index. */
+  readonly sumNames?: readonly string[] | undefined;
   readonly limit: number;
   readonly warnings: readonly string[];
 }
 
 export const lokiVolumeTask = renderingTask('loki-volume', (job: VolumeJob) => {
   const { timeMs, targets, isByName, limit } = job;
-  const message = Buffer.concat(job.messages);
   const found =
     timeMs === undefined
-      ? QueryResponse.decode(message).series
-      : ListSourcesResponse.decode(message).sources.map(({ labels, bytes }) => ({
+      ? seriesOf(job)
+      : ListSourcesResponse.decode(Buffer.concat(job.messages)).sources.map(({ labels, bytes }) => ({
           labels,
           timesUnixMs: [timeMs],
           values: [bytes],
         }));
-  const counted = found.filter(({ labels }) => targets.every((name) => labels.some(({ key }) => key === name)));
+  const counted = found.filter(
+    ({ labels }) => job.sumNames !== undefined || targets.every((name) => labels.some(({ key }) => key === name)),
+  );
   const ranked = (isByName ? summedByName(counted) : counted)
     .map((series) => ({ series, total: sum(series.values) }))
     .sort((one, other) => other.total - one.total);
@@ -102,6 +54,14 @@ export const lokiVolumeTask = renderingTask('loki-volume', (job: VolumeJob) => {
     data: { resultType: timeMs === undefined ? 'matrix' : 'vector', result },
   });
 });
+
+function seriesOf({ messages, sumNames }: VolumeJob): Series[] {
+  return messages.flatMap((message, at) => {
+    const { series } = QueryResponse.decode(message);
+    const key = sumNames?.[at];
+    return key === undefined ? series : series.map((sum) => ({ ...sum, labels: [{ key, value: '' }] }));
+  });
+}
 
 function summedByName(all: readonly Series[]): Series[] {
   const sums = new Map<string, Map<number, number>>();

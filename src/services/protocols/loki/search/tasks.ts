@@ -2,14 +2,12 @@
 import { lokiFieldsTask } from './fields-task.js';
 import { lokiPatternsTask } from './patterns-task.js';
 import { lokiResultTask } from './result-task.js';
-import { lokiNamesTask, lokiSelectorTask, lokiSourcesTask, lokiVolumeTask } from './sources-tasks.js';
+import { lokiSourcesTask, lokiVolumeTask } from './sources-tasks.js';
 import { lokiFormatTask, lokiTopicTask } from './text-tasks.js';
 
 export const lokiTasks = [
   lokiResultTask,
   lokiSourcesTask,
-  lokiNamesTask,
-  lokiSelectorTask,
   lokiVolumeTask,
   lokiFieldsTask,
   lokiPatternsTask,
