@@ -7,6 +7,9 @@ export type Labels = ReadonlyMap<string, string>;
 /** Every record has this label. A label or attribute of this name becomes `topic_extracted`. */
 export const topicLabel = 'topic';
 
+/** Every record has this label or attribute. */
+export const detectedLevelLabel = 'detected_level';
+
 /** LogQL's names have letters, digits and `_`, and begin with no digit. */
 export function labelName(key: string): string {
   const name = key.replaceAll(/[^a-zA-Z0-9_]/gu, '_');
@@ -54,6 +57,8 @@ export interface RecordView {
 /** A record that has passed a pipeline. The entry is valid until its RecordView moves on, or the pipeline runs again. */
 export interface PipelineEntry {
   readonly record: RecordView;
+  /** No stage sets or removes a field, so `fields` depends only on the record's labels, attributes and level. */
+  readonly hasStoredFields?: boolean;
   /** Returns the record's value, or the line that a stage has replaced it with. */
   line(): Uint8Array;
   lineBytes(): number;

@@ -27,7 +27,3 @@ export function serviceOf(labels: Labels): string {
   }
   return 'unknown_service';
 }
-
-export function withService(labels: Labels): Labels {
-  return labels.has(serviceLabel) ? labels : new Map(labels).set(serviceLabel, serviceOf(labels));
-}

@@ -4,7 +4,7 @@ import { levelOfFields } from '../../../lib/parsers/level.js';
 import type { RecordView } from '../common/records.js';
 import { rememberingLast } from '../common/records.js';
 
-export const detectedLevelLabel = 'detected_level';
+export { detectedLevelLabel } from '../common/records.js';
 
 const levelOfLabels = rememberingLast(levelOfFields);
 const levelOfAttributes = rememberingLast(levelOfFields);

@@ -85,11 +85,13 @@ export class StoredView implements View {
 }
 
 export class ViewEntry implements PipelineEntry {
+  readonly hasStoredFields: boolean;
   readonly #last: View;
   readonly #complete: (() => void) | undefined;
 
   /** @param complete is called before the line or a label is read */
   constructor(view: View, complete?: () => void) {
+    this.hasStoredFields = view instanceof StoredView;
     this.#last = view;
     this.#complete = complete;
   }

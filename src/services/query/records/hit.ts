@@ -1,8 +1,8 @@
 /** Writes the Hit message of query.proto. */
 import { ByteBuffer, utf8Bytes } from '../../../lib/base/byte-buffer.js';
 import { writeAttributes } from '../../../lib/records/writer.js';
-import { topicLabel } from '../common/records.js';
-import type { EncodedHit, PipelineEntry } from '../common/records.js';
+import { detectedLevelLabel, topicLabel } from '../common/records.js';
+import type { EncodedHit, Labels, PipelineEntry } from '../common/records.js';
 
 /** The tags, lengths and numbers of a Hit take less than this. */
 const hitFramingBytes = 48;
@@ -18,7 +18,6 @@ export function encodeHit(entry: PipelineEntry, shard: number): EncodedHit {
   const topic = record.labels.get(topicLabel) ?? '';
   const timeNanos = record.timeNanos();
   const line = entry.line();
-  const { labels, attributes, parsed } = entry.fields();
   const topicBytes = utf8Bytes(topic);
   out.length = 0;
   out.reserve(hitFramingBytes + topicBytes + line.length);
@@ -30,8 +29,45 @@ export function encodeHit(entry: PipelineEntry, shard: number): EncodedHit {
   out.copy(time, 0, time.length);
   out.head(0x2a, line.length);
   out.copy(line, 0, line.length);
+  if (entry.hasStoredFields === true) writeStoredFields(entry);
+  else writeFields(entry);
+  const bytes = Buffer.allocUnsafe(out.length);
+  out.bytes.copy(bytes, 0, 0, out.length);
+  return { timeNanos, seq: record.seq, bytes };
+}
+
+function writeFields(entry: PipelineEntry): void {
+  const { labels, attributes, parsed } = entry.fields();
   writeAttributes(out, labels, 0x32);
   writeAttributes(out, attributes, 0x3a);
   writeAttributes(out, parsed, 0x42);
-  return { timeNanos, seq: record.seq, bytes: Buffer.from(out.written) };
+}
+
+/** The encoded fields of a source's last hit. */
+interface LastFields {
+  readonly attributes: Labels;
+  readonly level: string;
+  readonly bytes: Buffer;
+}
+
+/** The map belongs to the pipeline of `lastEntry`. */
+const lastFields = new Map<Labels, LastFields>();
+const sourcesMax = 256;
+let lastEntry: PipelineEntry | undefined;
+
+/** Most hits have the same fields as the one before from their source. */
+function writeStoredFields(entry: PipelineEntry): void {
+  const { labels } = entry.record;
+  const attributes = entry.record.attributes();
+  const level = entry.label(detectedLevelLabel);
+  if (entry !== lastEntry || lastFields.size > sourcesMax) lastFields.clear();
+  lastEntry = entry;
+  const last = lastFields.get(labels);
+  if (last?.attributes === attributes && last.level === level) {
+    out.reserve(last.bytes.length);
+    return out.copy(last.bytes, 0, last.bytes.length);
+  }
+  const start = out.length;
+  writeFields(entry);
+  lastFields.set(labels, { attributes, level, bytes: Buffer.from(out.bytes.subarray(start, out.length)) });
 }

@@ -2,7 +2,7 @@
 import type { BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { ColumnSamples } from '../columns/column-samples.js';
-import type { PipelineEntry, QueryPipeline, SourceCount, TimeRange } from '../common/records.js';
+import type { PipelineEntry, QueryPipeline, TimeRange } from '../common/records.js';
 import type { ShardSearch } from '../common/shard-search.js';
 import type { SampleLimits } from '../metrics/sample-table.js';
 import { SampleCollector } from '../metrics/samples.js';
@@ -23,8 +23,6 @@ export interface ScanCollector {
   add(entry: PipelineEntry): void;
   /** Adds the rows that have passed, or makes them unsure. */
   addRun(rows: BlockRows, run: Run): void;
-  canCount(source: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean;
-  count(source: SourceCount): void;
   finish(): Uint8Array;
 }
 
@@ -35,6 +33,9 @@ export interface CompiledSearch {
   readonly time: TimeRange;
   /** A search for hits has no collector. */
   readonly collector?: ScanCollector;
+  /** The collector again, if it can count by the totals of sources. */
+  readonly samples?: Pick<SampleCollector, 'canCount' | 'count'>;
+  readonly sources?: SourceCollector;
 }
 
 export function compileSearch({ search, limits, shard }: SearchTaskInput): CompiledSearch {
@@ -43,7 +44,9 @@ export function compileSearch({ search, limits, shard }: SearchTaskInput): Compi
     const columns = (): ColumnPipeline => (columnQueriesOf(text)[0] as ColumnQuery).columns;
     const compiled = { pipeline: pipelineOf(text), columns, time: search.time };
     if (search.type === 'shapes') return { ...compiled, collector: new ShapeCollector(search) };
-    return search.type === 'hits' ? compiled : { ...compiled, collector: new SourceCollector(search) };
+    if (search.type === 'hits') return compiled;
+    const sources = new SourceCollector(search, compiled.pipeline);
+    return { ...compiled, collector: sources, sources };
   }
   const { query, leaf, steps } = search;
   const samples = new SampleCollector(query, metricQueryOf(query), leaf, steps, limits, shard);
@@ -54,9 +57,7 @@ export function compileSearch({ search, limits, shard }: SearchTaskInput): Compi
     add: (entry) => samples.add(entry),
     addRun: (rows, run) =>
       (ofColumns ??= new ColumnSamples(samples, columns(), columnQuery().unwrap)).addRun(rows, run),
-    canCount: (source, mayHaveAttribute) => samples.canCount(source, mayHaveAttribute),
-    count: (source) => samples.count(source),
     finish: () => samples.finish(),
   };
-  return { pipeline: leafPipelinesOf(query)[leaf] as QueryPipeline, columns, time: samples.time, collector };
+  return { pipeline: leafPipelinesOf(query)[leaf] as QueryPipeline, columns, time: samples.time, collector, samples };
 }

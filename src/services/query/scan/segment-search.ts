@@ -2,18 +2,24 @@
 import { unsure, type BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { SegmentPeriod } from '../columns/period.js';
-import type { SeqRange, SourceCount, TimeRange } from '../common/records.js';
+import type { Labels, SeqRange, TimeRange } from '../common/records.js';
 import { usedRangeOf, type SearchSegment, type RecordSpan } from '../common/segments.js';
 import { noSearchStats, type HitKey, type HitsSearch, type SearchStats } from '../common/shard-search.js';
 import { bothSpans, overlap, recordsIn, touches } from '../common/spans.js';
 import { spanOf } from '../segment/directory.js';
 import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
 import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
+import type { Run } from '../segment/group-reader.js';
 import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
-import { readSummary } from '../segment/summary.js';
+import { sourcesOfBlock } from '../segment/source-totals.js';
+import { summaryOf } from '../segment/summary.js';
 import { addHits, narrowToPage } from './block-hits.js';
+import { decidingSelectorOf } from './compiled.js';
 import { compileSearch, type ScanCollector, type CompiledSearch, type SearchTaskInput } from './compiled-search.js';
+import type { SourceCollector } from './source-counts.js';
+import { countSources, countSamples } from './whole-counts.js';
 import { firstKey, TopHits, isBehind, keyOrder } from './top-hits.js';
+import { pageBoundOf } from './page-bound.js';
 import { packHits, type PackedHits } from './packing.js';
 import { scanFailureOf, SegmentBlocks, type ScanFailure } from './segment-blocks.js';
 
@@ -99,6 +105,8 @@ class SegmentSearch {
   readonly #fetched: FetchedBytes | undefined;
   /** The number of blocks that the collector has begun and not finished. */
   #halfCollected = 0;
+  /** Hits are left out for others that are yet to be read, so the task must not end before its page is full. */
+  #owesPage = false;
 
   constructor(input: SegmentsInput, fetched: FetchedBytes | undefined) {
     const { search } = input;
@@ -113,7 +121,7 @@ class SegmentSearch {
   }
 
   get isLate(): boolean {
-    return performance.now() >= this.#untilMs;
+    return performance.now() >= this.#untilMs && (!this.#owesPage || this.#hits?.page.isFull === true);
   }
 
   /** Returns the blocks that remain because the time slice has ended or their bytes are missing. */
@@ -137,44 +145,60 @@ class SegmentSearch {
     };
   }
 
-  /** Counts the records by the segment's summary, if their labels and the bounds of their times decide all. */
-  #countsWhole(file: SegmentFile): boolean {
-    const { pipeline, collector, time } = this.#compiled;
+  /** Returns how many sources the segment's summary has counted, or undefined if their labels and times do not decide all. */
+  #countWhole(file: SegmentFile): number | undefined {
+    const { pipeline, samples, sources, time } = this.#compiled;
     const { directory } = file;
     const isInRange = recordsIn(overlap(directory, this.#range)) === recordsIn(directory);
-    if (collector === undefined || !isInRange || pipeline.requirements.literals.length > 0) return false;
-    const summary = readSummary(file.read(directory.summary), this.#input.topic);
-    if (summary === undefined) return false;
-    const counted: SourceCount[] = [];
-    for (const source of summary.sources) {
-      const verdict = touches(source, time) ? pipeline.judge(source.labels, summary.mayHaveAttribute) : 'none';
-      if (verdict === 'none') continue;
-      if (verdict === 'some' || !collector.canCount(source, summary.mayHaveAttribute)) return false;
-      counted.push(source);
-    }
-    for (const source of counted) collector.count(source);
-    return counted.length > 0;
+    if ((samples ?? sources) === undefined || !isInRange || pipeline.requirements.literals.length > 0) return undefined;
+    const summary = summaryOf(file, this.#input.topic);
+    if (summary === undefined) return undefined;
+    return sources ? countSources(summary, sources) : samples && countSamples(summary, { pipeline, time }, samples);
   }
 
   #searchFile(file: SegmentFile, given: readonly number[] | undefined): LeftBlocks[] {
-    const blocks = new SegmentBlocks(file, this.#input.topic, this.#hits === undefined);
-    try {
-      if (given !== undefined || !this.#countsWhole(file))
-        return this.#searchBlocks(blocks, given ?? this.#choose(blocks));
-      this.#work.blocksCounted += blocks.all.length;
+    const counted = given === undefined ? this.#countWhole(file) : undefined;
+    if (counted !== undefined) {
+      const { groups } = file.directory;
+      for (const { blocks } of groups) this.#work[counted > 0 ? 'blocksCounted' : 'blocksSkipped'] += blocks.length;
       return [];
+    }
+    const blocks = new SegmentBlocks(file, this.#input.topic, this.#hits === undefined);
+    const { sources } = this.#compiled;
+    try {
+      return this.#searchBlocks(blocks, given ?? this.#choose(blocks), (number) =>
+        sources ? this.#countRuns(file, blocks, number, sources) : this.#searchBlock(blocks.rowsOf(number)),
+      );
     } finally {
       blocks.close();
     }
   }
 
-  #searchBlocks(blocks: SegmentBlocks, numbers: readonly number[]): LeftBlocks[] {
+  /** Counts a block's sources by the totals of its runs, and looks only at the rows of those that these do not decide. */
+  #countRuns(file: SegmentFile, blocks: SegmentBlocks, number: number, sources: SourceCollector): void {
+    const block = blocks.at(number);
+    if (block.fromSeq < this.#range.fromSeq || block.toSeq > this.#range.toSeq)
+      return this.#searchBlock(blocks.rowsOf(number));
+    const { totals, mayHaveAttribute } = sourcesOfBlock(file, block, this.#input.topic);
+    const { whole, undecided } = sources.sort({ totals, mayHaveAttribute });
+    if (undecided.length === 0) this.#work[whole.length > 0 ? 'blocksCounted' : 'blocksSkipped'] += 1;
+    else {
+      const rows = blocks.rowsOf(number);
+      const labelsAt = (at: number): Labels => totals.labelSets.at(totals.sources[at] as number);
+      rows.runs = undecided.map((at) => ({ ...(rows.runs[at] as Run), labels: labelsAt(at) }));
+      this.#searchBlock(rows, whole.length > 0);
+    }
+    // This comes last, because the block is searched again if bytes are missing.
+    sources.countWhole(totals, whole);
+  }
+
+  #searchBlocks(blocks: SegmentBlocks, numbers: readonly number[], search: (number: number) => void): LeftBlocks[] {
     this.#fetched?.leaveIndex();
     const left: number[] = [];
     for (const [at, number] of numbers.entries()) {
       if (this.#hits !== undefined && !this.#isWanted(spanOf(blocks.at(number)))) this.#work.blocksSkipped += 1;
       else if (at > 0 && (this.isLate || this.#hasEnoughToFetch)) left.push(number);
-      else if (catchMissing(() => this.#searchBlock(blocks.rowsOf(number))) !== undefined) left.push(number);
+      else if (catchMissing(() => search(number)) !== undefined) left.push(number);
     }
     // A collector cannot undo a partly collected block, so the whole task is repeated.
     if (this.#halfCollected > 0 && this.#fetched?.needed !== undefined) throw this.#fetched.needed;
@@ -194,10 +218,23 @@ class SegmentSearch {
     const search = this.#hits?.search;
     if (search === undefined) return numbers;
     const order = keyOrder(search.direction);
-    return numbers
+    const sorted = numbers
       .map((number) => ({ number, key: firstKey(spanOf(blocks.at(number)), search) }))
       .sort((a, b) => order(a.key, b.key))
       .map(({ number }) => number);
+    this.#boundPage(blocks, sorted);
+    return sorted;
+  }
+
+  /** From the repository, fetching the times of all blocks first would cost a round of requests. */
+  #boundPage(blocks: SegmentBlocks, numbers: readonly number[]): void {
+    if (this.#hits === undefined || this.#fetched !== undefined || numbers.length < 2) return;
+    const { search, page } = this.#hits;
+    const selector = page.bound === undefined ? decidingSelectorOf(search.query) : undefined;
+    const rows = numbers.reduce((sum, number) => sum + blocks.at(number).rowCount, 0);
+    if (selector === undefined || rows <= search.limit) return;
+    page.bound = pageBoundOf(blocks, numbers, { search, selector, range: this.#range, period: this.#period });
+    this.#owesPage = page.bound !== undefined;
   }
 
   /** A span that comes after the page is recorded as omitted. */
@@ -222,7 +259,7 @@ class SegmentSearch {
       }));
   }
 
-  #searchBlock(rows: BlockRows): void {
+  #searchBlock(rows: BlockRows, isCounted = false): void {
     const { pipeline, collector } = this.#compiled;
     const hits = this.#hits;
     this.#columns.select(rows, this.#range, this.#period);
@@ -232,7 +269,8 @@ class SegmentSearch {
     else if (collector !== undefined) this.#collect(rows, collector);
 
     const work = this.#work;
-    work[rows.isTextRead ? 'blocksScanned' : rows.runs.length > 0 ? 'blocksCounted' : 'blocksSkipped'] += 1;
+    work[rows.isTextRead ? 'blocksScanned' : isCounted || rows.runs.length > 0 ? 'blocksCounted' : 'blocksSkipped'] +=
+      1;
     if (!rows.isTextRead) return;
     work.recordsScanned += rows.countIn(this.#range);
     work.bytesScanned += rows.block.text.size;

@@ -85,14 +85,6 @@ export class ShapeCollector {
     rows.change(run, passed, unsure);
   }
 
-  canCount(): boolean {
-    return false;
-  }
-
-  count(): void {
-    throw new Error('shapes cannot be counted by their source');
-  }
-
   finish(): Uint8Array {
     return withinLimit(this.#page.finish(), this.#bytesMax);
   }

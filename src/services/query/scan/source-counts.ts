@@ -1,110 +1,133 @@
 /** Counts records by their labels, for ListSources. */
-import { ListSourcesResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
-import type { Source } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { passed, unsure, type BlockRows } from '../columns/block-rows.js';
+import { SegmentPeriod } from '../columns/period.js';
 import { isLokiMode } from '../common/loki-mode.js';
-import type { PipelineEntry, Labels, SourceCount } from '../common/records.js';
-import { serviceLabel, withService } from '../common/service-name.js';
+import type { PipelineEntry, Labels, QueryPipeline } from '../common/records.js';
+import { serviceLabel, serviceOf } from '../common/service-name.js';
 import type { SourcesSearch } from '../common/shard-search.js';
-import { isIn } from '../common/spans.js';
 import type { Run } from '../segment/group-reader.js';
+import type { LabelSets } from '../segment/label-sets.js';
+import type { IndexedSources, SourceTotals } from '../segment/source-totals.js';
+import { listedLabels, SourceList, type ListedLabels, type Tally } from './source-list.js';
 
-/** A list also ends when its labels have this many characters: a label set may have 64 KiB. */
-const textMax = 8 * 1024 * 1024;
-
-interface Tally {
-  readonly labels: Source['labels'];
-  records: number;
-  bytes: number;
+/** What a search makes of a source whose records have none of `attributes`. */
+interface Judged {
+  readonly verdict: ReturnType<QueryPipeline['judge']>;
+  readonly attributes: readonly string[] | undefined;
+  tally: Tally | undefined;
 }
 
-/** Returns a key that sorts as the labels do, name by name and value by value. */
-const keyOf = (labels: Source['labels']): string =>
-  labels.map(({ key, value }) => `${key}\0\0${value.replaceAll('\0', '\0\x01')}\0\0`).join('');
-
-/**
- * Keeps the first sources and names in sort order. A source among the first overall is also among the first of each
- * partial result that contains it, so the remaining counts are exact.
- */
-class SourceList {
-  readonly names = new Set<string>();
-  readonly #tallies = new Map<string, Tally>();
-  readonly #limit: number;
-  isTruncated = false;
-
-  constructor(limit: number) {
-    this.#limit = limit;
-  }
-
-  tally(labels: Source['labels']): Tally {
-    const key = keyOf(labels);
-    const tally = this.#tallies.get(key) ?? { labels, records: 0, bytes: 0 };
-    this.#tallies.set(key, tally);
-    return tally;
-  }
-
-  encode(): Uint8Array {
-    const sources = this.#first(this.#tallies.keys()).map((key) => this.#tallies.get(key) as Tally);
-    const labelNames = this.#first(this.names);
-    return ListSourcesResponse.encode({
-      sources,
-      labelNames,
-      truncated: this.isTruncated,
-      stats: undefined,
-      gaps: [],
-    }).finish();
-  }
-
-  #first(keys: Iterable<string>): string[] {
-    const all = [...keys].sort();
-    let count = 0;
-    for (let text = 0; count < Math.min(all.length, this.#limit) && text < textMax;) text += all[count++]?.length ?? 0;
-    this.isTruncated ||= count < all.length;
-    return all.slice(0, count);
-  }
+/** The indexes of the totals that count as they are, and of those whose rows decide. The others do not count. */
+export interface SortedSources {
+  readonly whole: readonly number[];
+  readonly undecided: readonly number[];
 }
+
+/** The result for all labels of a source depends on no search, apart from `service_name`. */
+const allLabels = {
+  stored: new WeakMap<Labels, ListedLabels>(),
+  withService: new WeakMap<Labels, ListedLabels>(),
+};
+
+const unlisted: ListedLabels = { key: '', encoded: undefined };
 
 export class SourceCollector {
   readonly #search: SourcesSearch;
-  readonly #list: SourceList;
-  readonly #tallies = new WeakMap<Labels, Tally>();
+  readonly #pipeline: QueryPipeline;
+  readonly #period: SegmentPeriod;
+  /** The names of `by` in ascending order, or undefined for all names. */
+  readonly #by: readonly string[] | undefined;
   readonly #showsService: boolean;
+  readonly #list = new SourceList();
+  readonly #tallies = new WeakMap<Labels, Tally>();
+  /** The sources by their numbers in `#labelSets`. */
+  #judged: (Judged | undefined)[] = [];
+  #labelSets: LabelSets | undefined;
   #last: { readonly labels: Labels; readonly shown: Labels } | undefined;
+  /** The attributes that the pipeline has asked for while it judges a source. */
+  #asked: string[] | undefined;
 
-  constructor(search: SourcesSearch) {
+  constructor(search: SourcesSearch, pipeline: QueryPipeline) {
     this.#search = search;
-    this.#list = new SourceList(search.limit);
-    this.#showsService = isLokiMode(search.selector) && (search.by.length === 0 || search.by.includes(serviceLabel));
+    this.#pipeline = pipeline;
+    this.#period = new SegmentPeriod(search.time);
+    this.#by = search.by.length === 0 ? undefined : [...new Set(search.by)].sort();
+    this.#showsService = isLokiMode(search.selector) && (this.#by?.includes(serviceLabel) ?? true);
   }
 
   add({ record }: PipelineEntry): void {
     const service = this.#needsAttribute(record.labels) ? record.attributes().get(serviceLabel) : undefined;
-    const tally = this.#tallyOf(service === undefined ? record.labels : this.#withAttribute(record.labels, service));
-    tally.records += 1;
-    tally.bytes += record.end - record.start;
+    const labels = service === undefined ? record.labels : this.#withAttribute(record.labels, service);
+    this.#count(labels, 1, record.end - record.start);
   }
 
   addRun(rows: BlockRows, run: Run): void {
     if (this.#needsAttribute(run.labels) && rows.group.mayHaveAttribute(serviceLabel))
       return rows.change(run, passed, unsure);
-    const totals = rows.totalsOf(run);
-    if (totals.records > 0) this.count({ labels: run.labels, ...totals });
+    const { records, bytes } = rows.totalsOf(run);
+    if (records > 0) this.#count(run.labels, records, bytes);
   }
 
-  canCount({ labels, minNanos, maxNanos }: SourceCount, mayHaveAttribute: (name: string) => boolean): boolean {
-    if (this.#needsAttribute(labels) && mayHaveAttribute(serviceLabel)) return false;
-    const [isFirstIn, isLastIn] = [isIn(minNanos, this.#search.time), isIn(maxNanos, this.#search.time)];
-    return this.#search.namesOnly ? isFirstIn || isLastIn : isFirstIn && isLastIn;
+  /** This counts nothing yet, so the caller may still search the rows instead. */
+  sort({ totals, mayHaveAttribute }: IndexedSources): SortedSources {
+    const { labelSets, sources, minMs, maxMs } = totals;
+    const judged = this.#judgedOf(labelSets);
+    const period = this.#period;
+    const whole: number[] = [];
+    const undecided: number[] = [];
+    for (let at = 0; at < sources.length; at += 1) {
+      const first = minMs[at] as number;
+      const last = maxMs[at] as number;
+      if (!period.touches(first, last)) continue;
+      const source = sources[at] as number;
+      const { verdict, attributes } = (judged[source] ??= this.#judge(labelSets.at(source)));
+      if (attributes?.some(mayHaveAttribute) === true) {
+        if (this.#pipeline.judge(labelSets.at(source), mayHaveAttribute) !== 'none') undecided.push(at);
+      } else if (verdict !== 'none') (verdict === 'all' && this.#isDecidedBy(first, last) ? whole : undecided).push(at);
+    }
+    return { whole, undecided };
   }
 
-  count({ labels, records, bytes }: Pick<SourceCount, 'labels' | 'records' | 'bytes'>): void {
-    const tally = this.#tallyOf(labels);
-    tally.records += records;
-    tally.bytes += bytes;
+  /** @param whole as the last call of `sort` has returned it */
+  countWhole({ labelSets, sources, records, bytes }: SourceTotals, whole: readonly number[]): void {
+    for (const at of whole) {
+      const source = sources[at] as number;
+      const tally = ((this.#judged[source] as Judged).tally ??= this.#tallyOf(labelSets.at(source)));
+      tally.records += records[at] as number;
+      tally.bytes += bytes[at] as number;
+    }
   }
 
   finish(): Uint8Array {
-    return this.#list.encode();
+    return this.#list.encode(this.#search.limit);
+  }
+
+  #judgedOf(labelSets: LabelSets): (Judged | undefined)[] {
+    if (labelSets !== this.#labelSets) this.#judged = new Array<undefined>(labelSets.size).fill(undefined);
+    this.#labelSets = labelSets;
+    while (this.#judged.length < labelSets.size) this.#judged.push(undefined);
+    return this.#judged;
+  }
+
+  #judge(labels: Labels): Judged {
+    this.#asked = undefined;
+    const verdict = this.#pipeline.judge(labels, this.#ask);
+    if (verdict !== 'none' && this.#needsAttribute(labels)) this.#ask(serviceLabel);
+    return { verdict, attributes: this.#asked, tally: undefined };
+  }
+
+  readonly #ask = (name: string): false => {
+    if (this.#asked === undefined) this.#asked = [name];
+    else this.#asked.push(name);
+    return false;
+  };
+
+  /** One record in the period is enough to list a source's names. */
+  #isDecidedBy(minMs: number, maxMs: number): boolean {
+    const period = this.#period;
+    return this.#search.namesOnly
+      ? period.holds(minMs, minMs) || period.holds(maxMs, maxMs)
+      : period.holds(minMs, maxMs);
   }
 
   /** A selector finds a record by its attribute `service_name`, so the record is listed under that. */
@@ -118,32 +141,35 @@ export class SourceCollector {
     return this.#last.shown;
   }
 
-  #tallyOf(labels: Labels): Tally {
+  #count(labels: Labels, records: number, bytes: number): void {
     let tally = this.#tallies.get(labels);
-    if (tally !== undefined) return tally;
-    const { by, namesOnly } = this.#search;
-    const shown = this.#showsService ? withService(labels) : labels;
-    const names = [...shown.keys()].filter((name) => by.length === 0 || by.includes(name)).sort();
-    if (namesOnly) for (const name of names) this.#list.names.add(name);
-    tally = namesOnly
-      ? { labels: [], records: 0, bytes: 0 }
-      : this.#list.tally(names.map((key) => ({ key, value: shown.get(key) ?? '' })));
-    this.#tallies.set(labels, tally);
-    return tally;
+    if (tally === undefined) this.#tallies.set(labels, (tally = this.#tallyOf(labels)));
+    tally.records += records;
+    tally.bytes += bytes;
   }
-}
 
-export function mergeSources(partials: readonly Uint8Array[], limit: number): Uint8Array {
-  const list = new SourceList(limit);
-  for (const partial of partials) {
-    const { sources, labelNames, truncated } = ListSourcesResponse.decode(partial);
-    list.isTruncated ||= truncated;
-    for (const name of labelNames) list.names.add(name);
-    for (const { labels, records, bytes } of sources) {
-      const tally = list.tally(labels);
-      tally.records += records;
-      tally.bytes += bytes;
-    }
+  #tallyOf(labels: Labels): Tally {
+    const by = this.#by;
+    if (!this.#search.namesOnly) return this.#list.tally(by ? this.#listed(labels, by) : this.#allOf(labels));
+    const { names } = this.#list;
+    for (const name of labels.keys()) if (by?.includes(name) ?? true) names.add(name);
+    if (this.#showsService) names.add(serviceLabel);
+    return { labels: unlisted, records: 0, bytes: 0 };
   }
-  return list.encode();
+
+  #allOf(labels: Labels): ListedLabels {
+    const known = this.#showsService ? allLabels.withService : allLabels.stored;
+    let listed = known.get(labels);
+    if (listed !== undefined) return listed;
+    const names = [...labels.keys(), ...(this.#showsService && !labels.has(serviceLabel) ? [serviceLabel] : [])];
+    known.set(labels, (listed = this.#listed(labels, names.sort())));
+    return listed;
+  }
+
+  #listed(labels: Labels, names: readonly string[]): ListedLabels {
+    return listedLabels(
+      names,
+      (name) => labels.get(name) ?? (name === serviceLabel && this.#showsService ? serviceOf(labels) : undefined),
+    );
+  }
 }

@@ -9,7 +9,7 @@ import { leafPipelinesOf, pipelineOf, queryOf } from './compiled.js';
 import { readSegmentRows, type BlocksInput, type RowsInput, type RowsOutput } from './segment-rows.js';
 import { searchSegments, type SegmentsInput, type SegmentsOutput } from './segment-search.js';
 import { selectSeqs, type SeqsOutput } from './seq-selection.js';
-import { mergeSources } from './source-counts.js';
+import { mergeSources } from './source-list.js';
 
 interface QueryPlan {
   readonly query: Query;

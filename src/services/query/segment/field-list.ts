@@ -1,4 +1,6 @@
 /** The part of a group that names its columns of fields. */
+import type { RowGroup } from './directory.js';
+import type { SegmentFile } from './segment-file.js';
 import { noCode, unknownCode } from './values.js';
 import { unreadable, type Part, type PartReader, type PartWriter } from './part.js';
 
@@ -23,6 +25,9 @@ export type ListedColumn = string | Part | undefined;
 
 export type FieldList = Readonly<Record<FieldKind, ReadonlyMap<string, ListedColumn>>>;
 
+export const listsAttribute = ({ attributes }: FieldList, name: string): boolean =>
+  attributes.has(name) || attributes.get(otherFields) !== '';
+
 const forms = { none: noCode, unknown: unknownCode, text: 2, part: 3 };
 
 export function writeFieldList(out: PartWriter, list: FieldList): void {
@@ -41,6 +46,10 @@ export function writeFieldList(out: PartWriter, list: FieldList): void {
     }
   }
 }
+
+/** @throws SegmentUnreadable */
+export const fieldListOf = (file: SegmentFile, { parts }: RowGroup): FieldList =>
+  file.decoded(parts.fields, 8, readFieldList);
 
 /** @throws SegmentUnreadable */
 export function readFieldList(input: PartReader): FieldList {

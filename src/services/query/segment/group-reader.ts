@@ -3,7 +3,7 @@ import type { Labels } from '../common/records.js';
 import { readLabels } from '../records/fields.js';
 import { ColumnMemory } from './column-memory.js';
 import { nanosPerMs, type Block, type RowGroup, type GroupPart } from './directory.js';
-import { otherFields, readFieldList, type FieldKind, type FieldList } from './field-list.js';
+import { fieldListOf, listsAttribute, otherFields, type FieldKind, type FieldList } from './field-list.js';
 import { NumberColumn, type BlockDecoder } from './number-column.js';
 import { PartReader, unreadable, type Part } from './part.js';
 import type { RowView } from './row-view.js';
@@ -125,8 +125,7 @@ export class GroupReader {
   }
 
   mayHaveAttribute(name: string): boolean {
-    const { attributes } = this.#fieldList;
-    return attributes.has(name) || attributes.get(otherFields) !== '';
+    return listsAttribute(this.#fieldList, name);
   }
 
   /** Returns undefined if the group has too many fields of the kind to list. */
@@ -153,7 +152,7 @@ export class GroupReader {
   }
 
   get #fieldList(): FieldList {
-    return (this.#fields ??= readFieldList(this.#read('fields')));
+    return (this.#fields ??= fieldListOf(this.#file, this.#group));
   }
 
   #read(part: GroupPart): PartReader {

@@ -6,8 +6,9 @@ import type { SearchSegment } from '../common/segments.js';
 import { cachedDirectory } from './directory-cache.js';
 import { readDirectory, requireName, type Directory } from './directory.js';
 import type { FetchedBytes } from './fetched-bytes.js';
+import { cachedPart } from './part-cache.js';
 import { PartFile, type FileBytes } from './part-file.js';
-import { unreadable } from './part.js';
+import { unreadable, type Part, type PartReader } from './part.js';
 
 /**
  * The file is open while `use` runs.
@@ -50,16 +51,31 @@ export function withSegmentFile<Result>(
 
 export class SegmentFile extends PartFile {
   readonly directory: Directory;
+  /** The decoded parts of a file in the repository. They are not kept, so that all workers ask for the same ranges. */
+  readonly #fetchedParts: Map<Part, unknown> | undefined;
 
   /** @throws SegmentUnreadable */
   constructor(bytes: FileBytes, segment: SearchSegment) {
     super(bytes);
+    this.#fetchedParts = bytes.require && new Map();
     const { directoryPart: part } = this;
     this.directory = cachedDirectory(segment.path, part.crc, () => readDirectory(this.read(part)));
     requireName(this.directory, segment.path);
     const { fromSeq, toSeq, hasText } = this.directory;
     if (fromSeq !== segment.fromSeq || toSeq !== segment.toSeq || hasText !== segment.hasText)
       throw unreadable('it is another segment');
+  }
+
+  /**
+   * Reads a small part that many searches need, through the worker's cache. The result must not be changed.
+   *
+   * @param growth as in `cachedPart`
+   */
+  decoded<Value>(part: Part, growth: number, decode: (input: PartReader) => Value): Value {
+    const fetched = this.#fetchedParts;
+    if (fetched === undefined) return cachedPart(part, growth, () => decode(this.read(part)));
+    if (!fetched.has(part)) fetched.set(part, decode(this.read(part)));
+    return fetched.get(part) as Value;
   }
 }
 

@@ -1,14 +1,15 @@
 /** The part of a segment file that counts the records of each source, so that a count over a long time reads no group. */
 import type { SourceCount } from '../common/records.js';
-import { readLabels } from '../records/fields.js';
 import { nanosOf, nanosPerMs } from './directory.js';
+import { labelSetsOf } from './label-sets.js';
 import type { PartReader, PartWriter } from './part.js';
 import { extremesOf, type SegmentRows } from './rows.js';
+import type { SegmentFile } from './segment-file.js';
+import { noTotals, type IndexedSources } from './source-totals.js';
 
-export interface Summary {
-  readonly mayHaveAttribute: (name: string) => boolean;
-  /** Sources are decoded lazily, since the first one often shows that the summary is of no use. */
-  readonly sources: Iterable<SourceCount>;
+export interface Summary extends IndexedSources {
+  /** Returns one of the totals with its labels and its exact times. */
+  sourceAt(index: number): SourceCount;
 }
 
 /** With more sources, the summary would be little smaller than the runs of all groups. */
@@ -52,16 +53,43 @@ export function writeSummary(
   }
 }
 
-/** @throws SegmentUnreadable, also while the sources are read */
-export function readSummary(input: PartReader, topic: string): Summary | undefined {
-  if (input.left === 0) return undefined;
-  const names = new Set(Array.from({ length: input.count() }, () => input.text()));
-  const readTime = (): bigint => nanosOf(input.signed(), input.atMost(nanosPerMs - 1));
-  function* sources(): Generator<SourceCount> {
-    while (input.left > 0) {
-      const labels = readLabels(topic, input.bytes, input.skip(input.number()), input.position);
-      yield { labels, records: input.number(), bytes: input.number(), minNanos: readTime(), maxNanos: readTime() };
-    }
-  }
-  return { mayHaveAttribute: (name) => names.has(name), sources: sources() };
+/** Returns undefined if the summary is empty. @throws SegmentUnreadable */
+export const summaryOf = (file: SegmentFile, topic: string): Summary | undefined =>
+  file.directory.summary.size === 0
+    ? undefined
+    : file.decoded(file.directory.summary, 2, (input) => summaryFrom(readSummary(input, topic)));
+
+interface StoredSummary extends Pick<Summary, 'totals'> {
+  readonly attributeNames: ReadonlySet<string>;
+  readonly minNanos: readonly number[];
+  readonly maxNanos: readonly number[];
 }
+
+function readSummary(input: PartReader, topic: string): StoredSummary {
+  const attributeNames = new Set(Array.from({ length: input.count() }, () => input.text()));
+  const totals = noTotals(labelSetsOf(topic));
+  const [minNanos, maxNanos]: [number[], number[]] = [[], []];
+  while (input.left > 0) {
+    totals.sources.push(totals.labelSets.read(input));
+    totals.records.push(input.number());
+    totals.bytes.push(input.number());
+    totals.minMs.push(input.signed());
+    minNanos.push(input.atMost(nanosPerMs - 1));
+    totals.maxMs.push(input.signed());
+    maxNanos.push(input.atMost(nanosPerMs - 1));
+  }
+  return { attributeNames, totals, minNanos, maxNanos };
+}
+
+/** The closures are made here, where they cannot keep the part's bytes in memory. */
+const summaryFrom = ({ attributeNames, totals, minNanos, maxNanos }: StoredSummary): Summary => ({
+  totals,
+  mayHaveAttribute: (name) => attributeNames.has(name),
+  sourceAt: (at) => ({
+    labels: totals.labelSets.at(totals.sources[at] as number),
+    records: totals.records[at] as number,
+    bytes: totals.bytes[at] as number,
+    minNanos: nanosOf(totals.minMs[at] as number, minNanos[at] as number),
+    maxNanos: nanosOf(totals.maxMs[at] as number, maxNanos[at] as number),
+  }),
+});

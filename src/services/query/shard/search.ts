@@ -56,6 +56,8 @@ const mib = 2 ** 20;
  */
 const taskBytes = { min: mib / 16, first: 2 * mib, max: 16 * mib };
 const taskMs = 30;
+/** Each task sorts and sends its own list, which takes longer than `taskMs` with thousands of sources. */
+const sourcesTaskMs = 100;
 /** The number of segments per task. The first task of a page gets few, which are mostly enough. */
 const segmentsMax = { first: 16, later: 64 };
 /** The number of segments that are read from the repository at once. Their jobs mostly wait, and hold no thread then. */
@@ -313,9 +315,10 @@ export class SearchPass {
   }
 
   async #searchSegments(): Promise<void> {
-    const share = Math.ceil(
-      this.#frontier.size / Math.max(1, this.#options.configuration.query.threads - this.#segmentJobs),
-    );
+    // One task mostly lists all sources, and a second would cost more to merge than it saves.
+    const isList = this.#taskInput.search.type === 'sources';
+    const tasks = isList ? 1 : Math.max(1, this.#options.configuration.query.threads - this.#segmentJobs);
+    const share = Math.ceil(this.#frontier.size / tasks);
     const parts = this.#frontier.takeSegments(
       this.#effort < 2 ? segmentsMax.first : Math.min(segmentsMax.later, share),
       (part) => !this.#isRemote(part),
@@ -360,7 +363,7 @@ export class SearchPass {
       fetched,
       range: this.#range,
       bound: this.#page?.bound,
-      budgetMs: taskMs,
+      budgetMs: this.#taskInput.search.type === 'sources' ? sourcesTaskMs : taskMs,
     };
     return this.#options.workers.run(searchSegmentsTask, input, [], this.#stop.signal);
   }

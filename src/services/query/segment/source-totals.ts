@@ -1,0 +1,62 @@
+/** The totals of sources in a segment, as columns of numbers. All functions throw SegmentUnreadable. */
+import type { Block, RowGroup } from './directory.js';
+import { fieldListOf, listsAttribute, type FieldList } from './field-list.js';
+import { labelSetsOf, type LabelSets } from './label-sets.js';
+import { unreadable, type PartReader } from './part.js';
+import type { SegmentFile } from './segment-file.js';
+
+/** Each array has an item for each source of a summary, or for each run of a block. */
+export interface SourceTotals {
+  readonly labelSets: LabelSets;
+  /** The source's number in `labelSets`. */
+  readonly sources: number[];
+  readonly records: number[];
+  readonly bytes: number[];
+  /** A record has a time in each of these two milliseconds, and none lies outside of them. */
+  readonly minMs: number[];
+  readonly maxMs: number[];
+}
+
+export interface IndexedSources {
+  readonly totals: SourceTotals;
+  readonly mayHaveAttribute: (name: string) => boolean;
+}
+
+export const noTotals = (labelSets: LabelSets): SourceTotals => ({
+  labelSets,
+  sources: [],
+  records: [],
+  bytes: [],
+  minMs: [],
+  maxMs: [],
+});
+
+/** Returns the runs of a block, in the order in which `GroupReader` has them. */
+export function sourcesOfBlock(file: SegmentFile, block: Block, topic: string): IndexedSources {
+  const group = file.directory.groups.find(({ blocks }) => blocks.includes(block)) as RowGroup;
+  const all = file.decoded(group.parts.runs, 1, (input) => readRuns(input, group, labelSetsOf(topic)));
+  let fields: FieldList | undefined;
+  return {
+    totals: all[group.blocks.indexOf(block)] as SourceTotals,
+    mayHaveAttribute: (name) => listsAttribute((fields ??= fieldListOf(file, group)), name),
+  };
+}
+
+function readRuns(input: PartReader, { blocks }: RowGroup, labelSets: LabelSets): SourceTotals[] {
+  let minMs = 0;
+  return blocks.map(({ rowCount, runCount }) => {
+    const totals = noTotals(labelSets);
+    let rowsLeft = rowCount;
+    for (let run = 0; run < runCount; run += 1) {
+      totals.sources.push(labelSets.read(input));
+      const rows = input.atMost(rowsLeft);
+      rowsLeft -= rows;
+      totals.records.push(rows);
+      totals.bytes.push(input.number());
+      totals.minMs.push((minMs += input.signed()));
+      totals.maxMs.push(minMs + input.number());
+    }
+    if (rowsLeft > 0 || runCount === 0) throw unreadable('the runs do not fill their block');
+    return totals;
+  });
+}
