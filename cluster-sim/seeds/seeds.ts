@@ -87,7 +87,7 @@ export const storedSeeds: readonly StoredSeed[] = [
     profile: 'bootstrap',
     durationMs: 60_000,
     found:
-      'the leader of a group that could commit nothing waited for a checkpoint, and the replica that it lacked for its state (replica-snapshots.ts)',
+      'the leader of a group that could commit nothing waited for a checkpoint, and the replica that it lacked for its state (snapshot-offers.ts)',
   },
   {
     seed: 9,

@@ -68,10 +68,10 @@ const fetching: readonly DeadlyStep[] = [
   step('a chunk is fetched', 'core/snapshot/read/archived-objects.js', 'return this.#getNamed(this.objectOf(chunk),'),
   step(
     'the store is built',
-    'core/partition/replica/replica-snapshots.js',
+    'core/partition/replica/snapshot-import.js',
     'await prepareInstallation(environment.disk,',
   ),
-  step('the import is decided', 'core/partition/replica/replica-snapshots.js', 'await markReady(environment.disk,'),
+  step('the import is decided', 'core/partition/replica/snapshot-import.js', 'await markReady(environment.disk,'),
   step(
     'it is renamed',
     'core/partition/install/installation.js',
