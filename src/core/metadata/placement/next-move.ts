@@ -157,6 +157,8 @@ class Planner {
 
   spreadZones(partition: PartitionView): Move | undefined {
     if (!this.#isWhole(partition)) return undefined;
+    // A restored node has no version and no zone until it has described itself, and would look like one in another zone.
+    if (this.#eligible.some(({ softwareVersion, zone }) => softwareVersion === '' && zone === '')) return undefined;
     const before = zonePenalty(this.#nodesOf(partition));
     let best: { readonly replica: ReplicaView; readonly to: NodeView; readonly penalty: number } | undefined;
     for (const replica of partition.replicas) {
