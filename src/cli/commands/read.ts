@@ -12,7 +12,7 @@ import {
 } from '../common/context.js';
 import type { CommonOptions } from '../common/context.js';
 import { CommandError, UsageError } from '../common/failure.js';
-import { escapeControls, formatTime } from '../common/format.js';
+import { escapeControls, formatTime, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
 import { inTermsOfFlags, needsOneShard, readSourceOf, shardOption, type ShardOptions } from '../common/read-source.js';
 import { NameArgument, NameOption } from '../common/name-arguments.js';
@@ -30,6 +30,7 @@ interface ReadCommandOptions extends CommonOptions, BoundOptions, PrintOptions, 
   readonly to?: number;
   readonly until?: number;
   readonly archive?: string;
+  readonly partial?: boolean;
 }
 
 const examples = `
@@ -44,6 +45,9 @@ At the end, prints a page token from which a later read can continue. It goes to
 standard error, or with --output json into a last line as next_page_token.
 --output raw prints each record's bytes and an LF, and no token. In JSON, a
 record that is not valid UTF-8 has value_base64 instead of value.
+
+Lost records are left out and reported. The read goes on to its end, and then
+exits with 1, unless you give --partial.
 
 A read includes every acknowledged append, which requires a leader. With --stale
 or --min-lsn any replica can answer, even without a leader. --output json gives
@@ -130,6 +134,7 @@ export function addReadCommand(program: Command, io: CommandIo): void {
         'stale',
       ]),
     )
+    .option('--partial', 'succeed even if some of the records are lost')
     .addOption(attributesOption())
     .addHelpText('after', examples)
     .action((stream: string | undefined, options: ReadCommandOptions) => {
@@ -170,10 +175,10 @@ async function read(io: CommandIo, stream: string | undefined, options: ReadComm
   const { from: fromSeq, since: sinceMs, last, pageToken, reverse, limit, minLsn, stale, archive } = options;
   const start = { fromSeq, sinceMs, last, pageToken };
   const wanted: ReadOptions = { ...start, reverse, limit, minLsn, stale, archive, signal: context.signal };
+  const printer = new RecordPrinter(context, options);
   await withClient(options, async (client) => {
     const named = stream ?? (await client.exports.describe(archive ?? '', { signal: context.signal })).topic;
     const { name, isTopic } = readSourceOf(named, options);
-    const printer = new RecordPrinter(context, options);
     let end: Page | undefined;
     const isBeyond = boundOf(options);
     let beyond: LogRecord | undefined;
@@ -215,4 +220,6 @@ async function read(io: CommandIo, stream: string | undefined, options: ReadComm
       await context.output.write(toJsonLine({ nextPageToken: end.nextPageToken, end: end.end, ...stateOf(end) }));
     else if (options.output === 'text') context.note(context.messagePalette.dim(whereItEnded(end, options)));
   });
+  if (printer.lostRecords > 0 && !options.partial && !context.output.closed.aborted)
+    throw new CommandError('RECORDS_LOST', `the output lacks ${plural(printer.lostRecords, 'lost record')}`);
 }

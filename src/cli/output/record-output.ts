@@ -38,6 +38,8 @@ class LostRuns {
 
 /** Turns records into output, in portions that fit what a pipe takes at once. */
 export class RecordPrinter {
+  /** The number of records that were left out because they are lost. */
+  lostRecords = 0;
   readonly #context: CommandContext;
   readonly #forTerminal: boolean;
   readonly #withAttributes: boolean;
@@ -56,6 +58,7 @@ export class RecordPrinter {
     for (const record of records) {
       if (record.lost) {
         gaps.add(record);
+        this.lostRecords += 1;
         continue;
       }
       for (const part of this.#parts(record, format, style)) {

@@ -64,8 +64,18 @@ test('--allow-missing gives up the records of a damaged and of a missing segment
   const node = await startTestNode({ flags, directory: data });
   const kept = lines.filter((_, seq) => ![1, 3].includes(Math.floor(seq / 10)));
   const read = await command(node, 'read', 's', '-o', 'raw');
-  expect([read.code, read.text]).toEqual([0, `${kept.join('\n')}\n`]);
-  expect(read.errors).toMatch(/seqs 10 to 19 are lost.*seqs 30 to 39 are lost/s);
+  expect([read.code, read.text]).toEqual([1, `${kept.join('\n')}\n`]);
+  expect(read.errors).toMatch(
+    /seqs 10 to 19 are lost.*seqs 30 to 39 are lost.*20 lost records \(RECORDS_LOST\).*--partial/s,
+  );
+  const accepted = await command(node, 'read', 's', '-o', 'raw', '--partial');
+  expect([accepted.code, accepted.text, accepted.errors.match(/are lost/g)?.length]).toEqual([0, read.text, 2]);
+  for (const [toSeq, code] of [
+    [9, 0],
+    [10, 1],
+  ])
+    expect((await command(node, 'read', 's', `--to=${toSeq}`)).code).toBe(code);
+  expect(jsonLines(await command(node, 'read', 's', '-o', 'json')).at(-1)).toMatchObject({ end: 'stream' });
   const backward = jsonLines(await command(node, 'read', 's', '--reverse', '-o', 'json'));
   expect(backward.flatMap(({ value }) => value ?? [])).toEqual(kept.toReversed());
   expect(backward.flatMap(({ gap }) => gap ?? [])).toMatchObject([{ from_seq: 30 }, { from_seq: 10, to_seq: 20 }]);
