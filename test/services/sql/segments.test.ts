@@ -160,7 +160,8 @@ test('answers are the same from sealed files, also once retention has cut into o
 
   const sealing = ['--sealing-segment-batches=25', '--sealing-interval-ms=10'];
   const release = ['--retention-check-interval-ms=100', '--state-store-flush-age-ms=100'];
-  node = await startTestNode({ flags: [blocks, often, ...sealing, ...release], directory: node.directory });
+  const trim = ['--trim-delay-ms=0', '--trim-margin-entries=0'];
+  node = await startTestNode({ flags: [blocks, often, ...sealing, ...release, ...trim], directory: node.directory });
   // The last 20 batches of each shard may stay in the store.
   const released = (): Promise<number> => metricOf(node, 'logboom_retention_deleted_batches_total');
   await expect.poll(released).toBeGreaterThanOrEqual(200);
@@ -182,6 +183,11 @@ test('answers are the same from sealed files, also once retention has cut into o
   expect(await rowsOf(node, places)).toEqual(kept);
   expect(await rowsOf(node, 'SELECT count(*) FROM web')).toEqual([[kept.length]]);
 
+  // The log must not have the records, or it would rebuild the files.
+  for (const { id, replicas } of await client.cluster.partitions())
+    await expect
+      .poll(async () => (await client.cluster.trim(id)).trimPoint)
+      .toBeGreaterThanOrEqual(replicas[0]!.appliedLsn);
   for (const file of readdirSync(node.directory, { recursive: true, encoding: 'utf8' }))
     if (/\.segments\/.*\.seg$/.test(file)) rmSync(path.join(node.directory, file), { force: true });
   expect(await failureOf(ask(node, places))).toMatchObject({ reason: 'DATA_CORRUPT' });

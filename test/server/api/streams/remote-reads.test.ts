@@ -203,9 +203,13 @@ test.each([
   ['missing', (object: string) => rm(object)],
   ['damaged', async (object: string) => writeFile(object, (await readFile(object)).fill(7, 20, 40))],
 ])('an object that is %s is an error that names its seqs, and the others are read', async (_, harm) => {
-  const { node, call, giveUp, texts } = await start();
+  const { node, call, giveUp, texts } = await start(['--trim-delay-ms=0', '--trim-margin-entries=0']);
   await node.fill('t');
   const [, second] = await giveUp('t');
+  // The log must not have the records, or it would rebuild the segment. The trim point is stored with the next write.
+  const { archivedLsn } = await node.client.cluster.createSnapshot(1);
+  await expect.poll(async () => (await node.client.cluster.trim(1)).trimPoint, patience).toBe(archivedLsn);
+  await node.client.streams.create('other');
   await node.restart();
   await harm(second!);
   const page = await node.client.readPage('t', { fromSeq: 0 });
