@@ -18,6 +18,8 @@ const help = `
 Asks every replica and the repository for the segments that the leader knows to
 be missing or damaged. A segment that one of them has, or can rebuild, is
 recovered. The others are listed with their records, and given up with --yes.
+The same goes for corrupt batches that are not sealed, which the log or a
+snapshot may still have.
 
 That cannot be undone. Readers then get a gap, and snapshots, trimming and
 erasure go on. A segment stays if a node or the repository does not answer, and
@@ -35,7 +37,7 @@ export function addGiveUp(partition: Command, io: CommandIo): void {
   );
   const command = partition
     .command('give-up')
-    .description('give up the records of segments of which no copy is left')
+    .description('recover damaged records, or give them up if no copy is left')
     .argument('<id>', 'number of the partition', positiveArgument)
     .addOption(segment)
     .option('-y, --yes', 'give them up, and do not only list them')
@@ -68,7 +70,7 @@ async function giveUp(io: CommandIo, partition: number, options: GiveUpOptions):
 function resultText(partition: number, { givenUp, recovered, inDoubt }: GivenUpSegments, dryRun: boolean): string {
   const linesOf = (verdict: string, segments: GivenUpSegments['givenUp']): string[] =>
     segments.flatMap(({ id, stream, fromSeq, toSeq, firstAppendUnixMs, lastAppendUnixMs, problem }) => [
-      `${verdict}: segment ${id}, seqs ${fromSeq} to ${toSeq - 1} of ${stream}, ` +
+      `${verdict}: ${id === 0 ? 'unsealed batches' : `segment ${id}`}, seqs ${fromSeq} to ${toSeq - 1} of ${stream}, ` +
         `appended from ${formatTime(firstAppendUnixMs)} to ${formatTime(lastAppendUnixMs)}`,
       ...(problem === '' ? [] : [`  ${problem}`]),
     ]);

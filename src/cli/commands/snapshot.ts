@@ -228,7 +228,8 @@ function addFork(snapshot: Command, io: CommandIo): void {
 Moves this copy of the cluster to a new prefix in the repository, and takes a
 snapshot of every partition there. That copies the history which has left the
 disks, so it may take long. Appends and reads continue, and the old prefix is
-not changed. If the command is interrupted, run it again.
+not changed. Records that the other copy has erased there stay erased. If the
+command is interrupted, run it again.
 
 Examples:
   logboom snapshot fork
@@ -248,6 +249,19 @@ async function fork(io: CommandIo, options: CommonOptions): Promise<void> {
   // The other nodes learn of the fork a moment after the metadata leader.
   await sleep(pollMs, undefined, { signal });
   await create(io, undefined, { ...options, all: true });
+  await withClient(options, (client) => recoverLost(makeContext(io, options.output), client));
+}
+
+/** The leaders take over the segments that the other copy has rewritten by themselves. Asking for that waits until they are done. */
+async function recoverLost(context: CommandContext, client: LogboomClient): Promise<void> {
+  const { signal } = context;
+  for (const { id, replicas } of await client.cluster.partitions({ signal })) {
+    if (!replicas.some(({ sealing }) => (sealing?.lostCount ?? 0) > 0)) continue;
+    context.note(`partition ${id}: looking for the segments that the other copy has deleted`);
+    const { givenUp, inDoubt } = await client.cluster.giveUpSegments(id, { dryRun: true, signal });
+    const left = givenUp.length + inDoubt.length;
+    if (left > 0) context.note(`${plural(left, 'segment')} not found: see \`logboom partition give-up ${id}\``);
+  }
 }
 
 function addList(snapshot: Command, io: CommandIo): void {

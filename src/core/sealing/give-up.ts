@@ -8,40 +8,41 @@ import { membersOf } from '../raft/index.js';
 import { encodeSegmentValue, expectResult, type SealedSegment } from '../streams/index.js';
 import { hasNoCopy, type FileReconciler } from './file-reconciler.js';
 import { propose } from './seal.js';
-import type { ReplicaSealingParts } from './types.js';
+import type { TailRepair } from './tail-repair.js';
+import type { Takeover } from './takeover.js';
+import type { ExaminedSegment, GiveUpRequest, ReplicaSealingParts } from './types.js';
 
-export interface GiveUpRequest {
-  /** Without any id, all segments are examined that the leader knows to be missing, damaged or lost. */
-  readonly segmentIds: readonly number[];
-  readonly dryRun: boolean;
-  /** Whether to give up a segment although a source has not answered. */
-  readonly force: boolean;
+export interface Remedies {
+  readonly reconciler: FileReconciler;
+  readonly takeover: Takeover;
+  readonly tailRepair: TailRepair;
 }
 
-export interface ExaminedSegment {
-  readonly segment: SealedSegment;
-  /** `in-doubt` means that a source has not answered. In a dry run, `given-up` means that it would be. */
-  readonly outcome: 'recovered' | 'given-up' | 'in-doubt';
-  readonly problem: string;
-}
-
-/** @throws LogboomError NOT_LEADER, FEATURE_LEVEL_UNSUPPORTED, INVALID_ARGUMENT; the signal's reason */
+/** @throws LogboomError NOT_LEADER, FEATURE_LEVEL_UNSUPPORTED, INVALID_ARGUMENT, DATA_CORRUPT; the signal's reason */
 export async function giveUpSegments(
   parts: ReplicaSealingParts,
-  reconciler: FileReconciler,
-  { segmentIds, dryRun, force }: GiveUpRequest,
+  remedies: Remedies,
+  request: GiveUpRequest,
   signal: AbortSignal,
 ): Promise<ExaminedSegment[]> {
+  const { segmentIds, dryRun, force } = request;
+  const { reconciler, tailRepair } = remedies;
   requireFeatureLevel('giving up a segment', fourthFeatureLevel, parts.featureLevel());
   const examined: ExaminedSegment[] = [];
   for (const segment of segmentIds.length > 0 ? namedSegments(parts, segmentIds) : await suspects(parts, reconciler)) {
     signal.throwIfAborted();
-    const found = await examine(parts, reconciler, segment, signal);
+    const found = await examine(parts, remedies, segment, signal);
     const outcome = force && found.outcome === 'in-doubt' ? 'given-up' : found.outcome;
     if (outcome === 'given-up' && !dryRun) await giveUp(parts, segment);
     examined.push({ ...found, outcome, segment });
   }
-  return examined;
+  const { replica } = parts;
+  if (segmentIds.length > 0 || (await replica.findCorruption()) === undefined) return examined;
+  examined.push(...(await tailRepair.run(request, signal)));
+  const left = examined.length === 0 ? await replica.findCorruption() : undefined;
+  if (left === undefined) return examined;
+  const message = `partition ${replica.partitionId} has a corrupt value that is no batch of a topic or stream, and cannot be given up: ${left}`;
+  throw new LogboomError('DATA_CORRUPT', message, { facts: { partition: replica.partitionId } });
 }
 
 function namedSegments({ replica }: ReplicaSealingParts, ids: readonly number[]): SealedSegment[] {
@@ -63,7 +64,7 @@ async function suspects({ replica }: ReplicaSealingParts, reconciler: FileReconc
 
 async function examine(
   { replica }: ReplicaSealingParts,
-  reconciler: FileReconciler,
+  { reconciler, takeover }: Remedies,
   segment: SealedSegment,
   signal: AbortSignal,
 ): Promise<Omit<ExaminedSegment, 'segment'>> {
@@ -91,6 +92,13 @@ async function examine(
       if (isCertain) problems.push(error.message);
       else doubts.push(`${source}: ${error.message}`);
     }
+  }
+  try {
+    if (await takeover.takeOver(segment, signal)) return { outcome: 'recovered', problem: '' };
+  } catch (error) {
+    signal.throwIfAborted();
+    if (!isLogboomError(error)) throw error;
+    doubts.push(`the history before the fork: ${error.message}`);
   }
   return doubts.length > 0
     ? { outcome: 'in-doubt', problem: doubts.join('; ') }

@@ -1,9 +1,10 @@
 /** Rewrites the segments that hold records marked for erasure, one at a time. Only the leader runs it. */
 import { backoffMs } from '../../lib/async/backoff.js';
+import { Semaphore } from '../../lib/async/semaphore.js';
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import type { Lsn } from '../../lib/base/ids.js';
 import { LogRate } from '../../lib/base/log-rate.js';
-import { headerAt, type SegmentDraft } from '../../lib/base/ports/segment-codec.js';
+import { headerAt, type SegmentDraft, type SegmentReader } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import {
   batchCountOf,
@@ -26,10 +27,14 @@ const unarchivedSegmentsMax = 16;
 const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
 
+/** The source from which the batches of the old segment are read. */
+export type OldBatches = Pick<SegmentReader, 'isRemote' | 'table' | 'payloads'>;
+
 export class Rewriter {
   /** The segment that is being written, which the sealer must not abort. */
   intent: SealIntent | undefined;
   readonly #parts: ReplicaSealingParts;
+  readonly #turn = new Semaphore(1);
   /** The consecutive failures of each stream id. */
   readonly #failures = new Map<
     number,
@@ -73,7 +78,7 @@ export class Rewriter {
       );
       if (due.length === 0) return;
       for (const segment of due) {
-        if (signal.aborted || (await this.#waitsForSnapshot())) return;
+        if (signal.aborted || (await this.waitsForSnapshot())) return;
         await this.#tryToRewrite(segment, signal);
       }
     }
@@ -83,7 +88,7 @@ export class Rewriter {
    * Requests a snapshot and returns true if rewritten files take too much space. The history may be far larger than the
    * disks, and rewriting adds too little to the Raft log to trigger a snapshot by size.
    */
-  async #waitsForSnapshot(): Promise<boolean> {
+  async waitsForSnapshot(): Promise<boolean> {
     const { replica, options, space } = this.#parts;
     this.#unarchived = this.#unarchived.filter((segment) => !replica.segments.remote.holds(segment));
     const last = this.#unarchived.at(-1);
@@ -110,34 +115,43 @@ export class Rewriter {
   }
 
   async #tryToRewrite(old: SealedSegment, signal: AbortSignal): Promise<void> {
+    try {
+      await this.replace(old, this.#parts.replica.segments.reads, signal);
+    } catch (error) {
+      if (error instanceof InvariantViolation) throw error;
+      if (!signal.aborted) this.#failed(old, error);
+    }
+  }
+
+  /** Seals a new file in the place of the segment, without the records that are marked. @throws LogboomError, DiskError */
+  async replace(old: SealedSegment, source: OldBatches, signal: AbortSignal): Promise<void> {
     const parts = this.#parts;
+    const release = await this.#turn.acquire(1, signal);
     try {
       const wasRemote = parts.replica.segments.reads.isRemote(old);
-      const segment = await this.#build(old, signal);
+      const segment = await this.#build(old, source, signal);
       assert(segment.id > old.id, () => `segment ${old.id} is replaced by the older segment ${segment.id}`);
       await copyToQuorum(parts, segment, signal);
       await commitSegment(parts, segment);
       if (wasRemote) this.#unarchived.push({ sealLsn: parts.replica.lsns.applied, fileBytes: segment.fileBytes });
       this.#failures.delete(old.streamId);
       parts.metrics.count('rewrites');
-    } catch (error) {
-      if (error instanceof InvariantViolation) throw error;
-      if (!signal.aborted) this.#failed(old, error);
     } finally {
       this.intent = undefined;
+      release();
     }
   }
 
-  async #build(old: SealedSegment, signal: AbortSignal): Promise<SealedSegment> {
+  async #build(old: SealedSegment, source: OldBatches, signal: AbortSignal): Promise<SealedSegment> {
     const parts = this.#parts;
     const { replica, builds, space } = parts;
     await space.require(old.fileBytes);
     // Try the repository before taking a build permit, so that a repository that hangs does not block sealing.
-    if (replica.segments.reads.isRemote(old)) await this.#read(old, [0], signal);
+    if (source.isRemote(old)) await this.#read(old, source, [0], signal);
     return builds.run(async () => {
       const { name, erasures } = requireStreamById(replica.machine, old.streamId);
       const draft = replica.segments.codec.draft({ topic: topicOfStream(name), blockBytes: old.search?.blockBytes });
-      await this.#load(old, draft, erasures.marks, signal);
+      await this.#load(old, source, draft, erasures.marks, signal);
       const intent: SealIntent = { id: undefined, afterLsn: replica.lsns.applied };
       assert(
         this.intent === undefined,
@@ -152,19 +166,20 @@ export class Rewriter {
   /** Reads the file directly and not through the stream, because the file may begin below the stream's first seq. */
   async #load(
     old: SealedSegment,
+    source: OldBatches,
     draft: SegmentDraft,
     marks: readonly ErasureMark[],
     signal: AbortSignal,
   ): Promise<void> {
-    const { replica, environment } = this.#parts;
-    const table = await replica.segments.reads.table(old, signal);
+    const { environment } = this.#parts;
+    const table = await source.table(old, signal);
     for (let next = 0; next < batchCountOf(table);) {
       const indexes: number[] = [];
       for (let bytes = 0; next < batchCountOf(table) && bytes < readMax.bytes && indexes.length < readMax.batches;) {
         bytes += table.uncompressedBytes[next] as number;
         indexes.push(next++);
       }
-      const payloads = await this.#read(old, indexes, signal);
+      const payloads = await this.#read(old, source, indexes, signal);
       const batches = indexes.map((index, at) => ({
         header: headerAt(table, index),
         payload: payloads[at] as Uint8Array,
@@ -174,8 +189,13 @@ export class Rewriter {
   }
 
   /** Asks for compact payloads, because a plain file stores payloads as they are given. */
-  #read(old: SealedSegment, indexes: readonly number[], signal: AbortSignal): Promise<Uint8Array[]> {
-    return this.#parts.replica.segments.reads.payloads(old, { indexes, isCompact: true }, signal);
+  #read(
+    old: SealedSegment,
+    source: OldBatches,
+    indexes: readonly number[],
+    signal: AbortSignal,
+  ): Promise<Uint8Array[]> {
+    return source.payloads(old, { indexes, isCompact: true }, signal);
   }
 
   #failed({ id, streamId }: SealedSegment, error: unknown): void {

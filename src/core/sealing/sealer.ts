@@ -22,6 +22,8 @@ import {
   type SizedTail,
 } from './seal-choice.js';
 import { beginSegment, buildSegment, commitSegment, copyToQuorum, propose, type SealIntent } from './seal.js';
+import { TailRepair } from './tail-repair.js';
+import { Takeover } from './takeover.js';
 import { TailSizes, type UnsealedTail } from './tail-sizes.js';
 import type { ReplicaSealingParts } from './types.js';
 
@@ -55,6 +57,8 @@ const logEveryMs = 60_000;
 
 export class Sealer {
   backlog: Backlog;
+  readonly takeover: Takeover;
+  readonly tailRepair: TailRepair;
   readonly #parts: ReplicaSealingParts;
   readonly #sizes: TailSizes;
   readonly #rewriter: Rewriter;
@@ -75,6 +79,8 @@ export class Sealer {
     this.#parts = parts;
     this.backlog = this.#newBacklog();
     this.#rewriter = new Rewriter(parts);
+    this.takeover = new Takeover(parts, this.#rewriter);
+    this.tailRepair = new TailRepair(parts);
     this.#sizes = new TailSizes(parts.environment.compressor);
   }
 
@@ -130,6 +136,11 @@ export class Sealer {
     if (this.#parts.replica.isLeader) await this.#rewriter.round(this.#leadingSignal());
   }
 
+  /** Calls must not overlap. @throws as `round` does */
+  async takeOverLost(): Promise<void> {
+    if (this.#parts.replica.isLeader) await this.takeover.round(this.#leadingSignal());
+  }
+
   #newBacklog(): Backlog {
     return new Backlog(this.#parts, () => this.problem !== '');
   }
@@ -144,7 +155,7 @@ export class Sealer {
   }
 
   async #abortOthers(): Promise<void> {
-    const intents = [...this.#pending, this.#rewriter.intent ?? []].flat();
+    const intents = [...this.#pending, ...this.tailRepair.intents, this.#rewriter.intent ?? []].flat();
     const own = new Set(intents.map(({ id }) => id));
     // One of this leader's own segments may be in the state before its proposal has returned the id.
     const idMax = Math.min(...intents.map(({ id, afterLsn }) => (id === undefined ? afterLsn : Infinity)));

@@ -23,14 +23,21 @@ import { LogRate } from '../../lib/base/log-rate.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { SealingSpace } from './disk-space.js';
 import { FileReconciler, type MissingSegment } from './file-reconciler.js';
-import { giveUpSegments, type ExaminedSegment, type GiveUpRequest } from './give-up.js';
+import { giveUpSegments } from './give-up.js';
 import { SealingMetrics } from './metrics.js';
 import { SealingThrottle } from './throttle.js';
 import { Scrub } from './scrub.js';
 import { Sealer } from './sealer.js';
 import { Tiers } from './tiers.js';
 import type { SealedSegment } from '../streams/index.js';
-import type { ReplicaSealingParts, SealedReplica, SealingOptions, SealingParts } from './types.js';
+import type {
+  ExaminedSegment,
+  GiveUpRequest,
+  ReplicaSealingParts,
+  SealedReplica,
+  SealingOptions,
+  SealingParts,
+} from './types.js';
 
 /** The total size of a replica's segment files, by where they are stored. */
 export interface TierBytes {
@@ -177,6 +184,7 @@ class ReplicaSealing {
       () => scrub.step(),
       () => this.#report(),
       () => this.#releaseIfShort(),
+      () => sealer.takeOverLost(),
     ];
     this.#tasks = rounds.map((round) => ({ round, inProgress: undefined }));
     this.#unwatch = replica.watchLeadership(() => sealer.onLeadership());
@@ -225,8 +233,9 @@ class ReplicaSealing {
   }
 
   giveUp(request: GiveUpRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
+    const { takeover, tailRepair } = this.#sealer;
     const work = withAnySignal([signal, this.#stopping.signal], (either) =>
-      giveUpSegments(this.#parts, this.#reconciler, request, either),
+      giveUpSegments(this.#parts, { reconciler: this.#reconciler, takeover, tailRepair }, request, either),
     );
     const tracked = work.finally(() => this.#requests.delete(tracked));
     this.#requests.add(tracked);

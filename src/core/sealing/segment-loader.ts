@@ -119,9 +119,23 @@ export async function loadSegmentRange(
     if (taken < entries.length) break;
   }
   if (first === undefined || last === undefined) throw gone(bounds.streamId, bounds.fromSeq);
+  const facts = describeRange({ streamId: bounds.streamId, first, last, batchCount, appendTimeMsMax });
+  // Retention takes a segment's size from its descriptor, and must decide as it did from the batches.
+  assert(
+    facts.bytesThrough - facts.bytesBefore === loadedBytes,
+    () =>
+      `batches of ${loadedBytes} bytes span bytes ${facts.bytesBefore} to ${facts.bytesThrough} of stream ${facts.streamId}`,
+  );
+  return { facts, weight };
+}
+
+export function describeRange(
+  range: Pick<RangeDescriptor, 'streamId' | 'batchCount' | 'appendTimeMsMax'> & Record<'first' | 'last', BatchEntry>,
+): RangeDescriptor {
+  const { streamId, first, last, batchCount, appendTimeMsMax } = range;
   const { lsn, recordCount, storedBytes, appendTimeMs } = last;
-  const facts = {
-    streamId: bounds.streamId,
+  return {
+    streamId,
     fromSeq: first.firstSeq,
     toSeq: last.endSeq,
     batchCount,
@@ -131,11 +145,4 @@ export async function loadSegmentRange(
     appendTimeMsMax,
     last: { lsn, recordCount, storedBytes, appendTimeMs },
   };
-  // Retention takes a segment's size from its descriptor, and must decide as it did from the batches.
-  assert(
-    facts.bytesThrough - facts.bytesBefore === loadedBytes,
-    () =>
-      `batches of ${loadedBytes} bytes span bytes ${facts.bytesBefore} to ${facts.bytesThrough} of stream ${facts.streamId}`,
-  );
-  return { facts, weight };
 }

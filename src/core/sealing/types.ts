@@ -2,7 +2,7 @@
 import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Replica } from '../partition/index.js';
-import type { StreamsResult, StreamsStateMachine } from '../streams/index.js';
+import type { SealedSegment, StreamsResult, StreamsStateMachine } from '../streams/index.js';
 import type { SealingSpace, SpaceOptions } from './disk-space.js';
 import type { SealingMetrics } from './metrics.js';
 import type { SealingThrottle } from './throttle.js';
@@ -43,6 +43,9 @@ export type SealedReplica = Pick<
   | 'awaitApplied'
   | 'askToPurge'
   | 'pastState'
+  | 'commandAt'
+  | 'leftHistories'
+  | 'findCorruption'
   | 'requireOwnRepository'
   | 'watchLeadership'
   | 'fail'
@@ -74,4 +77,20 @@ export interface ReplicaSealingParts extends SealingParts {
   readonly releaseNow: () => Promise<void>;
   /** Aborts when the replica's tasks stop. */
   readonly signal: AbortSignal;
+}
+
+export interface GiveUpRequest {
+  /** Without any id, everything is examined that the leader knows to be missing, damaged or lost. */
+  readonly segmentIds: readonly number[];
+  readonly dryRun: boolean;
+  /** Whether to give up a segment although a source has not answered. */
+  readonly force: boolean;
+}
+
+export interface ExaminedSegment {
+  /** The id is 0 for batches that were not sealed. */
+  readonly segment: SealedSegment;
+  /** `in-doubt` means that a source has not answered. In a dry run, `given-up` means that it would be. */
+  readonly outcome: 'recovered' | 'given-up' | 'in-doubt';
+  readonly problem: string;
 }

@@ -15,7 +15,7 @@ export {
 export { PinnedSnapshot } from './write/pinned-snapshot.js';
 export { readProgress, removeProgress } from './restore/restore-progress.js';
 export { repositoryCreatedUnixMs, SnapshotRepository } from './repository.js';
-export { readIndexEntries, readRecordsEntries } from './read/index-reader.js';
+export { readIndexEntries, readIndexValue, readRecordsEntries } from './read/index-reader.js';
 export { copyRemoteSegments } from './restore/remote-copy.js';
 export { restoreSnapshot, type RestoreSnapshotParts, type SegmentTarget } from './restore/restorer.js';
 export type * from './common/types.js';

@@ -30,7 +30,7 @@ export type { VerifiedBatch } from './format/record-batch.js';
 export { encodeCommand, requireCheckpointsLevel } from './commands/codec.js';
 export type { AppendCommand, ConfigChange, StreamsCommand, UpdateProducerCommand } from './commands/commands.js';
 export { isSameConfig } from './commands/stream-config.js';
-export { replayStream } from './stream-replay.js';
+export { replayAppend, replayStream } from './stream-replay.js';
 export { expectResult, StreamsStateMachine } from './streams-state-machine.js';
 
 export {
@@ -71,6 +71,7 @@ export { readTailBatches } from './read/tail-batches.js';
 export { scanStoredBatches, scanStoredBatchesBackward } from './state/batch-index.js';
 export type { BatchEntry } from './state/batch-index.js';
 export { decodeSegmentValue, encodeSegmentValue } from './format/segment-values.js';
+export { segmentKey } from './format/keys.js';
 export { listStreams } from './read/list.js';
 export { checkpointPageBytesMax, readCheckpointPage } from './state/checkpoint-entries.js';
 export { getProducer } from './state/producer-table.js';

@@ -4,6 +4,8 @@ import type { IndexEntry, PastState, StateReader, StateTransaction } from '../..
 import { decodeCommand } from './commands/codec.js';
 import type { StreamsCommand } from './commands/commands.js';
 import { Keyspace, keyStreamId } from './format/keys.js';
+import { encodeStoredHead } from './format/stored-records.js';
+import type { BatchEntry } from './state/batch-index.js';
 import { firstIndexWhere } from './state/segment-table.js';
 import { StreamsStateMachine } from './streams-state-machine.js';
 
@@ -35,6 +37,23 @@ export async function replayStream(
     await pause();
   }
   return state;
+}
+
+/** Returns the records value that the append at the batch's LSN has stored; undefined if the command is another one. */
+export function replayAppend(data: Uint8Array, { firstSeq, appendTimeMs }: BatchEntry): Uint8Array | undefined {
+  const { command } = decodeCommand(data);
+  if (command.type !== 'append') return undefined;
+  return joined([encodeStoredHead(command, firstSeq, appendTimeMs), command.payload]);
+}
+
+function joined(parts: readonly Uint8Array[]): Uint8Array {
+  const value = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
+  let offset = 0;
+  for (const part of parts) {
+    value.set(part, offset);
+    offset += part.length;
+  }
+  return value;
 }
 
 function isKeyOf(streamId: number, key: Uint8Array): boolean {
@@ -79,13 +98,7 @@ class ReplayedState implements StateReader, StateTransaction {
   }
 
   putRecords(...parts: readonly Uint8Array[]): void {
-    const value = new Uint8Array(parts.reduce((sum, { length }) => sum + length, 0));
-    let offset = 0;
-    for (const part of parts) {
-      value.set(part, offset);
-      offset += part.length;
-    }
-    this.records.set(this.appliedLsn, value);
+    this.records.set(this.appliedLsn, joined(parts));
   }
 
   scanIndex({ from, to, reverse = false, limit }: Parameters<StateReader['scanIndex']>[0]): Promise<IndexEntry[]> {

@@ -1,8 +1,9 @@
-/** Three real nodes whose disks lose data: a leader's batch, and then every copy of a segment. */
-import { readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import path from 'node:path';
+/** Three real nodes whose disks lose data: a follower's or a leader's batch, and then every copy of a segment. */
+import { rmSync } from 'node:fs';
+import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
+import { filesBelow, rot } from '../../support/bit-rot.js';
 import { patienceMs } from '../../support/patience.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';
@@ -20,22 +21,38 @@ async function keepLeaders(client: LogboomClient): Promise<void> {
   await expect.poll(() => client.cluster.setSetting('leader-return-delay-ms', '3600000').then(() => true)).toBe(true);
 }
 
-function filesBelow(directory: string): string[] {
-  const entries = readdirSync(directory, { recursive: true, withFileTypes: true });
-  return entries.filter((entry) => entry.isFile()).map((entry) => path.join(entry.parentPath, entry.name));
-}
+test(
+  'a corrupt follower is rebuilt without leading, once the others can do without it',
+  { timeout: 4 * patienceMs },
+  async () => {
+    const cluster = await ClusterHosts.make({ ...settingsWith(await temporaryDirectory()), partitions: 1 });
+    await cluster.start();
+    const client = cluster.client({ ...patient, codec: 'none' });
+    await keepLeaders(client);
+    const value = 'rotten '.repeat(5000);
+    await expect.poll(() => client.streams.create('s', { ifNotExists: true })).toBeDefined();
+    await client.append('s', [value], { producer: { id: 'p', firstRecordNumber: 0 } });
+    await until(client, 'all is persisted', ({ replicas }) =>
+      replicas.every((one) => one.persistedLsn === one.commitLsn),
+    );
+    const leader = await cluster.leaderOf(1, client);
+    const [node, away] = [1, 2, 3].filter((id) => id !== leader) as [number, number];
+    const { replicaId } = replicaOn((await client.cluster.partitions())[0]!, node)!;
+    await cluster.node(away).process.kill();
+    rot(cluster.node(node).dataDirectory, value);
+    expect((await client.cluster.verifyPartition(1, { node })).damaged).toHaveLength(1);
+    for (const untilMs = Date.now() + 2500; Date.now() < untilMs; await pause(100))
+      expect(replicaOn((await client.cluster.partitions())[0]!, node)).toMatchObject({ replicaId, learner: false });
 
-/** Changes one byte of a value that is large enough to have a file of its own. Returns a function that undoes this. */
-function rot(dataDirectory: string, value: string): () => void {
-  const [blob] = filesBelow(path.join(dataDirectory, 'partitions', '1')).filter((file) =>
-    readFileSync(file).includes(value),
-  );
-  const intact = readFileSync(blob!);
-  const bytes = Buffer.from(intact);
-  bytes.write('R', bytes.indexOf(value));
-  writeFileSync(blob!, bytes);
-  return () => writeFileSync(blob!, intact);
-}
+    await cluster.start();
+    await until(client, 'the replica is rebuilt', (partition) => {
+      const rebuilt = replicaOn(partition, node);
+      return rebuilt !== undefined && rebuilt.replicaId > replicaId && !rebuilt.learner;
+    });
+    await expect.poll(() => client.cluster.transferLeadership(1, { node })).toBeDefined();
+    expect(await textsOf(client, 's')).toEqual([value]);
+  },
+);
 
 test('a corrupt leader is kept while it has the last copy of another batch', { timeout: 4 * patienceMs }, async () => {
   const cluster = await ClusterHosts.make({ ...settingsWith(await temporaryDirectory()), partitions: 1 });

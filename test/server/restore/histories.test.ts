@@ -2,8 +2,11 @@
 import { cp, readdir, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
 import type { ManifestEntry, PartitionArchive } from '../../../src/core/snapshot/index.js';
+import { nodeClock } from '../../../src/lib/platform/node-clock.js';
+import type { StartOptions } from '../../../src/node/index.js';
 import { excludedHistory } from '../../../src/server/restore/histories.js';
 import { runHere, type CommandResult } from '../../cli/command-runner.js';
+import { rounds } from '../../support/rounds.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
 
@@ -30,9 +33,11 @@ async function backedUp() {
     '--sealing-segment-batches=10',
     '--sealing-interval-ms=20',
     '--state-store-flush-age-ms=100',
+    '--trim-delay-ms=0',
+    '--trim-margin-entries=0',
   ];
-  const start = async (name: string): Promise<TestNode> => {
-    const started = await startTestNode({ flags, directory: `${directory}/${name}` });
+  const start = async (name: string, options: StartOptions = {}): Promise<TestNode> => {
+    const started = await startTestNode({ flags, directory: `${directory}/${name}`, start: options });
     await expect.poll(() => started.node.api.call('ListSnapshots', { partition: 1 }, {})).toBeDefined();
     return started;
   };
@@ -44,6 +49,9 @@ async function backedUp() {
   await expect.poll(sealed).toBe(2);
   await snapshot(node);
   await expect.poll(() => readdir(`${directory}/data/partitions/1.segments`)).toEqual([]);
+  // The log must not have the records, or it would rebuild a lost segment. The trim point is stored with the next write.
+  await expect.poll(async () => (await node.node.api.call('Trim', { partition: 1 }, {})).trimPoint).toBeGreaterThan(0);
+  await node.call('createStream', { name: 'other' });
   const { clusterId } = await node.node.api.call('DescribeCluster', {}, {});
   await node.stop();
   await cp(`${directory}/data`, `${directory}/copy`, { recursive: true });
@@ -107,6 +115,48 @@ test('a copy that starts beside its idle original is noticed, and its fork goes 
   await snapshot(copy);
   await expect.poll(() => findingsOf(copy)).toContain('SEGMENT_LOST');
 });
+
+test.each(rounds(['the command'], ['the command', 'the leader alone']))(
+  'erasures on a clone cost its stopped original only the erased records, after a fork by %s',
+  async (by) => {
+    const { directory, flags, start, prefix } = await backedUp();
+    const objects = await objectsIn(`${prefix}/1/segments`);
+    let skippedMs = 0;
+    const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
+    const clone = await start('copy', { environment: { clock } });
+    // A running original would have objected by then.
+    skippedMs = 45_000;
+    for (const line of linesOf('new', 3)) await clone.append('s', [line]);
+    for (const text of ['old 3', 'old 5']) {
+      const erased = await command(clone, 'erase', `{topic="s"} |= "${text}"`, '--yes', '--wait');
+      expect(erased.code, erased.errors).toBe(0);
+    }
+    await clone.stop();
+    const left = await objectsIn(`${prefix}/1/segments`);
+    expect(objects.filter((name) => !left.includes(name))).toHaveLength(1);
+
+    const original = await start('data');
+    await expect.poll(() => findingsOf(original)).toContain('HISTORY_DIVERGED');
+    expect((await command(original, 'partition', 'give-up', '1', '--yes')).text).not.toContain('given up');
+    const kept = old.filter((_, seq) => seq !== 3 && seq !== 5);
+    if (by === 'the command') {
+      expect(await command(original, 'snapshot', 'fork')).toMatchObject({ code: 0 });
+    } else {
+      await original.node.api.call('ForkHistory', {}, {});
+      await snapshot(original);
+      await expect.poll(() => findingsOf(original)).not.toContain('SEGMENT_LOST');
+    }
+    expect(await read(original)).toEqual(kept);
+    await snapshot(original);
+    await original.stop();
+
+    await rm(prefix, { recursive: true });
+    expect(await runHere(['snapshot', 'restore', ...flags, `--data-dir=${directory}/restored`])).toMatchObject({
+      code: 0,
+    });
+    expect(await read(await start('restored'))).toEqual(kept);
+  },
+);
 
 test('of two histories that an older release has mixed in one prefix, the operator chooses', async () => {
   const minutes = { long: 30, earlier: 20, putBack: 40, shared: 10 };

@@ -47,6 +47,6 @@ export interface ReplicaObserver {
   onFault(error: Error): void;
   /** The node has durably recorded the replica's removal. The replica must never start again. */
   onDiscarded(): void;
-  /** The replica has handed over because it is corrupt, and its node may now have it rebuilt. */
+  /** The replica is corrupt, `successor` is intact, and its node may now have it rebuilt. */
   onCorruptHandover(successor: number): void;
 }

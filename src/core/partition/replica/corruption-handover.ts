@@ -1,27 +1,26 @@
 /**
- * A leader with a corrupt value cannot serve it, seal its stream or take a snapshot. It hands over, and its node then has it
- * rebuilt from the others. Until then it goes on serving, because most of its state is intact.
+ * A replica with a corrupt value cannot serve it, and as leader cannot seal its stream or take a snapshot. So its node has it
+ * rebuilt from the others, and a leader hands over first. Until then it goes on serving, because most of its state is intact.
  *
- * A rebuild takes the replica out of the group, so the others must be a quorum without it. The leader's view of a quiesced
- * group may be old. So it appends an empty entry, and hands over only when the others have stored that. Its successor must
- * also have verified all its data, so that nothing is deleted of which this replica has the last copy.
+ * The others must be a quorum without it (spare-replica.ts). One of them must also have verified all its data, so that nothing
+ * is deleted of which this replica has the last copy (intact-peer.ts).
  */
-import { isLogboomError } from '../../../lib/base/errors.js';
-import type { Lsn } from '../../../lib/base/ids.js';
+import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
+import { noReplica } from '../../../lib/base/ids.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
-import { isQuorum } from '../../raft/index.js';
-import { otherVoters, unfitnessOf } from '../consensus/successors.js';
 import { IntactPeer } from './intact-peer.js';
 import type { ReplicaComponents } from './replica-components.js';
+import { votersWithoutSelf } from './spare-replica.js';
 
-/** A follower that has stored the empty entry counts as running for this long after its proposal. */
+/** The others count as running for this long after they were asked for their proof. */
 const proofMs = 10_000;
 const transferMs = 5000;
 
 export class CorruptionHandover<Result, Machine extends StateMachine<Result>> {
   readonly #components: ReplicaComponents<Result, Machine>;
   readonly #intactPeer: IntactPeer;
-  #probe: { readonly lsn: Lsn; readonly untilMs: number; isHandedOver: boolean } | undefined;
+  readonly #stopping = new AbortController();
+  #sparedUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(components: ReplicaComponents<Result, Machine>) {
     this.#components = components;
@@ -29,48 +28,47 @@ export class CorruptionHandover<Result, Machine extends StateMachine<Result>> {
     this.#intactPeer = new IntactPeer({ environment: parts.environment, partitionId, ask: parts.host.ask });
   }
 
-  /** Call it about once a second. Returns true while the replica, having handed over, may be rebuilt. */
+  /** Call it about once a second. Returns true while the replica may be rebuilt. */
   async step(): Promise<boolean> {
-    const { parts, group, processor } = this.#components;
-    if (parts.environment.clock.monotonicMs() > (this.#probe?.untilMs ?? Infinity)) this.#probe = undefined;
-    const corruption = group.leadership.role === 'leader' ? await processor.lastStore.findCorruption() : undefined;
+    const corruption = await this.#components.processor.lastStore.findCorruption();
     if (corruption === undefined) {
-      this.cancel();
-      return group.leadership.role !== 'leader' && this.#probe?.isHandedOver === true;
-    }
-    try {
-      return await this.#handOver(corruption);
-    } catch (error) {
-      if (!isLogboomError(error)) throw error;
+      this.#intactPeer.cancel();
       return false;
     }
+    try {
+      if (!this.#isSpared) await this.#handOver(corruption);
+    } catch (error) {
+      if (!isLogboomError(error)) throw error;
+    }
+    return this.#isSpared;
   }
 
-  /** Ends the verification that another replica runs for this one. */
-  cancel(): void {
+  /** Ends the requests that other replicas work on for this one. */
+  stop(): void {
+    this.#stopping.abort(new LogboomError('SHUTTING_DOWN', 'the replica is stopping'));
     this.#intactPeer.cancel();
   }
 
-  async #handOver(corruption: string): Promise<boolean> {
-    const { parts, group, proposals, watermarks, observer } = this.#components;
+  get #isSpared(): boolean {
+    const { parts, group } = this.#components;
+    return group.leadership.role !== 'leader' && parts.environment.clock.monotonicMs() <= this.#sparedUntilMs;
+  }
+
+  async #handOver(problem: string): Promise<void> {
+    const { parts, group, watermarks, observer } = this.#components;
     const { clock, logger } = parts.environment;
-    const status = group.raftStatus;
-    const probe = this.#probe;
-    const hasProbe = (id: number): boolean =>
-      status.progress.some(({ replica, match }) => replica === id && match >= (probe?.lsn ?? 0));
-    const able = otherVoters(status).filter((id) => unfitnessOf(status, id) === undefined && hasProbe(id));
-    if (!isQuorum(status.confState, (id) => able.includes(id))) return false;
-    const successor = this.#intactPeer.among(able, watermarks.applied);
-    if (successor === undefined) return false;
-    if (probe === undefined) {
-      const { lsn } = proposals.proposeOwn(new Uint8Array(0));
-      this.#probe = { lsn, untilMs: clock.monotonicMs() + proofMs, isHandedOver: false };
-      return false;
+    const { signal } = this.#stopping;
+    const others = await votersWithoutSelf(this.#components, noReplica, signal);
+    signal.throwIfAborted();
+    const intact = this.#intactPeer.among(others, watermarks.applied);
+    if (intact === undefined) return;
+    const untilMs = clock.monotonicMs() + proofMs;
+    await votersWithoutSelf(this.#components, intact, signal);
+    if (group.leadership.role === 'leader') {
+      logger.warn('stepping down as leader, because the state store is corrupt', { problem, to: intact });
+      await group.handOver(intact, { timeoutMs: transferMs });
     }
-    logger.warn('stepping down as leader, because the state store is corrupt', { problem: corruption, to: successor });
-    await group.handOver(successor, { timeoutMs: transferMs });
-    probe.isHandedOver = true;
-    observer?.onCorruptHandover(successor);
-    return true;
+    this.#sparedUntilMs = untilMs;
+    observer?.onCorruptHandover(intact);
   }
 }

@@ -87,7 +87,7 @@ export class IntactPeer {
       if (signal.aborted) return;
       this.#failures += 1;
       this.#retryAtMs = clock.monotonicMs() + backoffMs(retry, this.#failures);
-      logger.warn('a corrupt leader is kept, because another replica has not shown that its own data is intact', {
+      logger.warn('a corrupt replica is kept, because another replica has not shown that its own data is intact', {
         other: replicaId,
         problem: error instanceof Error ? error.message : String(error),
       });

@@ -23,10 +23,12 @@ import type { TransferOptions } from '../consensus/leadership-transfer.js';
 import type { ReplicaSegments } from '../segments/replica-segments.js';
 import { SegmentFiles, segmentsDirectory } from '../segments/segment-files.js';
 import { isSegmentRequest } from '../segments/segment-messages.js';
+import { LeftHistories } from '../archive/left-histories.js';
 import { CorruptionHandover } from './corruption-handover.js';
+import { answerSpareRequest, isSpareRequest } from './spare-replica.js';
 import { answerVerifyRequest, isVerifyRequest } from './intact-peer.js';
 import { ReplicaAssembly } from './replica-assembly.js';
-import { pastState, type PastStateRequest } from './replica-history.js';
+import { commandAt, pastState, type PastStateRequest } from './replica-history.js';
 import type { ReplicaParts } from './replica-options.js';
 import type { PendingProposals } from './replica-proposals.js';
 import type { ReplicaReads } from './replica-reads.js';
@@ -42,6 +44,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   readonly replayed: { readonly from: Lsn; readonly to: Lsn };
   readonly segments: ReplicaSegments;
   readonly #components: ReplicaAssembly<Result, Machine>;
+  readonly leftHistories: LeftHistories;
   readonly #corruptionHandover: CorruptionHandover<Result, Machine>;
   /** The closure is allocated once, because it is called about twenty times a second. */
   readonly #tickNow = (): void => {
@@ -55,6 +58,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.partitionId = components.partitionId;
     this.replicaId = components.replicaId;
     this.segments = components.segments;
+    this.leftHistories = new LeftHistories(components.partitionId, components.parts.repository);
     this.#corruptionHandover = new CorruptionHandover(components);
     this.replayed = { from: components.watermarks.applied, to: components.parts.log.lastLsn };
   }
@@ -284,6 +288,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return pastState(log, () => repository?.archive(this.partitionId), request);
   }
 
+  /** See {@link commandAt}. */
+  commandAt(lsn: Lsn): Promise<Uint8Array | undefined> {
+    return commandAt(this.#components.parts.log, lsn);
+  }
+
   /** An object's absence proves nothing without this. @throws LogboomError REPOSITORY_MISMATCH, REPOSITORY_UNAVAILABLE */
   async requireOwnRepository(signal: AbortSignal): Promise<void> {
     await this.#components.parts.repository?.archive(this.partitionId).requireSameRepository({ signal });
@@ -366,6 +375,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
    */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     if (isVerifyRequest(request)) return answerVerifyRequest(this, request, signal);
+    if (isSpareRequest(request)) return answerSpareRequest(this.#components, request, signal);
     if (isSegmentRequest(request)) return this.segments.answer(request, signal);
     return this.#components.snapshots.answerPeer(from, request, signal);
   }
@@ -415,7 +425,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
 
   /** See `ReplicaLifecycle.stop`. */
   stop(options: { readonly flush: boolean } = { flush: true }): Promise<void> {
-    this.#corruptionHandover.cancel();
+    this.#corruptionHandover.stop();
     return this.#components.lifecycle.stop(options);
   }
 

@@ -15,7 +15,10 @@ export class SnapshotOffers<Result, Machine extends StateMachine<Result>> {
   readonly sender: SnapshotSender;
   readonly #context: SnapshotContext<Result, Machine>;
 
-  constructor(context: SnapshotContext<Result, Machine>, { committed }: Pick<ReplicaArchiving<Result, Machine>, 'committed'>) {
+  constructor(
+    context: SnapshotContext<Result, Machine>,
+    { committed }: Pick<ReplicaArchiving<Result, Machine>, 'committed'>,
+  ) {
     this.#context = context;
     const { parts, replica, segments } = context;
     const { environment, options, log, machine } = parts;

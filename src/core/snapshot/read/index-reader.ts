@@ -3,7 +3,7 @@ import type { ObjectOptions } from '../../object-store/types.js';
 import type { RecordsEntry } from '../../state-store/index.js';
 import type { ArchivedObjects } from './archived-objects.js';
 import { Bandwidth } from '../common/bandwidth.js';
-import { indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
+import { hexOf, indexEntriesOf, recordsEntriesOf } from '../format/chunk-check.js';
 import { fetchChunk } from './chunk-source.js';
 import { indexChunksOf } from '../format/manifest.js';
 import type { Manifest, RecordsChunk } from '../common/types.js';
@@ -16,7 +16,7 @@ import type { Manifest, RecordsChunk } from '../common/types.js';
  */
 export async function readIndexEntries(
   archive: ArchivedObjects,
-  manifest: Manifest,
+  manifest: Pick<Manifest, 'chunks'>,
   { signal = new AbortController().signal }: ObjectOptions = {},
 ): Promise<IndexEntry[]> {
   const bandwidth = new Bandwidth(archive.tools.clock, undefined);
@@ -26,6 +26,19 @@ export async function readIndexEntries(
     entries.push(...indexEntriesOf(object, chunk, await fetchChunk(archive, chunk, bandwidth, signal)));
   }
   return entries;
+}
+
+/** Reads only the chunk that may have the key. @throws LogboomError as {@link readIndexEntries} does */
+export async function readIndexValue(
+  archive: ArchivedObjects,
+  manifest: Pick<Manifest, 'chunks'>,
+  key: Uint8Array,
+  signal: AbortSignal,
+): Promise<Uint8Array | undefined> {
+  const hex = hexOf(key);
+  const chunks = indexChunksOf(manifest.chunks).filter((chunk) => chunk.firstKeyHex <= hex && hex <= chunk.lastKeyHex);
+  const entries = await readIndexEntries(archive, { chunks }, { signal });
+  return entries.find((entry) => Buffer.compare(entry.key, key) === 0)?.value;
 }
 
 /** @throws LogboomError as {@link readIndexEntries} does */

@@ -76,6 +76,7 @@ export function applySealSegment(command: SealSegmentCommand, context: ApplyCont
     return { type: 'segment-sealed' };
   }
   segments.set(stream.id, [...segments.applying(stream.id), segment]);
+  if (segment.isLost) noteLoss(stream, context);
   // A load takes the next seq from the newest batch, which may be gone from now on.
   streams.store(stream, transaction);
   clearing.sealedBelow(stream.id, segment.toSeq);
@@ -141,11 +142,18 @@ export function loseSegments(
     return lost;
   });
   segments.replaceAll(stream.id, after);
-  // Whoever keeps a copy of records compares the last erasure, and so drops the lost ones too.
+  noteLoss(stream, { lsn, streams, transaction });
+  return true;
+}
+
+/** Whoever keeps a copy of records compares the last erasure, and so drops the lost ones too. */
+function noteLoss(
+  stream: StreamState,
+  { lsn, streams, transaction }: Pick<ApplyContext, 'lsn' | 'streams' | 'transaction'>,
+): void {
   stream.erasures = { ...stream.erasures, lastLsn: lsn };
   transaction.putIndex(lastErasureKey(stream.id), encodeNumberValue(lsn));
   streams.changed(stream);
-  return true;
 }
 
 /** Retires the segments that end at or below `seq`. Their keys are left to physical deletion. */

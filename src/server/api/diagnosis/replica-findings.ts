@@ -43,9 +43,9 @@ function troubleOf(replica: Replica, partition: Partition, node: string): Troubl
       severity: replica === leader ? 'blocked' : 'degraded',
       what: ` is corrupt: ${replica.corruption}`,
       action:
-        replica === leader
-          ? 'It hands over and is rebuilt as soon as the other replicas are a majority without it, and one of them has verified its data.'
-          : `\`logboom partition transfer-leader ${partition.id} --to ${replica.nodeId}\` has it rebuilt from the others.`,
+        partition.replicas.length > 1
+          ? 'It is rebuilt as soon as the other replicas are a majority without it, and one of them has verified its data.'
+          : `\`logboom partition give-up ${partition.id}\` repairs it from the log or a snapshot, and lists what has no copy.`,
       details: { cause: replica.corruption },
     };
   }

@@ -67,7 +67,7 @@ function findingOf({ code, message, details }: Cause, reporters: readonly Node[]
         severity: 'note',
         what: `${message}: ${details['histories'] ?? ''}`,
         action:
-          'This cluster neither collects nor erases anything there. Once `logboom snapshot create --all` has succeeded, delete each ' +
+          'This cluster neither collects nor erases anything there. Once `logboom snapshot create --all` has succeeded and no segment is lost, delete each ' +
           'of these prefixes that no other copy uses and that you will not restore.',
         nodes,
         details,

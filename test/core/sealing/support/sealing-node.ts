@@ -167,6 +167,7 @@ export class SealingNode {
       propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
       awaitApplied: async () => {},
       pastState: async () => undefined,
+      leftHistories: { valuesOf: async () => [] },
       askToPurge: (lsn: number) => (this.wantedLsn = lsn),
       watchLeadership: (watcher: () => void) => {
         this.#onLeadership = watcher;

@@ -516,6 +516,7 @@ export interface Sealing {
 }
 
 export interface MissingSegment {
+  /** 0 for corrupt batches that are not sealed, which only GiveUpSegments reports. */
   readonly id: number;
   readonly stream: string;
   readonly fromSeq: number;

@@ -1,0 +1,54 @@
+/** Looks up index entries in the histories from which the cluster has forked, where another copy may still be writing. */
+import { asLsn, type PartitionId } from '../../../lib/base/ids.js';
+import { readIndexValue, unlessUnusable, type Manifest, type PartitionArchive } from '../../snapshot/index.js';
+import type { RepositoryAccess } from './repository-access.js';
+
+/** The maximum number of confirmed manifests that are tried until one can be read. */
+const manifestsMax = 8;
+
+export class LeftHistories {
+  readonly #partitionId: PartitionId;
+  readonly #repository: RepositoryAccess | undefined;
+  /** The manifest that was last read in each prefix, because lookups come by the thousand. */
+  readonly #known = new Map<string, { readonly name: string; readonly manifest: Pick<Manifest, 'chunks'> }>();
+
+  constructor(partitionId: PartitionId, repository: RepositoryAccess | undefined) {
+    this.#partitionId = partitionId;
+    this.#repository = repository;
+  }
+
+  /**
+   * Returns the key's value in the newest snapshot of each history that has one.
+   * @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_MISMATCH, ...
+   */
+  async valuesOf(key: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]> {
+    const repository = this.#repository;
+    if (repository?.pin === undefined || repository.pin.histories.length < 2) return [];
+    // The absence of a value proves nothing in another repository.
+    await repository.archive(this.#partitionId).requireSameRepository({ signal });
+    const values: Uint8Array[] = [];
+    for (const archive of repository.inherited(this.#partitionId)) {
+      for (const { name } of (await archive.candidates(asLsn(0), { signal })).slice(0, manifestsMax)) {
+        const found = await this.#lookUp(archive, name, key, signal).catch(unlessUnusable);
+        if (found?.value !== undefined) values.push(found.value);
+        if (found !== undefined) break;
+      }
+    }
+    return values;
+  }
+
+  async #lookUp(
+    archive: PartitionArchive,
+    name: string,
+    key: Uint8Array,
+    signal: AbortSignal,
+  ): Promise<{ readonly value: Uint8Array | undefined }> {
+    let known = this.#known.get(archive.clusterId);
+    if (known?.name !== name) {
+      const { chunks } = await archive.readConfirmed(name, { signal });
+      known = { name, manifest: { chunks } };
+      this.#known.set(archive.clusterId, known);
+    }
+    return { value: await readIndexValue(archive, known.manifest, key, signal) };
+  }
+}

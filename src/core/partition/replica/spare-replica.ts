@@ -1,0 +1,98 @@
+/**
+ * The leader decides whether its group can spare a replica. A rebuild takes that replica out, so the others must be a quorum
+ * without it. The leader's view of a quiesced group may be old, so for a proof it has them store an empty entry.
+ *
+ * ```
+ * spare   u8 version = 1 | u8 8 | u64 replica | u64 intact replica, 0: none yet
+ * answer  u8 version = 1 | u8 count | u64 replica ...
+ * ```
+ *
+ * The request shares a call with those of install/peer-messages.ts. An older release refuses it.
+ */
+import { LogboomError } from '../../../lib/base/errors.js';
+import { LayoutReader, LayoutWriter } from '../../../lib/base/fixed-layout.js';
+import { asReplicaId, noReplica, type ReplicaId } from '../../../lib/base/ids.js';
+import { sleep } from '../../../lib/base/ports/clock.js';
+import type { StateMachine } from '../../../lib/base/state-machine.js';
+import { isQuorum } from '../../raft/index.js';
+import { notLeader } from '../common/errors.js';
+import { otherVoters, unfitnessOf } from '../consensus/successors.js';
+import type { ReplicaComponents } from './replica-components.js';
+
+const version = 1;
+const spareKind = 8;
+const probeMs = 3000;
+const pollMs = 20;
+const askLimits = { timeoutMs: 2 * probeMs, answerBytesMax: 2 ** 16 };
+
+export const isSpareRequest = (bytes: Uint8Array): boolean => bytes[1] === spareKind;
+
+/**
+ * Returns the voters that would go on without this replica, and asks the leader if that is another one.
+ *
+ * @param intact a replica that must be among them. Only with one, the voters must prove that they run
+ * @throws LogboomError QUORUM_WOULD_BE_LOST, NOT_LEADER, ...
+ */
+export async function votersWithoutSelf<Result, Machine extends StateMachine<Result>>(
+  components: ReplicaComponents<Result, Machine>,
+  intact: ReplicaId,
+  signal: AbortSignal,
+): Promise<ReplicaId[]> {
+  const { parts, partitionId, replicaId, group } = components;
+  const { leader } = group.leadership;
+  if (leader === replicaId || leader === noReplica) return votersWithout(components, replicaId, intact, signal);
+  const request = new LayoutWriter(version, 18).uint8(spareKind).uint64(replicaId).uint64(intact).finish();
+  const answer = await parts.host.ask(partitionId, leader, request, { ...askLimits, signal });
+  const reader = new LayoutReader('list of voters', answer, version);
+  const voters = Array.from({ length: reader.uint8() }, () => asReplicaId(reader.uint64()));
+  reader.end();
+  return voters;
+}
+
+/** @throws LogboomError as {@link votersWithoutSelf} does */
+export async function answerSpareRequest<Result, Machine extends StateMachine<Result>>(
+  components: ReplicaComponents<Result, Machine>,
+  request: Uint8Array,
+  signal: AbortSignal,
+): Promise<Uint8Array> {
+  const reader = new LayoutReader('request to spare a replica', request, version);
+  reader.uint8();
+  const [spared, intact] = [reader.uint64() as ReplicaId, reader.uint64() as ReplicaId];
+  reader.end();
+  const voters = await votersWithout(components, spared, intact, signal);
+  const writer = new LayoutWriter(version, 2 + 8 * voters.length).uint8(voters.length);
+  for (const voter of voters) writer.uint64(voter);
+  return writer.finish();
+}
+
+async function votersWithout<Result, Machine extends StateMachine<Result>>(
+  { parts, partitionId, group, proposals, watermarks }: ReplicaComponents<Result, Machine>,
+  spared: ReplicaId,
+  intact: ReplicaId,
+  signal: AbortSignal,
+): Promise<ReplicaId[]> {
+  /** Returns the fit voters that have stored the LSN; undefined if they do not suffice. */
+  const having = (lsn: number): ReplicaId[] | undefined => {
+    const status = group.raftStatus;
+    if (status.role !== 'leader') throw notLeader(partitionId, status.leader);
+    const has = (id: ReplicaId): boolean =>
+      status.progress.some(({ replica, match }) => replica === id && match >= lsn);
+    const followers = otherVoters(status).filter((id) => unfitnessOf(status, id) === undefined && has(id));
+    const able = [...followers, ...(watermarks.durable >= lsn ? [status.id] : [])].filter((id) => id !== spared);
+    const hasIntact = intact === noReplica || able.includes(intact);
+    return hasIntact && isQuorum(status.confState, (id) => able.includes(id)) ? able : undefined;
+  };
+  let able = having(0);
+  if (able !== undefined && intact !== noReplica) {
+    const { clock } = parts.environment;
+    const { lsn } = proposals.proposeOwn(new Uint8Array(0));
+    const untilMs = clock.monotonicMs() + probeMs;
+    do {
+      await sleep(clock, pollMs, signal);
+      signal.throwIfAborted();
+      able = having(lsn);
+    } while (able === undefined && clock.monotonicMs() < untilMs);
+  }
+  if (able !== undefined) return able;
+  throw new LogboomError('QUORUM_WOULD_BE_LOST', `partition ${partitionId} cannot do without replica ${spared} now`);
+}

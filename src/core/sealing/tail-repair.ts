@@ -1,0 +1,172 @@
+/**
+ * Gets a stream past corrupt batches in its tail, at the operator's request, where no other replica can. The tail is sealed up to
+ * the last of them, after which the store deletes them. A batch with a copy goes into a segment as usual. Any other can only be given
+ * up, and is then sealed as a lost segment that never had a file.
+ */
+import { isLogboomError } from '../../lib/base/errors.js';
+import { topicOfStream } from '../../lib/base/shards.js';
+import type { StateReader } from '../../lib/base/state-machine.js';
+import { membersOf } from '../raft/index.js';
+import { readTailBatches, requireStreamById, scanStoredBatches } from '../streams/index.js';
+import type { BatchEntry, SealedSegment } from '../streams/index.js';
+import { BatchCopies } from './batch-copies.js';
+import { tailOf } from './seal-choice.js';
+import { beginSegment, buildSegment, commitSegment, copyToQuorum, type SealIntent } from './seal.js';
+import { describeRange, loadSegmentRange } from './segment-loader.js';
+import type { ExaminedSegment, GiveUpRequest, ReplicaSealingParts } from './types.js';
+
+/** Consecutive corrupt batches with the same outcome. */
+interface Run extends Omit<ExaminedSegment, 'segment'> {
+  readonly batches: BatchEntry[];
+}
+
+const scanBatches = 1024;
+const readBytesMax = 2 ** 20;
+
+export class TailRepair {
+  /** The segments that are being written, which the sealer must not abort. */
+  readonly intents = new Set<SealIntent>();
+  readonly #parts: ReplicaSealingParts;
+
+  constructor(parts: ReplicaSealingParts) {
+    this.#parts = parts;
+  }
+
+  /** Reads all tails, and returns their corrupt ranges as segments of id 0. @throws LogboomError; the signal's reason */
+  async run({ dryRun, force }: GiveUpRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
+    const { replica, environment, releaseNow } = this.#parts;
+    const copies = new BatchCopies(replica, signal);
+    const examined: ExaminedSegment[] = [];
+    for (const { id: streamId, name } of [...replica.machine.streams()]) {
+      // Segments are sealed in order, so a run that stays holds up the later ones.
+      let isHeldUp = false;
+      for (const { batches, ...found } of await this.#examine(streamId, copies, signal)) {
+        const segment = withoutFile(streamId, batches);
+        let { outcome, problem } = found;
+        if (force && outcome === 'in-doubt') outcome = 'given-up';
+        if (isHeldUp && outcome === 'recovered') problem = 'its copy is used once the earlier batches are given up';
+        if (isHeldUp && !dryRun) outcome = 'in-doubt';
+        examined.push({ segment, outcome, problem });
+        isHeldUp ||= outcome === 'in-doubt' || (outcome === 'given-up' && dryRun);
+        if (isHeldUp) continue;
+        const { fromSeq, toSeq } = segment;
+        if (outcome === 'recovered') await this.#sealBelow(streamId, toSeq, copies.readerWith(batches), signal);
+        else await this.#giveUp(segment, signal);
+        const facts = { partition: replica.partitionId, stream: name, fromSeq, toSeq, outcome };
+        environment.logger.warn('corrupt batches were recovered or given up', facts);
+      }
+    }
+    await releaseNow();
+    return examined;
+  }
+
+  #tailSeq(streamId: number): number {
+    const { machine } = this.#parts.replica;
+    const stream = machine.streamById(streamId);
+    return (stream && tailOf(stream, machine.segments.of(streamId).at(-1))?.fromSeq) ?? Infinity;
+  }
+
+  async #examine(streamId: number, copies: BatchCopies, signal: AbortSignal): Promise<Run[]> {
+    const { machine, reader } = this.#parts.replica;
+    const endSeq = machine.streamById(streamId)?.nextSeq ?? 0;
+    const runs: Run[] = [];
+    for (let seq = this.#tailSeq(streamId); seq < endSeq;) {
+      const batches = await scanStoredBatches(reader, streamId, seq, endSeq, scanBatches);
+      seq = batches.at(-1)?.endSeq ?? endSeq;
+      for (const batch of await corruptAmong(reader, streamId, batches, signal)) {
+        const verdict = await this.#verdictOn(batch, copies, signal);
+        const run = runs.at(-1);
+        if (run?.outcome === verdict.outcome && run.batches.at(-1)?.endSeq === batch.firstSeq) run.batches.push(batch);
+        else runs.push({ ...verdict, batches: [batch] });
+      }
+    }
+    return runs;
+  }
+
+  async #verdictOn(batch: BatchEntry, copies: BatchCopies, signal: AbortSignal): Promise<Omit<Run, 'batches'>> {
+    try {
+      if ((await copies.find(batch)) !== undefined) return { outcome: 'recovered', problem: '' };
+    } catch (error) {
+      signal.throwIfAborted();
+      if (!isLogboomError(error)) throw error;
+      return { outcome: 'in-doubt', problem: error.message };
+    }
+    return membersOf(this.#parts.replica.confState).length > 1
+      ? { outcome: 'in-doubt', problem: 'another replica may have them: make that one the leader, and read them' }
+      : { outcome: 'given-up', problem: 'they are corrupt, and neither the log nor a snapshot has them' };
+  }
+
+  async #giveUp(lost: SealedSegment, signal: AbortSignal): Promise<void> {
+    const { streamId, fromSeq, toSeq } = lost;
+    await this.#sealBelow(streamId, fromSeq, this.#parts.replica.reader, signal);
+    if (this.#tailSeq(streamId) >= toSeq) return;
+    const { erasures } = requireStreamById(this.#parts.replica.machine, streamId);
+    await this.#seal(streamId, erasures.lastLsn, (id) => Promise.resolve({ ...lost, id }));
+  }
+
+  async #sealBelow(streamId: number, toSeq: number, reader: StateReader, signal: AbortSignal): Promise<void> {
+    const parts = this.#parts;
+    const { replica, environment, options, builds } = parts;
+    for (let fromSeq = this.#tailSeq(streamId); fromSeq < toSeq; fromSeq = this.#tailSeq(streamId)) {
+      const { name, config, erasures } = requireStreamById(replica.machine, streamId);
+      const blockBytes = config.indexDisabled === true ? undefined : options.blockBytes;
+      const sizes = { weightMax: options.segmentBytes, batchesMax: options.segmentBatches, spanMsMax: Infinity };
+      const bounds = { streamId, fromSeq, toSeq, ...sizes, marks: erasures.marks };
+      try {
+        await builds.run(async () => {
+          const draft = replica.segments.codec.draft({ topic: topicOfStream(name), blockBytes });
+          const { facts } = await loadSegmentRange({ replica: { reader }, environment }, bounds, draft, signal);
+          await this.#seal(streamId, erasures.lastLsn, async (id) => {
+            const segment = await buildSegment(parts, id, { draft, facts }, signal);
+            await copyToQuorum(parts, segment, signal);
+            return segment;
+          });
+        });
+      } catch (error) {
+        // The sealer or retention may have been quicker.
+        if (!isLogboomError(error) || this.#tailSeq(streamId) === fromSeq) throw error;
+      }
+    }
+  }
+
+  async #seal(streamId: number, erasedLsn: number, make: (id: number) => Promise<SealedSegment>): Promise<void> {
+    const intent: SealIntent = { id: undefined, afterLsn: this.#parts.replica.lsns.applied };
+    this.intents.add(intent);
+    try {
+      intent.id = await beginSegment(this.#parts, streamId, erasedLsn);
+      await commitSegment(this.#parts, await make(intent.id));
+    } finally {
+      this.intents.delete(intent);
+    }
+  }
+}
+
+/** Halves the batches until they can be read together, or one is left. */
+async function corruptAmong(
+  reader: StateReader,
+  streamId: number,
+  batches: readonly BatchEntry[],
+  signal: AbortSignal,
+): Promise<BatchEntry[]> {
+  signal.throwIfAborted();
+  if (batches.length === 1 || batches.reduce((sum, { storedBytes }) => sum + storedBytes, 0) <= readBytesMax) {
+    try {
+      await readTailBatches(reader, streamId, batches);
+      return [];
+    } catch (error) {
+      if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
+      if (batches.length <= 1) return [...batches];
+    }
+  }
+  const middle = batches.length >>> 1;
+  const earlier = await corruptAmong(reader, streamId, batches.slice(0, middle), signal);
+  return [...earlier, ...(await corruptAmong(reader, streamId, batches.slice(middle), signal))];
+}
+
+function withoutFile(streamId: number, batches: readonly BatchEntry[]): SealedSegment {
+  const appendTimeMsMax = batches.reduce((max, { appendTimeMs }) => Math.max(max, appendTimeMs), 0);
+  const [first, last] = [batches[0] as BatchEntry, batches.at(-1) as BatchEntry];
+  const facts = describeRange({ streamId, first, last, batchCount: batches.length, appendTimeMsMax });
+  const noFile = { sha256: '0'.repeat(64), fileBytes: 0, search: undefined, isLost: true } as const;
+  return { ...facts, ...noFile, id: 0, sealLsn: 0, generation: 0 };
+}

@@ -1,0 +1,100 @@
+/**
+ * An erasure on another copy of the cluster rewrites segments, and deletes their old objects without a grace period. This copy may
+ * have been stopped, and have had no other. After its fork, its leader therefore replaces each lost segment with the rewritten one
+ * from the history that it has left. So an erasure there costs it the erased records and no others.
+ */
+import { InvariantViolation } from '../../lib/base/assert.js';
+import { LogboomError } from '../../lib/base/errors.js';
+import { asLsn } from '../../lib/base/ids.js';
+import { sleep } from '../../lib/base/ports/clock.js';
+import { decodeSegmentValue, segmentKey, type SealedSegment } from '../streams/index.js';
+import type { OldBatches, Rewriter } from './rewriter.js';
+import type { ReplicaSealingParts } from './types.js';
+
+const retryIntervals = 30;
+
+export class Takeover {
+  readonly #parts: ReplicaSealingParts;
+  readonly #rewriter: Rewriter;
+  /** The lost segments that no other history has. */
+  readonly #hopeless = new WeakSet<SealedSegment>();
+  /** An LSN at which the last takeover was sealed; 0 if there was none. */
+  #sealLsn = asLsn(0);
+  #retryAtMs = 0;
+
+  constructor(parts: ReplicaSealingParts, rewriter: Rewriter) {
+    this.#parts = parts;
+    this.#rewriter = rewriter;
+  }
+
+  /** Calls must not overlap. @throws LogboomError while the replica cannot be read */
+  async round(signal: AbortSignal): Promise<void> {
+    const { replica, environment, options } = this.#parts;
+    const { remote, files } = replica.segments;
+    // Until the next snapshot, a restore would take these segments for lost.
+    if (!remote.holds({ sealLsn: this.#sealLsn })) replica.askToPurge(this.#sealLsn);
+    if (environment.clock.monotonicMs() < this.#retryAtMs) return;
+    for (const id of [...remote.lost.keys()]) {
+      const segment = replica.machine.segments.byId(id);
+      if (segment === undefined || files.has(segment) || this.#hopeless.has(segment)) continue;
+      try {
+        if (!(await this.takeOver(segment, signal))) this.#hopeless.add(segment);
+      } catch (error) {
+        if (error instanceof InvariantViolation) throw error;
+        if (signal.aborted) return;
+        this.#retryAtMs = environment.clock.monotonicMs() + retryIntervals * options.intervalMs;
+        const facts = { partition: replica.partitionId, segment: id, error };
+        environment.logger.warn('a lost segment cannot be taken from the history before the fork yet', facts);
+      }
+    }
+  }
+
+  /** Returns false if no other history has the segment's records. @throws LogboomError if that is not known; DiskError */
+  async takeOver(lost: SealedSegment, signal: AbortSignal): Promise<boolean> {
+    const { replica, environment, options } = this.#parts;
+    const isGone = (): boolean => replica.machine.segments.byId(lost.id) === undefined;
+    const values = await replica.leftHistories.valuesOf(segmentKey(lost.streamId, lost.toSeq), signal);
+    const rewritten = values.map(decodeSegmentValue).find((other) => isRewriteOf(lost, other));
+    if (rewritten === undefined) return false;
+    if (isGone()) return true;
+    while (await this.#rewriter.waitsForSnapshot()) {
+      await sleep(environment.clock, options.intervalMs, signal);
+      signal.throwIfAborted();
+      if (!replica.isLeader) throw new LogboomError('LEADERSHIP_LOST', 'this replica no longer leads');
+    }
+    try {
+      await this.#rewriter.replace(lost, await this.#fetch(rewritten, signal), signal);
+    } catch (error) {
+      // The round and an operator's request may have begun with the same segment.
+      if (error instanceof InvariantViolation || !isGone()) throw error;
+      return true;
+    }
+    this.#sealLsn = replica.lsns.applied;
+    const facts = { partition: replica.partitionId, segment: lost.id, fromSeq: lost.fromSeq, toSeq: lost.toSeq };
+    environment.logger.warn('a lost segment was replaced by one in which another copy has erased records', facts);
+    return true;
+  }
+
+  /** The file stays in memory, because its id is an LSN of another log, and may be that of one of this replica's files. */
+  async #fetch(rewritten: SealedSegment, signal: AbortSignal): Promise<OldBatches> {
+    const { segments } = this.#parts.replica;
+    const bytes = await segments.fromRepository(rewritten, signal);
+    const file = { path: `${rewritten.id}-${rewritten.sha256}`, size: bytes.length, ranges: [{ offset: 0, bytes }] };
+    return {
+      isRemote: () => false,
+      table: () => segments.codec.table(file, signal),
+      payloads: (_, wanted) => segments.codec.payloads(file, wanted, signal),
+    };
+  }
+}
+
+/** After they have parted, two copies may give the same seqs to other records, but not also the same LSN, sizes and times. */
+const isRewriteOf = (lost: SealedSegment, other: SealedSegment): boolean =>
+  !other.isLost &&
+  other.generation > 0 &&
+  other.fromSeq === lost.fromSeq &&
+  other.batchCount === lost.batchCount &&
+  other.bytesThrough === lost.bytesThrough &&
+  other.firstAppendTimeMs === lost.firstAppendTimeMs &&
+  other.last.lsn === lost.last.lsn &&
+  other.last.appendTimeMs === lost.last.appendTimeMs;
