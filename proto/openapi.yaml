@@ -1384,6 +1384,7 @@ components:
         blocks_counted: { type: integer, format: int64 }
         blocks_scanned: { type: integer, format: int64 }
         records_scanned: { type: integer, format: int64 }
+        blocks_unfiltered: { type: integer, format: int64 }
         records_unindexed: { type: integer, format: int64 }
         bytes_scanned: { type: integer, format: int64 }
         records_done: { type: integer, format: int64 }

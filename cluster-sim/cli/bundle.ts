@@ -59,9 +59,8 @@ const sourceUrls: Plugin = {
   },
 };
 
-function patchPlugin(mutant: SourceMutant): Plugin {
-  const marker = { file: 'cluster-sim/mutants/patched-mutant.ts', find: '= undefined;', replace: `= '${mutant}';` };
-  const texts = applyPatches(mutant, [...sourceMutants[mutant].patches, marker]);
+function patchPlugin(mutant: string, patches: readonly Patch[]): Plugin {
+  const texts = applyPatches(mutant, patches);
   return {
     name: mutant,
     setup(bundler) {
@@ -79,7 +78,18 @@ function patchPlugin(mutant: SourceMutant): Plugin {
  *
  * @param entry relative to the project's root
  */
-export async function bundle(entry: string, mutant?: SourceMutant): Promise<string> {
+export function bundle(entry: string, mutant?: SourceMutant): Promise<string> {
+  if (mutant === undefined) return bundlePatched(entry, undefined, []);
+  const marker = { file: 'cluster-sim/mutants/patched-mutant.ts', find: '= undefined;', replace: `= '${mutant}';` };
+  return bundlePatched(entry, mutant, [...sourceMutants[mutant].patches, marker]);
+}
+
+/** Like `bundle`, also for a mutant that the simulator does not know. */
+export async function bundlePatched(
+  entry: string,
+  mutant: string | undefined,
+  patches: readonly Patch[],
+): Promise<string> {
   const name = path.basename(entry, '.ts');
   const { outputFiles } = await build({
     entryPoints: [entry],
@@ -93,7 +103,7 @@ export async function bundle(entry: string, mutant?: SourceMutant): Promise<stri
     sourcesContent: false,
     // The global `Buffer` is a getter, which optimized code does not look through.
     inject: ['scripts/buffer-shim.mjs'],
-    plugins: mutant === undefined ? [sourceUrls] : [patchPlugin(mutant), sourceUrls],
+    plugins: mutant === undefined ? [sourceUrls] : [patchPlugin(mutant, patches), sourceUrls],
     outfile: path.join(cache, `${name}.mjs`),
     write: false,
     logLevel: 'silent',

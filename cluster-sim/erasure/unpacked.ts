@@ -23,6 +23,12 @@ export function* unpacked(bytes: Uint8Array): Generator<Buffer> {
   yield buffer.subarray(searched);
 }
 
+/** Whether the bytes give the text away. A segment's list of words has a word in lower case, with zeros for its digits. */
+export function hasTrace(bytes: Uint8Array, text: string): boolean {
+  const listed = /^[a-z\d]+$/i.test(text) ? `\n${text.toLowerCase().replaceAll(/\d/g, '0')}\n` : text;
+  return [...unpacked(bytes)].some((content) => content.includes(text) || content.includes(listed));
+}
+
 /** RFC 8878, section 3.1.1. */
 function endOfFrame(bytes: Buffer, start: number): number {
   const descriptor = bytes[start + 4] ?? 0;

@@ -1,6 +1,7 @@
 import { pathToFileURL } from 'node:url';
-import { bundle } from '../../cluster-sim/cli/bundle.js';
+import { bundle, bundlePatched } from '../../cluster-sim/cli/bundle.js';
 import type { runPlan } from '../../cluster-sim/cli/run-seed.js';
+import type { Patch } from '../../cluster-sim/mutants/patches.js';
 import type { SourceMutant } from '../../cluster-sim/mutants/source-mutants.js';
 
 /**
@@ -10,6 +11,11 @@ import type { SourceMutant } from '../../cluster-sim/mutants/source-mutants.js';
  */
 export async function importMutated<Module>(entry: string, mutant: SourceMutant): Promise<Module> {
   return (await import(pathToFileURL(await bundle(entry, mutant)).href)) as Module;
+}
+
+/** Like `importMutated`, for a bug that only a test knows. */
+export async function importPatched<Module>(entry: string, patch: Patch): Promise<Module> {
+  return (await import(pathToFileURL(await bundlePatched(entry, 'patched', [patch])).href)) as Module;
 }
 
 export async function mutatedRunPlan(mutant: SourceMutant): Promise<typeof runPlan> {

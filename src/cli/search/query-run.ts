@@ -42,6 +42,7 @@ const summed = [
   'blocksSkipped',
   'blocksCounted',
   'blocksScanned',
+  'blocksUnfiltered',
   'recordsScanned',
   'recordsUnindexed',
   'bytesScanned',
@@ -155,6 +156,7 @@ export class QueryCommandRun {
     const lines = [
       `shards   ${count('shards')}`,
       `blocks   ${count('blocksSkipped')} skipped, ${count('blocksCounted')} counted, ${count('blocksScanned')} scanned`,
+      ...unfilteredLines(work.blocksUnfiltered),
       `records  ${count('recordsScanned')} scanned, ${count('recordsUnindexed')} of them without an index`,
       `bytes    ${formatBytes(work.bytesScanned)} scanned`,
       ...remoteLines(work),
@@ -185,6 +187,14 @@ export class QueryCommandRun {
     const { io, messagePalette } = this.context;
     this.context.note(`${io.stderr.isTTY === true ? '\r\u001b[K' : ''}${messagePalette.yellow(text)}`);
   }
+}
+
+function unfilteredLines(blocks: number): string[] {
+  if (blocks === 0) return [];
+  return [
+    `index    a line filter could use no index in ${formatCount(blocks)} of the scanned blocks. It needs three letters in a row`,
+    '         or 16 bytes, before any stage that rewrites the line. Segments of release 0.3.0 need 16 bytes.',
+  ];
 }
 
 /** Returns the lines of `--explain` on repository reads, or none if all records were on the disks. */

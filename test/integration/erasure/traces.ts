@@ -1,17 +1,16 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs';
 import path from 'node:path';
-import { unpacked } from '../../../cluster-sim/erasure/unpacked.js';
+import { hasTrace } from '../../../cluster-sim/erasure/unpacked.js';
 import { eventually } from '../../support/patience.js';
 
 /** The files that have the text, however it is compressed. A file that vanishes meanwhile may have been renamed, so the search begins again. */
 export function filesWith(text: string, directories: readonly string[]): Promise<string[]> {
-  const has = (bytes: Buffer): boolean => [...unpacked(bytes)].some((content) => content.includes(text));
   return eventually(() =>
     directories
       .filter(existsSync)
       .flatMap((directory) => readdirSync(directory, { recursive: true, withFileTypes: true }))
       .filter((entry) => entry.isFile())
       .map(({ parentPath, name }) => path.join(parentPath, name))
-      .filter((file) => has(readFileSync(file))),
+      .filter((file) => hasTrace(readFileSync(file), text)),
   );
 }

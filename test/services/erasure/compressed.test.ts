@@ -21,7 +21,9 @@ test('a secret that only decompression reveals is in no file of the node or its 
   onTestFinished(() => client.close());
   const secret = 'correct horse battery staple';
   // A compressor takes the secret's words from the other lines.
-  const batch = Array.from({ length: 50 }, (_, at) => (at === 30 ? secret : `battery staple ${at} correct horse`));
+  const batch = Array.from({ length: 50 }, (_, at) =>
+    at === 30 ? `${secret} Tr0ub4dor` : `battery staple ${at} correct horse`,
+  );
   await client.topics.create('web');
   for (let count = 0; count < 5; count++) await client.append('web', batch);
   await eventually(async () => {
@@ -31,6 +33,8 @@ test('a secret that only decompression reveals is in no file of the node or its 
       expect(files).toContainEqual(expect.stringMatching(pattern));
     const segment = files.find((file) => file.endsWith('.seg'))!;
     expect((await readFile(path.join(root, segment))).includes(secret)).toBe(false);
+    // Only a list of words has this spelling.
+    expect(await filesWith(root, 'tr0ub0dor')).toContain(segment);
   });
 
   const { id } = await client.erasures.erase(`{topic="web"} |= "${secret}"`);
@@ -38,7 +42,7 @@ test('a secret that only decompression reveals is in no file of the node or its 
     callsOf(() => node.api),
     id,
   );
-  expect(await filesWith(root, secret)).toEqual([]);
+  for (const text of [secret, 'Tr0ub4dor']) expect(await filesWith(root, text)).toEqual([]);
   const lines: string[] = [];
   for await (const { text } of client.read('web')) lines.push(text);
   expect(lines).toEqual(Array.from({ length: 5 }, () => batch.with(30, '')).flat());

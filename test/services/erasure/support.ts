@@ -1,7 +1,7 @@
 import { readdir, readFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect } from 'vitest';
-import { unpacked } from '../../../cluster-sim/erasure/unpacked.js';
+import { hasTrace } from '../../../cluster-sim/erasure/unpacked.js';
 import type { Erasure } from '../../../src/lib/proto/generated/logboom/v1/erasures.js';
 import { eventually } from '../../support/patience.js';
 import type { Call } from '../groups/support.js';
@@ -18,7 +18,7 @@ export async function filesWith(directory: string, text: string): Promise<string
   const found: string[] = [];
   for (const name of await readdir(directory, { recursive: true })) {
     const bytes = await readFile(path.join(directory, name)).catch(() => undefined);
-    if (bytes !== undefined && [...unpacked(bytes)].some((content) => content.includes(text))) found.push(name);
+    if (bytes !== undefined && hasTrace(bytes, text)) found.push(name);
   }
   return found;
 }

@@ -3,7 +3,7 @@
  * query's own pipeline. So results are unchanged, and any query works.
  */
 import { isErasureMode } from '../common/erasure-mode.js';
-import type { SeqRange } from '../common/records.js';
+import type { RequiredValue, SeqRange } from '../common/records.js';
 import type { Stage } from '../common/syntax.js';
 import { escapeByte, withoutSequences } from '../pipeline/decolorize.js';
 import { effectsOf, theLine } from '../pipeline/effects.js';
@@ -33,6 +33,7 @@ import {
 } from './names.js';
 import { fieldsOf, namesAfterParser } from './parser-names.js';
 import type { SegmentPeriod } from './period.js';
+import { narrowToValue } from './value-test.js';
 
 type LineFilter = Stage & { readonly type: 'line-filter' };
 
@@ -103,13 +104,14 @@ export class ColumnPipeline {
   }
 
   /** Applies the line filters, and then decides the unsure rows that remain by columns which are made from their bytes. */
-  filterLines(rows: BlockRows): void {
+  filterLines(rows: BlockRows, values: readonly RequiredValue[]): void {
     if (rows.runs.length === 0) return;
     for (const test of this.#lineTests) test.prepare(rows);
     for (const test of this.#lineTests) {
       test.apply(rows);
       dropEmptyRuns(rows);
     }
+    for (const value of values) narrowToValue(rows, value);
     rows.readLines();
     const open = rows.runs.filter((run) => rows.hasUnsureIn(run));
     for (const run of open) rows.change(run, unsure, passed);

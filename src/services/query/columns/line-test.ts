@@ -82,7 +82,7 @@ export class BlockLineFilter {
  * Returns a function that tests whether a literal may begin in a range of the bytes. Ranges must be tested in ascending
  * order.
  */
-function rangeFinder(finder: LiteralFinder, bytes: Buffer): (start: number, end: number) => boolean {
+export function rangeFinder(finder: LiteralFinder, bytes: Buffer): (start: number, end: number) => boolean {
   if (!finder.open(bytes)) return () => true;
   let place = -1;
   return (start, end) => {

@@ -105,30 +105,51 @@ export interface Literal {
    * `name=value`.
    */
   readonly reach?: 'decoded' | 'values' | 'pairs';
+  /**
+   * Texts that occur with the literal, in any case. A needle that ignores the case of letters beyond ASCII has these,
+   * since its bytes are only a part of it, and may be empty.
+   */
+  readonly phrases?: readonly string[];
+}
+
+/** A condition on the records of a block, which its index can test. One record at least must meet each leaf. */
+export type IndexCondition =
+  /** Any block meets `all` without parts. */
+  | { readonly type: 'all'; readonly parts: readonly IndexCondition[] }
+  | { readonly type: 'any'; readonly parts: readonly IndexCondition[] }
+  /** The literal is in a value, in the `name=value` of a label or an attribute, or in a decoded form of those. */
+  | { readonly type: 'text'; readonly literal: Literal }
+  /** A label or an attribute has this name and value. */
+  | { readonly type: 'stored'; readonly name: string; readonly value: string }
+  | { readonly type: 'attribute'; readonly name: string }
+  /** A label, an attribute or a field of JSON or logfmt has one of the names, and the value, which `literal` spells. */
+  | { readonly type: 'value'; readonly names: readonly string[]; readonly value: string; readonly literal: Literal }
+  /** One of those has this decimal in any spelling, or a value that is no number. */
+  | { readonly type: 'number'; readonly names: readonly string[]; readonly value: string }
+  /** `blockTraits` describes these. */
+  | { readonly type: 'trait'; readonly trait: 'oddEscapes' | 'invalidJson' };
+
+/** A record has a label or an attribute with one of the names, or its decoded value contains one of the literals. */
+export interface RequiredValue {
+  readonly names: readonly string[];
+  readonly literals: readonly Literal[];
 }
 
 /** Conditions that every record which passes a pipeline meets. These can rule a record out, but never prove a match. */
 export interface Requirements {
   /** A record must contain one literal of each group. */
   readonly literals: readonly (readonly Literal[])[];
-  /**
-   * A record must have each field as a label or as an attribute, unless OTLP's scope has it: see
-   * `QueryPipeline.mayMatch`.
-   */
-  readonly fields: readonly { readonly name: string; readonly value: string }[];
-}
-
-/** An index's knowledge of some records. Each method returns false only if that is certain. */
-export interface IndexedRecords {
-  mayMeet(requirements: Requirements): boolean;
-  mayHaveAttribute(name: string): boolean;
+  /** The values that filters require of parsed fields. */
+  readonly values: readonly RequiredValue[];
+  /** All that is required, in the terms of the index. */
+  readonly condition: IndexCondition;
+  /** The part of `condition` that stems from each line filter which is not negated. */
+  readonly needles: readonly IndexCondition[];
 }
 
 /** The selector and the stages of a log query, compiled. */
 export interface QueryPipeline {
   readonly requirements: Requirements;
-  /** Returns false only if none of the records passes. */
-  mayMatch(records: IndexedRecords): boolean;
   /**
    * Judges records by their labels alone: `none` passes, or `all` pass with their lines and labels unchanged and
    * without an error.

@@ -118,6 +118,7 @@ export const noSearchStats: SearchStats = {
   blocksSkipped: 0,
   blocksCounted: 0,
   blocksScanned: 0,
+  blocksUnfiltered: 0,
   recordsScanned: 0,
   recordsUnindexed: 0,
   bytesScanned: 0,

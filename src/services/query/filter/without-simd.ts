@@ -13,6 +13,11 @@ export interface KeyFunctions {
   readonly insert: (at: number, end: number, table: number, mask: number, out: number) => number;
 }
 
+export interface WordFunctions {
+  readonly fold: (at: number, end: number, out: number) => number;
+  readonly split: (at: number, end: number, out: number) => number;
+}
+
 export function probeWithoutSimd(memory: WasmHeap): ProbeFunctions {
   return {
     probe(from, end, fold, a, b, c, toB, toC) {
@@ -74,4 +79,36 @@ function leastOf(hashes: Int32Array): number {
   let least = hashes[0] as number;
   for (let at = 1; at < hashes.length; at += 1) least = Math.min(least, hashes[at] as number);
   return least;
+}
+
+const foldedBytes = Uint8Array.from({ length: 256 }, (_, byte) => {
+  if (byte >= 0x30 && byte <= 0x39) return 0x30;
+  return byte >= 0x80 ? byte : (byte | 0x20) >= 0x61 && (byte | 0x20) <= 0x7a ? byte | 0x20 : 0;
+});
+
+/** This `split` remembers no words. Its caller gets the same ones, only more often. */
+export function wordsWithoutSimd(memory: WasmHeap): WordFunctions {
+  return {
+    fold(from, end, start) {
+      const { heap } = memory;
+      const isDigit = (at: number): boolean => foldedBytes[heap[at] as number] === 0x30;
+      let out = start;
+      for (let at = from; at < end; at += 1) {
+        const byte = heap[at] as number;
+        heap[out++] = byte === 0x2e && isDigit(at - 1) && isDigit(at + 1) ? byte : (foldedBytes[byte] as number);
+      }
+      heap[out] = 0;
+      return out + 1;
+    },
+    split(from, end, start) {
+      const { heap } = memory;
+      let out = start;
+      for (let at = from; at < end; at += 1) {
+        const word = at;
+        while (heap[at] !== 0) at += 1;
+        if (at - word >= 3) out = heap.writeUInt32LE(word, out);
+      }
+      return out;
+    },
+  };
 }

@@ -26,7 +26,6 @@ export function compileDecolorize(input: View): CompiledStage {
       return true;
     },
     judge: () => 'some',
-    changesLine: true,
   };
 }
 

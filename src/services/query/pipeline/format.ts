@@ -120,7 +120,6 @@ export function compileLineFormat(source: string, place: StagePosition, input: V
     },
     judge: () => 'some',
     knownAfter: forgetting(new Set()),
-    changesLine: true,
   };
 }
 
@@ -174,7 +173,6 @@ export function compileLabelFormat(
     },
     judge: () => 'some',
     knownAfter: forgetting(new Set(assignments.flatMap((it) => ('from' in it ? [it.name, it.from] : [it.name])))),
-    setsLabels: true,
   };
 }
 

@@ -16,7 +16,7 @@ import type { StageFailure, StagePosition } from './stage.js';
 export const nestingMax = 200;
 export const notAnObject: StageFailure = { error: 'JSONParserErr', details: 'the line is not a JSON object' };
 /** The details become a label of series, so they say nothing that differs from line to line. */
-const invalidJson: StageFailure = { error: 'JSONParserErr', details: 'the line is not valid JSON' };
+export const invalidJson: StageFailure = { error: 'JSONParserErr', details: 'the line is not valid JSON' };
 /** Unlike other failures, this one does not fail a metric query, which uses the fields that were read. */
 export const partlyRead: StageFailure = { error: 'JSONParserErr', details: 'the line is not valid JSON to its end' };
 

@@ -1,11 +1,10 @@
 /** Implements label filters, such as `| status >= 500 and method = "GET"`. */
 import { isErasureMode } from '../common/erasure-mode.js';
-import type { Requirements } from '../common/records.js';
 import { textOfField } from '../common/searched-text.js';
 import type { Comparison, LabelFilter, QuantityFilter, Stage } from '../common/syntax.js';
 import { compileIp } from './ip.js';
 import { partlyRead } from './json.js';
-import { bothVerdicts, compileMatcher, equalitiesOf } from './matcher.js';
+import { bothVerdicts, compileMatcher } from './matcher.js';
 import { compileOrder } from './quantity-order.js';
 import type { CompiledStage, StageFailure, StageFields, Known, StagePosition, MatchVerdict, View } from './stage.js';
 import { addFailure, compilationOf, errorDetailsLabel, failureLabel, isErrorLabel, Layer } from './stage.js';
@@ -64,7 +63,6 @@ export function compileLabelFilterStage(filter: LabelFilter, place: StagePositio
     },
     judge: (known) => condition.judge(known),
     knownAfter,
-    equalities: equalitiesIn(filter),
   };
 }
 
@@ -174,9 +172,4 @@ function compileComparison(filter: QuantityFilter, place: StagePosition): Condit
     },
     canFail: true,
   };
-}
-
-function equalitiesIn(filter: LabelFilter): Requirements['fields'] {
-  if (filter.type === 'and') return [...equalitiesIn(filter.left), ...equalitiesIn(filter.right)];
-  return filter.type === 'text' ? equalitiesOf(filter) : [];
 }

@@ -1,10 +1,7 @@
 /** Compares the value of a label with a text or a regular expression. */
-import type { Requirements } from '../common/records.js';
 import type { Matcher } from '../common/syntax.js';
-import { detectedLevelLabel } from './detected-level.js';
 import { compileRegexp } from './regexp.js';
 import type { Known, StagePosition, MatchVerdict } from './stage.js';
-import { isErrorLabel } from './stage.js';
 
 /** Results are cached, because labels have few values and a lookup is much cheaper than a match. */
 const cachedValuesMax = 1024;
@@ -47,13 +44,6 @@ function wholeMatch(source: string, place: StagePosition): (value: string) => bo
     }
     return result;
   };
-}
-
-/** Returns the fields that every matching record stores, unless the name is implied. */
-export function equalitiesOf({ name, operator, value }: Matcher): Requirements['fields'] {
-  const isEquality = operator === '=' || (operator === '=~' && /^[\w -]*$/.test(value));
-  const isStored = value !== '' && name !== detectedLevelLabel && !isErrorLabel(name);
-  return isEquality && isStored ? [{ name, value }] : [];
 }
 
 export function bothVerdicts(first: MatchVerdict, second: MatchVerdict): MatchVerdict {

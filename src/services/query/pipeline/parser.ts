@@ -63,8 +63,6 @@ export function parserStage(parser: StageParser, input: View, implied: ImpliedNa
       const value = known(name);
       return maySet(name) && (value === '' || isErrorLabel(name)) ? undefined : value;
     },
-    changesLine: parser.newLine !== undefined,
-    setsLabels: true,
   };
 }
 

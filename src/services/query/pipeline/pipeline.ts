@@ -1,20 +1,12 @@
 /** Compiles the selector and the stages of a log query. */
-import type {
-  PipelineEntry,
-  IndexedRecords,
-  Labels,
-  QueryPipeline,
-  RecordView,
-  Requirements,
-} from '../common/records.js';
-import { topicLabel } from '../common/records.js';
+import type { PipelineEntry, Labels, QueryPipeline, RecordView, Requirements } from '../common/records.js';
 import type { LogQuery, Stage } from '../common/syntax.js';
 import { compileDecolorize } from './decolorize.js';
 import { detectedLevelLabel } from './detected-level.js';
 import { compileDropOrKeep } from './drop-keep.js';
 import { compileLabelFormat, compileLineFormat } from './format.js';
 import type { ImpliedNames } from './implied.js';
-import { impliedNamesOf, isDerived, scopeAttributeOf } from './implied.js';
+import { impliedNamesOf } from './implied.js';
 import { jsonExtractor, jsonParser, unpackParser } from './json.js';
 import { compileLabelFilterStage } from './label-filter.js';
 import { compileLineFilter } from './line-filter.js';
@@ -26,6 +18,7 @@ import { patternParser } from './pattern.js';
 import { StoredView, ViewEntry } from './plain-entry.js';
 import { planOf, type Plan } from './plan.js';
 import { regexpParser } from './regexp-parser.js';
+import { requirementsOf } from './requirements.js';
 import { compileSelector } from './selector.js';
 import type { Compilation, CompiledStage, Known, StagePosition, MatchVerdict, View } from './stage.js';
 import { compilationOf, errorDetailsLabel, errorLabel, isErrorLabel } from './stage.js';
@@ -50,11 +43,6 @@ const parserTypes: readonly Stage['type'][] = ['json', 'logfmt', 'regexp', 'patt
 
 class CompiledPipeline implements QueryPipeline {
   readonly requirements: Requirements;
-  /**
-   * For each required field, the alternative requirements on a record that has the field as an attribute of its OTLP
-   * scope.
-   */
-  readonly #scoped: readonly { readonly name: string; readonly requirements: Requirements }[];
   readonly #implied: ImpliedNames | undefined;
   readonly #hasParser: boolean;
   readonly #stored: StoredView;
@@ -75,32 +63,21 @@ class CompiledPipeline implements QueryPipeline {
     // Views keep the order of the query, and with it the order of errors. A filter that is entered before an earlier
     // stage reads only labels that the stage's view passes through.
     const planned = [...this.#stages];
+    const literals = new Map<Stage, CompiledStage['literals']>();
     for (const stage of stages) {
       // A stage that the plan leaves out is still compiled, which checks it.
       const compiled = compileStage(stage, { ...query, position: stage.position }, view, this.#implied);
       if (!plan.stages.includes(stage)) continue;
       planned[1 + plan.stages.indexOf(stage)] = compiled;
       this.#stages.push(compiled);
+      literals.set(stage, compiled.literals);
       view = compiled.output ?? view;
     }
     this.#deciding = planned.slice(0, 1 + plan.decidingCount);
     this.#shaping = planned.slice(1 + plan.decidingCount);
     this.#entry = new ViewEntry(view, this.#shaping.length === 0 ? undefined : this.#shape);
-    const literals = before(planned, (stage) => stage.changesLine).flatMap((stage) => stage.literals ?? []);
-    const fields = before(planned, (stage) => stage.setsLabels)
-      .flatMap(({ equalities = [] }) => equalities)
-      .filter(({ name }) => implied === undefined || !isDerived(name));
-    this.requirements = { literals, fields };
-    this.#scoped = fields.flatMap(({ name: plain, value }) => {
-      const name = implied === undefined || plain === topicLabel ? undefined : scopeAttributeOf(plain);
-      return name === undefined ? [] : [{ name, requirements: { literals, fields: [{ name, value }] } }];
-    });
-  }
-
-  mayMatch(records: IndexedRecords): boolean {
-    if (records.mayMeet(this.requirements)) return true;
-    return this.#scoped.some(
-      ({ name, requirements }) => records.mayMeet(requirements) && records.mayHaveAttribute(name),
+    this.requirements = requirementsOf(query, { selector, stages: plan.stages }, implied !== undefined, (stage) =>
+      literals.get(stage),
     );
   }
 
@@ -135,11 +112,6 @@ class CompiledPipeline implements QueryPipeline {
     for (const stage of this.#shaping) stage.enter();
     this.#isShaped = true;
   };
-}
-
-function before(stages: CompiledStage[], isEnd: (stage: CompiledStage) => boolean | undefined): CompiledStage[] {
-  const end = stages.findIndex(isEnd);
-  return end < 0 ? stages : stages.slice(0, end);
 }
 
 function compileStage(

@@ -2,8 +2,10 @@
 import type { Literal } from '../common/records.js';
 import type { RegexpNode } from '../../../lib/parsers/regexp-tree.js';
 import { ignoresCase, operatorOf } from '../../../lib/parsers/regexp-tree.js';
+import { unfoldedLetters } from '../filter/words.js';
 
 const alternativesMax = 32;
+const textsMax = 64;
 const classSizeMax = 4;
 const groupsMax = 4;
 /** This limit prevents a stack overflow. Deeper nodes are assumed to match any text. */
@@ -45,6 +47,26 @@ export function literalsOfRegexp(tree: RegexpNode): RegexpLiterals {
   return { required, equivalent: isEquivalent ? words?.map(literalOfWord) : undefined };
 }
 
+/** Returns a short list that has every text which the expression matches as a whole, or undefined if there is none. */
+export function textsOfRegexp(node: RegexpNode, depth = 0): readonly string[] | undefined {
+  if (depth > depthMax) return undefined;
+  const operator = operatorOf(node);
+  if (operator === 'literal')
+    return ignoresCase(node) || node.runes.length > wordLengthMax ? undefined : [textOf(Array.from(node.runes))];
+  if (operator === 'class') return wordsOfClass(node.runes, textsMax)?.map(({ text }) => text);
+  if (operator === 'empty' || operator === 'text-start' || operator === 'text-end') return [''];
+  const isChoice = operator === 'alternatives' || operator === 'optional';
+  if (!isChoice && operator !== 'sequence' && operator !== 'capture') return undefined;
+  let texts = operator === 'alternatives' ? [] : [''];
+  for (const sub of node.subs) {
+    const own = textsOfRegexp(sub, depth + 1);
+    if (own === undefined) return undefined;
+    texts = isChoice ? [...texts, ...own] : texts.flatMap((first) => own.map((second) => first + second));
+    if (texts.length > textsMax) return undefined;
+  }
+  return texts;
+}
+
 /** A match may begin and end anywhere, so `.*a.*` is found wherever `a` is. */
 function withoutOptionalEnds(tree: RegexpNode): readonly RegexpNode[] {
   let node = tree;
@@ -66,7 +88,7 @@ function factsOf(node: RegexpNode, depth: number): Facts {
       return node.runes.length > wordLengthMax ? { groups: [words] } : oneOf(words);
     }
     case 'class':
-      return oneOf(wordsOfClass(node.runes));
+      return oneOf(wordsOfClass(node.runes, classSizeMax));
     case 'line-start':
     case 'line-end':
     case 'text-start':
@@ -100,11 +122,11 @@ function textOf(runes: readonly number[]): string {
   return String.fromCodePoint(...runes.map((rune) => (rune >= 0xd800 && rune <= 0xdfff ? 0xfffd : rune)));
 }
 
-function wordsOfClass(ranges: ArrayLike<number>): Word[] | undefined {
+function wordsOfClass(ranges: ArrayLike<number>, sizeMax: number): Word[] | undefined {
   const words: Word[] = [];
   for (let at = 0; at < ranges.length; at += 2) {
     for (let rune = ranges[at] as number; rune <= (ranges[at + 1] as number); rune += 1)
-      if (words.push({ ...emptyWord, text: textOf([rune]) }) > classSizeMax) return undefined;
+      if (words.push({ ...emptyWord, text: textOf([rune]) }) > sizeMax) return undefined;
   }
   return words;
 }
@@ -152,7 +174,10 @@ function factsOfAlternatives(branches: readonly Facts[]): Facts {
  */
 function ranked(groups: Facts['groups']): (readonly Word[])[] {
   return groups
-    .map((group) => ({ group, length: Math.min(...group.map((word) => Buffer.byteLength(searchablePart(word)))) }))
+    .map((group) => ({
+      group,
+      length: Math.min(...group.map((word) => Math.max(...phrasesOf(word).map((phrase) => Buffer.byteLength(phrase))))),
+    }))
     .filter(({ length }) => length > 0)
     .sort((a, b) => b.length - a.length || a.group.length - b.group.length)
     .slice(0, groupsMax)
@@ -168,8 +193,12 @@ function searchablePart(word: Word): string {
   return word.text.split(gaps).reduce((best, part) => (part.length > best.length ? part : best));
 }
 
+/** Returns the parts that the index can look up, which folds the case of more letters than a `Literal` does. */
+const phrasesOf = (word: Word): string[] => word.text.split(word.ignoresCase ? unfoldedLetters : '\ufffd');
+
 function literalOfWord(word: Word): Literal {
   const text = searchablePart(word);
   const hasCase = word.ignoresCase && /[a-z]/i.test(text);
-  return { bytes: Buffer.from(hasCase ? text.toLowerCase() : text), ignoresCase: hasCase };
+  const literal = { bytes: Buffer.from(hasCase ? text.toLowerCase() : text), ignoresCase: hasCase };
+  return text === word.text ? literal : { ...literal, phrases: phrasesOf(word) };
 }

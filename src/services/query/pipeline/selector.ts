@@ -2,7 +2,7 @@
 import type { Labels } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
 import type { CompiledMatcher } from './matcher.js';
-import { bothVerdicts, compileMatcher, equalitiesOf } from './matcher.js';
+import { bothVerdicts, compileMatcher } from './matcher.js';
 import type { Compilation, CompiledStage, MatchVerdict, View } from './stage.js';
 import { isErrorLabel } from './stage.js';
 
@@ -37,6 +37,5 @@ export function compileSelector(selector: LogQuery['selector'], query: Compilati
     },
     judge: (known) =>
       matchers.reduce<MatchVerdict>((verdict, matcher) => bothVerdicts(verdict, matcher.judge(known)), 'all'),
-    equalities: selector.flatMap(equalitiesOf),
   };
 }

@@ -5,7 +5,7 @@
  * only when that is read. So `| json` costs nothing where only stream labels are used, and makes one string for `|
  * status = 500`.
  */
-import type { Literal, RecordView, Requirements } from '../common/records.js';
+import type { Literal, RecordView } from '../common/records.js';
 import type { LineBytes } from './needle.js';
 import type { Budget } from './templates/values.js';
 
@@ -130,11 +130,6 @@ export interface CompiledStage {
   knownAfter?(known: Known): Known;
   /** A line that passes the stage contains one literal of each group. */
   readonly literals?: readonly (readonly Literal[])[];
-  /** A record that passes the stage has these label values. */
-  readonly equalities?: Requirements['fields'];
-  readonly changesLine?: boolean;
-  /** The stage may add a label or change the value of one. */
-  readonly setsLabels?: boolean;
 }
 
 /** A query that is being compiled. Its regular expressions share one limit, and `regexps` counts their use of it. */

@@ -12,7 +12,7 @@ const known = new WeakMap<Requirements, readonly LiteralFinder[]>();
 function findersOf(requirements: Requirements): readonly LiteralFinder[] {
   const finders =
     known.get(requirements) ??
-    requirements.literals
+    [...requirements.literals, ...requirements.values.map(({ literals }) => literals)]
       .map((group) => new LiteralFinder(group))
       .sort((a, b) => b.length - a.length)
       .slice(0, findersMax);

@@ -52,18 +52,16 @@ export class SegmentBlocks {
    * were checked
    */
   select(pipeline: QueryPipeline, range: SeqRange, period: SegmentPeriod): number[] {
-    const filters = new BlockFilters(this.#file);
+    const filters = new BlockFilters(this.#file, this.all, (block, name) =>
+      this.#readerOf(block).mayHaveAttribute(name),
+    );
     const numbers: number[] = [];
     let needed: RangesNeeded | undefined;
     for (const [number, block] of this.all.entries()) {
       if (block.toSeq <= range.fromSeq || block.fromSeq >= range.toSeq || !period.touches(block.minMs, block.maxMs))
         continue;
       const error = catchMissing(() => {
-        const mayMatch = pipeline.mayMatch({
-          mayMeet: (requirements) => filters.mayMeet(block, requirements),
-          mayHaveAttribute: (name) => this.#readerOf(number).mayHaveAttribute(name),
-        });
-        if (mayMatch) numbers.push(number);
+        if (filters.mayMeet(number, pipeline.requirements.condition)) numbers.push(number);
       });
       needed ??= error;
     }

@@ -58,12 +58,13 @@ export function visitBlocks(
     const { columns } = columnQueriesOf(query)[0] as ColumnQuery;
     const period = new SegmentPeriod(time);
     const blocks = new SegmentBlocks(file, topic);
-    const numbers = input.blocks ?? blocks.select(pipelineOf(query), range, period);
+    const pipeline = pipelineOf(query);
+    const numbers = input.blocks ?? blocks.select(pipeline, range, period);
     fetched?.leaveIndex();
     const readBlock = (number: number): void => {
       const rows = blocks.rowsOf(number);
       columns.select(rows, range, period);
-      columns.filterLines(rows);
+      columns.filterLines(rows, pipeline.requirements.values);
       if (rows.runs.length > 0) visit(rows, file);
     };
     const left = numbers.filter(

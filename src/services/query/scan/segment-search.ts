@@ -6,6 +6,7 @@ import type { Labels, SeqRange, TimeRange } from '../common/records.js';
 import { usedRangeOf, type SearchSegment, type RecordSpan } from '../common/segments.js';
 import { noSearchStats, type HitKey, type HitsSearch, type SearchStats } from '../common/shard-search.js';
 import { bothSpans, overlap, recordsIn, touches } from '../common/spans.js';
+import { usesIndex } from '../filter/needles.js';
 import { spanOf } from '../segment/directory.js';
 import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
 import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
@@ -107,6 +108,8 @@ class SegmentSearch {
   #halfCollected = 0;
   /** Hits are left out for others that are yet to be read, so the task must not end before its page is full. */
   #owesPage = false;
+  /** Whether the current segment's index cannot test one of the line filters. */
+  #hasUnindexedNeedle = false;
 
   constructor(input: SegmentsInput, fetched: FetchedBytes | undefined) {
     const { search } = input;
@@ -157,6 +160,10 @@ class SegmentSearch {
   }
 
   #searchFile(file: SegmentFile, given: readonly number[] | undefined): LeftBlocks[] {
+    const hasWordList = file.directory.words !== undefined;
+    this.#hasUnindexedNeedle = this.#compiled.pipeline.requirements.needles.some(
+      (each) => !usesIndex(each, hasWordList),
+    );
     const counted = given === undefined ? this.#countWhole(file) : undefined;
     if (counted !== undefined) {
       const { groups } = file.directory;
@@ -264,7 +271,7 @@ class SegmentSearch {
     const hits = this.#hits;
     this.#columns.select(rows, this.#range, this.#period);
     if (hits !== undefined) narrowToPage(rows, hits.page, hits.search);
-    this.#columns.filterLines(rows);
+    this.#columns.filterLines(rows, pipeline.requirements.values);
     if (hits !== undefined) addHits(rows, hits.page, hits.search, { pipeline, shard: this.#input.shard });
     else if (collector !== undefined) this.#collect(rows, collector);
 
@@ -272,6 +279,7 @@ class SegmentSearch {
     work[rows.isTextRead ? 'blocksScanned' : isCounted || rows.runs.length > 0 ? 'blocksCounted' : 'blocksSkipped'] +=
       1;
     if (!rows.isTextRead) return;
+    if (this.#hasUnindexedNeedle) work.blocksUnfiltered += 1;
     work.recordsScanned += rows.countIn(this.#range);
     work.bytesScanned += rows.block.text.size;
   }

@@ -17,7 +17,7 @@ export class Dictionary {
   #slots = new Int32Array(64);
 
   /** Returns the entry's number, which is `size - 1` afterwards if it is new. */
-  add(bytes: Uint8Array, start: number, end: number): number {
+  add(bytes: Uint8Array, start: number, end: number, mayAdd = true): number {
     let hash = seed + end - start;
     let at = start;
     // With a fourth byte in a step, a change in one step could be undone in the next, whatever the seed.
@@ -34,6 +34,7 @@ export class Dictionary {
       if (slots[slot] === hash && this.#is(found - 1, bytes, start, end)) return found - 1;
       slot = (slot + 2) & mask;
     }
+    if (!mayAdd) return -1;
     this.content.reserve(end - start);
     this.content.copy(bytes, start, end);
     slots[slot] = hash;
@@ -41,6 +42,11 @@ export class Dictionary {
     this.bounds[this.size] = this.content.length;
     if (this.size === this.bounds.length - 1) this.#grow();
     return this.size - 1;
+  }
+
+  /** Returns the entry's number, or -1. */
+  find(bytes: Uint8Array, start: number, end: number): number {
+    return this.add(bytes, start, end, false);
   }
 
   start(entry: number): number {

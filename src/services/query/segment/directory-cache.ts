@@ -1,10 +1,10 @@
 /** Caches the directories that a worker has read. Decoding them again would take half the time of a search for an id. */
 import type { Directory } from './directory.js';
 
-/** The directories of this many blocks take about 10 MB, and describe some 12 GB of text. */
+/** The directories of this many blocks take about 14 MB, and describe some 12 GB of text. */
 const blocksMax = 40_000;
 /** A directory's other parts take as much memory as this many blocks do. */
-const blocksBeside = 20;
+const blocksBeside = 40;
 
 /** The directories by path, least recently used first. */
 const cached = new Map<string, { readonly crc: number; readonly directory: Directory; readonly blocks: number }>();

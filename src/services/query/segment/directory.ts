@@ -1,7 +1,9 @@
 /** The end of a segment file, which says where everything else is. docs/formats/segments.md has the layout. */
 import type { SeqRange } from '../common/records.js';
 import type { RecordSpan } from '../common/segments.js';
-import { stripeCount, type FilterShape } from '../filter/bloom.js';
+import { noFilter, stripeCounts, type BloomFilter, type FilterKind, type FilterShape } from '../filter/bloom.js';
+import { blockTraits } from '../filter/traits.js';
+import { alphabets } from '../filter/words.js';
 import { unreadable, type Part, type PartReader, type PartWriter } from './part.js';
 
 export const magic = 0x4c425347;
@@ -39,12 +41,15 @@ export interface StoredBlock extends SeqRange {
   readonly text: Part;
 }
 
-interface BlockFacts extends FilterShape {
+interface BlockFacts extends Readonly<Record<FilterKind, FilterShape>> {
   readonly minMs: number;
   readonly minNanos: number;
   readonly maxMs: number;
   readonly maxNanos: number;
-  readonly hasFoldingLetters: boolean;
+  /** The bits of `blockTraits`. */
+  readonly traits: number;
+  /** The alphabet of the block's words that the list of words lacks. */
+  readonly unlistedAlphabet: number;
 }
 
 export interface Block extends StoredBlock, BlockFacts {}
@@ -96,18 +101,33 @@ export interface Directory extends Contents {
   readonly derivedVersion: number;
   readonly summary: Part;
   readonly groups: readonly RowGroup[];
-  readonly stripes: readonly Part[];
+  /** A kind of filter that no block has needs no stripes. */
+  readonly stripes: Readonly<Record<FilterKind, readonly Part[]>>;
+  /** Derived version 1 has no list of words. */
+  readonly words: WordListParts | undefined;
 }
+
+export interface WordListParts {
+  readonly text: Part;
+  /** The blocks that have each word. */
+  readonly blocks: Part;
+  /** A filter of the words' letters, with one stripe. It saves most look-ups that find nothing from reading a part. */
+  readonly sketch: BloomFilter;
+}
+
+export const sketchBytesMax = (blockCount: number): number => Math.min(4096, 128 * blockCount);
 
 export function writeDirectory(out: PartWriter, directory: Contents | Directory): void {
   writeContents(out, directory);
   if (!('summary' in directory)) return out.number(0);
   out.number(directory.derivedVersion);
   out.part(directory.summary);
-  for (const stripe of directory.stripes) out.part(stripe);
+  const { stripes, words } = directory;
+  for (const stripe of stripes.grams) out.part(stripe);
+  if (words !== undefined) writeWordsAndValues(out, stripes, words);
   for (const { blocks, parts } of directory.groups) {
     out.part(parts.fields);
-    for (const block of blocks) writeBlockFacts(out, block);
+    for (const block of blocks) writeBlockFacts(out, block, words !== undefined);
   }
 }
 
@@ -137,14 +157,37 @@ function writeContents(out: PartWriter, contents: Contents): void {
   }
 }
 
-function writeBlockFacts(out: PartWriter, block: BlockFacts): void {
+function writeWordsAndValues(
+  out: PartWriter,
+  stripes: Directory['stripes'],
+  { text, blocks, sketch }: WordListParts,
+): void {
+  for (const parts of [stripes.values, stripes.letters]) {
+    out.number(Number(parts.length > 0));
+    for (const part of parts) out.part(part);
+  }
+  out.part(text);
+  out.part(blocks);
+  writeShape(out, sketch);
+  out.raw(sketch.bits);
+}
+
+function writeShape(out: PartWriter, { stripeBytes, probes }: FilterShape): void {
+  out.number(stripeBytes);
+  out.number(probes);
+}
+
+function writeBlockFacts(out: PartWriter, block: BlockFacts, hasWords: boolean): void {
   out.signed(block.minMs);
   out.number(block.minNanos);
   out.signed(block.maxMs);
   out.number(block.maxNanos);
-  out.number(Number(block.hasFoldingLetters));
-  out.number(block.stripeBytes);
-  out.number(block.probes);
+  out.number(hasWords ? block.traits : block.traits & blockTraits.foldingLetters);
+  writeShape(out, block.grams);
+  if (!hasWords) return;
+  writeShape(out, block.values);
+  writeShape(out, block.letters);
+  out.number(block.unlistedAlphabet);
 }
 
 /** This limit is far above any real segment. It keeps a damaged count from allocating gigabytes. */
@@ -191,17 +234,41 @@ export function readDirectory(input: PartReader): Directory {
   const version = input.number();
   if (!isKnownDerivedVersion(version)) throw unreadable('it has nothing that this version can search by');
   const summary = input.part();
-  const stripes = Array.from({ length: stripeCount }, () => input.part());
+  const hasWords = version >= 2;
+  const stripesOf = (kind: FilterKind): Part[] =>
+    kind === 'grams' || (hasWords && input.atMost(1) === 1)
+      ? Array.from({ length: stripeCounts[kind] }, () => input.part())
+      : [];
+  const stripes = { grams: stripesOf('grams'), values: stripesOf('values'), letters: stripesOf('letters') };
+  const words = hasWords ? { text: input.part(), blocks: input.part(), sketch: readSketch(input) } : undefined;
   const groups = contents.groups.map(({ parts, blocks }) => ({
     parts: { ...parts, fields: input.part() },
-    blocks: blocks.map((block) => withFacts(block, input)),
+    blocks: blocks.map((block) => withFacts(block, input, hasWords)),
   }));
-  return { ...contents, derivedVersion: version, summary, groups, stripes };
+  return { ...contents, derivedVersion: version, summary, groups, stripes, words };
 }
 
 const probesMax = 32;
 
-const withFacts = ({ rowCount, runCount, fromSeq, toSeq, text }: StoredBlock, input: PartReader): Block => ({
+function readShape(input: PartReader): FilterShape {
+  const shape = { stripeBytes: input.number(), probes: input.atMost(probesMax) };
+  return shape.stripeBytes === 0 ? noFilter : shape;
+}
+
+function readSketch(input: PartReader): BloomFilter {
+  const { stripeBytes, probes } = readShape(input);
+  // The copy lets go of the directory's other bytes.
+  return { stripeBytes, probes, bits: new Uint8Array(input.raw(stripeBytes)) };
+}
+
+/** Derived version 1 does not record these, so its blocks may have them. */
+const laterTraits = blockTraits.unkeyedValues | blockTraits.oddEscapes | blockTraits.invalidJson;
+
+const withFacts = (
+  { rowCount, runCount, fromSeq, toSeq, text }: StoredBlock,
+  input: PartReader,
+  hasWords: boolean,
+): Block => ({
   rowCount,
   runCount,
   fromSeq,
@@ -211,9 +278,11 @@ const withFacts = ({ rowCount, runCount, fromSeq, toSeq, text }: StoredBlock, in
   minNanos: input.atMost(nanosPerMs - 1),
   maxMs: input.signed(),
   maxNanos: input.atMost(nanosPerMs - 1),
-  hasFoldingLetters: input.atMost(1) === 1,
-  stripeBytes: input.number(),
-  probes: input.atMost(probesMax),
+  traits: hasWords ? input.atMost(laterTraits | blockTraits.foldingLetters) : input.atMost(1) | laterTraits,
+  grams: readShape(input),
+  values: hasWords ? readShape(input) : noFilter,
+  letters: hasWords ? readShape(input) : noFilter,
+  unlistedAlphabet: hasWords ? input.atMost(alphabets.all) : alphabets.all,
 });
 
 /** @throws SegmentUnreadable if the directory is that of another file */

@@ -1,7 +1,7 @@
 /** Makes a segment file of batches. */
 import { weightOf } from '../../../lib/base/ports/segment-codec.js';
 import type { SearchSegment } from '../common/segments.js';
-import { stripeCount, type BloomFilter } from '../filter/bloom.js';
+import { stripeCounts, type FilterKind } from '../filter/bloom.js';
 import { looksRandom } from '../filter/looks-random.js';
 import type { WholeBatch } from './batch-facts.js';
 import { writeHeaders, writeSpans } from './batch-table.js';
@@ -10,10 +10,11 @@ import { writeErased } from './erased-list.js';
 import { otherFields } from './field-list.js';
 import { SegmentFileWriter } from './file-writer.js';
 import { writeBatchFrame } from './frames.js';
-import { writeGroup } from './group-writer.js';
+import { writeGroup, type SegmentWriteState } from './group-writer.js';
 import { groupRows } from './grouping.js';
 import { noPart, PartWriter, type Part } from './part.js';
 import { SegmentRows } from './rows.js';
+import { WordListWriter } from './word-list-writer.js';
 import { writeSummary } from './summary.js';
 
 export type SegmentFacts = Omit<SearchSegment, 'path'>;
@@ -57,6 +58,7 @@ export function encodeSegment(
     hasText,
     derivedVersion,
     filters: [],
+    words: derivedVersion >= 2 ? new WordListWriter() : undefined,
     attributeNames,
     text: new PartWriter(2 ** 16),
   };
@@ -83,7 +85,12 @@ export function encodeSegment(
     spans: file.store((out) => writeSpans(out, headers)),
     erased: order.length === rows.count ? noPart : file.store((out) => writeErased(out, rows)),
     summary: file.store((out) => writeSummary(out, rows, order, listed)),
-    stripes: storeStripes(file, draft.filters),
+    stripes: {
+      grams: storeStripes(draft, 'grams'),
+      letters: storeStripes(draft, 'letters'),
+      values: storeStripes(draft, 'values'),
+    },
+    words: draft.words?.finish(file),
   };
   return { facts, name, bytes: file.finish({ ...facts, ...parts, name, derivedVersion, groups, packs: [] }) };
 }
@@ -96,9 +103,11 @@ const sum = (batches: readonly WholeBatch[], of: (batch: WholeBatch) => number):
   batches.reduce((total, batch) => total + of(batch), 0);
 
 /** One part holds the same stripe of all blocks, so that a look-up reads little for each key. */
-function storeStripes(file: SegmentFileWriter, filters: readonly BloomFilter[]): Part[] {
+function storeStripes({ file, filters: all }: SegmentWriteState, kind: FilterKind): Part[] {
+  const filters = all.map((ofBlock) => ofBlock[kind]);
+  if (kind !== 'grams' && filters.every(({ stripeBytes }) => stripeBytes === 0)) return [];
   const stripe = new PartWriter(1024);
-  return Array.from({ length: stripeCount }, (_, index) => {
+  return Array.from({ length: stripeCounts[kind] }, (_, index) => {
     stripe.reset(0);
     for (const { bits, stripeBytes } of filters) stripe.raw(bits, index * stripeBytes, (index + 1) * stripeBytes);
     return file.storeAsIs(stripe.written);

@@ -11,8 +11,8 @@ import {
   type MissingRanges,
 } from '../../../lib/base/ports/segment-codec.js';
 import type { SearchSegment } from '../common/segments.js';
-import { stripeCount } from '../filter/bloom.js';
-import { groupRowsMax } from './directory.js';
+import { stripeCounts } from '../filter/bloom.js';
+import { groupRowsMax, sketchBytesMax } from './directory.js';
 import type { FileBytes } from './part-file.js';
 
 /** A task returns this instead of throwing, because an error loses its class on the way to the main thread. */
@@ -28,7 +28,7 @@ export function readFailureOf(error: unknown): ReadFailure {
 }
 
 /** Slightly generous estimates of a directory's size. An estimate that is too low costs one more request. */
-const directoryBytes = { fixed: 256, stripe: 13, group: 96, block: 44 };
+const directoryBytes = { fixed: 256, stripe: 13, group: 96, block: 52 };
 const groupBlocks = 12;
 
 export class FetchedBytes implements FileBytes {
@@ -55,7 +55,9 @@ export class FetchedBytes implements FileBytes {
   requireEnd({ blockCount, fromSeq, toSeq }: SearchSegment): void {
     const { fixed, stripe, group, block } = directoryBytes;
     const groups = Math.ceil(blockCount / groupBlocks + (toSeq - fromSeq) / groupRowsMax);
-    const length = Math.min(this.size, fixed + stripeCount * stripe + groups * group + blockCount * block);
+    const index =
+      (stripeCounts.grams + stripeCounts.values + stripeCounts.letters) * stripe + sketchBytesMax(blockCount);
+    const length = Math.min(this.size, fixed + index + groups * group + blockCount * block);
     this.require([{ offset: this.size - length, length }]);
   }
 

@@ -1,8 +1,11 @@
 /** Makes the columns of a group's attributes, level, and JSON and logfmt fields, with the parsers that queries use. */
 import type { RecordView } from '../common/records.js';
 import { textOfField } from '../common/searched-text.js';
+import type { BlockKeys } from '../filter/block-keys.js';
+import { blockTraits } from '../filter/traits.js';
+import { seedOf, seedsBeforeUnderscores, type ValueKeys } from '../filter/value-keys.js';
 import { detectedLevelLabel, detectLevel } from '../pipeline/detected-level.js';
-import { jsonParser, notAnObject } from '../pipeline/json.js';
+import { invalidJson, jsonParser, notAnObject, partlyRead } from '../pipeline/json.js';
 import { logfmtPairsParser } from '../pipeline/logfmt.js';
 import type { LineBytes } from '../pipeline/needle.js';
 import { nameOfKey, type BytesParser, type MutableLine } from '../pipeline/parser.js';
@@ -50,23 +53,30 @@ export class FieldColumns {
   /**
    * The values of a block's rows follow each other in one Buffer.
    *
-   * @param isRandom the block looks compressed or encrypted, so its pairs would be noise
+   * @param keys those of the row's block, which get the values of its fields
    */
-  add(row: number, record: RecordView, isRandom: boolean): void {
+  add(row: number, record: RecordView, keys: BlockKeys): void {
     const attributes = record.attributes();
     if (attributes.size > 0) for (const [name, value] of attributes) this.#attributes.setText(row, name, value);
     const level = textOfField(detectLevel(record));
     this.#level.set(row, level.bytes, level.start, level.end);
 
     const failure = json.read(record);
-    if (failure === undefined && !hasLongKeys(json, record)) this.#json.setParsed(row, json);
+    if (failure !== undefined) keys.traits |= blockTraits.invalidJson;
+    if (failure === undefined && !hasLongKeys(json, record)) this.#json.setParsed(row, json, keys.values);
     else if (failure === notAnObject) this.#jsonError.set(row, notAnObjectError, 0, notAnObjectError.length);
-    else this.#jsonError.setUnknown(row);
+    else {
+      this.#jsonError.setUnknown(row);
+      // A query sees the fields before a mistake too.
+      if (failure === partlyRead && !hasLongKeys(json, record)) this.#json.addKeys(json, keys.values);
+      else if (failure !== invalidJson) keys.traits |= blockTraits.unkeyedValues;
+    }
 
-    if (isRandom) return this.#logfmtError.setUnknown(row);
+    // The pairs of a block that looks compressed or encrypted would be noise.
+    if (keys.isRandom) return this.#logfmtError.setUnknown(row);
     if (!this.#hasEquals(record)) return;
     logfmt.read(record);
-    this.#logfmt.setParsed(row, logfmt);
+    this.#logfmt.setParsed(row, logfmt, keys.values);
   }
 
   finish(store: ColumnStore): FieldList {
@@ -100,6 +110,38 @@ function hasLongKeys(parser: BytesParser, { start, end }: LineBytes): boolean {
   return left < 0;
 }
 
+/** A key as lines have it. */
+interface Key {
+  /** The depth at which the key was seen last. It is -1, without a column, until a line that is valid to its end has it. */
+  depth: number;
+  column: ColumnBuilder | undefined;
+  readonly seed: number;
+  /** The seeds of the objects that the key may lie in. */
+  readonly parents: readonly number[];
+  /** The keys of the last block, which have the parents. */
+  notedIn: ValueKeys | undefined;
+}
+
+function newKey(bytes: Buffer, start: number, end: number): Key {
+  const name = nameOfKey(bytes, start, end);
+  // A dot has become `_`, and so may other characters have, which only adds keys. An empty key has the name `_`.
+  const parents = bytes.subarray(start, end).includes(0x2e) ? seedsBeforeUnderscores(name) : [];
+  if (bytes[start] === 0x2e) parents.push(seedOf('_'));
+  return { depth: -1, column: undefined, seed: seedOf(name), parents, notedIn: undefined };
+}
+
+/** An array or an empty object has no value, and is shown by where it begins. */
+const isCompound = ({ bytes, start, end }: LineBytes): boolean =>
+  start === end && (bytes[start] === 0x5b || bytes[start] === 0x7b);
+
+function addValueKeys(values: ValueKeys, key: Key, value: LineBytes): void {
+  if (isCompound(value)) values.addCompound(key.seed);
+  else values.add(key.seed, value.bytes, value.start, value.end);
+  if (key.notedIn === values) return;
+  key.notedIn = values;
+  for (const parent of key.parents) values.addCompound(parent);
+}
+
 /** The columns of one kind. */
 class Columns {
   /** The comment on `fieldKinds` explains these keys. */
@@ -108,11 +150,8 @@ class Columns {
   readonly #isVersion2: boolean;
   readonly #byName = new Map<string, ColumnBuilder>();
   readonly #others: ColumnBuilder;
-  /** Keys as lines have them, and the column of each. */
   readonly #keys = new Dictionary();
-  readonly #byKey: (ColumnBuilder | undefined)[] = [];
-  /** The depth at which each key was seen last. */
-  readonly #depths: number[] = [];
+  readonly #byKey: Key[] = [];
   /** The spellings are given up once a key has gone unrecorded. */
   #spellings: KeySpellings | undefined;
 
@@ -134,18 +173,31 @@ class Columns {
     this.#set(this.#columnOf(name), row, bytes, start, end);
   }
 
-  setParsed(row: number, parser: BytesParser): void {
+  setParsed(row: number, parser: BytesParser, values: ValueKeys | undefined): void {
     for (let index = 0, count = parser.count(); index < count; index += 1) {
       parser.showKey(index, field);
-      const column = this.#columnOfKey(field, parser.depth?.(index) ?? 0);
+      const key = this.#keyOf(field);
+      const depth = parser.depth?.(index) ?? 0;
+      if (key.depth !== depth) this.#noteKey(key, field, depth);
       parser.showValue(index, field);
-      this.#set(column, row, field.bytes, field.start, field.end);
-      // An array or an empty object has no value, and is shown by where it begins.
-      if (field.start < field.end || (field.bytes[field.start] !== 0x5b && field.bytes[field.start] !== 0x7b)) continue;
+      this.#set(key.column, row, field.bytes, field.start, field.end);
+      if (values !== undefined) addValueKeys(values, key, field);
+      if (!isCompound(field)) continue;
       parser.showKey(index, field);
       const name = nameOfKey(field.bytes, field.start, field.end);
       this.#noteCompound(name);
       this.#spellings?.exclude(name);
+    }
+  }
+
+  /** Gives the fields to the filter of values, and to no column. */
+  addKeys(parser: BytesParser, values: ValueKeys | undefined): void {
+    if (values === undefined) return;
+    for (let index = 0, count = parser.count(); index < count; index += 1) {
+      parser.showKey(index, field);
+      const key = this.#keyOf(field);
+      parser.showValue(index, field);
+      addValueKeys(values, key, field);
     }
   }
 
@@ -162,18 +214,20 @@ class Columns {
     else column?.set(row, bytes, start, end);
   }
 
-  #columnOfKey({ bytes, start, end }: LineBytes, depth: number): ColumnBuilder | undefined {
-    if (this.#keys.size === keysMax || end - start > nameLengthMax) {
+  #noteKey(key: Key, { bytes, start, end }: LineBytes, depth: number): void {
+    if (key.depth < 0) key.column = this.#columnOfNewKey(bytes, start, end);
+    key.depth = depth;
+    this.#spellings?.add(bytes.toString('utf8', start, end), depth);
+  }
+
+  #keyOf({ bytes, start, end }: LineBytes): Key {
+    const number = end - start > nameLengthMax ? -1 : this.#keys.add(bytes, start, end, this.#keys.size < keysMax);
+    if (number < 0) {
       this.#spellings = undefined;
-      return this.#columnOfNewKey(bytes, start, end);
+      return newKey(bytes, start, end);
     }
-    const key = this.#keys.add(bytes, start, end);
-    if (key === this.#byKey.length) this.#byKey.push(this.#columnOfNewKey(bytes, start, end));
-    if (this.#depths[key] !== depth) {
-      this.#depths[key] = depth;
-      this.#spellings?.add(bytes.toString('utf8', start, end), depth);
-    }
-    return this.#byKey[key];
+    if (number === this.#byKey.length) this.#byKey.push(newKey(bytes, start, end));
+    return this.#byKey[number] as Key;
   }
 
   #columnOfNewKey(bytes: Buffer, start: number, end: number): ColumnBuilder | undefined {

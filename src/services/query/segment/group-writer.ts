@@ -1,7 +1,8 @@
 /** Writes the blocks and the columns of one group. */
 import type { Labels } from '../common/records.js';
 import { BlockKeys } from '../filter/block-keys.js';
-import type { BloomFilter } from '../filter/bloom.js';
+import { noFilter, type BloomFilter, type FilterKind } from '../filter/bloom.js';
+import { alphabets } from '../filter/words.js';
 import { readLabels } from '../records/fields.js';
 import { Dictionary } from './dictionary.js';
 import type { Block, RowGroup } from './directory.js';
@@ -14,6 +15,7 @@ import { PartWriter, type Part } from './part.js';
 import { RowView } from './row-view.js';
 import { extremesOf, type SegmentRows } from './rows.js';
 import { firstCode, writeValues } from './values.js';
+import type { WordListWriter } from './word-list-writer.js';
 
 /** The state that all groups of a segment share while it is written. */
 export interface SegmentWriteState {
@@ -25,7 +27,9 @@ export interface SegmentWriteState {
   readonly hasText: boolean;
   readonly derivedVersion: number;
   /** The filters of the blocks written so far. */
-  readonly filters: BloomFilter[];
+  readonly filters: Readonly<Record<FilterKind, BloomFilter>>[];
+  /** Derived version 1 has no list of words, and no filters of values and letters. */
+  readonly words: WordListWriter | undefined;
   /** The attribute names of the groups written so far. The set includes `otherFields` if a group has too many to list. */
   readonly attributeNames: Set<string>;
   /** A block's text is put together here. */
@@ -82,10 +86,10 @@ class GroupWriter {
   }
 
   #writeBlock(from: number, to: number): Block {
-    const { file, rows, fromSeq, hasText, filters } = this.#draft;
+    const { file, rows, fromSeq, hasText, filters, words } = this.#draft;
     const records = this.#records.subarray(from, to);
     const text = this.#joinValues(records);
-    const keys = new BlockKeys(text);
+    const keys = new BlockKeys(text, words?.beginBlock(text));
     this.#view.bytes = text;
     this.#view.end = 0;
     this.#view.forgetAttributes();
@@ -96,8 +100,10 @@ class GroupWriter {
       fieldBytes += this.#writeRun(row, end, keys);
     }
     const part = hasText ? file.storeBytes(text) : { offset: 0, length: 0, size: text.length, crc: 0 };
-    const filter = keys.filter((hasText ? part.length : text.length) + fieldBytes / fieldCompression);
-    filters.push(filter);
+    const storedBytes = (hasText ? part.length : text.length) + fieldBytes / fieldCompression;
+    const { grams, values } = keys.finish(storedBytes);
+    const { alphabet = 0, filter: letters = noFilter } = words?.endBlock(storedBytes) ?? {};
+    filters.push({ grams, values, letters });
     const { earliest, latest, lowest, highest } = extremesOf(records, rows);
     return {
       rowCount: to - from,
@@ -108,9 +114,11 @@ class GroupWriter {
       minNanos: rows.nanos[earliest] as number,
       maxMs: rows.times[latest] as number,
       maxNanos: rows.nanos[latest] as number,
-      hasFoldingLetters: keys.hasFoldingLetters,
-      stripeBytes: filter.stripeBytes,
-      probes: filter.probes,
+      traits: keys.traits,
+      grams,
+      values,
+      letters,
+      unlistedAlphabet: keys.isRandom ? alphabets.all : alphabet,
       text: part,
     };
   }
@@ -159,7 +167,7 @@ class GroupWriter {
         keys.addFields((attributes = view.attributes()));
         fieldBytes += view.shapeEnd - view.shapeStart;
       }
-      this.#fields.add(row, view, keys.isRandom);
+      this.#fields.add(row, view, keys);
     }
     const runs = this.#runs;
     runs.sized(labelSets.content.bytes, labelsStart, labelsEnd);

@@ -1,7 +1,7 @@
 import { createCipheriv } from 'node:crypto';
 import fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';
-import type { Requirements } from '../../../../src/services/query/common/records.js';
+import type { IndexCondition } from '../../../../src/services/query/common/records.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { containing, having, mayMeet, randomHex, writeLines, type Line } from '../segment/support.js';
@@ -9,13 +9,13 @@ import { containing, having, mayMeet, randomHex, writeLines, type Line } from '.
 let folder = '';
 beforeEach(async () => void (folder = await temporaryDirectory()));
 
-const met = (lines: readonly Line[], asked: readonly Requirements[]): Requirements[] =>
+const met = (lines: readonly Line[], asked: readonly IndexCondition[]): IndexCondition[] =>
   mayMeet(writeLines(folder, lines).segment, asked);
 const many = <Item>(count: number, make: (index: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => make(at));
 
 const text = fc.string({
-  unit: fc.constantFrom(...'aAkKsSzZ09 -_[{@`é登录失败😀\u212a\u017f'),
+  unit: fc.constantFrom(...'aAkKsSzZ09. -_[{@`é登录失败😀\u212a\u017f'),
   maxLength: 80,
   size: 'max',
 });
@@ -25,19 +25,13 @@ it('needs one literal of each group, and every field', () => {
     { value: 'GET /orders/7f3a9c1e5b2d4f60 200', labels: { 'k8s.pod': 'a' } },
     { value: '用户登录失败，密码错误', attributes: { trace_id: '4bf92f3577b34da6' } },
   ];
-  const [there, absent] = [containing('7f3a9c1e5b2d4f60').literals, containing('the warehouse today').literals];
-  const found = [
-    ...[
-      having('trace_id', '4bf92f3577b34da6'),
-      having('k8s_pod', 'a'),
-      having('topic', 'web'),
-      containing('登录失败，密'),
-    ],
-    { literals: [[...there.flat(), ...absent.flat()]], fields: [] },
+  const parts = [containing('7f3a9c1e5b2d4f60'), containing('the warehouse today')];
+  const found: IndexCondition[] = [
+    ...[having('trace_id', '4bf92f3577b34da6'), having('k8s_pod', 'a'), having('topic', 'web')],
+    containing('登录失败，密'),
+    { type: 'any', parts },
   ];
-  expect(met(lines, [...found, having('k8s_pod', 'b'), { literals: [...there, ...absent], fields: [] }])).toEqual(
-    found,
-  );
+  expect(met(lines, [...found, having('k8s_pod', 'b'), { type: 'all', parts }])).toEqual(found);
 });
 
 it('never rules out a part of a value, cut at any byte', () => {
@@ -49,7 +43,7 @@ it('never rules out a part of a value, cut at any byte', () => {
   const property = fc.property(fc.array(value, { minLength: 1, maxLength: 3 }), (values) => {
     const parts = values.flatMap((bytes) =>
       many(bytes.length, (start) =>
-        [0, 7, 8, 11, 15, 16, 17, 80].map((length) => bytes.subarray(start, start + length)),
+        [0, 3, 4, 7, 8, 11, 15, 16, 17, 80].map((length) => bytes.subarray(start, start + length)),
       ).flat(),
     );
     const lines = values.map((each) => ({ value: each }));
@@ -68,7 +62,7 @@ it('never rules out a part in another case, in a value or in a field', () => {
     const value = drawn.replaceAll(isPlain ? /[é\u212a\u017f]/gu : /é/gu, 'S');
     const folded = [...value.replaceAll('\u017f', 's').toLowerCase()];
     const parts = folded.flatMap((_, start) =>
-      [9, 16, 80].map((length) => folded.slice(start, start + length).join('')),
+      [3, 9, 16, 80].map((length) => folded.slice(start, start + length).join('')),
     );
     const line = isField ? { value: '', attributes: { note: value } } : { value };
     expect(
@@ -88,7 +82,7 @@ it('has all 16 bytes of a long value, and rules out most others', () => {
   expect(met(lines, needles)).toHaveLength(needles.length);
   // Each has a key to ask for.
   expect(met([{ value: '' }], needles)).toEqual([]);
-  const passing = (make: () => Requirements): number => met(lines, many(2000, make)).length;
+  const passing = (make: () => IndexCondition): number => met(lines, many(2000, make)).length;
   expect(passing(() => containing(hex(16)))).toBeLessThan(100);
   expect(passing(() => containing(hex(24)))).toBeLessThan(15);
   expect(passing(() => having('trace_id', hex(32)))).toBeLessThan(15);

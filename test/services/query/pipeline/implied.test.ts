@@ -60,12 +60,11 @@ describe("Loki's names for the fields of OTLP", () => {
   });
 
   it('let a block pass that has a required field only in its scope', () => {
-    const mayMatch = (name: string): boolean =>
-      pipelineOf(inLokiMode('{team="red"}')).mayMatch({
-        mayMeet: ({ fields }) => fields.every((field) => field.name === name),
-        mayHaveAttribute: (other) => other === name,
-      });
-    expect(['team', 'scope_team', 'other'].map(mayMatch)).toEqual([true, true, false]);
+    const [plain, scoped] = ['team', 'scope_team'].map((name) => ({ type: 'stored', name, value: 'red' }));
+    expect(pipelineOf(inLokiMode('{team="red"}')).requirements.condition).toEqual({
+      type: 'any',
+      parts: [plain, { type: 'all', parts: [scoped, { type: 'attribute', name: 'scope_team' }] }],
+    });
   });
 });
 
@@ -84,11 +83,6 @@ describe('outside Loki mode', () => {
   });
 
   it.each(['service_name', 'severity_text', 'team'])('the index skips a block that does not store %s', (name) => {
-    const mayMatch = (stored: string): boolean =>
-      pipelineOf(`{${name}="red"}`).mayMatch({
-        mayMeet: ({ fields }) => fields.every((field) => field.name === stored),
-        mayHaveAttribute: (other) => other === stored,
-      });
-    expect([name, `scope_${name}`].map(mayMatch)).toEqual([true, false]);
+    expect(pipelineOf(`{${name}="red"}`).requirements.condition).toEqual({ type: 'stored', name, value: 'red' });
   });
 });

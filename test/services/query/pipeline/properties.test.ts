@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { describe, expect, it } from 'vitest';
 import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
-import type { Literal, RecordView } from '../../../../src/services/query/common/records.js';
+import type { IndexCondition, Literal, RecordView } from '../../../../src/services/query/common/records.js';
 import { Needle } from '../../../../src/services/query/pipeline/needle.js';
 import { impliedNamesOf } from '../../../../src/services/query/pipeline/implied.js';
 import { StoredView } from '../../../../src/services/query/pipeline/plain-entry.js';
@@ -113,7 +113,11 @@ describe('requirements', () => {
 
   it('has the equalities on stored labels', () => {
     const query = '{a="1", b="", c!="1", d=~"x", detected_level="info"} | e="2" and (f="3" or g="4") | json | h="5"';
-    expect(pipelineOf(query).requirements.fields.map(({ name, value }) => name + value)).toEqual(['a1', 'dx', 'e2']);
+    const shown = (condition: IndexCondition): string => {
+      if ('parts' in condition) return `(${condition.parts.map(shown).join(condition.type === 'all' ? ' ' : '|')})`;
+      return condition.type === 'stored' ? condition.name + condition.value : condition.type;
+    };
+    expect(shown(pipelineOf(query).requirements.condition)).toBe('(a1 dx (e2 (f3|g4)) value)');
   });
 });
 
@@ -223,8 +227,13 @@ describe('any pipeline', () => {
         if (entry === undefined) continue;
 
         expect(meets(Buffer.from(content), pipeline.requirements.literals)).toBe(true);
-        for (const field of pipeline.requirements.fields)
-          expect(labels[field.name] ?? attributes[field.name]).toBe(field.value);
+        const holds = (condition: IndexCondition): boolean => {
+          if ('parts' in condition) return condition.parts[condition.type === 'all' ? 'every' : 'some'](holds);
+          return (
+            condition.type !== 'stored' || (labels[condition.name] ?? attributes[condition.name]) === condition.value
+          );
+        };
+        expect(holds(pipeline.requirements.condition)).toBe(true);
         const singly = names.map((it) => entry.label(it));
         const fields = entry.fields();
         const together = [...fields.labels, ...fields.attributes, ...fields.parsed];

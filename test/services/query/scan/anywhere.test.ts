@@ -86,7 +86,7 @@ it('neither the index nor the scan hides a text, however and wherever it is writ
       const lines = [{ value: '' }, line, { value: '' }, line];
       expect(scan(filter, lines)).toEqual([1, 3]);
       const asked = [filter, '|= anywhere "a rare text that no record of this block has"'].map(
-        (each) => pipelineOf(each).requirements,
+        (each) => pipelineOf(each).requirements.condition,
       );
       expect(mayMeet(writeLines(folder, lines).segment, asked)).toEqual([asked[0]]);
     },

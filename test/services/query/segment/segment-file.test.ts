@@ -51,6 +51,8 @@ const hits = { type: 'hits', time: allTime, direction: 'forward', limit: 9, byte
 const searches: ShardSearch[] = [
   { ...hits, query: '{}' },
   { ...hits, query: '{app="shop"} |= "7f3a9c1e5b2d4f60"' },
+  { ...hits, query: '{} |~ "(?i)WARE|orders|登录"' },
+  { ...hits, query: '{} | json | status = 503 or path =~ "/orders/.+"' },
   { ...hits, query: '{} |= anywhere "4bf92f35"' },
   { type: 'samples', leaf: 0, steps, query: 'sum by (app, trace_id, detected_level) (bytes_over_time({} [1ms]))' },
   { type: 'samples', leaf: 0, steps, query: 'sum(sum_over_time({} | json | status > 1 | unwrap status [1s]))' },
@@ -214,7 +216,7 @@ function rewritten(segment: SearchSegment, choice: number, change: (bytes: Buffe
     const { directory } = file;
     const out = new SegmentFileWriter();
     // The sample has fewer parts than this apart from its stripes, so the higher numbers stand for the directory.
-    let countdown = choice % 24;
+    let countdown = choice % 27;
     const copy = (bytes: Buffer): Part => out.storeBytes(countdown-- === 0 ? change(bytes) : bytes);
     const groups = directory.groups.map(({ blocks, parts }) => {
       const list = readFieldList(file.read(parts.fields));
@@ -232,11 +234,15 @@ function rewritten(segment: SearchSegment, choice: number, change: (bytes: Buffe
         parts: Object.fromEntries(copies) as typeof parts,
       };
     });
-    const stripes = directory.stripes.map((part) => out.storeAsIs(file.bytesOf(part)));
+    const [grams, values, letters] = (['grams', 'values', 'letters'] as const).map((kind) =>
+      directory.stripes[kind].map((part) => out.storeAsIs(file.bytesOf(part))),
+    ) as [Part[], Part[], Part[]];
+    const words = directory.words!;
     const changed = {
       ...directory,
       groups,
-      stripes,
+      stripes: { grams, values, letters },
+      words: { ...words, text: copy(file.bytesOf(words.text)), blocks: copy(file.bytesOf(words.blocks)) },
       headers: copy(file.bytesOf(directory.headers)),
       frames: copy(file.bytesOf(directory.frames)),
       summary: copy(file.bytesOf(directory.summary)),

@@ -2,7 +2,7 @@ import { crc32 } from '@node-rs/crc32';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { writeBigVarint, writeVarint } from '../../../../src/lib/base/varint.js';
 import { compressZstd, decompressRecordSet } from '../../../../src/lib/zstd/sync.js';
-import type { QueryBatch, Requirements } from '../../../../src/services/query/common/records.js';
+import type { IndexCondition, QueryBatch } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { SegmentBuildRequest } from '../../../../src/services/query/index/build-messages.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
@@ -107,20 +107,26 @@ export const writeBatches = (
 export const writeLines = (folder: string, lines: readonly Line[], rest?: Partial<SegmentBuildRequest>): Written =>
   writeBatches(folder, [batchOf(0, lines)], rest);
 
-/** Of the requirements, those that some block of the segment may meet. */
-export const mayMeet = (segment: SearchSegment, asked: readonly Requirements[]): Requirements[] =>
+/** The numbers of the segment's blocks that may meet each condition. */
+export const blocksMeeting = (segment: SearchSegment, asked: readonly IndexCondition[]): number[][] =>
   withSegmentFile(segment, (file) => {
-    const filters = new BlockFilters(file);
     const blocks = file.directory.groups.flatMap((group) => group.blocks);
-    return asked.filter((requirements) => blocks.some((block) => filters.mayMeet(block, requirements)));
+    const filters = new BlockFilters(file, blocks, () => true);
+    return asked.map((condition) => [...blocks.keys()].filter((block) => filters.mayMeet(block, condition)));
   });
 
-export const containing = (text: string | Uint8Array, ignoresCase = false): Requirements => ({
-  literals: [[{ bytes: Buffer.from(text), ignoresCase }]],
-  fields: [],
+/** Of the conditions, those that some block of the segment may meet. */
+export function mayMeet(segment: SearchSegment, asked: readonly IndexCondition[]): IndexCondition[] {
+  const blocks = blocksMeeting(segment, asked);
+  return asked.filter((_, at) => blocks[at]!.length > 0);
+}
+
+export const containing = (text: string | Uint8Array, ignoresCase = false): IndexCondition => ({
+  type: 'text',
+  literal: { bytes: Buffer.from(text), ignoresCase },
 });
 
-export const having = (name: string, value: string): Requirements => ({ literals: [], fields: [{ name, value }] });
+export const having = (name: string, value: string): IndexCondition => ({ type: 'stored', name, value });
 
 /** The same hexadecimal digits for the same seed. */
 export function randomHex(seed: number): (digits: number) => string {

@@ -86,6 +86,8 @@ export interface QueryStats {
   readonly remoteBytes: number;
   /** Bytes of such records that a node's cache had. */
   readonly cachedBytes: number;
+  /** Of blocks_scanned, those whose index could not test one of the query's line filters. */
+  readonly blocksUnfiltered: number;
 }
 
 export interface QueryRequest {
@@ -783,6 +785,7 @@ function createBaseQueryStats(): QueryStats {
     remoteRequests: 0,
     remoteBytes: 0,
     cachedBytes: 0,
+    blocksUnfiltered: 0,
   };
 }
 
@@ -826,6 +829,9 @@ export const QueryStats: MessageFns<QueryStats> = {
     }
     if (message.cachedBytes !== 0) {
       writer.uint32(104).uint64(message.cachedBytes);
+    }
+    if (message.blocksUnfiltered !== 0) {
+      writer.uint32(112).uint64(message.blocksUnfiltered);
     }
     return writer;
   },
@@ -947,6 +953,14 @@ export const QueryStats: MessageFns<QueryStats> = {
             message.cachedBytes = longToNumber(reader.uint64());
             continue;
           }
+          case 14: {
+            if (tag !== 112) {
+              break;
+            }
+
+            message.blocksUnfiltered = longToNumber(reader.uint64());
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -977,6 +991,7 @@ export const QueryStats: MessageFns<QueryStats> = {
     message.remoteRequests = object.remoteRequests ?? 0;
     message.remoteBytes = object.remoteBytes ?? 0;
     message.cachedBytes = object.cachedBytes ?? 0;
+    message.blocksUnfiltered = object.blocksUnfiltered ?? 0;
     return message;
   },
 };

@@ -1,0 +1,11 @@
+/** What a block may have, as bits of its `traits`. */
+export const blockTraits = {
+  /** U+212A and U+017F match `k` and `s` when case is ignored, and have other grams. */
+  foldingLetters: 1,
+  /** A line has fields that are not in the filter of values. */
+  unkeyedValues: 2,
+  /** With a terminal's control sequence or `\x`, a stage may make text that no form in the index has. */
+  oddEscapes: 4,
+  /** `| json` fails on a line. */
+  invalidJson: 8,
+};

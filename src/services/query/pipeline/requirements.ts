@@ -1,0 +1,196 @@
+/** Derives what a record, and so a block, must have to pass a pipeline. */
+import type { IndexCondition, Literal, RequiredValue, Requirements } from '../common/records.js';
+import { decodingsMax } from '../common/searched-text.js';
+import type { LabelFilter, LogQuery, Matcher, QuantityFilter, Stage } from '../common/syntax.js';
+import { parseRegexp } from '../../../lib/parsers/regexp-tree.js';
+import { invalidQuery } from '../common/errors.js';
+import { literalOf } from './needle.js';
+import { Origins, type LabelOrigin, type LineOrigin } from './origins.js';
+import { literalsOfRegexp, textsOfRegexp } from './regexp-literals.js';
+import { errorLabel, type Compilation } from './stage.js';
+
+/** Tracing a label takes a step for each stage before it, so later stages require nothing. */
+const stagesMax = 64;
+/** A selector mostly lists values of labels, which the runs decide for less than the stripes of a long list cost. */
+const selectorValuesMax = 4;
+
+const allOf = (parts: readonly IndexCondition[]): IndexCondition => {
+  const needed = parts.filter((part) => part !== always);
+  return needed.length === 0
+    ? always
+    : needed.length === 1
+      ? (needed[0] as IndexCondition)
+      : { type: 'all', parts: needed };
+};
+const anyOf = (parts: readonly IndexCondition[]): IndexCondition =>
+  parts.includes(always) ? always : parts.length === 1 ? (parts[0] as IndexCondition) : { type: 'any', parts };
+const always: IndexCondition = { type: 'all', parts: [] };
+const oddEscapes: IndexCondition = { type: 'trait', trait: 'oddEscapes' };
+const textOf = (literal: Literal): IndexCondition => ({ type: 'text', literal });
+
+type LiteralGroups = Requirements['literals'];
+
+/** What a label filter requires. */
+interface Required {
+  readonly condition: IndexCondition;
+  readonly values: readonly RequiredValue[];
+}
+
+const nothing: Required = { condition: always, values: [] };
+
+/**
+ * @param log must have compiled
+ * @param literalsOf returns the literals that a line filter requires of the line that it reads, or undefined if it has
+ *   no needle
+ */
+export function requirementsOf(
+  query: Compilation,
+  log: Pick<LogQuery, 'selector' | 'stages'>,
+  hasImplied: boolean,
+  literalsOf: (stage: Stage) => LiteralGroups | undefined,
+): Requirements {
+  const stages = log.stages.slice(0, stagesMax);
+  const origins = new Origins(query, stages, hasImplied);
+  const [literals, needles] = [[] as LiteralGroups[number][], [] as IndexCondition[]];
+  const filters = log.selector.map((matcher) =>
+    requiredByMatcher(matcher, origins.labelAt(0, matcher.name), query, selectorValuesMax),
+  );
+  let hasOnlyJsonErrors = true;
+  for (const [index, stage] of stages.entries()) {
+    const line = origins.lineAt(index);
+    const groups = stage.type === 'line-filter' && !stage.isNegated ? literalsOf(stage) : undefined;
+    if (groups !== undefined) {
+      if (line?.form === 'stored') literals.push(...groups);
+      needles.push(line === undefined ? always : inLine(line, groups));
+    }
+    hasOnlyJsonErrors &&= stage.type === 'json' ? line?.form === 'stored' : !mayFail(stage);
+    if (stage.type === 'label-filter')
+      filters.push(requiredBy(stage.filter, (name) => origins.labelAt(index, name), query, hasOnlyJsonErrors));
+  }
+  return {
+    literals,
+    values: filters.flatMap(({ values }) => values),
+    condition: allOf([...needles, ...filters.map(({ condition }) => condition)]),
+    needles,
+  };
+}
+
+const mayFail = (stage: Stage): boolean => {
+  if (stage.type === 'label-filter') return hasQuantity(stage.filter);
+  if (stage.type === 'logfmt') return stage.isStrict;
+  return ['unpack', 'line-format', 'label-format'].includes(stage.type);
+};
+
+const hasQuantity = (filter: LabelFilter): boolean =>
+  'left' in filter
+    ? hasQuantity(filter.left) || hasQuantity(filter.right)
+    : filter.type !== 'text' && filter.type !== 'ip';
+
+function inLine({ form, decodings, separators }: LineOrigin, groups: LiteralGroups): IndexCondition {
+  if (form === 'stored') return allOf(groups.map((group) => anyOf(group.map(textOf))));
+  // A filter that decodes the line would go beyond the forms that the index has.
+  if (decodings >= decodingsMax || groups.flat().some(({ reach }) => reach !== undefined)) return always;
+  return inParts(groups, separators);
+}
+
+/** Returns the condition for literals that are in a part of the record, decoded once at most. */
+function inParts(groups: LiteralGroups, separators = ''): IndexCondition {
+  const isWithinPart = ({ bytes, phrases = [] }: Literal): boolean => {
+    const text = Buffer.from(bytes).toString() + phrases.join('');
+    return isVerbatim(text) && ![...separators].some((separator) => text.includes(separator));
+  };
+  const usable = groups.filter((group) => group.every(isWithinPart));
+  return anyOf([oddEscapes, allOf(usable.map((group) => anyOf(group.map(textOf))))]);
+}
+
+/** Parsers make U+FFFD of other bytes, and they differ from the index in the escapes that they leave alone. */
+const isVerbatim = (text: string): boolean => !/[\\\ufffd\p{Surrogate}]/u.test(text);
+
+function requiredBy(
+  filter: LabelFilter,
+  originOf: (name: string) => LabelOrigin | undefined,
+  query: Compilation,
+  hasOnlyJsonErrors: boolean,
+): Required {
+  if ('left' in filter) {
+    const left = requiredBy(filter.left, originOf, query, hasOnlyJsonErrors);
+    const right = requiredBy(filter.right, originOf, query, hasOnlyJsonErrors);
+    const conditions = [left.condition, right.condition];
+    if (filter.type === 'and') return { condition: allOf(conditions), values: [...left.values, ...right.values] };
+    const [[one], [other]] = [left.values, right.values];
+    const either = one &&
+      other && { names: [...one.names, ...other.names], literals: [...one.literals, ...other.literals] };
+    return { condition: anyOf(conditions), values: either === undefined ? [] : [either] };
+  }
+  if (filter.type === 'text') {
+    const needsError = filter.name === errorLabel && filter.operator === (filter.value === '' ? '!=' : '=');
+    if (needsError && hasOnlyJsonErrors) return { condition: { type: 'trait', trait: 'invalidJson' }, values: [] };
+    return requiredByMatcher(filter, originOf(filter.name), query, Infinity);
+  }
+  const origin = filter.type === 'number' && filter.operator === '==' ? originOf(filter.name) : undefined;
+  return origin === undefined ? nothing : { condition: equalToNumber(filter as QuantityFilter, origin), values: [] };
+}
+
+function requiredByMatcher(
+  { operator, value }: Matcher,
+  origin: LabelOrigin | undefined,
+  query: Compilation,
+  valuesMax: number,
+): Required {
+  if (origin === undefined || (operator !== '=' && operator !== '=~')) return nothing;
+  const invalid = (problem: string): Error => invalidQuery(query.text, 0, problem);
+  if (operator === '=~' && /^\.[*+]$/.test(value)) return nothing;
+  const tree =
+    operator === '=~'
+      ? parseRegexp(value, { invalid, insteadOfLookAround: '', onUnicodeClasses: () => undefined }).tree
+      : undefined;
+  const texts = tree === undefined ? [value] : textsOfRegexp(tree);
+  const { stored, scoped, parsed } = origin;
+  if (texts === undefined) {
+    const isInIndex = parsed.length > 0 && parsed.every(({ line }) => line.decodings === 0);
+    return tree && isInIndex ? { condition: inParts(literalsOfRegexp(tree).required), values: [] } : nothing;
+  }
+  if (texts.includes('') || texts.length > valuesMax) return nothing;
+  if (parsed.length === 0) return { condition: anyOf(texts.map((text) => equalToStored(text, origin))), values: [] };
+  if (!texts.every(isVerbatim)) return nothing;
+  const literals = texts.map((text): Literal => ({ ...literalOf(text), reach: 'values' }));
+  const condition = anyOf(
+    texts.map((text, at): IndexCondition => {
+      const [names, literal] = [keyedNames(origin, text), literals[at] as Literal];
+      return names === undefined ? textOf(literal) : { type: 'value', names, value: text, literal };
+    }),
+  );
+  return readsStoredLine(origin)
+    ? { condition, values: [{ names: [...stored, ...scoped], literals }] }
+    : { condition: anyOf([oddEscapes, condition]), values: [] };
+}
+
+const readsStoredLine = ({ parsed }: LabelOrigin): boolean => parsed.every(({ line }) => line.form === 'stored');
+
+const equalToStored = (value: string, { stored, scoped }: LabelOrigin): IndexCondition =>
+  anyOf([
+    ...stored.map((name): IndexCondition => ({ type: 'stored', name, value })),
+    ...scoped.map((name) =>
+      allOf([
+        { type: 'stored', name, value },
+        { type: 'attribute', name },
+      ]),
+    ),
+  ]);
+
+function equalToNumber({ value, exact = String(value) }: QuantityFilter, origin: LabelOrigin): IndexCondition {
+  const names = keyedNames(origin, exact);
+  if (names === undefined) return always;
+  const condition: IndexCondition = { type: 'number', names, value: exact };
+  return readsStoredLine(origin) ? condition : anyOf([oddEscapes, condition]);
+}
+
+/** Returns the names of which one has this value in the filter of values, or undefined if none need have it. */
+function keyedNames({ stored, scoped, parsed }: LabelOrigin, value: string): string[] | undefined {
+  // A path also gives arrays and objects, and the boolean at which a line is cut off.
+  const isBeyondFields = /^[[{]|^(?:true|false)$/.test(value);
+  const keys = parsed.map(({ line, key, isPath }) =>
+    line.form === 'parts' || (isPath && isBeyondFields) ? undefined : key,
+  );
+  return keys.every((key) => key !== undefined) ? [...new Set([...stored, ...scoped, ...keys])] : undefined;
+}
