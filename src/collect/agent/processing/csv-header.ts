@@ -33,6 +33,7 @@ const placeholder =
 const time = /\d:\d\d\b|^\d{4}-\d\d-/;
 const level = /^(DEBUG|INFO|WARN|WARNING|ERROR|FATAL)$/;
 
+const [space, hash] = [0x20, 0x23];
 const split = new ParsedFields();
 
 export function csvCellsOf(line: Buffer, delimiter: number): string[] {
@@ -83,7 +84,7 @@ export function countsColumns(cells: readonly string[]): boolean {
 }
 
 /** Whether the cells are numbers that rise in equal steps, such as years or channels. */
-export function isSeries(cells: readonly string[]): boolean {
+function isSeries(cells: readonly string[]): boolean {
   if (countsColumns(cells)) return true;
   if (cells.length < 3 || !cells.every((cell) => /^\d+$/.test(cell))) return false;
   const [first, second] = cells.map(Number) as [number, number];
@@ -109,7 +110,7 @@ function isUsualName(cell: string): boolean {
 }
 
 /** The share of the cells that are usual names of columns, such as `userId`. Letters count unless other words stand beside them. */
-export function usualShare(cells: readonly string[]): number {
+function usualShare(cells: readonly string[]): number {
   const count = cells.filter(isUsualName).length;
   const letters = cells.filter((cell) => /^[a-z]$/.test(cell)).length;
   const hasOthers = cells.filter((cell) => cell !== '' && !isValue(cell)).length > count + letters;
@@ -269,4 +270,20 @@ export function isPlainRow(
     }
   }
   return nameCount < 2 && (hasDigit || (cellCount === names.hashes.length && shape <= Shape.isKnown));
+}
+
+export function isLikelyHeader(names: readonly string[], row: readonly string[]): boolean {
+  if (isSeries(names)) return countsColumns(names);
+  if (hasValues(names)) return widthOf(names) > 2 && !/^\d+$/.test(row[0] ?? '');
+  return valuesBelowWords(names, row).length > 0 || usualShare(names) > 0;
+}
+
+/** A row may begin with `#` too, as in `#12` or `#general`. */
+export function isComment({ buffer, start, end }: TextEntry): boolean {
+  return end - start > 1 && buffer[start] === hash && (buffer[start + 1] === space || buffer[start + 1] === hash);
+}
+
+/** Whether the line is one of the W3C or Zeek directives that precede the list of fields. */
+export function isOtherDirective(line: Buffer): boolean {
+  return /^#([A-Z][\w -]*:|(set_separator|empty_field|unset_field|path|open)\t[^\t]*$)/.test(line.toString());
 }

@@ -337,3 +337,14 @@ test.each([
   const { fields } = await processed({ parser: { type: 'csv', columns: ['time', 'bar'] } }, files);
   expect(fields.map((each) => 'parse_error' in each)).toEqual(marks);
 });
+
+test.each([
+  ['host,Aktion', 'Aktion,host'],
+  ['user,action,host,state,region,owner', 'action,user,Ort,Art,Land,Amt'],
+  ['user,action', 'user,service'],
+])('in a table of words below %s, the names in %s mark the rows', async (header, words) => {
+  const row = ['ann', 'left', 'web', 'up', 'north', 'bob'].slice(0, header.split(',').length).join();
+  const { fields } = await processed(csv, [header, row, words, row, header, row].join('\n'));
+  const marks = fields.map((each) => each['parse_error']).filter((mark) => !mark?.includes('may be a row'));
+  expect(marks.map((mark) => mark?.includes('may have changed'))).toEqual([undefined, true, true, undefined]);
+});
