@@ -23,7 +23,7 @@ import { cursorOf, Journalctl } from './journalctl.js';
 import { planReading, positionsAtEnd, rollBack, unfinishedFile } from './positions.js';
 import type { JournalCursor, JournalPosition, JournalRange } from './positions.js';
 import { entrySelector } from './selection.js';
-import { SplitLines } from './split-lines.js';
+import { openPieceMatches, SplitLines } from './split-lines.js';
 
 export interface JournalOptions {
   readonly program: string;
@@ -119,7 +119,7 @@ export class JournalSource implements AgentSource {
       const run = (this.#run ??= this.#nextRun());
       if (run === undefined) return this.#endRound(out);
       try {
-        await this.#advance(run, out);
+        await (run.range.position.isUnsearched ? this.#search(run, out) : this.#advance(run, out));
       } catch (error) {
         if (error instanceof InvariantViolation) throw error;
         // A failure in one sequence must not stop the others.
@@ -174,6 +174,7 @@ export class JournalSource implements AgentSource {
 
   #nextRun(): Run | undefined {
     const range = this.#ranges.shift();
+    if (range?.position.isUnsearched) return this.#startRun(range, 1, openPieceMatches);
     // The last entry is read again, to see that it is still the same.
     return range && this.#startRun(range, Math.max(1, range.position.done));
   }
@@ -183,12 +184,29 @@ export class JournalSource implements AgentSource {
     this.#run = this.#startRun(range, range.position.done + 1);
   }
 
-  #startRun(range: JournalRange, number: number): Run {
+  #startRun(range: JournalRange, number: number, matches?: readonly string[]): Run {
     assert(this.#writer !== undefined, () => `${this.id} was read before it was restored`);
     const { sequence, directory } = range;
     const from = { sequence, number };
-    const journalctl = new Journalctl(this.#options.program, directory, from, this.#writer.limits.recordBytes);
+    const journalctl = new Journalctl(this.#options.program, directory, from, this.#writer.limits.recordBytes, matches);
     return { range, journalctl, entries: [], hasBegun: false, isMixed: false };
+  }
+
+  /**
+   * Takes every stream that has ever split a line for one whose line is open. Its next entry, if that is among those up to
+   * `skipsTo`, shows the truth. The journal has an index of field values, so this reads only the pieces.
+   */
+  async #search({ range: { sequence, position }, journalctl }: Run, out: RecordOutput): Promise<void> {
+    const entries = await journalctl.next();
+    if (entries?.length !== 0 && !(await this.#files.isCurrent(this.#listing))) return this.#startOver();
+    for (const entry of entries ?? []) {
+      const cursor = cursorOf(entry);
+      if (cursor.sequence === sequence && cursor.number <= position.done)
+        this.#splitLines?.pass(entry, cursor.micros, out);
+    }
+    if (entries !== undefined) return;
+    position.isUnsearched = undefined;
+    this.#startOver();
   }
 
   async #advance(run: Run, out: RecordOutput): Promise<void> {
@@ -239,7 +257,7 @@ export class JournalSource implements AgentSource {
     if (cursor.number <= last && !isStored) {
       if (position.followsGap) this.#splitLines?.beginDoubt(cursor.micros);
       const { skipsTo = 0 } = position;
-      if (cursor.number <= skipsTo) this.#splitLines?.pass(entry, out);
+      if (cursor.number <= skipsTo) this.#splitLines?.pass(entry, cursor.micros, out);
       else this.#splitLines?.take(entry, cursor.micros, out);
       if (cursor.number >= skipsTo) position.skipsTo = undefined;
       position.followsGap = undefined;

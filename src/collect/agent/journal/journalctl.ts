@@ -29,11 +29,21 @@ export class Journalctl {
   #silentMs = 0;
   #notify = (): void => {};
 
-  /** The output begins with the sequence of `from`. The entries of others get mixed in if their files grow meanwhile. */
-  constructor(program: string, directory: string, from: Omit<JournalCursor, 'micros'>, keptBytesMax: number) {
+  /**
+   * The output begins with the sequence of `from`. The entries of others get mixed in if their files grow meanwhile.
+   * @param matches if there are any, an entry must have one of these, such as `PRIORITY=3`
+   */
+  constructor(
+    program: string,
+    directory: string,
+    from: Omit<JournalCursor, 'micros'>,
+    keptBytesMax: number,
+    matches: readonly string[] = [],
+  ) {
     // journalctl seeks by time in the files of other sequences, so a time in the far future excludes them.
     const cursor = `s=${from.sequence};i=${from.number.toString(16)};t=${Number.MAX_SAFE_INTEGER.toString(16)}`;
     const args = [`--directory=${directory}`, `--cursor=${cursor}`, '--output=export', '--all', '--no-pager'];
+    args.push(...matches.flatMap((match) => ['+', match]).slice(1));
     // The child must not inherit the agent's token. Under systemd, it would send its errors to the journal by default.
     const env = { ...process.env, LOGBOOM_TOKEN: undefined, SYSTEMD_LOG_TARGET: 'console', SYSTEMD_COLORS: '0' };
     this.#reader = new ExportReader(keptBytesMax);

@@ -21,11 +21,15 @@ interface Piece {
   readonly ordinal: number | undefined;
   /** Whether the entry would look the same if it were a later piece of a line. */
   readonly mayBeRest: boolean;
+  /** journald has one rate limit for all streams of a unit. */
+  readonly unit: string | undefined;
 }
 
 /** After a gap, the first entry of each stream may be the rest of a line that began in the gap. */
 interface Doubt {
   readonly untilMicros: number;
+  /** If this is set, only entries of this unit are missing. */
+  readonly unit?: string | undefined;
   /** The keys of the streams that have had an entry since. */
   readonly seen: string[];
 }
@@ -33,6 +37,7 @@ interface Doubt {
 interface OpenLine {
   /** The first piece decides, because only it has the priority that a prefix such as `<3>` gives. */
   readonly isSelected: boolean;
+  readonly unit: string | undefined;
   ordinal: number | undefined;
   /** The origin of the first piece that is not sent yet. */
   origin: EntryOrigin | undefined;
@@ -42,11 +47,18 @@ interface OpenLine {
 }
 
 type SavedOrigin = Omit<EntryOrigin, 'fields'> & { fields: [name: string, value: string, cutBytes: number][] };
-type SavedLine = [key: string, isSelected: boolean, ordinal: number | null, state: string, origin: SavedOrigin | null];
+type SavedLine = [
+  key: string,
+  isSelected: boolean,
+  ordinal: number | null,
+  state: string,
+  origin: SavedOrigin | null,
+  unit?: string | null,
+];
 
 interface Saved {
   readonly lines?: SavedLine[];
-  readonly doubt?: Doubt;
+  readonly doubts?: Doubt[];
   readonly forgotten?: [digest: string, seconds: number][];
 }
 
@@ -59,6 +71,10 @@ const lineOverheadBytes = 512;
 const forgottenPerLine = 4;
 /** A line that was forgotten this long ago most likely has no writer any more. */
 const abandonedSeconds = 300;
+/** journald writes this message when a unit that has exceeded its rate limit may log again. */
+const suppressionNotice = /^Suppressed \d+ messages from (?:.*\/)?(\S+)$/;
+/** The entries that match one of these are the pieces before the last of a line. */
+export const openPieceMatches = ['_LINE_BREAK=line-max', '_LINE_BREAK=pid-change', 'CONTAINER_PARTIAL_MESSAGE=true'];
 /** Earlier releases take every entry of the checkpoint for a position, and leave one with these fields alone. */
 const gonePosition = { done: 0, last: 0, files: {}, isGone: true };
 
@@ -71,7 +87,7 @@ export class SplitLines {
   /** The lines that gave way, by the digest of their key, with the journal's time then. Their rests are withheld. */
   readonly #forgotten: Map<string, number>;
   #receivedMicros = 0;
-  #doubt: Doubt | undefined;
+  #doubts: Doubt[];
   /** Undefined after a change. */
   #saved: Buffer | undefined;
 
@@ -80,10 +96,10 @@ export class SplitLines {
     this.#writer = writer;
     this.#selects = selects;
     this.#linesMax = Math.min(linesMax, Math.ceil(writer.limits.recordBytes / lineOverheadBytes));
-    const { lines = [], doubt, forgotten } = JSON.parse(saved?.toString() ?? '{}') as Saved;
+    const { lines = [], doubts = [], forgotten } = JSON.parse(saved?.toString() ?? '{}') as Saved;
     this.#forgotten = new Map(forgotten);
-    this.#doubt = doubt;
-    for (const [key, isSelected, ordinal, state, origin] of lines) {
+    this.#doubts = doubts;
+    for (const [key, isSelected, ordinal, state, origin, unit] of lines) {
       const fields = (origin?.fields ?? []).map(([name, text, cutBytes]) => ({
         name,
         value: Buffer.from(text),
@@ -91,6 +107,7 @@ export class SplitLines {
       }));
       this.#lines.set(key, {
         isSelected,
+        unit: unit ?? undefined,
         ordinal: ordinal ?? undefined,
         origin: origin ? { ...origin, fields } : undefined,
         state: Buffer.from(state, 'base64'),
@@ -102,6 +119,7 @@ export class SplitLines {
 
   /** Writes the entry if the pipeline selects it, or holds it until the rest of its line comes. */
   take(entry: JournalEntry, receivedMicros: number, out: RecordOutput): void {
+    this.#noteSuppression(entry, receivedMicros, out);
     const piece = pieceOf(entry, this.#writer.redacts);
     const { key, end, ordinal } = piece;
     const open = this.#lines.get(key);
@@ -112,7 +130,7 @@ export class SplitLines {
       if (this.#selects(entry)) this.#writer.write(entry, receivedMicros, out);
       return;
     }
-    const line = open ?? this.#newLine(entry, ordinal);
+    const line = open ?? this.#newLine(entry, piece);
     // journald drops the entries of a service that exceeds its rate limit.
     if (open?.ordinal !== undefined && ordinal !== open.ordinal + 1) this.#cutOff(open, out);
     Object.assign(line, { ordinal, readAtMs: performance.now(), waitMs: restMs });
@@ -133,20 +151,25 @@ export class SplitLines {
   }
 
   /** Notes an entry from before the start. If its line goes on, the rest is withheld. */
-  pass(entry: JournalEntry, out: RecordOutput): void {
-    const { key, end, ordinal } = pieceOf(entry, true);
+  pass(entry: JournalEntry, receivedMicros: number, out: RecordOutput): void {
+    this.#noteSuppression(entry, receivedMicros, out);
+    const piece = pieceOf(entry, true);
+    const { key, end, ordinal } = piece;
+    this.#isDoubted(piece, receivedMicros);
     this.#recall(key);
     this.#saved = undefined;
     this.#lines.delete(key);
-    if (end === 'line') return;
-    this.#lines.set(key, this.#newLine(entry, ordinal));
+    // A numbered piece shows by itself that it is a rest.
+    if (end === 'line' || ordinal !== undefined) return;
+    this.#lines.set(key, this.#newLine(entry, piece));
     this.#limit(out);
   }
 
   /** Entries are missing before the one that journald received at this time. See `Doubt`. */
-  beginDoubt(receivedMicros: number): void {
+  beginDoubt(receivedMicros: number, unit?: string): void {
     if (!this.#writer.redacts) return;
-    this.#doubt = { untilMicros: receivedMicros + restMs * 1000, seen: [] };
+    const others = this.#doubts.filter((doubt) => doubt.unit !== unit);
+    this.#doubts = [...others, { untilMicros: receivedMicros + restMs * 1000, unit, seen: [] }];
     this.#saved = undefined;
   }
 
@@ -168,32 +191,54 @@ export class SplitLines {
   }
 
   save(): Buffer | undefined {
-    if (this.#lines.size + this.#forgotten.size === 0 && this.#doubt === undefined) return undefined;
+    if (this.#lines.size + this.#forgotten.size + this.#doubts.length === 0) return undefined;
     if (this.#saved !== undefined) return this.#saved;
-    const lines = [...this.#lines].map(([key, { isSelected, ordinal, state, origin }]): SavedLine => {
+    const lines = [...this.#lines].map(([key, { isSelected, ordinal, state, origin, unit }]): SavedLine => {
       const fields: SavedOrigin['fields'] = (origin?.fields ?? []).map((field) => [
         field.name,
         field.value.toString(),
         field.cutBytes,
       ]);
-      return [key, isSelected, ordinal ?? null, state?.toString('base64') ?? '', origin ? { ...origin, fields } : null];
+      const saved = origin ? { ...origin, fields } : null;
+      return [key, isSelected, ordinal ?? null, state?.toString('base64') ?? '', saved, unit ?? null];
     });
     const forgotten = this.#forgotten.size > 0 ? [...this.#forgotten] : undefined;
-    return (this.#saved = Buffer.from(JSON.stringify({ ...gonePosition, lines, doubt: this.#doubt, forgotten })));
+    return (this.#saved = Buffer.from(JSON.stringify({ ...gonePosition, lines, doubts: this.#doubts, forgotten })));
   }
 
-  #newLine(entry: JournalEntry, ordinal: number | undefined): OpenLine {
-    return { isSelected: this.#selects(entry), ordinal, origin: undefined, state: undefined, readAtMs: 0, waitMs: 0 };
+  #newLine(entry: JournalEntry, { ordinal, unit }: Piece): OpenLine {
+    return {
+      isSelected: this.#selects(entry),
+      unit,
+      ordinal,
+      origin: undefined,
+      state: undefined,
+      readAtMs: 0,
+      waitMs: 0,
+    };
   }
 
-  #isDoubted({ key, mayBeRest }: Piece, receivedMicros: number): boolean {
-    if (this.#doubt === undefined) return false;
-    const { untilMicros, seen } = this.#doubt;
+  /** Only journald can set `_TRANSPORT`, so no other program can make the lines of a unit be withheld. */
+  #noteSuppression(entry: JournalEntry, receivedMicros: number, out: RecordOutput): void {
+    if (fieldTextOf(entry, '_TRANSPORT') !== 'driver') return;
+    const unit = suppressionNotice.exec(fieldTextOf(entry, 'MESSAGE') ?? '')?.[1];
+    if (unit === undefined) return;
+    // The next piece of a numbered line shows whether one is missing.
+    for (const line of this.#lines.values())
+      if (line.unit === unit && line.ordinal === undefined) this.#cutOff(line, out);
+    this.beginDoubt(receivedMicros, unit);
+  }
+
+  /** Also notes that the piece's stream has had an entry. */
+  #isDoubted({ key, mayBeRest, unit }: Piece, receivedMicros: number): boolean {
+    if (this.#doubts.length === 0) return false;
     this.#saved = undefined;
-    if (receivedMicros > untilMicros || !this.#writer.redacts) this.#doubt = undefined;
-    if (this.#doubt === undefined || !mayBeRest || seen.includes(key)) return false;
-    if (seen.length < this.#linesMax) seen.push(key);
-    return true;
+    this.#doubts = this.#doubts.filter(({ untilMicros }) => receivedMicros <= untilMicros && this.#writer.redacts);
+    const doubts = this.#doubts.filter(
+      (doubt) => mayBeRest && (doubt.unit ?? unit) === unit && !doubt.seen.includes(key),
+    );
+    for (const { seen } of doubts) if (seen.length < this.#linesMax) seen.push(key);
+    return doubts.length > 0;
   }
 
   #pause(line: OpenLine, out: RecordOutput): void {
@@ -263,20 +308,27 @@ export class SplitLines {
 /** @param joinsPauses whether a line goes on after another process has interrupted it */
 function pieceOf(entry: JournalEntry, joinsPauses: boolean): Piece {
   const text = (name: string): string | undefined => fieldTextOf(entry, name);
+  const unit = text('_SYSTEMD_UNIT');
   const partialId = text('CONTAINER_PARTIAL_ID');
   const container = text('CONTAINER_ID_FULL') ?? text('CONTAINER_ID');
   if (partialId === undefined && container === undefined) {
     const lineBreak = text('_LINE_BREAK');
     const end = lineBreak === 'line-max' ? 'size' : lineBreak === 'pid-change' && joinsPauses ? 'pause' : 'line';
     const stream = text('_STREAM_ID');
-    return { key: `${stream} ${text('_PID')}`, end, ordinal: undefined, mayBeRest: stream !== undefined };
+    return { key: `${stream} ${text('_PID')}`, end, ordinal: undefined, mayBeRest: stream !== undefined, unit };
   }
   // Podman and early versions of Docker only mark the pieces before the last. The priority tells stdout from stderr.
   const last = text('CONTAINER_PARTIAL_LAST');
   const goesOn = last === undefined ? text('CONTAINER_PARTIAL_MESSAGE') === 'true' : last !== 'true';
   const ordinal = Number(text('CONTAINER_PARTIAL_ORDINAL')) || undefined;
   const mayBeRest = ordinal === undefined && text('_COMM') !== 'dockerd';
-  return { key: `${container} ${partialId ?? text('PRIORITY')}`, end: goesOn ? 'size' : 'line', ordinal, mayBeRest };
+  return {
+    key: `${container} ${partialId ?? text('PRIORITY')}`,
+    end: goesOn ? 'size' : 'line',
+    ordinal,
+    mayBeRest,
+    unit,
+  };
 }
 
 const digestOf = (key: string): string => createHash('sha256').update(key).digest('base64url').slice(0, 8);

@@ -138,6 +138,24 @@ test.each([
   expect([out.texts, out.losses.length, lines().save()]).toEqual([expected, 6 - expected.length, undefined]);
 });
 
+test.each([
+  [{ mask }, ['a password=***', 'next', 'next', 'b ***'], [5, 5]],
+  [{}, ['a password=hu', 'nter2', 'next', 'nter2', 'next', 'b 12345678'], []],
+])('with %j, the entries after suppressed ones give %j', async (settings, expected, withheld) => {
+  const { out, take } = await journalOf({ ...settings, journald: { matches: '_PID=7' } });
+  const [shop, other] = [
+    { ...service, _SYSTEMD_UNIT: 'shop.service' },
+    { ...service, _STREAM_ID: 'other', _SYSTEMD_UNIT: 'other.service' },
+  ];
+  take('a password=hu', { ...lineMax, ...shop });
+  take('b 1234', { ...lineMax, ...other });
+  take('Suppressed 12 messages from shop.service', { _TRANSPORT: 'driver' });
+  take('Suppressed 12 messages from other.service', { _TRANSPORT: 'journal' });
+  for (const _STREAM_ID of ['s', 'unseen']) for (const text of ['nter2', 'next']) take(text, { ...shop, _STREAM_ID });
+  take('5678', other);
+  expect([out.texts, out.losses.map(({ bytes }) => bytes)]).toEqual([expected, withheld]);
+});
+
 test('the open lines are bounded, and those that give way are stored', async () => {
   const { out, take, lines } = await journalOf({});
   for (let stream = 0; stream < 10; stream += 1) take('x'.repeat(30_000), { ...lineMax, _STREAM_ID: String(stream) });
