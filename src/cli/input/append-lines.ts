@@ -149,7 +149,7 @@ async function appendSource(source: InputSource, toEnd: boolean, run: Run): Prom
   };
   let head = Buffer.alloc(0);
   try {
-    const years = times && (await source.years?.());
+    const years = times && (await source.years?.(signal));
     for await (const chunk of source.chunks(signal)) {
       // The check uses the bytes received so far, so that the first line of a pipe is not delayed.
       if (!binary && reader.lineNumber === 0 && head.length < notTextHeadBytes) {

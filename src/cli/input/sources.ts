@@ -1,8 +1,8 @@
 import { ReadStream } from 'node:fs';
 import { access, constants, open, stat } from 'node:fs/promises';
 import type { Readable } from 'node:stream';
-import { sampleYears } from '../../collect/tailer/file-years.js';
-import type { FileYears } from '../../collect/tailer/file-years.js';
+import { sampleArchiveYears, sampleYears } from '../../collect/tailer/file-years.js';
+import type { LogYears } from '../../lib/parsers/event-time/years.js';
 import { compressionOf, decompressed, headBytes } from '../../lib/content/compression.js';
 import { CommandError } from '../common/failure.js';
 
@@ -17,8 +17,8 @@ export interface InputSource {
   readonly isRegularFile: boolean;
   /** When a file was last written. */
   readonly modifiedMs?: number | undefined;
-  /** Samples a plain file for the years of dates that have none. */
-  readonly years?: (() => Promise<FileYears | undefined>) | undefined;
+  /** Samples a file for the years of dates that have none. */
+  readonly years?: ((signal: AbortSignal) => Promise<LogYears | undefined>) | undefined;
   /** A chunk is valid until the next one is asked for. */
   chunks(signal: AbortSignal): AsyncIterable<Buffer>;
 }
@@ -36,15 +36,18 @@ export async function fileSource(path: string, binary: boolean): Promise<InputSo
   // Opening and closing a named pipe would end its writer.
   await access(path, constants.R_OK);
   const isPlainFile = facts.isFile() && (binary || compressionOf(await headOf(path)) === undefined);
+  const chunks: InputSource['chunks'] = (signal) => contentOf(readFile(path, signal), binary, signal);
+  const years: InputSource['years'] = (signal) =>
+    isPlainFile ? yearsOf(path, facts.size, facts.mtimeMs) : sampleArchiveYears(chunks(signal), facts.mtimeMs);
   return {
     name: path,
     totalBytes: isPlainFile ? facts.size : undefined,
     mayGrow: isPlainFile,
     modifiedMs: facts.isFile() ? facts.mtimeMs : undefined,
-    years: isPlainFile ? () => yearsOf(path, facts.size, facts.mtimeMs) : undefined,
+    years: facts.isFile() ? years : undefined,
     // Files in /proc and /sys have no size, and a redirected standard input may have no name.
     isRegularFile: facts.isFile() && !/^\/(proc\/|sys\/|dev\/(fd\/|stdin$))/.test(path),
-    chunks: (signal) => contentOf(readFile(path, signal), binary, signal),
+    chunks,
   };
 }
 
@@ -69,7 +72,7 @@ async function headOf(path: string): Promise<Buffer> {
   }
 }
 
-async function yearsOf(path: string, bytes: number, modifiedMs: number): Promise<FileYears | undefined> {
+async function yearsOf(path: string, bytes: number, modifiedMs: number): Promise<LogYears | undefined> {
   const file = await open(path, 'r');
   try {
     const read = async (offset: number, length: number): Promise<Buffer> => {

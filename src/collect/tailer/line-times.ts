@@ -1,6 +1,6 @@
 import { EventTimeFinder } from '../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory, EventTimeOptions } from '../../lib/parsers/event-time/finder.js';
-import type { FileYears } from './file-years.js';
+import type { LogYears } from '../../lib/parsers/event-time/years.js';
 
 export interface LineBytes {
   readonly buffer: Buffer;
@@ -23,14 +23,14 @@ export class LineTimes {
   readonly #options: Omit<EventTimeOptions, 'nowMs'>;
   readonly #finders = new Map<string, EventTimeFinder>();
   #finder: EventTimeFinder | undefined;
-  #years: FileYears | undefined;
+  #years: LogYears | undefined;
 
   constructor(options: Omit<EventTimeOptions, 'nowMs'>) {
     this.#options = options;
   }
 
   /** Selects the log that the next lines come from. Call this for every chunk, to keep the finder's clock current. */
-  select(log: string, writtenMs: number | undefined, years?: FileYears): EventTimeFinder {
+  select(log: string, writtenMs: number | undefined, years?: LogYears): EventTimeFinder {
     this.#years = years;
     const nowMs = Date.now();
     const finder = this.#finders.get(log) ?? new EventTimeFinder({ ...this.#options, nowMs });

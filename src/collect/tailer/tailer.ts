@@ -14,7 +14,7 @@ import type { FileGeneration, GenerationRecord } from './tracking/generation.js'
 import { encodingMarkOf } from './encoding-mark.js';
 import type { TailedFile } from './common/tailed-file.js';
 import { yearsOfFile } from './file-years.js';
-import type { FileYears } from './file-years.js';
+import type { LogYears } from '../../lib/parsers/event-time/years.js';
 import { lineBytesMaxWith, markReserveBytes } from './line-times.js';
 import type { LineTimes } from './line-times.js';
 import { sourcesOf } from './common/paths.js';
@@ -141,7 +141,7 @@ class Run implements LineConsumer {
   #tracker: FileTracker;
   /** The file that was last selected in `times`. */
   #timedFile: GenerationRecord | undefined;
-  #years: FileYears | undefined;
+  #years: LogYears | undefined;
   /** Events wait here until it is known that the saved position is about these files. */
   #heldEvents: TailerEvent[] | undefined;
 

@@ -230,3 +230,12 @@ test('lines that may be stored twice are marked', async () => {
   const shown = await run(['read', 'edited', '--from=1499', '--limit=2', '--attributes']);
   expect(shown.text).toMatch(/Z line 1499\n.* \{possible_repeat=true\} line 0\n$/);
 });
+
+test('the years of an archive are counted back from its modification', async () => {
+  const times = ['2018-11-03T06:00', '2019-03-03T06:00', '2019-07-03T06:00', '2019-12-03T06:00'];
+  const lines = ['Nov', 'Mar', 'Jul', 'Dec'].map((month) => `${month}  3 06:00:00 gate sshd: up\n`);
+  const archive = await file('years.log.gz', gzipSync(lines.join('')));
+  await utimes(archive, new Date('2019-12-04'), new Date('2019-12-04'));
+  await run(['append', 'years', archive, '--time=auto']);
+  expect(await recordsOf('years')).toMatchObject(times.map((time) => ({ time, mark: undefined })));
+});

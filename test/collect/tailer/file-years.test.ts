@@ -45,3 +45,11 @@ test('rotated files that were joined in the wrong order keep their year', async 
   const timesMs = ['2019-06-10', '2019-06-16', '2019-06-03', '2019-06-09'].map(Date.parse);
   expect(await readBack(timesMs, Date.UTC(2019, 5, 17))).toEqual(written(timesMs));
 });
+
+test('a last line from a wrong clock moves the lines of the present into no other year', async () => {
+  const timesMs = ['2019-11-03', '2019-01-01'].map(Date.parse);
+  expect(await readBack(timesMs, Date.UTC(2019, 10, 3, 1))).toEqual([
+    '2019-11-03T00:00:00.000Z',
+    '2019-01-01T00:00:00.000Z?',
+  ]);
+});

@@ -406,3 +406,29 @@ it.each(['14 Mar 2026, 3:00:00 alasiri INFO a', '[2026-03-14 3:00:00 CH] WARN a'
     expect(finder.problem).toContain('12 hours');
   },
 );
+
+it.each(
+  'am ar ar-EG az bg bn cs cy da de el es eu fa fi fr fr-CA he hi hu id ja ko lv mn mr my ne pl ps pt ru si sq ta th tr uk ur vi yo zh'.split(
+    ' ',
+  ),
+)('every date that the locale %s writes is read or marked', (locale) => {
+  const atMs = Date.UTC(2026, 2, 14, 15, 4);
+  for (const dateStyle of ['short', 'medium', 'long', 'full'] as const)
+    for (const timeStyle of ['short', 'medium'] as const) {
+      const line = `${new Intl.DateTimeFormat(locale, { dateStyle, timeStyle, timeZone: 'UTC' }).format(atMs)} INFO paid`;
+      expect(judged([six, line])[1], line).toMatch(/\?$|^2026-03-14T15:04:00.000Z$/);
+    }
+});
+
+it.each(['Sa 14. Mär 15:04:05 CET 2026 paid', '14 mars 15:04:05 gate sshd: up', 'marzo 14 15:04:05 paid'])(
+  'the foreign date of %j is marked',
+  (line) => expect(judged([six, line])[1]).toBe('?'),
+);
+
+it.each([
+  'connect to 10.0.0.1:22 failed',
+  'version 1.2.3 took 12.50 s',
+  'In 2024 we sold 3 items for about 12.50',
+  'Größe 12 von 2026 Bytes',
+  'retry 3 at 12:00:01',
+])('%j has no date, and continues its entry', (line) => expect(judged([six, line])).toEqual([six, six]));

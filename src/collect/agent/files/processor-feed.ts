@@ -1,6 +1,6 @@
 import type { LineReader } from '../../../lib/content/line-reader.js';
 import { yearsOfFile } from '../../tailer/file-years.js';
-import type { FileYears } from '../../tailer/file-years.js';
+import type { LogYears } from '../../../lib/parsers/event-time/years.js';
 import { mayBeRepeat, repeatMark } from '../../tailer/tracking/generation.js';
 import type { GenerationRecord } from '../../tailer/tracking/generation.js';
 import type { TailedFile } from '../../tailer/common/tailed-file.js';
@@ -34,7 +34,7 @@ export class ProcessorFeed implements LineConsumer {
   readonly #out: RecordOutput;
   readonly #labels: Labels;
   #bytesLeft: number;
-  #years: FileYears | undefined;
+  #years: LogYears | undefined;
 
   constructor(processing: Processing, out: RecordOutput, labels: Labels, bytesMax: number) {
     this.#bytesLeft = bytesMax;

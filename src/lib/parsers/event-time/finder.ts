@@ -11,7 +11,6 @@ import {
   decoded,
   hasSeveralStamps,
   findStamp,
-  findUnknownStamp,
   isMention,
   isWholeValue,
   mayBeAfternoon,
@@ -19,6 +18,7 @@ import {
 } from './stamps.js';
 import { isW3cDirective, timeCell, timeColumnBelow, type TimeColumn } from './time-column.js';
 import { jsonTimeFields, logfmtTimeFields, timeOfObject, type TimeField } from './time-fields.js';
+import { findUnknownStamp } from './unknown-stamps.js';
 
 export { timeKeys } from './time-fields.js';
 
@@ -185,6 +185,21 @@ export class EventTimeFinder {
     this.#wasJson = wasJson;
     this.#orders = new Map(orders);
     this.#date.text = '';
+  }
+
+  /** Whether a header has named the column of the time. A later header may name another. */
+  get isInTable(): boolean {
+    return this.#column !== undefined;
+  }
+
+  /**
+   * Takes over the zone, the column and the order of dates from a finder that has read the beginning of the same log.
+   * @param hasGap that finder has not read all lines above, so it may have missed a header
+   */
+  takeFormat(above: EventTimeFinder, hasGap: boolean): void {
+    this.#isUtc = above.#isUtc;
+    this.#column = above.#column && hasGap ? { ...above.#column, isDoubted: true } : above.#column;
+    this.#orders = above.#orders;
   }
 
   /**

@@ -232,31 +232,6 @@ export function isMention(text: string, { index, date }: TimestampMatch): boolea
   return prose.test(before.replace(weekday, '')) && !/^Started [A-Z]+ "/.test(before);
 }
 
-const foreignMonth = raw`[a-z\x80-\xff]{3,16}\.?`;
-const unknownDates = [
-  raw`\d\d?\.?[ /-]${foreignMonth}[ /-]\d{4},?[ :]`,
-  raw`(?:[a-z]{3}|[a-z]{0,2}[\x80-\xff]{2,8}[a-z]{0,2})\.? {1,2}\d\d?(?:,? \d{4})? `,
-  raw`${year}\D{1,4}\d\d?\D{1,4}\d\d?\D{1,12}`,
-];
-const unknownStamp = new RegExp(
-  raw`^(?:\[|\S+ - \S+ \[)?((?:${unknownDates.join('|')})?\d\d?:[0-5]\d:[0-5]\d)(?!\d|:\w\w:)`,
-  'i',
-);
-
-/** Matches a few words or a level, numbers among which is a year, and a time of day. */
-const unknownDateAndTime = new RegExp(
-  raw`^\W{0,5}?(?:[A-Z]{4,7}\W{1,3})?((?:[A-Za-z\x80-\xff-]{2,24}[.,]{0,2} ){0,2}(?=.{0,40}(?<!\d)(?:${year}|25\d\d)\D)` +
-    raw`(?:\d{1,4}[^\d:=]{1,24}){2,4}\d\d?(?::[0-5]\d:[0-5]\d|(?:${asBytes('時|时|시')}) ?\d\d?))`,
-);
-
-/** Returns the time that begins a line, for a line whose date is missing or is in another language. The text is Latin-1. */
-export function findUnknownStamp(text: string, hasKnownOne: boolean): string | undefined {
-  return (
-    unknownStamp.exec(text)?.[1] ??
-    (hasKnownOne || text.startsWith('  ') ? undefined : unknownDateAndTime.exec(text)?.[1])
-  );
-}
-
 /** Whether the text holds nothing but the timestamp, a weekday, brackets and the name of its zone. */
 export function isWholeValue(text: string, stamp: TimestampMatch): boolean {
   const rest = text.slice(stamp.index + stamp.text.length);

@@ -27,6 +27,15 @@ describe('plain lines', () => {
     fc.assert(property, { numRuns: rounds(50, 10_000) });
   });
 
+  it('that have no years get them counted back from the present', () => {
+    const nowMs = Date.UTC(2020, 0, 1);
+    const body = ['Nov', 'Mar', 'Jul', 'Dec'].map((month) => `${month}  3 00:00:00 gate sshd: up\n`).join('');
+    const { records } = decodeRecords(linesFormat, body, { labels: [] }, { timing: { mode: 'auto', nowMs } });
+    expect(records.map(({ timestamp }) => timestamp)).toEqual(
+      ['2018-11-03', '2019-03-03', '2019-07-03', '2019-12-03'].map((day) => BigInt(Date.parse(day)) * 1_000_000n),
+    );
+  });
+
   it('end in CR in a body without LF, also when it comes in pieces', () => {
     expect(texts(decodeRecords(linesFormat, 'a\rb\rc', { labels: [] }))).toEqual(['a', 'b', 'c']);
     expect(texts(decodeRecords(linesFormat, 'a\rb', { labels: [] }))).toEqual(['a\rb']);

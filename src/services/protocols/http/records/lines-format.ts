@@ -1,5 +1,6 @@
 /** Makes one record per line, in the same way as `logboom append` reads a file. */
 import { LineReader } from '../../../../lib/content/line-reader.js';
+import { yearsOfBytes } from '../../../../lib/parsers/event-time/years.js';
 import { writeFittingValue } from '../../common/fitting.js';
 import { encodingMarkOf, encodingOfBody, resume, TimeHint, type TextFormat, type TextOptions } from './text-body.js';
 
@@ -23,9 +24,13 @@ export const linesFormat: TextFormat<TextOptions> = {
     const keyBytes = key === undefined ? undefined : Buffer.from(key);
     const timeHint = new TimeHint(out, after === undefined);
     const { hints } = timeHint;
+    const { isAuto, finder } = out.times;
+    const isWhole = after === undefined && piece?.end !== 'open';
+    const years = isAuto && isWhole ? yearsOfBytes(body, finder.nowMs) : undefined;
     const take = (isCut = false): void => {
       const { buffer, start, end, oversizeBytes, warning } = reader;
       out.line += 1;
+      if (years !== undefined) finder.writtenMs = years(reader.offset);
       if (oversizeBytes > 0 && piece === undefined)
         return out.reject('RECORD_TOO_LARGE', `it has ${oversizeBytes} bytes, limits.recordBytes is ${lineBytesMax}`);
       out.begin();
@@ -51,11 +56,11 @@ export const linesFormat: TextFormat<TextOptions> = {
       while (reader.next()) take();
     }
     if (piece?.end !== 'open' && reader.settle()) while (reader.next()) take();
-    const progress = { lines: out.line, encoding, lineEnds: reader.lineEnds, times: out.times.finder.memory };
+    const progress = { lines: out.line, encoding, lineEnds: reader.lineEnds, times: finder.memory };
     if (piece?.end !== 'open' && reader.finish()) take(piece?.end === 'cut');
     if (after === undefined && jsonDocument.test(body.toString('utf8', 0, 64)))
       hints.push('the body looks like JSON, but is stored line by line; format=json gives a record for each object');
-    if (out.times.isAuto && piece?.end !== 'open' && out.line > 0 && out.times.finder.high === 0)
+    if (isAuto && piece?.end !== 'open' && out.line > 0 && finder.high === 0)
       hints.push('no time could be read from the lines, so they are stored under the time of this request');
     return { consumedBytes: reader.offset - start.offset, progress, hints };
   },

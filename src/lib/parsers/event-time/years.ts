@@ -1,0 +1,86 @@
+/**
+ * Finds the years of a log whose dates have none. The time of its last write dates only its last year, so the years
+ * before that are counted back through samples of its lines.
+ */
+import { aheadMsMax, halfYearMs } from '../common/log-clock.js';
+import { readDate } from './dates.js';
+import { findStamp, isMention } from './stamps.js';
+
+/** Returns the time of writing by which to date the line that ends at `offset`. */
+export type LogYears = (offset: number) => number;
+
+interface DatedLine {
+  readonly endOffset: number;
+  readonly date: string;
+}
+
+export const sampleBytes = 2048;
+const samplesMax = 64;
+const dayMs = 86_400_000;
+/** A log that steps back further has a wrong clock or is not in order, so its dates say nothing about each other. */
+const disorderMsMax = 31 * dayMs;
+
+/** Returns the distance between the samples of a log of this size. Those of a short log overlap, so that no line is missed. */
+export function sampleStepBytes(logBytes: number): number {
+  return Math.max(sampleBytes / 2, Math.ceil(logBytes / samplesMax));
+}
+
+export class YearSamples {
+  /** These are the lines whose dates lack a year and have one reading. */
+  readonly #lines: DatedLine[] = [];
+
+  /**
+   * Samples must come in order. Returns false if the log needs no more.
+   * @param beginsWithLine is false if the sample may begin within a line
+   */
+  add(sample: Buffer, offset: number, beginsWithLine = offset === 0): boolean {
+    const lastOffset = this.#lines.at(-1)?.endOffset ?? 0;
+    for (const { 0: line, index } of sample.toString('latin1', 0, sampleBytes).matchAll(/[^\n]+\n?/g)) {
+      const endOffset = offset + index + line.length;
+      const stamp = endOffset > lastOffset && (index > 0 || beginsWithLine) ? findStamp(line.slice(0, 256)) : undefined;
+      if (stamp === undefined || isMention(line, stamp)) continue;
+      const [first, ...others] = readDate(stamp.date, Date.now() / dayMs);
+      if (first?.lacksYear === true && others.every(({ days }) => days === first.days))
+        this.#lines.push({ endOffset, date: stamp.date });
+    }
+    // The beginning shows the kind of log. A sample from the middle may hold nothing but a stack trace.
+    return offset > 0 || this.#lines.length > 0;
+  }
+
+  /** Returns undefined if the time of the last write is enough for all lines. */
+  years(writtenMs: number): LogYears | undefined {
+    const [first] = this.#lines;
+    if (first === undefined) return undefined;
+    const latestMs = Math.min(writtenMs, Date.now()) + aheadMsMax;
+    const firstMs = dateMsOf(first.date, latestMs);
+    // A log that begins with the day of its last write more likely has a line from a wrong clock than exactly a year.
+    if (latestMs - firstMs < aheadMsMax + 2 * dayMs) return undefined;
+    const points: { readonly endOffset: number; readonly dateMs: number }[] = [];
+    for (const { endOffset, date } of this.#lines.toReversed()) {
+      const nextMs = points.at(-1)?.dateMs;
+      // The date is in the year that brings it closest to the next one.
+      const dateMs = dateMsOf(date, nextMs === undefined ? latestMs : nextMs + halfYearMs);
+      if (nextMs !== undefined && dateMs > nextMs + disorderMsMax) return undefined;
+      points.push({ endOffset, dateMs });
+    }
+    if (points.at(-1)?.dateMs === firstMs) return undefined;
+    let index = points.length - 1;
+    return (offset) => {
+      while (offset <= (points[index + 1]?.endOffset ?? -Infinity)) index += 1;
+      while (offset > (points[index]?.endOffset ?? Infinity)) index -= 1;
+      return Math.min(writtenMs, (points[index]?.dateMs ?? Infinity) + halfYearMs);
+    };
+  }
+}
+
+/** Samples a log that is in memory. */
+export function yearsOfBytes(log: Buffer, writtenMs: number): LogYears | undefined {
+  const samples = new YearSamples();
+  for (let offset = 0; offset < log.length; offset += sampleStepBytes(log.length))
+    if (!samples.add(log.subarray(offset), offset)) break;
+  return samples.years(writtenMs);
+}
+
+function dateMsOf(date: string, latestMs: number): number {
+  return (readDate(date, Math.floor(latestMs / dayMs))[0]?.days ?? NaN) * dayMs;
+}
