@@ -1,3 +1,4 @@
+import { isUtf8 } from 'node:buffer';
 import { textEncodingOf, LenientDecoder, LineDecoder, lineFeedOf, mayBecomeMark } from './encoding.js';
 import { lineEndsAt, type LineEnds } from './line-ends.js';
 import { LineSplitter } from './line-splitter.js';
@@ -75,6 +76,9 @@ export class LineReader {
   /** The first byte of a UTF-16 code unit that `finish` has cut. A lenient reader reads it again with the second. */
   #halfUnit: Buffer | undefined;
   readonly #beganAtStart: boolean;
+  #chunk: Buffer | undefined;
+  /** The range of the chunk that is known to be valid text. It is looked for on first use. */
+  #valid: { readonly start: number; readonly end: number } | undefined;
 
   /** @throws ContentError FORMAT_UNSUPPORTED, as do `push` and `finish` */
   constructor(options: LineReaderOptions, start?: LineReaderStart) {
@@ -108,9 +112,21 @@ export class LineReader {
     return this.#splitter?.holeBytes ?? 0;
   }
 
+  /**
+   * Whether the current line is known to be UTF-8 without NULs. One native check of a chunk's whole lines is much
+   * faster than a check of each.
+   */
+  get isValidText(): boolean {
+    const { buffer } = this;
+    if (buffer !== this.#chunk || this.oversizeBytes > 0 || this.#options.fragmentBytes !== undefined) return false;
+    this.#valid ??= validLinesOf(buffer);
+    return this.start >= this.#valid.start && this.end <= this.#valid.end;
+  }
+
   /** Releases the last chunk, once `next` has returned false. */
   release(): void {
     this.buffer = Buffer.alloc(0);
+    this.#chunk = undefined;
     this.#splitter?.release();
   }
 
@@ -119,7 +135,7 @@ export class LineReader {
     const halfUnit = this.#halfUnit;
     this.#halfUnit = undefined;
     this.#firstOffset -= halfUnit?.length ?? 0;
-    if (this.#splitter) return this.#splitter.push(halfUnit ? Buffer.concat([halfUnit, chunk]) : chunk);
+    if (this.#splitter) return this.#split(this.#splitter, halfUnit ? Buffer.concat([halfUnit, chunk]) : chunk);
     this.#head = Buffer.concat([this.#head, chunk]);
     if (!mayBecomeMark(this.#head)) this.#openAtHead();
   }
@@ -148,10 +164,16 @@ export class LineReader {
     return true;
   }
 
+  #split(splitter: LineSplitter, chunk: Buffer): void {
+    this.#chunk = chunk;
+    this.#valid = undefined;
+    splitter.push(chunk);
+  }
+
   #openAtHead(): LineSplitter {
     const { splitter, markBytes } = this.#open(this.#head);
     this.#firstOffset = markBytes;
-    splitter.push(this.#head.subarray(markBytes));
+    this.#split(splitter, this.#head.subarray(markBytes));
     this.#head = Buffer.alloc(0);
     return splitter;
   }
@@ -231,4 +253,11 @@ export class LineReader {
     const isOnlyLine = !hasLineFeed || this.oversizeBytes > 0;
     return isOnlyLine && line.subarray(0, -1).includes(13) ? 'cr-line-ends' : undefined;
   }
+}
+
+/** The edges of a chunk may split a character, so its first and its last line are left out. */
+function validLinesOf(chunk: Buffer): { start: number; end: number } {
+  const [start, end] = [chunk.indexOf(10) + 1, chunk.lastIndexOf(10)];
+  const lines = chunk.subarray(start, Math.max(start, end));
+  return { start, end: isUtf8(lines) && !lines.includes(0) ? end : -1 };
 }

@@ -12,9 +12,14 @@ export interface SourceLine {
   /** Whether this is a fragment of a line that continues. */
   readonly isPartial?: boolean;
   readonly warning: string | undefined;
+  /** Whether the line is known to be UTF-8 without NULs, and needs no further check. */
+  readonly isValidText?: boolean;
   /** The time at which the journal took the line. */
   readonly timeNanos?: bigint | undefined;
 }
+
+/** The lines of a file, chunk by chunk. */
+export type SourceLines = AsyncIterable<Iterable<SourceLine>> | Iterable<Iterable<SourceLine>>;
 
 /** Describes a line that its source has cut. */
 export interface LineCut {
@@ -37,10 +42,14 @@ export interface LineProcessor {
    * Takes the first lines of the current file, up to the offset at which reading begins, and makes no records of them.
    * @param hasGap the lines end before that offset, so the rows are marked up to the next header
    */
-  readHeader(
-    chunks: AsyncIterable<Iterable<SourceLine>> | Iterable<Iterable<SourceLine>>,
-    hasGap?: boolean,
-  ): Promise<void>;
+  readHeader(chunks: SourceLines, hasGap?: boolean): Promise<void>;
+  /**
+   * Whether times are looked for, and nothing is known of the lines above. Those may fix the zone, as the directives of
+   * IIS do, or name the time's column. If so, call `readTimeFormat` before pushing a line.
+   */
+  lacksTimeFormat(out: RecordOutput): boolean;
+  /** Takes the same lines as `readHeader`. */
+  readTimeFormat(chunks: SourceLines, hasGap: boolean): Promise<void>;
   /**
    * A longer line should be pushed in fragments, because it may hold many records. Undefined if fragments are not
    * supported.

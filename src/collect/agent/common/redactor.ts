@@ -25,6 +25,14 @@ export interface Piece {
   readonly start: number;
   /** The text that comes between this and the rest, if the record may continue. */
   readonly joint: string | undefined;
+  /** The records that later text may still make of these lines. */
+  readonly groupings?: readonly Grouping[] | undefined;
+}
+
+/** A record that consists of `above`, followed by a text from the offset `from` on. */
+export interface Grouping {
+  readonly above: Buffer;
+  readonly from: number;
 }
 
 type MaskRules = CompiledRedaction['mask'];
@@ -139,20 +147,25 @@ export class Redactor {
     const joined = Buffer.concat([first, second]);
     if (this.isDropped(joined) && !this.isDropped(second)) return true;
     if (this.cannotDecide(joined) && !this.cannotDecide(second)) return true;
-    const shifted = (one: Replacement): Replacement => ({
-      ...one,
-      start: one.start + first.length,
-      end: one.end + first.length,
-    });
-    return uncovered(this.#find(joined), [...this.#find(first), ...this.#find(second).map(shifted)]).length > 0;
+    return (
+      uncovered(this.#find(joined), [...this.#find(first), ...shifted(this.#find(second), first.length)]).length > 0
+    );
   }
 
-  /** Whether a match has begun that may hide more of the text from `start` on, if `joint` and further text follow. */
-  isUndecided(bytes: Buffer, start: number, joint: string): boolean {
+  /** Whether further text may make the patterns hide more of the piece. */
+  isUndecided(bytes: Buffer, piece: Piece): boolean {
+    const { joint = '', groupings = [] } = piece;
+    const others = groupings.map((grouping) => regrouped(bytes, grouping));
+    if (others.some((other) => this.isDropped(other))) return true;
+    if ([bytes, ...others].some((record) => this.#hasDropBegun(record, joint))) return true;
+    return this.#doubtful(bytes, this.#find(bytes), piece).length > 0;
+  }
+
+  #hasDropBegun(bytes: Buffer, joint: string): boolean {
     const text = plainTextOf(bytes) + joint;
-    const hasBegun = (pattern: UserRegexp): boolean =>
-      pattern.spans(text).some(([span]) => span?.[1] === text.length && span[0] < text.length - joint.length);
-    return this.#partial().drop.some(hasBegun) || this.#doubtful(bytes, this.#find(bytes), { start, joint }).length > 0;
+    return this.#partial().drop.some((pattern) =>
+      pattern.spans(text).some(([span]) => span?.[1] === text.length && span[0] < text.length - joint.length),
+    );
   }
 
   /** Returns the end of the text from the first match on that more text may complete or extend. */
@@ -224,12 +237,24 @@ export class Redactor {
   }
 
   /** Returns the ranges that are not masked yet, but may be once the record continues. */
-  #doubtful(bytes: Buffer, found: readonly Replacement[], { start, joint }: Piece): Replacement[] {
+  #doubtful(bytes: Buffer, found: readonly Replacement[], { start, joint, groupings = [] }: Piece): Replacement[] {
     if (joint === undefined) return [];
+    const own = uncovered(within(this.#partialSecrets(bytes, joint), start, bytes.length), found);
+    return groupings.reduce((doubtful, grouping) => {
+      const other = regrouped(bytes, grouping);
+      const secrets = shifted(
+        [...this.#find(other), ...this.#partialSecrets(other, joint)],
+        bytes.length - other.length,
+      );
+      const ranges = within(secrets, Math.max(start, grouping.from), bytes.length);
+      return [...doubtful, ...uncovered(ranges, [...found, ...doubtful])];
+    }, own);
+  }
+
+  #partialSecrets(bytes: Buffer, joint: string): Replacement[] {
     const text = joint === '' ? wholeCharactersOf(bytes) : Buffer.concat([bytes, Buffer.from(joint)]);
     const partial = this.#find(text, this.#partial().fromSecret, secretsAtEnd);
-    const extended = partial.map((one) => (one.end === text.length ? { ...one, end: bytes.length } : one));
-    return uncovered(within(extended, start, bytes.length), found);
+    return partial.map((one) => (one.end === text.length ? { ...one, end: bytes.length } : one));
   }
 
   /** Every pattern sees the original text, so that one mask cannot remove the text that another matches on. */
@@ -304,6 +329,14 @@ function secretsOf(matches: readonly Match[], pattern: UserRegexp): MatchSpan[] 
     const chosen = named.map((number) => groups[number]).filter((span) => span !== undefined);
     return (chosen.length > 0 ? chosen : [groups[0] as MatchSpan]).filter(([start, end]) => start < end);
   });
+}
+
+function regrouped(bytes: Buffer, { above, from }: Grouping): Buffer {
+  return Buffer.concat([above, bytes.subarray(from)]);
+}
+
+function shifted(ranges: readonly Replacement[], bytes: number): Replacement[] {
+  return ranges.map(({ start, end, text }) => ({ start: start + bytes, end: end + bytes, text }));
 }
 
 function within(ranges: readonly Replacement[], from: number, to: number): Replacement[] {

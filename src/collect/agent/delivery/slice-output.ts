@@ -90,7 +90,10 @@ export class SliceOutput implements RecordOutput {
   loss(loss: Loss): void {
     const { losses } = this;
     const maySum = isMarkedOnRecord(loss.cause) || loss.cause === 'withheld' || losses.length >= lossesMax;
-    const index = maySum ? losses.findLastIndex(({ cause, file }) => cause === loss.cause && file === loss.file) : -1;
+    // A sum has only its first detail, and nothing else tells that the beginning of a dropped record was sent.
+    const isAlike = ({ cause, file, detail }: Loss): boolean =>
+      cause === loss.cause && file === loss.file && (cause !== 'withheld' || detail === loss.detail);
+    const index = maySum ? losses.findLastIndex(isAlike) : -1;
     const sum = losses[index];
     if (sum === undefined) losses.push({ ...loss, count: 1 });
     else losses[index] = { ...sum, count: sum.count + 1, bytes: sum.bytes + loss.bytes };

@@ -68,6 +68,8 @@ interface Run extends Processing {
   saved: TrackedFiles | undefined;
   /** `doubted` means that the file was truncated while its header was read, so the processor may have the wrong header. */
   header: 'unchecked' | 'doubted' | 'checked';
+  /** Nothing of the log was read before, and its files have not been looked at. */
+  isNew: boolean;
 }
 
 /** A writer with a buffer stops in the middle of a line at a multiple of its size, and may take long to continue. */
@@ -198,6 +200,7 @@ export class FileSource implements AgentSource {
         onDamage: (loss, { record }) => this.#follower.losses.add(loss, record),
       });
       const writer = new FileCheckpointEncoder(saved);
+      const files = filesOf(saved, path);
       this.#run = {
         processor,
         limits,
@@ -206,8 +209,9 @@ export class FileSource implements AgentSource {
         splitsLines: format !== 'plain',
         reading,
         writer,
-        saved: filesOf(saved, path),
+        saved: files,
         header: 'unchecked',
+        isNew: files.sources.length === 0,
       };
       this.stored(saved);
       this.#hasEnded = this.#hasBacklog = false;
@@ -287,6 +291,10 @@ export class FileSource implements AgentSource {
       follower.notice();
       return 'idle';
     }
+    if (processor.lacksTimeFormat(out)) await this.#readTimeFormat(run);
+    // A runtime deletes its oldest files, and rotates at any piece of a line.
+    if (run.isNew && run.splitsLines && tracker.readable()[0]?.entry?.isLive === false) run.gaps.push(-Infinity);
+    run.isNew = false;
 
     const consumer = new ProcessorFeed(run, out, labels, this.#sliceBytes);
     run.gaps.push(...follower.losses.gaps);
@@ -366,6 +374,14 @@ export class FileSource implements AgentSource {
     const { offset } = first.record.position;
     await processor.readHeader(linesAbove(first.file, this.#options.encoding, offset), offset > searchedBytesMax);
     return (await first.file.hasSeen()) ? 'checked' : 'doubted';
+  }
+
+  async #readTimeFormat({ processor }: Run): Promise<void> {
+    const [first] = this.#follower.tracker.readable();
+    if (!first?.file) return;
+    const { offset } = first.record.position;
+    const lines = offset === 0 ? [] : linesAbove(first.file, this.#options.encoding, offset);
+    await processor.readTimeFormat(lines, offset > searchedBytesMax);
   }
 
   async #reportAbandoned(): Promise<void> {

@@ -47,7 +47,7 @@ async function lastLineStart(file: TailedFile, encoding: string | undefined): Pr
   return end > lastLineBytesMax ? end : 0;
 }
 
-/** Yields the lines that may hold the CSV header in effect at `offset`, chunk by chunk. */
+/** Yields the lines that may hold the header in effect at `offset`, chunk by chunk. */
 export async function* linesAbove(
   file: TailedFile,
   encoding: string | undefined,

@@ -48,7 +48,7 @@ export class Continuations {
 
   /** Whether further lines may change what the patterns make of this message. */
   isUndecided(message: Buffer): boolean {
-    return this.#redactor.isUndecided(this.#textOf(message), 0, '\n');
+    return this.#redactor.isUndecided(this.#textOf(message), { start: 0, joint: '\n' });
   }
 
   hasHeader(message: Buffer): boolean {

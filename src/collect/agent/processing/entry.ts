@@ -26,9 +26,24 @@ export class TextEntry {
   timeNanos: bigint | undefined = undefined;
   /** The reason why the entry cannot be parsed. */
   problem: string | undefined = undefined;
+  /** See `SourceLine.isValidText`. */
+  isValidText = false;
 
   get text(): Buffer {
     return this.buffer.subarray(this.start, this.end);
+  }
+
+  /** Returns an entry with another text. `Object.assign` would cost more than a mask does. */
+  withText(buffer: Buffer, cutBytes: number = this.cutBytes): TextEntry {
+    const entry = new TextEntry();
+    entry.buffer = buffer;
+    entry.end = buffer.length;
+    entry.offset = this.offset;
+    entry.cutBytes = cutBytes;
+    entry.isPartial = this.isPartial;
+    entry.timeNanos = this.timeNanos;
+    entry.problem = this.problem;
+    return entry;
   }
 
   /** A carriage return comes from CRLF, or from a container's terminal. */
@@ -48,6 +63,7 @@ export class HeldEntry extends TextEntry {
     this.cutBytes = 0;
     this.timeNanos = first.timeNanos;
     this.problem = undefined;
+    this.isValidText = true;
   }
 
   /** Bytes beyond `bytesMax` count as cut, and so does everything after a cut. */
@@ -61,6 +77,7 @@ export class HeldEntry extends TextEntry {
       this.buffer = larger;
     }
     this.end = copyBytes(more.buffer, more.start, more.start + taken, this.buffer, this.end);
+    this.isValidText &&= more.isValidText && taken === bytes;
     this.cutBytes += bytes - taken + more.cutBytes;
     if (this.problem === undefined || more.problem === headless) this.problem = more.problem;
   }

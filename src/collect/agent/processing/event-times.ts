@@ -1,10 +1,12 @@
 /** Finds the event times of one output's records, in the field that the pipeline names or by detection. */
 import { absurdTime, EventTimeFinder, timeKeys, timeModes } from '../../../lib/parsers/event-time/finder.js';
 import type { EventTimeMemory } from '../../../lib/parsers/event-time/finder.js';
+import { indexOfByte } from '../../../lib/parsers/common/fields.js';
 import type { FieldKey, ParsedFields } from '../../../lib/parsers/common/fields.js';
 import { LogClock, namesUtc } from '../../../lib/parsers/common/log-clock.js';
 import type { CompiledParsing, CompiledTime } from '../../../server/pipelines/check-parsing.js';
 import type { EventTime } from '../../../server/pipelines/pipeline.js';
+import type { SourceLines } from '../common/line-processor.js';
 import type { TopicTime } from '../common/source.js';
 import type { TextEntry } from './entry.js';
 
@@ -32,6 +34,9 @@ export function timeProblemOf(found: Found): string | undefined {
 }
 
 const shownTimeLengthMax = 60;
+/** A file's directives and its first header are among this many lines. */
+const headerLinesMax = 100;
+const colon = 0x3a;
 const simplified = (name: string): string => name.toLowerCase().replaceAll(/[^a-z]/g, '');
 const timeNames = timeKeys.map(simplified);
 const ranks = new WeakMap<FieldKey, number>();
@@ -48,6 +53,7 @@ export class EventTimes {
   #clock = new LogClock(undefined, 0);
   /** The saved state, which is kept until there is a finder. That may need the topic's setting. */
   #restored: Buffer | undefined;
+  #lacksFormat = false;
 
   constructor(plan: TimePlan) {
     this.#plan = plan;
@@ -58,6 +64,25 @@ export class EventTimes {
   isActive(topic: TopicTime | undefined): boolean {
     if (topic !== this.#topic) this.#configure(topic);
     return this.#finder !== undefined || this.#namesake !== undefined;
+  }
+
+  /** See `LineProcessor.lacksTimeFormat`. */
+  lacksFormat(topic: TopicTime | undefined): boolean {
+    return this.isActive(topic) && this.#lacksFormat;
+  }
+
+  async readFormat(chunks: SourceLines, hasGap: boolean): Promise<void> {
+    const above = new EventTimeFinder({ nowMs: Date.now() });
+    let count = 0;
+    reading: for await (const lines of chunks)
+      for (const { buffer, start, end } of lines) {
+        // Only a table's header can change further down.
+        if (++count > headerLinesMax && !above.isInTable) break reading;
+        // A line with a colon is no header, and nearly every row has one in its time.
+        if (count <= headerLinesMax || indexOfByte(buffer, colon, start, end) < 0) above.findInLine(buffer, start, end);
+      }
+    this.#finder?.takeFormat(above, hasGap);
+    this.#lacksFormat = false;
   }
 
   clockForParser(entry: TextEntry): LogClock | undefined {
@@ -108,6 +133,7 @@ export class EventTimes {
 
   restore(saved: Buffer | undefined): void {
     this.#restored = saved;
+    this.#lacksFormat &&= saved === undefined;
   }
 
   /** However long the agent was down, the next line may be the rest of a stack trace. */
@@ -129,6 +155,7 @@ export class EventTimes {
       wanted !== 'none' && (mode ?? named) ? new EventTimeFinder({ zone, mode, nowMs: Date.now() }) : undefined;
     this.#clock = this.#finder?.clock ?? new LogClock(zone, 0);
     this.#restored = this.#finder && saved;
+    this.#lacksFormat = this.#finder !== undefined && saved === undefined;
   }
 
   #readNamed(finder: EventTimeFinder, { field, read, isUtc }: CompiledTime, fields: ParsedFields): Found {

@@ -13,6 +13,8 @@ export interface Joiner {
   readonly isInLine?: boolean;
   /** Whether the syntax of the open record shows that more of it must come. */
   readonly lacksEnd?: boolean;
+  /** Whether later text can join the records that a flush writes now, or part the last line from them. */
+  readonly mayRegroup?: boolean;
   /**
    * Unless a record is open, the lines that continue one become a `headless` record.
    * @param lacksEnd whether the next line is known to continue one

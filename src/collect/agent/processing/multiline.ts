@@ -12,6 +12,7 @@ import type { Joint } from './record-pieces.js';
 const doubtfulLinesMax = 200;
 
 export class MultilineJoiner implements Joiner {
+  readonly mayRegroup = true;
   readonly #writer: RecordEmitter;
   readonly #parser: FieldParser | undefined;
   readonly #rule: LineRule;

@@ -4,7 +4,7 @@ import { headless, HeldEntry, TextEntry } from './entry.js';
 import type { Joiner } from './joiner.js';
 import type { RecordEmitter } from './record-emitter.js';
 import { noPieces } from './record-pieces.js';
-import type { MustWait } from './record-pieces.js';
+import type { Pause } from './record-pieces.js';
 import type { OutputState } from './state.js';
 
 /** A record that ends within a partial match waits this long for its rest, as a line does that a buffer has cut. */
@@ -143,11 +143,12 @@ export class OutputStream {
     const lacksEnd = (isInLine && this.partial.isOpen) || this.joiner.lacksEnd === true;
     const dropMs = redactor?.dropsAnywhere ? (lacksEnd ? undecidedMs : lateDropMs) : 0;
     let waitMs = 0;
-    const mustWait: MustWait = (...text) => {
+    const mustWait: Pause['mustWait'] = (...text) => {
       waitMs = redactor?.isUndecided(...text) ? undecidedMs : dropMs;
       return silentMs < waitMs;
     };
-    const isSent = this.writer.writeEarly(isInLine ? '' : '\n', mustWait, out, (roomy) => {
+    const pause: Pause = { joint: isInLine ? '' : '\n', mayRegroup: this.joiner.mayRegroup === true, mustWait };
+    const isSent = this.writer.writeEarly(pause, out, (roomy) => {
       if (isInLine && this.partial.isOpen) {
         const line = Object.assign(new TextEntry(), this.partial);
         line.dropCarriageReturn();

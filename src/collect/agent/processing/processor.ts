@@ -4,7 +4,13 @@
  */
 import { ContainerLineParser } from '../../../lib/parsers/container-lines.js';
 import type { FieldParser } from '../../../lib/parsers/common/fields.js';
-import type { LineCut, SourceLine, LineProcessor, LineProcessorOptions } from '../common/line-processor.js';
+import type {
+  LineCut,
+  SourceLine,
+  SourceLines,
+  LineProcessor,
+  LineProcessorOptions,
+} from '../common/line-processor.js';
 import type { Redactor } from '../common/redactor.js';
 import type { RecordOutput } from '../common/source.js';
 import { headless, TextEntry } from './entry.js';
@@ -115,10 +121,7 @@ export class SourceProcessor implements LineProcessor {
     return this.#options.format === 'plain' && (this.#outputs[0] as OutputStream).joiner.needsHeader === true;
   }
 
-  async readHeader(
-    chunks: AsyncIterable<Iterable<SourceLine>> | Iterable<Iterable<SourceLine>>,
-    hasGap = false,
-  ): Promise<void> {
+  async readHeader(chunks: SourceLines, hasGap = false): Promise<void> {
     const { labels, limits } = this.#options;
     // A separate joiner keeps later lines from inheriting the times of these.
     const reader = this.#plan.joiner(new RecordEmitter(labels, limits, new EventTimes(this.#plan.time)), false);
@@ -133,6 +136,15 @@ export class SourceProcessor implements LineProcessor {
     if (state !== undefined) joiner.restore(state);
     if (this.#plan.redactor && (hasGap || lacksEnd)) joiner.loseBeginning?.(lacksEnd);
     output.joiner = joiner;
+    this.#hasChanged = true;
+  }
+
+  lacksTimeFormat({ topicTime }: RecordOutput): boolean {
+    return this.#options.format === 'plain' && (this.#outputs[0] as OutputStream).writer.times.lacksFormat(topicTime);
+  }
+
+  async readTimeFormat(chunks: SourceLines, hasGap: boolean): Promise<void> {
+    await (this.#outputs[0] as OutputStream).writer.times.readFormat(chunks, hasGap);
     this.#hasChanged = true;
   }
 
@@ -221,7 +233,17 @@ export class SourceProcessor implements LineProcessor {
   }
 
   #plainEntry(
-    { buffer, start, end, offset, oversizeBytes, warning, timeNanos, isPartial = false }: SourceLine,
+    {
+      buffer,
+      start,
+      end,
+      offset,
+      oversizeBytes,
+      warning,
+      timeNanos,
+      isPartial = false,
+      isValidText = false,
+    }: SourceLine,
     isUnfinished = false,
   ): TextEntry {
     const entry = currentLine;
@@ -232,6 +254,7 @@ export class SourceProcessor implements LineProcessor {
     entry.cutBytes = oversizeBytes > 0 ? Math.max(1, oversizeBytes - (end - start)) : 0;
     entry.timeNanos = timeNanos;
     entry.problem = warning === undefined ? undefined : (warnings[warning] ?? warning);
+    entry.isValidText = isValidText;
     entry.isPartial = isPartial || isUnfinished;
     if (!entry.isPartial) entry.dropCarriageReturn();
     return entry;
@@ -246,6 +269,8 @@ export class SourceProcessor implements LineProcessor {
     fragment.start = container.start;
     fragment.end = container.end;
     fragment.timeNanos = timeNanos;
+    // Docker's escapes may stand for any bytes.
+    fragment.isValidText &&= this.#options.format === 'cri';
     // A source with a busy stdout is never idle, so the runtime's timestamps decide when its stderr has timed out.
     const waitMs = other.flushAfterMs;
     const silentMs = waitMs === undefined ? 0 : Number(timeNanos - (other.timeNanos ?? 0n)) / 1e6;

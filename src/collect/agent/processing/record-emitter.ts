@@ -6,11 +6,12 @@ import type { FieldKey, FieldParser } from '../../../lib/parsers/common/fields.j
 import { textProblemOf } from '../../../lib/parsers/common/valid-text.js';
 import type { Redactor } from '../common/redactor.js';
 import type { Labels, SourceRecordLimits, RecordOutput } from '../common/source.js';
-import { headless, TextEntry } from './entry.js';
+import { headless } from './entry.js';
+import type { TextEntry } from './entry.js';
 import { foundNanosOf, timeProblemOf } from './event-times.js';
 import type { EventTimes } from './event-times.js';
 import { RecordPieces } from './record-pieces.js';
-import type { Joint, MustWait } from './record-pieces.js';
+import type { Joint, Pause } from './record-pieces.js';
 
 const cutKey = 'cut_bytes';
 /** The tags and lengths around an attribute. */
@@ -60,16 +61,14 @@ export class RecordEmitter {
    */
   write(entry: TextEntry, parser: FieldParser | undefined, out: RecordOutput, joint?: Joint): void {
     if (this.#isPlain() && entry.problem !== headless) return this.#write(entry, parser, out);
-    if (this.#early !== undefined) {
-      const copy = { buffer: Buffer.from(entry.text), start: 0, end: entry.end - entry.start };
-      return void this.#early.push({ entry: Object.assign(new TextEntry(), entry, copy), parser });
-    }
+    if (this.#early !== undefined)
+      return void this.#early.push({ entry: entry.withText(Buffer.from(entry.text)), parser });
     const piece = this.pieces.take(entry, joint, out);
     if (piece !== undefined) this.#writePiece(piece, parser, out);
   }
 
   /** Sends the entries that `flush` writes, which will be written again. See `RecordPieces.takeEarly`. */
-  writeEarly(joint: Joint, mustWait: MustWait, out: RecordOutput, flush: (out: RecordOutput) => void): boolean {
+  writeEarly(pause: Pause, out: RecordOutput, flush: (out: RecordOutput) => void): boolean {
     const early = (this.#early = [] as { entry: TextEntry; parser: FieldParser | undefined }[]);
     try {
       flush(nowhere);
@@ -77,7 +76,7 @@ export class RecordEmitter {
       this.#early = undefined;
     }
     const entries = early.map(({ entry }) => entry);
-    return this.pieces.takeEarly(entries, joint, mustWait, out, (piece, index) =>
+    return this.pieces.takeEarly(entries, pause, out, (piece, index) =>
       this.#writePiece(piece, early[index]?.parser, out),
     );
   }
@@ -96,7 +95,7 @@ export class RecordEmitter {
     const isParsed = entry.problem === undefined && parser !== undefined && skipBlanks(buffer, start, end) < end;
     // This call also brings the zone up to date for the parser.
     const findsTimes = this.times.isActive(out.topicTime);
-    if (!isParsed && entry.problem === undefined && !findsTimes && textProblemOf(buffer, start, end) === undefined)
+    if (!isParsed && entry.problem === undefined && !findsTimes && encodingProblemOf(entry) === undefined)
       return out.write(this.#labels, buffer, start, end, entry.timeNanos);
     fields.clear();
     this.#writeWithFields(
@@ -123,7 +122,7 @@ export class RecordEmitter {
     const timeNanos = foundNanosOf(time) ?? entry.timeNanos;
     const invalid = this.#sanitizeFields();
     // A wrong encoding is also the cause of whatever else cannot be read.
-    const misencoded = entry.problem === undefined ? textProblemOf(buffer, start, end) : undefined;
+    const misencoded = entry.problem === undefined ? encodingProblemOf(entry) : undefined;
     let problem =
       (misencoded && `${misencoded}; set the source's encoding`) ?? parseProblem ?? timeProblemOf(time) ?? invalid;
     let mark = problem === undefined ? undefined : markOf(problem);
@@ -168,7 +167,8 @@ export class RecordEmitter {
     const mark = Buffer.from(String(bytes));
     if (isMarked) out.attribute(cutKey, mark, 0, mark.length);
     out.write(this.#labels, buffer, start, kept, timeNanos);
-    const detail = `the line is longer than the ${recordBytes} bytes that a record can hold`;
+    const unseen = cutBytes > 0 && this.redactor?.dropsAnywhere ? '; a drop may have matched its end' : '';
+    const detail = `the line is longer than the ${recordBytes} bytes that a record can hold${unseen}`;
     out.loss({ labels: this.#labels, cause: 'cut', bytes, offset, detail });
   }
 
@@ -204,6 +204,10 @@ export class RecordEmitter {
       return `a record can have ${recordBytes} bytes`;
     return undefined;
   }
+}
+
+function encodingProblemOf({ buffer, start, end, isValidText }: TextEntry): string | undefined {
+  return isValidText ? undefined : textProblemOf(buffer, start, end);
 }
 
 /** A value that the parser has unescaped or computed may show a secret that the line does not. */

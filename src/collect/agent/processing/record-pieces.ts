@@ -7,15 +7,22 @@
  *
  * Text that may belong to a secret, and cannot wait for the rest, is withheld and reported to the ledger.
  */
-import { garbledDetail, type Redactor } from '../common/redactor.js';
+import { garbledDetail, type Grouping, type Piece, type Redactor } from '../common/redactor.js';
 import type { Labels, RecordOutput } from '../common/source.js';
-import { headless, TextEntry } from './entry.js';
+import { headless, type TextEntry } from './entry.js';
 
 /** The text that comes between a piece and the next. */
 export type Joint = '' | '\n';
 
-/** Says whether a record waits for its rest. Its text before `start` is sent already. */
-export type MustWait = (bytes: Buffer, start: number, joint: Joint) => boolean;
+/** Describes the pause of a writer. */
+export interface Pause {
+  /** This comes after the last entry, if that continues. */
+  readonly joint: Joint;
+  /** See `Joiner.mayRegroup`. */
+  readonly mayRegroup: boolean;
+  /** Says whether a record waits for its rest. */
+  mustWait(bytes: Buffer, piece: Piece): boolean;
+}
 
 export interface PiecesState {
   /** The size of the text that was sent early. Each record counts with a line feed. */
@@ -70,7 +77,7 @@ export class RecordPieces {
       this.#report(entry, entry.end - entry.start - from, details.lateDrop, out);
     else if (verdict === 'dropped' && entry.problem !== undefined && entry.text.includes(lineFeed))
       this.#report(entry, entry.end - entry.start, details.broken, out);
-    const piece = verdict === 'dropped' ? undefined : this.#piece(entry, from, verdict, joint, out);
+    const piece = verdict === 'dropped' ? undefined : this.#piece(entry, from, verdict, { joint }, out);
     const known = verdict === 'garbled' ? 'unknown' : verdict;
     const carried = joint === undefined ? undefined : (known ?? this.#toCarry(entry, joint));
     if (carried !== this.state.carried) this.state = { ...this.state, carried };
@@ -79,14 +86,11 @@ export class RecordPieces {
 
   /**
    * Sends what is new in the records that a joiner holds.
-   *
-   * @param joint comes after the last entry, if that continues
    * @returns false if it has stopped at an entry that must wait
    */
   takeEarly(
     entries: readonly TextEntry[],
-    joint: Joint,
-    mustWait: MustWait,
+    pause: Pause,
     out: RecordOutput,
     send: (piece: TextEntry, index: number) => void,
   ): boolean {
@@ -94,13 +98,14 @@ export class RecordPieces {
     const sent: Buffer[] = [];
     let hasStopped = false;
     for (const [index, entry] of entries.entries()) {
-      const own = index === entries.length - 1 ? joint : '\n';
+      const own = index === entries.length - 1 ? pause.joint : '\n';
       const verdict = this.#verdict(entry, own);
       const from = this.#passSent(entry.text, verdict === 'dropped');
       if (verdict !== 'dropped' && from !== undefined) {
         const { bytes, start } = this.#withCarried(entry, from);
-        hasStopped = !verdict && mustWait(bytes, start, own);
-        const piece = hasStopped ? undefined : this.#piece(entry, from, verdict, own, out);
+        const groupings = pause.mayRegroup ? groupingsOf(entries.slice(0, index), bytes, own) : [];
+        hasStopped = !verdict && pause.mustWait(bytes, { start, joint: own, groupings });
+        const piece = hasStopped ? undefined : this.#piece(entry, from, verdict, { joint: own, groupings }, out);
         if (piece) send(piece, index);
       }
       if (hasStopped) break;
@@ -132,7 +137,7 @@ export class RecordPieces {
     // A joiner may leave out a line that it had taken for a record before, such as the header of a CSV file.
     for (let length; (length = Math.min(text.length, sentHead.length, sentBytes - 1)) > 0;) {
       if (text.compare(sentHead, 0, length, 0, length) === 0) break;
-      if (isDropped) return 0;
+      if (isDropped) return this.#passJoined(text);
       const lineBytes = sentHead.indexOf(lineFeed) + 1 || sentBytes;
       [sentBytes, sentHead] = [sentBytes - lineBytes, sentHead.subarray(lineBytes)];
     }
@@ -142,11 +147,18 @@ export class RecordPieces {
     return sentBytes === 0 || text[sentBytes - 1] === lineFeed[0] ? sentBytes : sentBytes - 1;
   }
 
+  /** Works like `#passSent` for a dropped record, which lines may have joined that were sent as records of their own. */
+  #passJoined(text: Buffer): number {
+    const sent = this.state.sentHead.subarray(0, this.state.sentBytes - 1);
+    const at = text.indexOf(Buffer.concat([lineFeed, sent])) + 1;
+    return at && at + (this.#passSent(text.subarray(at), false) ?? text.length - at);
+  }
+
   #piece(
     entry: TextEntry,
     from: number | undefined,
     verdict: Exclude<Verdict, 'dropped'> | undefined,
-    joint: Joint | undefined,
+    { joint, groupings }: Omit<Piece, 'start'>,
     out: RecordOutput,
   ): TextEntry | undefined {
     if (from === undefined) return undefined;
@@ -157,13 +169,11 @@ export class RecordPieces {
       const bytes = entry.text.toString('latin1', from).trim().length;
       return this.#report(entry, bytes && bytes + entry.cutBytes, details.headless, out);
     }
-    const piece = Object.assign(new TextEntry(), entry, { start: entry.start + from });
-    if (this.#redactor === undefined) return piece;
+    if (this.#redactor === undefined) return entry.withText(entry.text.subarray(from));
     const { bytes, start } = this.#withCarried(entry, from);
-    const masked = this.#redactor.mask(bytes, entry.cutBytes > 0, { start, joint });
+    const masked = this.#redactor.mask(bytes, entry.cutBytes > 0, { start, joint, groupings });
     this.#report(entry, masked.withheldBytes, details.partialMatch, out);
-    const cutBytes = entry.cutBytes + masked.cutBytes;
-    return Object.assign(piece, { buffer: masked.bytes, start: 0, end: masked.bytes.length, cutBytes });
+    return entry.withText(masked.bytes, entry.cutBytes + masked.cutBytes);
   }
 
   #withCarried({ text }: TextEntry, from: number): { bytes: Buffer; start: number } {
@@ -183,4 +193,13 @@ export class RecordPieces {
     if (bytes > 0) out.loss({ labels: this.#labels, cause: 'withheld', bytes, offset, detail });
     return undefined;
   }
+}
+
+/** A record may still join those above it, and its last line, while that is unfinished, may still begin a record. */
+function groupingsOf(above: readonly TextEntry[], bytes: Buffer, joint: Joint): Grouping[] {
+  const lastLine = joint === '' ? bytes.lastIndexOf(lineFeed) + 1 : 0;
+  return [
+    ...(above.length > 0 ? [{ above: Buffer.concat(above.flatMap(({ text }) => [text, lineFeed])), from: 0 }] : []),
+    ...(lastLine > 0 ? [{ above: noBytes, from: lastLine }] : []),
+  ];
 }

@@ -105,6 +105,18 @@ describe("Docker containers' output", () => {
     expect(agent.registry.losses).toEqual([]);
   });
 
+  test('may begin within a line if it has rotated before it is first read, so a mask withholds that', async () => {
+    const { engine, agent } = await withEngine();
+    const [old, young] = [engine.run('old'), engine.run('young')];
+    writeFileSync(`${old.log}.1`, dockerLine('nter2\n') + dockerLine('one\n'));
+    utimesSync(`${old.log}.1`, 1000, 1000);
+    engine.print(old, 'two');
+    engine.print(young, 'first');
+    await agent.start(await pipelineTo('all', 'all', { mask: 'password=\\S+' }));
+    await expect.poll(() => agent.texts().toSorted()).toEqual(['first', 'one', 'two']);
+    expect(agent.registry.losses).toMatchObject([{ cause: 'withheld', bytes: 5 }]);
+  });
+
   test('stays in order when the open file is compressed before the server has answered', async () => {
     const { engine, agent } = await withEngine();
     const app = engine.run('app');

@@ -17,7 +17,7 @@ import { MockEngine } from './mock-engine.js';
 export async function pipelineTo(
   topic: string,
   containers: unknown = 'all',
-  { mayRead = () => true, ...more }: { mayRead?: (what: string) => boolean; multiline?: unknown } = {},
+  { mayRead = () => true, ...more }: { mayRead?: (what: string) => boolean; multiline?: unknown; mask?: unknown } = {},
 ): Promise<ContainersPipeline> {
   const pipeline = parsePipeline({ name: topic, topic, containers, ...more });
   return {

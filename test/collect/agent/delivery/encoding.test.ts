@@ -124,3 +124,12 @@ test('a checkpoint is stored in parts, of which only those that changed are sent
   expect(store(Buffer.alloc(150_000, 'abc'))).toEqual([`${hash}/1/a/b`, `${hash}/2/a/b`]);
   expect(store(Buffer.alloc(65_536, 'abc'))).toEqual([`${hash}/1/a/b`, `${hash}/2/a/b`]);
 });
+
+test('withheld text is summed for each reason, so that none goes untold', () => {
+  const out = new SliceOutput(pool, defaultLimits, Infinity);
+  for (const detail of ['a', 'b', 'a']) out.loss({ labels: {}, cause: 'withheld', bytes: 1, detail });
+  expect(out.losses).toMatchObject([
+    { detail: 'a', count: 2 },
+    { detail: 'b', count: 1 },
+  ]);
+});

@@ -81,3 +81,20 @@ test('a file of several years, whose dates have none, has them counted back', as
   const years = registry.records.map(({ timeNanos }) => new Date(Number(timeNanos) / 1e6).getUTCFullYear());
   expect([years, registry.losses]).toEqual([[2018, 2018, 2018, 2019], []]);
 });
+
+test.each([
+  ['\xf6', 'not valid UTF-8'],
+  ['a\0b\0c\0d\0', 'UTF-16'],
+])('among valid lines, only the joined record that has %j is marked', async (bytes, mark) => {
+  const { write, append, start, until, registry } = await scene();
+  write('a.log', '1\n2 ö\n 3\n4\n');
+  await start({ multiline: { start: '^\\d', timeoutMs: 3_600_000 } });
+  await until(() => registry.records).toHaveLength(2);
+  append('a.log', Buffer.from(` 5\n ${bytes}\n 6\n7\n8\n`, 'latin1'));
+  await until(() => registry.records.map(({ attributes }) => attributes['parse_error'])).toEqual([
+    undefined,
+    undefined,
+    expect.stringContaining(mark),
+    undefined,
+  ]);
+});

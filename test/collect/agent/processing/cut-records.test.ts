@@ -271,6 +271,68 @@ test.each(['noise', 'begin.*noise'])(
   },
 );
 
+const java = { multiline: 'java' };
+
+test.each<[string, object, string, string, string[]]>([
+  ['begin a dropped record', start, '2026-1 INFO a b\n2', '026-1 DEBUG QQQQ\n', ['2026-1 INFO a b']],
+  [
+    'begin a record that a mask matches',
+    { multiline: { start: ' login$' }, mask: String.raw`^\S+ (?<user>\S+) login`, drop: undefined },
+    'a b login\nc QQQQ',
+    ' login\n',
+    ['a *** login', 'c *** login'],
+  ],
+  ['join a dropped record', java, '2026-1 DEBUG a\njava.lang.Error: b\n\tat Q(Q)\nCaused b', 'y: QQQQ\n', []],
+  ['be joined to a dropped record', java, '2026-1 DEBUG a\njava.lang.Error: b\nQQQQ a b\n', '\tat Q(Q)\n', []],
+  [
+    'be joined to a secret',
+    java,
+    'java.lang.Error: BEGIN\nQQQQ a b\n',
+    'END\n\tat a(b)\n',
+    ['java.lang.Error: BEGIN***END\n\tat a(b)'],
+  ],
+])('a line that may still %s waits, and is not sent silently', async (_, parsing, before, after, expected) => {
+  const newSource = await sourceOf(parsing);
+  const afterPause = (silentMs: number): Collected => {
+    const source = newSource();
+    source.write(before);
+    source.pause(silentMs);
+    source.restart();
+    source.write(after);
+    return source.end();
+  };
+  const [short, long] = [afterPause(longMs - 1), afterPause(longMs)];
+  expect([lettersOf(short), short.losses]).toEqual([expected.join('').replaceAll(/[\s*]/g, ''), []]);
+  if (before.includes('DEBUG') || after.includes('DEBUG'))
+    expect(long.losses).toMatchObject([{ cause: 'withheld', detail: expect.stringContaining('was sent') as string }]);
+  else expect([secret.test(sentOf(long)), long.losses[0]?.cause]).toEqual([false, 'withheld']);
+});
+
+test.each<[string, object, string, string]>([
+  ['a line', {}, '', 'a QQQQ noise b\n'],
+  ['joined lines', start, '2026-1 a\n', '2026-1 QQQQ\n QQQQ\n noise\n'],
+  ['a stack trace', java, '', 'a\njava.lang.Error: a\nQQQQ\n\tat noise(a)\n'],
+  ['JSON', { parser: 'json' }, '', '{\n "a": "QQQQ",\n "b": "noise"\n}\n'],
+  ['CSV', { parser: 'csv' }, 'id,message\n1,ok\n', '2,"QQQQ\nQQQQ\nnoise"\n'],
+])('%s: the ledger tells whenever a part of a dropped record was sent', async (_, parsing, before, text) => {
+  const newSource = await sourceOf({ ...parsing, drop: 'noise' });
+  for (let at = 1; at < text.length; at += 1) {
+    const source = newSource();
+    source.write(before + text.slice(0, at));
+    source.pause(longMs);
+    source.restart();
+    source.write(text.slice(at));
+    const { texts: sent, losses } = source.end();
+    if (secret.test(sent.join())) expect(losses.map(({ detail }) => detail).join(), `${at}`).toContain('was sent');
+  }
+});
+
+test('the ledger tells that a drop has not seen the end of a cut line', async () => {
+  const options = { limits: { ...limits, recordBytes: 600 } };
+  const { losses } = await processed(pipelineOf({ drop: 'noise' }), `${'a'.repeat(900)} noise\n`, options);
+  expect(losses).toMatchObject([{ cause: 'cut', detail: expect.stringContaining('a drop may') as string }]);
+});
+
 test('a drop is anchored if each of its alternatives is', () => {
   expect(['^a', '(?i)^a|\\Ab', 'a', '^a|b', '(?m)^a'].map(isAnchored)).toEqual([true, true, false, false, false]);
 });
