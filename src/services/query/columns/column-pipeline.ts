@@ -83,6 +83,11 @@ export class ColumnPipeline {
   /** Resolves label names as they are after the last stage. */
   readonly names: ColumnResolver = (rows, run, name) => this.#names.column(name)(rows, run);
 
+  /** Whether a row that `select` leaves `passed` is certain to pass the query. */
+  get selectsHits(): boolean {
+    return this.#lineTests.length === 0 && !isErasureMode(this.#compilation.text);
+  }
+
   /** Compiles a filter that follows `unwrap`. */
   conditionOf(stage: Stage & { readonly type: 'label-filter' }): ColumnStep {
     return compileCondition(stage.filter, this.#placeOf(stage), resolverOf(this.#names));

@@ -60,6 +60,15 @@ export function knownOf(columnOf: ColumnOf): ColumnOf {
 /** All computed columns of a block may hold this many characters, however many templates a query has. */
 const spaceOf = perBlock(() => ({ left: 2 ** 22 }));
 
+/** The results for recent combinations of codes. An entry counts while its stamp is that of the current columns. */
+const recentMax = 2 ** 14;
+const recent = {
+  stamps: new Float64Array(recentMax),
+  combinations: new Float64Array(recentMax),
+  codes: new Uint16Array(recentMax),
+};
+let lastStamp = 0;
+
 class Results {
   readonly #rows: BlockRows;
   readonly #inputs: readonly ColumnOf[];
@@ -103,10 +112,10 @@ class Results {
     const codes = new Uint16Array(rows.group.rowCount);
     let [isEmpty, hasUnknown] = [true, false];
     let last: readonly Column[] = [];
-    const known = new Map<number, number>();
+    let stamp = ++lastStamp;
     for (const run of rows.runs) {
       const columns = this.#inputs.map((input) => input(rows, run));
-      if (columns.some((column, at) => column !== last[at])) known.clear();
+      if (columns.some((column, at) => column !== last[at])) stamp = ++lastStamp;
       last = columns;
       const varying = columns.filter((column) => typeof column === 'object');
       const isNumbered = varying.reduce((count, { size }) => count * size, 1) <= Number.MAX_SAFE_INTEGER;
@@ -114,10 +123,15 @@ class Results {
       for (let row = run.from; row < run.to; row += 1) {
         if (states[row] === rejected || states[row] === unsure) continue;
         const combination = isUnknown ? -1 : combinationOf(varying, row);
-        let code = combination < 0 ? unknownCode : known.get(combination);
-        if (code === undefined) {
-          code = this.#codeOf(columns.map((column) => textAt(column, row)));
-          if (isNumbered) known.set(combination, code);
+        const slot = combination < recentMax ? combination : Math.imul(combination, 0x9e3779b1) >>> 18;
+        let code = unknownCode;
+        if (combination >= 0) {
+          if (!isNumbered || recent.stamps[slot] !== stamp || recent.combinations[slot] !== combination) {
+            recent.codes[slot] = this.#codeOf(columns.map((column) => textAt(column, row)));
+            recent.stamps[slot] = stamp;
+            recent.combinations[slot] = combination;
+          }
+          code = recent.codes[slot] as number;
         }
         codes[row] = code;
         isEmpty &&= code === noCode;
@@ -133,7 +147,8 @@ class Results {
 /** Returns -1 if a value is unknown. */
 function combinationOf(columns: readonly ColumnValues[], row: number): number {
   let combination = 0;
-  for (const { codes, size } of columns) {
+  for (let at = 0; at < columns.length; at += 1) {
+    const { codes, size } = columns[at] as ColumnValues;
     const code = codes[row] as number;
     if (code === unknownCode) return -1;
     combination = combination * size + code;

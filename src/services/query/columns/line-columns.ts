@@ -2,6 +2,7 @@
  * Makes the columns that a segment does not store from the bytes of one block. They have values only for the rows that
  * are not rejected.
  */
+import { LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import type { LineBytes } from '../pipeline/needle.js';
 import type { BytesParser, MutableLine, StageParser } from '../pipeline/parser.js';
@@ -14,6 +15,7 @@ import { MadeValues } from './made-values.js';
 
 interface Rows {
   readonly group: GroupReader;
+  readonly text: Buffer;
   lineAt(row: number): LineBytes;
   /** Visits the rows that are not rejected. */
   eachRow(visit: (row: number, run: Run) => void): void;
@@ -95,8 +97,11 @@ export class LineColumns {
     const [errors, details] = [columns[names.indexOf(errorLabel)], columns[names.indexOf(errorDetailsLabel)]];
     const fields = columns.map((values, at) => ({ values, name: names[at] as string }));
     const wanted = fields.filter(({ name }) => !isErrorLabel(name));
+    const mayHaveFields = parser.required && rangeFinder(new LiteralFinder(parser.required), rows.text);
     rows.eachRow((row) => {
-      const failure = parser.read(rows.lineAt(row));
+      const line = rows.lineAt(row);
+      if (mayHaveFields?.(line.start, line.end) === false) return;
+      const failure = parser.read(line);
       if (failure !== undefined) {
         errors?.setText(row, failure.error);
         details?.setText(row, failure.details);

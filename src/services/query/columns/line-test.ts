@@ -3,7 +3,7 @@
  * are tested.
  */
 import type { Stage } from '../common/syntax.js';
-import { LiteralFinder } from '../filter/literal-finder.js';
+import { LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { compileLineFilter } from '../pipeline/line-filter.js';
 import { StoredView } from '../pipeline/plain-entry.js';
 import type { CompiledStage, StagePosition } from '../pipeline/stage.js';
@@ -76,22 +76,6 @@ export class BlockLineFilter {
     this.#view.show(this.#looksAtFields ? rows.recordAt(run, row) : rows.lineAt(row));
     return this.#stage.enter();
   }
-}
-
-/**
- * Returns a function that tests whether a literal may begin in a range of the bytes. Ranges must be tested in ascending
- * order.
- */
-export function rangeFinder(finder: LiteralFinder, bytes: Buffer): (start: number, end: number) => boolean {
-  if (!finder.open(bytes)) return () => true;
-  let place = -1;
-  return (start, end) => {
-    if (place < start) {
-      place = finder.find(start);
-      if (place < 0) place = bytes.length;
-    }
-    return place < end;
-  };
 }
 
 function markShapes(finder: LiteralFinder, { shapes: { bytes, bounds, size } }: GroupReader): Uint8Array {

@@ -27,7 +27,7 @@ export function changedLines(before: Lines, change: (line: LineBytes) => LineByt
     areStored,
     parsedBy(parser) {
       const unchanged = storedLines.parsedBy(parser);
-      const changed = before.parsedBy({ ...parser, read: (line) => parser.read(change(line)) });
+      const changed = before.parsedBy({ ...parser, required: undefined, read: (line) => parser.read(change(line)) });
       return (name) => {
         const [ofUnchanged, ofChanged] = [unchanged(name), changed(name)];
         return (rows, run) => (areStored(rows) ? ofUnchanged : ofChanged)(rows, run);

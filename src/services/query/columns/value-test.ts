@@ -1,8 +1,7 @@
 /** Rejects the undecided rows that lack the bytes of a value which the query requires, so that they are not parsed. */
 import type { RequiredValue } from '../common/records.js';
-import { LiteralFinder } from '../filter/literal-finder.js';
+import { LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { rejected, unsure, type BlockRows } from './block-rows.js';
-import { rangeFinder } from './line-test.js';
 
 const finders = new WeakMap<RequiredValue, LiteralFinder>();
 

@@ -67,6 +67,22 @@ export class LiteralFinder {
   }
 }
 
+/**
+ * Returns a function that tests whether a literal may begin in a range of the bytes. Ranges must be tested in ascending
+ * order.
+ */
+export function rangeFinder(finder: LiteralFinder, bytes: Buffer): (start: number, end: number) => boolean {
+  if (!finder.open(bytes)) return () => true;
+  let place = -1;
+  return (start, end) => {
+    if (place < start) {
+      place = finder.find(start);
+      if (place < 0) place = bytes.length;
+    }
+    return place < end;
+  };
+}
+
 function needleOf({ bytes, ignoresCase }: Literal): Needle {
   const fold = ignoresCase ? caseBit : 0;
   const start = Uint8Array.from(bytes.subarray(0, distanceMax + 1), (byte) => byte | fold);

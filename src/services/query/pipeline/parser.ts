@@ -1,5 +1,5 @@
 /** The code shared by the stages that extract labels from the line. */
-import { labelName } from '../common/records.js';
+import { labelName, type Literal } from '../common/records.js';
 import { detectedLevelLabel } from './detected-level.js';
 import type { ImpliedNames } from './implied.js';
 import type { LineBytes } from './needle.js';
@@ -11,6 +11,8 @@ export interface StageParser {
   /** All names that the parser can extract. The list is absent if they depend on the line. */
   readonly names?: readonly string[];
   readonly canFail: boolean;
+  /** A line without any of these literals gives no field and no failure. */
+  readonly required?: readonly Literal[] | undefined;
   read(line: LineBytes): StageFailure | undefined;
   count(): number;
   name(index: number): string;

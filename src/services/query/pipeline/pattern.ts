@@ -43,9 +43,13 @@ export function patternParser(expression: string, place: StagePosition): StagePa
   const places = new Int32Array(2 * names.length);
   let source: Buffer = Buffer.alloc(0);
   let count = 0;
+  const [longest] = literals
+    .slice(0, captures.indexOf(names[0] as string) + 1)
+    .sort((a, b) => b.bytes.length - a.bytes.length);
   return {
     names,
     canFail: false,
+    required: longest && longest.bytes.length > 0 ? [longest] : undefined,
     read({ bytes, start, end }) {
       source = bytes;
       count = 0;

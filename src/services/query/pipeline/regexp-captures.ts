@@ -2,7 +2,7 @@
  * Finds the groups of a regular expression's first match in bytes, without making a string. It backtracks over the
  * program of re2js, and takes each branch at most once at each position, so its time is linear as in RE2's BitState.
  */
-import type { LineBytes } from './needle.js';
+import { literalOf, Needle, type LineBytes } from './needle.js';
 
 /** The part of re2js's program that is read here. The version of re2js is pinned. */
 export interface Program {
@@ -30,6 +30,7 @@ const ops = {
   match: 6,
   nop: 7,
   rune: 8,
+  exactRune: 9,
   any: 10,
   notNewline: 11,
 };
@@ -61,6 +62,8 @@ export class CaptureFinder {
   readonly #bytes: Uint8Array;
   /** The same for the beginning of a match. */
   readonly #firstBytes = new Uint8Array(256);
+  /** The ASCII text with which every match begins. */
+  readonly #prefix: Needle;
   #branchCount = 0;
 
   constructor(program: Program, groupCount: number) {
@@ -78,6 +81,7 @@ export class CaptureFinder {
       for (let byte = 0; byte < 0x80; byte += 1) this.#bytes[256 * at + byte] = Number(takes(instruction, byte));
       if (mayTakeWide(instruction)) this.#bytes.fill(wide, 256 * at + 0x80, 256 * (at + 1));
     }
+    this.#prefix = new Needle(literalOf(prefixOf(instructions, program.start)));
     if (instructions.length > 0) this.#findFirstBytes();
   }
 
@@ -91,7 +95,9 @@ export class CaptureFinder {
     for (let slot = 0; slot < places.length; slot += 1) places[slot] = -1;
     if (this.#isAnchored) return this.#matchAt(bytes, start, end, start);
     const firstBytes = this.#firstBytes;
+    const prefix = this.#prefix;
     for (let at = start; at < end; at += 1) {
+      if (prefix.length > 1 && (at = prefix.find(bytes, at, end)) < 0) return 'none';
       const meaning = firstBytes[bytes[at] as number];
       if (meaning === refused) continue;
       const outcome = this.#matchAt(bytes, start, end, at);
@@ -168,6 +174,16 @@ export class CaptureFinder {
       if (op <= ops.altMatch) reached.add(arg);
     }
   }
+}
+
+function prefixOf(instructions: readonly Instruction[], start: number): string {
+  let prefix = '';
+  for (let next = instructions[start]; next !== undefined; next = instructions[next.out]) {
+    const rune = next.runes[0] ?? 0;
+    if (next.op === ops.exactRune && rune < 0x80) prefix += String.fromCharCode(rune);
+    else if (next.op !== ops.capture && next.op !== ops.nop) break;
+  }
+  return prefix;
 }
 
 const takes = (instruction: Instruction, rune: number): boolean =>

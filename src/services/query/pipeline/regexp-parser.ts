@@ -28,6 +28,7 @@ export function regexpParser(expression: string, place: StagePosition): StagePar
   return {
     names,
     canFail: false,
+    required: regexp.required[0],
     read(line) {
       const { bytes, start, end } = line;
       const mayMatch = needles?.some((needle) => needle.find(bytes, start, end) >= 0) ?? true;

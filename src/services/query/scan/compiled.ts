@@ -44,13 +44,6 @@ function logQueryOf(text: string): LogQuery {
 
 export const pipelineOf: (text: string) => QueryPipeline = cached((text) => compilePipeline(text, logQueryOf(text)));
 
-/** Returns a log query's selector alone, or undefined if one of its stages may reject a record. */
-export const decidingSelectorOf: (text: string) => QueryPipeline | undefined = cached((text) => {
-  const query = logQueryOf(text);
-  const hasFilter = query.stages.some(({ type }) => type === 'line-filter' || type === 'label-filter');
-  return hasFilter ? undefined : compilePipeline(text, { ...query, stages: [] });
-});
-
 export function metricQueryOf(text: string): MetricQuery {
   const query = queryOf(text);
   if (query.type === 'log') throw invalidQuery(text, 0, 'a metric query is needed here, and this is a log query.');

@@ -2,53 +2,62 @@
  * Finds where a page ends before any text is read. Blocks are sorted by source, so each of them has some of a segment's
  * newest lines, and would otherwise fill the page anew.
  */
+import { passed } from '../columns/block-rows.js';
+import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { instantOf, type SegmentPeriod } from '../columns/period.js';
-import type { QueryPipeline, SeqRange } from '../common/records.js';
+import type { SeqRange } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { nanosOf, nanosPerMs } from '../segment/directory.js';
 import type { SegmentBlocks } from './segment-blocks.js';
 
 export interface PageScope {
   readonly search: HitsSearch;
-  /** Every record that this pipeline passes is a hit. */
-  readonly selector: QueryPipeline;
+  /** Every row that `select` passes must be a hit. */
+  readonly columns: ColumnPipeline;
   readonly range: SeqRange;
   readonly period: SegmentPeriod;
 }
 
-/**
- * Returns a key up to which the blocks certainly have a whole page of hits, or undefined if that is not known.
- *
- * @param numbers the blocks, most promising first
- */
-export function pageBoundOf(blocks: SegmentBlocks, numbers: readonly number[], scope: PageScope): HitKey | undefined {
-  const { search, selector, range, period } = scope;
+export interface PageBound {
+  /** The blocks certainly have a whole page of hits up to this key. It is undefined if that is not known. */
+  readonly bound: HitKey | undefined;
+  /** The blocks that turned out to have no hit. */
+  readonly empty: ReadonlySet<number>;
+}
+
+/** @param numbers the blocks, most promising first */
+export function pageBoundOf(blocks: SegmentBlocks, numbers: readonly number[], scope: PageScope): PageBound {
+  const { search, columns, range, period } = scope;
   // A rank is a millisecond with the sign that makes the page's first hits the lowest.
   const sign = search.direction === 'forward' ? 1 : -1;
   const [firstRank = 0, lastRank = 0] = [sign * period.start.ms, sign * period.end.ms].sort((a, b) => a - b);
   const afterRank = Math.max(firstRank, search.after ? sign * instantOf(search.after.timeNanos).ms : -Infinity);
   const ranks = new LowestRanks(search.limit, lastRank);
+  const empty = new Set<number>();
   for (const number of numbers) {
     const block = blocks.at(number);
     if (Math.min(sign * block.minMs, sign * block.maxMs) >= ranks.bound) break;
-    if (block.fromSeq < range.fromSeq || block.toSeq > range.toSeq) continue;
-    const { group, runs } = blocks.rowsOf(number);
-    const mayHaveAttribute = (name: string): boolean => group.mayHaveAttribute(name);
-    for (const { from, to, minMs, maxMs, labels } of runs) {
-      if (Math.min(sign * minMs, sign * maxMs) >= ranks.bound) continue;
-      if (selector.judge(labels, mayHaveAttribute) !== 'all') continue;
+    const rows = blocks.rowsOf(number);
+    const { group, states, runs } = rows;
+    rows.runs = runs.filter(({ minMs, maxMs }) => Math.min(sign * minMs, sign * maxMs) < ranks.bound);
+    const isWhole = rows.runs.length === runs.length;
+    columns.select(rows, range, period);
+    if (isWhole && rows.runs.length === 0) empty.add(number);
+    for (const { from, to } of rows.runs) {
       const { times } = group;
       for (let row = sign > 0 ? from : to - 1; row >= from && row < to; row += sign) {
         const rank = sign * (times[row] as number);
-        if (rank > afterRank && rank < ranks.bound) ranks.add(rank);
+        if (states[row] === passed && rank > afterRank && rank < ranks.bound) ranks.add(rank);
       }
     }
     ranks.settle();
   }
-  if (ranks.bound === lastRank) return undefined;
-  return sign > 0
-    ? { timeNanos: nanosOf(ranks.bound, nanosPerMs - 1), seq: Number.MAX_SAFE_INTEGER }
-    : { timeNanos: nanosOf(-ranks.bound, 0), seq: -1 };
+  if (ranks.bound === lastRank) return { bound: undefined, empty };
+  const bound =
+    sign > 0
+      ? { timeNanos: nanosOf(ranks.bound, nanosPerMs - 1), seq: Number.MAX_SAFE_INTEGER }
+      : { timeNanos: nanosOf(-ranks.bound, 0), seq: -1 };
+  return { bound, empty };
 }
 
 class LowestRanks {

@@ -15,7 +15,6 @@ import { withSegmentFile, type SegmentFile } from '../segment/segment-file.js';
 import { sourcesOfBlock } from '../segment/source-totals.js';
 import { summaryOf } from '../segment/summary.js';
 import { addHits, narrowToPage } from './block-hits.js';
-import { decidingSelectorOf } from './compiled.js';
 import { compileSearch, type ScanCollector, type CompiledSearch, type SearchTaskInput } from './compiled-search.js';
 import type { SourceCollector } from './source-counts.js';
 import { countSources, countSamples } from './whole-counts.js';
@@ -229,19 +228,26 @@ class SegmentSearch {
       .map((number) => ({ number, key: firstKey(spanOf(blocks.at(number)), search) }))
       .sort((a, b) => order(a.key, b.key))
       .map(({ number }) => number);
-    this.#boundPage(blocks, sorted);
-    return sorted;
+    return this.#boundPage(blocks, sorted);
   }
 
-  /** From the repository, fetching the times of all blocks first would cost a round of requests. */
-  #boundPage(blocks: SegmentBlocks, numbers: readonly number[]): void {
-    if (this.#hits === undefined || this.#fetched !== undefined || numbers.length < 2) return;
+  /** Returns the blocks that may still have hits. From the repository, fetching all columns first would cost a round of requests. */
+  #boundPage(blocks: SegmentBlocks, numbers: number[]): number[] {
+    if (this.#hits === undefined || this.#fetched !== undefined || numbers.length < 2) return numbers;
     const { search, page } = this.#hits;
-    const selector = page.bound === undefined ? decidingSelectorOf(search.query) : undefined;
+    const columns = this.#columns;
     const rows = numbers.reduce((sum, number) => sum + blocks.at(number).rowCount, 0);
-    if (selector === undefined || rows <= search.limit) return;
-    page.bound = pageBoundOf(blocks, numbers, { search, selector, range: this.#range, period: this.#period });
-    this.#owesPage = page.bound !== undefined;
+    if (page.bound !== undefined || !columns.selectsHits || rows <= search.limit) return numbers;
+    const { bound, empty } = pageBoundOf(blocks, numbers, {
+      search,
+      columns,
+      range: this.#range,
+      period: this.#period,
+    });
+    page.bound = bound;
+    this.#owesPage = bound !== undefined;
+    this.#work.blocksSkipped += empty.size;
+    return numbers.filter((number) => !empty.has(number));
   }
 
   /** A span that comes after the page is recorded as omitted. */

@@ -3,7 +3,10 @@ import fc from 'fast-check';
 import { beforeEach, expect, it, vi } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { Hit } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
+import { matchBatches } from '../../../../src/services/alerts/search/match-task.js';
 import { BlockRows } from '../../../../src/services/query/columns/block-rows.js';
+import { inErasureMode } from '../../../../src/services/query/common/erasure-mode.js';
+import { decodePages } from '../../../../src/services/query/common/masked-pages.js';
 import { allTime } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { ShardSearch } from '../../../../src/services/query/common/shard-search.js';
@@ -17,7 +20,7 @@ import * as metrics from '../naive/metrics.js';
 import { asInLoki, keyOf, type StoredRecord } from '../naive/model.js';
 import { times } from '../naive/random-records.js';
 import * as stages from '../naive/stages.js';
-import { writeLines, type Line } from '../segment/support.js';
+import { batchOf, writeLines, type Line } from '../segment/support.js';
 
 let folder = '';
 beforeEach(async () => void (folder = await temporaryDirectory()));
@@ -168,6 +171,47 @@ it.each([
   const hits = hitsOf(segment, `{} ${pipeline} | port="3" | line_format "{{__line__}}!"`, 5);
   expect([hits.map(({ seq }) => seq), recordAt.mock.calls.length]).toEqual([[3, 7, 11, 15, 19], 5]);
   recordAt.mockRestore();
+});
+
+it('makes records only of the hits that it returns, though every block has some', async () => {
+  const lines = times(2000, (at) => ({
+    value: JSON.stringify({ status: at % 3 === 0 ? 503 : 200 }),
+    timeNanos: BigInt(at + 1) * 1_000_000n,
+    labels: { pod: `pod-${at % 10}` },
+  }));
+  const { segment } = writeLines(folder, lines, { blockBytes: 4096 });
+  const recordAt = vi.spyOn(BlockRows.prototype, 'recordAt');
+  const hits = hitsOf(segment, '{} | json | line_format "{{.pod}}" | status=503', 8);
+  expect([hits.map(({ seq }) => seq), recordAt.mock.calls.length]).toEqual([times(8, (at) => 3 * at), 8]);
+  recordAt.mockRestore();
+});
+
+it('serves patterns, alerts and erasures too', () => {
+  const lines = times(30, (at) => ({ value: at < 29 ? `{"n":${at},"who":"ada"}` : '{"who":"ada",', timeNanos: 1n }));
+  const { segment } = writeLines(folder, lines);
+  const query = '{} | json | line_format "{{.who}} came" | who="ada" | n !~ ".."';
+  const recordAt = vi.spyOn(BlockRows.prototype, 'recordAt');
+  const { partial } = search(segment, {
+    type: 'shapes',
+    query,
+    time: allTime,
+    originNanos: 0n,
+    leftOut: 0,
+    bytesMax: 1e6,
+  });
+  const pages = decodePages(partial).map(({ kinds, seqs }) => [kinds.map(({ example }) => example), seqs.length]);
+  expect([pages, recordAt.mock.calls.length]).toEqual([[[['ada came'], 11]], 11]);
+  recordAt.mockRestore();
+
+  // The line that is cut short might have had a longer number.
+  expect(hitsOf(segment, inErasureMode(query)).map(({ seq }) => seq)).toEqual(times(10, (at) => at));
+
+  const rules = [{ expr: query, by: [], wanted: [], matchesMax: 1 }];
+  const range = { fromSeq: 0, toSeq: lines.length };
+  const { results } = matchBatches({ topic: 'web', shard: 0, batches: [batchOf(0, lines)], range, rules });
+  expect(results).toMatchObject([
+    [{ count: 11, samples: expect.arrayContaining([expect.objectContaining({ line: 'ada came' })]) as unknown }],
+  ]);
 });
 
 it('takes linear time for a chain of stages that each read two labels of the one before', async () => {
