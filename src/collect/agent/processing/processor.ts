@@ -68,6 +68,8 @@ export class SourceProcessor implements LineProcessor {
   #isResuming = true;
   /** A file has begun while the last line of the one before it lacks its end. */
   #isFilePending = false;
+  /** A plain line has been pushed, so nothing is left to do for a restored state or a new file. */
+  #isSettled = false;
 
   constructor(plan: ProcessingPlan, options: LineProcessorOptions) {
     this.#plan = plan;
@@ -150,12 +152,22 @@ export class SourceProcessor implements LineProcessor {
 
   beginFile(): void {
     this.#hasChanged = true;
-    this.#isResuming = false;
+    this.#isResuming = this.#isSettled = false;
     this.#isFilePending = this.#options.format === 'plain' && (this.#outputs[0] as OutputStream).partial.isOpen;
     if (!this.#isFilePending) for (const { joiner } of this.#outputs.slice(-2)) joiner.beginFile?.();
   }
 
   push(line: SourceLine, out: RecordOutput, cut?: LineCut): void {
+    const own = this.#outputs[0] as OutputStream;
+    const isWhole = cut === undefined && line.isPartial !== true && !own.partial.isOpen;
+    // Nearly every line of a file takes this path, which is short enough for V8 to inline.
+    if (isWhole && this.#isSettled) {
+      this.#hasChanged = true;
+      own.push(this.#plainEntry(line), out);
+    } else this.#pushAny(line, cut, out);
+  }
+
+  #pushAny(line: SourceLine, cut: LineCut | undefined, out: RecordOutput): void {
     const own = this.#outputs[0] as OutputStream;
     if (cut?.isRest && line.end === line.start && !own.isInLine) return;
     this.#hasChanged = true;
@@ -225,6 +237,7 @@ export class SourceProcessor implements LineProcessor {
       if (this.#isFilePending && !isContinued) output.joiner.beginFile?.();
     }
     this.#isFilePending = false;
+    this.#isSettled = true;
     // A joiner that takes fragments holds the unfinished line itself.
     const isFragment = entry.isPartial && this.#plan.fragmentBytes !== undefined && !(isUnfinished && entry.problem);
     if (!output.partial.isOpen && (isFragment || !entry.isPartial)) return output.push(entry, out);

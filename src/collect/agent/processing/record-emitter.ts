@@ -60,7 +60,11 @@ export class RecordEmitter {
    * @param joint is set if the record is too large, and continues in the next entry
    */
   write(entry: TextEntry, parser: FieldParser | undefined, out: RecordOutput, joint?: Joint): void {
-    if (this.#isPlain() && entry.problem !== headless) return this.#write(entry, parser, out);
+    if (this.#isPlain() && entry.problem !== headless) this.#write(entry, parser, out);
+    else this.#writeRedacted(entry, parser, out, joint);
+  }
+
+  #writeRedacted(entry: TextEntry, parser: FieldParser | undefined, out: RecordOutput, joint?: Joint): void {
     if (this.#early !== undefined)
       return void this.#early.push({ entry: entry.withText(Buffer.from(entry.text)), parser });
     const piece = this.pieces.take(entry, joint, out);
