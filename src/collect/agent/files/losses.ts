@@ -109,10 +109,12 @@ export class Losses {
     const unmatched = new Set(records.filter(({ state }) => state !== 'missing'));
     this.#pending = this.#pending.filter(({ record, loss }) => {
       if (!record) return true;
-      const saved =
-        [...unmatched].find(({ inode, born }) => inode === record.inode && born === record.born) ??
-        [...unmatched].find((other) => isArchiveOf(record, other));
-      if (!saved) return !this.#restoredIds.includes(record.id) && loss.cause !== 'damaged';
+      const wasRestored = this.#restoredIds.includes(record.id);
+      // A truncated file keeps its inode, so only the id of a checkpoint tells the lost generation from the next.
+      const isSame = ({ id, inode, born }: GenerationRecord): boolean =>
+        inode === record.inode && born === record.born && (id === record.id || !wasRestored);
+      const saved = [...unmatched].find(isSame) ?? [...unmatched].find((other) => isArchiveOf(record, other));
+      if (!saved) return !wasRestored && loss.cause !== 'damaged';
       unmatched.delete(saved);
       if (record.seen.offset > saved.seen.offset) saved.seen = record.seen;
       return false;
