@@ -7,6 +7,7 @@ import { groupRowsMax, type Block, type GroupPart } from '../segment/directory.j
 import type { FieldKind } from '../segment/field-list.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { RowView } from '../segment/row-view.js';
+import { RunLabels } from '../segment/run-labels.js';
 import type { SegmentFile } from '../segment/segment-file.js';
 import type { Column } from '../segment/values.js';
 import { LineColumns } from './line-columns.js';
@@ -119,6 +120,26 @@ export class BlockRows {
     const { states } = this;
     for (let row = from; row < to; row += 1) if (states[row] === unsure) return true;
     return false;
+  }
+
+  /**
+   * Joins neighbouring runs that have the same labels under these names, because a run of a few rows costs more than its
+   * rows do. A joined run has the labels of its first source, and its rows are not in the order of their seqs.
+   */
+  joinRuns(names: ReadonlySet<string>): void {
+    const joined: { -readonly [Field in keyof Run]: Run[Field] }[] = [];
+    let last: (typeof joined)[number] | undefined;
+    for (const run of this.runs) {
+      if (last === undefined || !(run.labels instanceof RunLabels && run.labels.agreesWith(last.labels, names))) {
+        joined.push((last = { ...run }));
+        continue;
+      }
+      last.to = run.to;
+      last.bytes += run.bytes;
+      last.minMs = Math.min(last.minMs, run.minMs);
+      last.maxMs = Math.max(last.maxMs, run.maxMs);
+    }
+    this.runs = joined;
   }
 
   /** Marks the run's rows within the range and the period as passed, and rejects the others. */

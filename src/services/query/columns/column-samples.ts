@@ -143,9 +143,9 @@ function sumBytes({ states, group: { bounds } }: BlockRows, from: number, to: nu
       (sums[ids[row] as number] as number) += (bounds[row + 1] as number) - (bounds[row] as number);
 }
 
-/** Afterwards `sums` holds each class's earliest or latest row plus one. The rows of a run are in the order of their seqs. */
+/** Afterwards `sums` holds each class's earliest or latest row plus one. */
 function findEdges({ states, group }: BlockRows, from: number, to: number, ids: Uint16Array, edge: 1 | -1): void {
-  const { times } = group;
+  const { times, seqs } = group;
   for (let row = from; row < to; row += 1) {
     if (states[row] !== passed) continue;
     const id = ids[row] as number;
@@ -153,7 +153,9 @@ function findEdges({ states, group }: BlockRows, from: number, to: number, ids: 
     const order =
       best < 0
         ? edge
-        : (times[row] as number) - (times[best] as number) || group.nanosAt(row) - group.nanosAt(best) || 1;
+        : (times[row] as number) - (times[best] as number) ||
+          group.nanosAt(row) - group.nanosAt(best) ||
+          (seqs[row] as number) - (seqs[best] as number);
     if (edge * order > 0) sums[id] = row + 1;
   }
 }

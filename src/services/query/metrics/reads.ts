@@ -1,7 +1,9 @@
 /** What a range aggregation reads of the entries that pass its log query. */
 import { isLokiMode } from '../common/loki-mode.js';
+import { serviceLabel, serviceSources } from '../common/service-name.js';
 import type { RangeAggregation, Stage } from '../common/syntax.js';
-import { allLabels, errorLabels, namesInFilter, theLine, withErrorPair } from '../pipeline/effects.js';
+import { allLabels, effectsOf, errorLabels, namesInFilter, theLine, withErrorPair } from '../pipeline/effects.js';
+import { extractedSuffix } from '../pipeline/stage.js';
 import type { PushedDownLeaf } from './push-down.js';
 
 const stagesWithoutErrors: readonly Stage['type'][] = ['line-filter', 'drop', 'keep', 'decolorize'];
@@ -29,4 +31,20 @@ export function readsOf(text: string, leaf: Leaf): readonly string[] {
     ...(countsBytes(range) ? [theLine] : []),
     ...(mayFail(text, leaf) ? errorLabels : []),
   ]);
+}
+
+/** Returns the labels of a record's source that can affect its sample, or undefined if any can. */
+export function sourceLabelsOf(text: string, leaf: Leaf): ReadonlySet<string> | undefined {
+  const { selector, stages } = leaf.range.log;
+  const names = new Set([
+    ...selector.map(({ name }) => name),
+    ...stages.flatMap((stage) => effectsOf(stage).reads),
+    ...readsOf(text, leaf),
+  ]);
+  if (names.has(allLabels) || stages.some((stage) => stage.type === 'line-filter' && stage.scope === 'anywhere'))
+    return undefined;
+  // A field gets the suffix if a label has its name. The loop also visits the names that it adds.
+  for (const name of names) if (name.endsWith(extractedSuffix)) names.add(name.slice(0, -extractedSuffix.length));
+  if (names.has(serviceLabel)) for (const name of serviceSources) names.add(name);
+  return names;
 }

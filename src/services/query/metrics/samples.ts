@@ -13,7 +13,7 @@ import { errorDetailsLabel, errorLabel } from '../pipeline/stage.js';
 import { parseLogqlBytes, parseDurationSeconds, parseNumber } from '../pipeline/units.js';
 import { excerpt, labelSetOf } from './label-sets.js';
 import { leafAt } from './push-down.js';
-import { countsBytes, mayFail } from './reads.js';
+import { countsBytes, mayFail, sourceLabelsOf } from './reads.js';
 import { SampleTable } from './sample-table.js';
 import type { SampleLimits } from './sample-table.js';
 import { SeriesKey } from './series-key.js';
@@ -51,6 +51,8 @@ export class SampleCollector {
   readonly #steps: EvaluationSteps;
   readonly shard: number;
   readonly table: SampleTable;
+  /** See `sourceLabelsOf`. */
+  readonly sourceLabels: ReadonlySet<string> | undefined;
   readonly countsBytes: boolean;
   /** Whether a record that still has an error after the last stage may fail the query. */
   readonly mayFail: boolean;
@@ -73,6 +75,7 @@ export class SampleCollector {
     this.time = timeOfLeaf(range, steps);
     this.#leaf = range;
     this.grouping = { mode: grouping.mode, names: [...new Set(grouping.names)].sort() };
+    this.sourceLabels = sourceLabelsOf(text, { range, grouping });
     this.#steps = steps;
     this.shard = shard;
     this.table = new SampleTable(range, limits);

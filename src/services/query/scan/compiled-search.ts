@@ -20,6 +20,10 @@ export interface SearchTaskInput {
 }
 
 export interface ScanCollector {
+  /** If this is set, the collector cannot tell apart the sources that agree on these labels. */
+  readonly sourceLabels?: ReadonlySet<string> | undefined;
+  /** Returns about how long it takes to pass the result on and to merge it. */
+  handOverMs?(): number;
   add(entry: PipelineEntry): void;
   /** Adds the rows that have passed, or makes them unsure. */
   addRun(rows: BlockRows, run: Run): void;
@@ -38,6 +42,9 @@ export interface CompiledSearch {
   readonly sources?: SourceCollector;
 }
 
+/** The rate at which series are encoded, sent to the main thread and on to a worker, and merged there. */
+const seriesPerMs = 300;
+
 export function compileSearch({ search, limits, shard }: SearchTaskInput): CompiledSearch {
   if (search.type !== 'samples') {
     const text = search.type !== 'sources' ? search.query : search.selector.trim() === '' ? '{}' : search.selector;
@@ -54,6 +61,8 @@ export function compileSearch({ search, limits, shard }: SearchTaskInput): Compi
   const columns = (): ColumnPipeline => columnQuery().columns;
   let ofColumns: ColumnSamples | undefined;
   const collector: ScanCollector = {
+    sourceLabels: samples.sourceLabels,
+    handOverMs: () => samples.table.keys.size / seriesPerMs,
     add: (entry) => samples.add(entry),
     addRun: (rows, run) =>
       (ofColumns ??= new ColumnSamples(samples, columns(), columnQuery().unwrap)).addRun(rows, run),

@@ -75,6 +75,9 @@ export type SegmentsOutput =
  */
 const pageFetchBytesMin = 256 * 2 ** 10;
 
+/** A task with a large result may run this many time slices longer. */
+const extraSlicesMax = 4;
+
 export function searchSegments(input: SegmentsInput): SegmentsOutput {
   const fetched = input.fetched && new FetchedBytes(input.fetched);
   const search = new SegmentSearch(input, fetched);
@@ -123,7 +126,9 @@ class SegmentSearch {
   }
 
   get isLate(): boolean {
-    return performance.now() >= this.#untilMs && (!this.#owesPage || this.#hits?.page.isFull === true);
+    // A task that stopped early would leave the next one to find the same series again.
+    const extraMs = Math.min(this.#compiled.collector?.handOverMs?.() ?? 0, extraSlicesMax * this.#input.budgetMs);
+    return performance.now() >= this.#untilMs + extraMs && (!this.#owesPage || this.#hits?.page.isFull === true);
   }
 
   /** Returns the blocks that remain because the time slice has ended or their bytes are missing. */
@@ -275,6 +280,7 @@ class SegmentSearch {
   #searchBlock(rows: BlockRows, isCounted = false): void {
     const { pipeline, collector } = this.#compiled;
     const hits = this.#hits;
+    if (collector?.sourceLabels !== undefined) rows.joinRuns(collector.sourceLabels);
     this.#columns.select(rows, this.#range, this.#period);
     if (hits !== undefined) narrowToPage(rows, hits.page, hits.search);
     this.#columns.filterLines(rows, pipeline.requirements.values);

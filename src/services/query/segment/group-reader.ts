@@ -28,7 +28,7 @@ export interface Run {
 /** The parts that are needed to build a record, besides the text and the lengths. */
 export const recordParts = ['shapes', 'seqs', 'times', 'nanos'] as const;
 
-/** Up to this many runs in a block, their labels are decoded at once, and mostly found in the cache of `readLabels`. */
+/** Up to this many runs in a group, their labels are decoded at once, and mostly found in the cache of `readLabels`. */
 const decodedRunsMax = 64;
 
 export class GroupReader {
@@ -202,7 +202,9 @@ export class GroupReader {
     const starts = this.#runStarts;
     const first = Math.min(blocks.indexOf(wanted), starts.length - 1);
     const table =
-      wanted.runCount > decodedRunsMax ? (this.#labels ??= new LabelTable(this.#topic, input.bytes)) : undefined;
+      blocks.reduce((sum, { runCount }) => sum + runCount, 0) > decodedRunsMax
+        ? (this.#labels ??= new LabelTable(this.#topic, input.bytes))
+        : undefined;
     let { minMs } = starts[first] as (typeof starts)[number];
     input.position = starts[first]?.position ?? 0;
     let row = this.#firstRows[first] as number;

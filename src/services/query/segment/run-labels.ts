@@ -1,5 +1,5 @@
 /**
- * The labels of a block that has many runs. Making a map for each would cost more than searching its few rows, so a
+ * The labels of a group that has many runs. Making a map for each would cost more than searching its few rows, so a
  * label is decoded when it is asked for, once for each distinct value.
  */
 import { visitAttributes } from '../../../lib/records/reader.js';
@@ -16,6 +16,10 @@ export class LabelTable {
   readonly #keys = new Dictionary();
   readonly #nameOfKey: number[] = [];
   readonly #names = new Map<string, number>();
+  readonly #nameList: string[] = [];
+  /** The names that `agree` was last given, and whether each number is among them. */
+  #compared: ReadonlySet<string> | undefined;
+  readonly #isCompared: boolean[] = [];
   readonly #values = new Dictionary();
   readonly #texts: string[] = [];
 
@@ -43,6 +47,28 @@ export class LabelTable {
     return -1;
   }
 
+  /** Whether two ranges of labels have the same names in the same order, and the same values under the given ones. */
+  agree(names: ReadonlySet<string>, first: number, second: number, length: number): boolean {
+    const labels = this.#labels;
+    const { bytes } = this;
+    if (names !== this.#compared || this.#isCompared.length < this.#names.size) {
+      if (names !== this.#compared) this.#isCompared.length = 0;
+      this.#compared = names;
+      for (const name of this.#nameList.slice(this.#isCompared.length)) this.#isCompared.push(names.has(name));
+    }
+    for (let at = 0; at < length; at += 3) {
+      const name = labels[first + at] as number;
+      if (labels[second + at] !== name) return false;
+      if (this.#isCompared[name] !== true) continue;
+      let one = labels[first + at + 1] as number;
+      let other = labels[second + at + 1] as number;
+      const end = labels[first + at + 2] as number;
+      if ((labels[second + at + 2] as number) - other !== end - one) return false;
+      while (one < end) if (bytes[one++] !== bytes[other++]) return false;
+    }
+    return true;
+  }
+
   valueAt(at: number): string {
     const start = this.#labels[at + 1] as number;
     const end = this.#labels[at + 2] as number;
@@ -51,7 +77,7 @@ export class LabelTable {
 
   #addName(plain: string): void {
     const name = plain === topicLabel ? plain + extractedSuffix : plain;
-    if (!this.#names.has(name)) this.#names.set(name, this.#names.size);
+    if (!this.#names.has(name)) this.#names.set(name, this.#nameList.push(name) - 1);
     this.#nameOfKey.push(this.#names.get(name) as number);
   }
 }
@@ -80,6 +106,15 @@ export class RunLabels implements Labels {
 
   has(name: string): boolean {
     return name === topicLabel || this.#find(name) >= 0;
+  }
+
+  /** Returns true only if both have the same value, or none, under each of the names. */
+  agreesWith(other: Labels, names: ReadonlySet<string>): boolean {
+    if (!(other instanceof RunLabels)) return false;
+    this.#read();
+    other.#read();
+    const length = this.#to - this.#from;
+    return other.#to - other.#from === length && this.#table.agree(names, this.#from, other.#from, length);
   }
 
   get size(): number {
@@ -111,12 +146,15 @@ export class RunLabels implements Labels {
   }
 
   #find(name: string): number {
+    this.#read();
+    return this.#table.find(name, this.#from, this.#to);
+  }
+
+  #read(): void {
+    if (this.#to >= 0) return;
     const table = this.#table;
-    if (this.#to < 0) {
-      this.#from = table.end;
-      visitAttributes(table.bytes, this.#start, this.#end, table);
-      this.#to = table.end;
-    }
-    return table.find(name, this.#from, this.#to);
+    this.#from = table.end;
+    visitAttributes(table.bytes, this.#start, this.#end, table);
+    this.#to = table.end;
   }
 }

@@ -7,7 +7,7 @@ import { writeLines } from './support.js';
 
 vi.mock('../../../../src/services/query/records/fields.js', { spy: true });
 
-it('decodes the labels of the block that is asked for, and of no other in its group', async () => {
+it('makes a map of the labels of many sources only when all of one are read', async () => {
   const lines = Array.from({ length: 400 }, (_, at) => ({
     value: `connection ${at} was closed`,
     timeNanos: BigInt((at * 37) % 101) * 1_000_000n,
@@ -23,7 +23,6 @@ it('decodes the labels of the block that is asked for, and of no other in its gr
       vi.mocked(readLabels).mockClear();
       const runs = group.runsOf(block);
       expect(group.runsOf(block)).toBe(runs);
-      expect(readLabels).toHaveBeenCalledTimes(block.rowCount);
       for (const { from, labels, minMs } of runs) {
         const line = lines[group.seqs[from]!]!;
         expect([labels.get('connection'), BigInt(minMs) * 1_000_000n]).toEqual([
@@ -31,6 +30,9 @@ it('decodes the labels of the block that is asked for, and of no other in its gr
           line.timeNanos,
         ]);
       }
+      expect(readLabels).not.toHaveBeenCalled();
+      for (const { labels } of runs) expect(new Map(labels).get('connection')).toBe(labels.get('connection'));
+      expect(readLabels).toHaveBeenCalledTimes(block.rowCount);
     }
   });
 });
