@@ -36,6 +36,11 @@ export class ByteBuffer {
     return this.bytes.subarray(0, this.length);
   }
 
+  /** A view of `bytes` that is valid until the next `reserve`. */
+  get view(): DataView {
+    return this.#view;
+  }
+
   /** Truncates to `length` bytes, and releases the cached source. */
   reset(length: number): void {
     this.length = length;
@@ -157,7 +162,7 @@ export function scratchAllocator(): (bytes: number) => Buffer {
 /** Returns a view without copying. */
 export const asBuffer = (bytes: Uint8Array): Buffer => Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
 
-function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
+export function viewOf({ buffer, byteOffset, length }: Uint8Array): DataView {
   return new DataView(buffer, byteOffset, length);
 }
 

@@ -1,6 +1,7 @@
 /** Label filters on columns. A comparison is made once for each entry of a dictionary, by the code that makes it for a record. */
 import type { LabelFilter } from '../common/syntax.js';
 import { comparisons, compileLabelFilter } from '../pipeline/label-filter.js';
+import type { MutableLine } from '../pipeline/parser.js';
 import type { StagePosition } from '../pipeline/stage.js';
 import type { Run } from '../segment/group-reader.js';
 import { unknownCode, type ColumnValues } from '../segment/values.js';
@@ -61,6 +62,21 @@ export function compileVerdict(filter: Comparison, place: StagePosition): (text:
 
 export const fails = (verdict: Verdict): boolean => verdict === verdicts.fails;
 
+const shown: MutableLine = { bytes: Buffer.alloc(0), start: 0, end: 0 };
+
+/** Bytes can stand for a text unless it has U+FFFD, which any invalid bytes are decoded to. */
+function equalBytesOf(filter: Comparison): { readonly bytes: Buffer; readonly holds: boolean } | undefined {
+  if (filter.type !== 'text' || (filter.operator !== '=' && filter.operator !== '!=')) return undefined;
+  const bytes = Buffer.from(filter.value);
+  return bytes.includes('\ufffd') ? undefined : { bytes, holds: filter.operator === '=' };
+}
+
+function isSame({ bytes, start, end }: MutableLine, other: Buffer): boolean {
+  if (end - start !== other.length) return false;
+  for (let at = start; at < end; at += 1) if (bytes[at] !== other[at - start]) return false;
+  return true;
+}
+
 export function compileComparison(
   filter: Comparison,
   verdictOf: (text: string) => Verdict,
@@ -69,8 +85,11 @@ export function compileComparison(
   failed = rejected,
 ): ColumnStep {
   const known = new WeakMap<ColumnValues, Uint8Array>();
+  const wanted = equalBytesOf(filter);
   const decide = (values: ColumnValues, code: number): Verdict => {
     if (code === unknownCode) return verdicts.unsure;
+    if (wanted !== undefined && values.show?.(code, shown))
+      return isSame(shown, wanted.bytes) === wanted.holds ? verdicts.holds : verdicts.fails;
     const number = filter.type === 'number' ? values.plainNumber(code) : NaN;
     // Two numbers that round to the same float may still differ.
     if (filter.type !== 'number' || Number.isNaN(number) || number === filter.value)

@@ -52,13 +52,30 @@ function findInObject(name: string, from: number): 'found' | 'absent' | 'unclear
       if (outcome !== 'absent') return outcome;
       continue;
     }
-    const kind = scanner.readValue();
-    if (at < end || place < name.length || scanner.start === scanner.end) continue;
-    if (kind === 'object' || kind === 'array' || kind === 'null') continue;
+    const kind = scanner.peek();
+    if (kind === 'object' || kind === 'array') {
+      scanner.position = endOfCompound(scanner.input, scanner.position);
+      continue;
+    }
+    scanner.readValue();
+    if (at < end || place < name.length || scanner.start === scanner.end || kind === 'null') continue;
     setLineRange(found, scanner.bytes, scanner.start, scanner.end);
     return 'found';
   }
   return 'absent';
+}
+
+/** Returns the offset after a valid object or array. Counting brackets is several times as fast as checking it again. */
+function endOfCompound(bytes: Buffer, start: number): number {
+  let at = start;
+  for (let depth = 0; at < bytes.length;) {
+    const byte = bytes[at++] as number;
+    if (byte === 0x22) {
+      for (let next = bytes[at++]; next !== 0x22 && next !== undefined; next = bytes[at++]) if (next === 0x5c) at += 1;
+    } else if ((byte | 0x20) === 0x7b) depth += 1;
+    else if ((byte | 0x20) === 0x7d && --depth === 0) break;
+  }
+  return at;
 }
 
 const attributeVisitor = {

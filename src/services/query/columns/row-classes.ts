@@ -82,8 +82,8 @@ export class RowClasses {
       else if (column.show?.(column.codes[row] as number, value)) key.addBytes(name, value);
       else key.addText(name, column.text(column.codes[row] as number));
     }
-    const { bytes, length } = key.finish();
-    return this.#collector.table.seriesOfKey(bytes, 0, length);
+    const { bytes, length, view } = key.finish();
+    return this.#collector.table.seriesOfKey(bytes, 0, length, view);
   }
 
   #listNames(rows: BlockRows, run: Run): boolean {

@@ -41,7 +41,7 @@ export interface Accumulator<State = unknown> {
   pack?(state: State): PackedState | undefined;
   /** Converts back the lists `values[from, middle)` and `values[middle, to)`. */
   unpack?(values: Float64Array, from: number, middle: number, to: number): State;
-  /** Returns the value of a window that has only this state. This is faster than making a slider. */
+  /** Returns the value of a window that has only this state. */
   alone?(state: State): number;
   /** @param states the states of one series, ascending by time */
   slider(states: readonly State[]): WindowSlider;
@@ -234,6 +234,7 @@ function quantile(parameter: number): Accumulator<ValueList> {
       return Array.from(values, saveNumber);
     },
     load: (saved: SavedNumber[]) => new ValueList(Float64Array.from(saved, Number)),
+    alone: (list) => slidingQuantile([list], parameter)(0, 1),
     slider: (states) => slidingQuantile(states, parameter),
   };
 }

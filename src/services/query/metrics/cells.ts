@@ -13,7 +13,8 @@ export class Cells {
   size = 0;
   /** The `Interval.key` of each cell. */
   intervals: Int32Array = new Int32Array(16);
-  #series: Int32Array = new Int32Array(16);
+  /** The series of each cell. */
+  series: Int32Array = new Int32Array(16);
   /** The first cell of each series plus one. It is not in the hash table, because most series of many have no other. */
   #firsts: Int32Array = new Int32Array(16);
   /** A hash table with open addressing. A slot holds a cell plus one. */
@@ -36,7 +37,7 @@ export class Cells {
   /** The cells of each series are in ascending order of their intervals. */
   bySeries(seriesCount: number): CellsBySeries {
     const { size, intervals } = this;
-    const series = this.#series;
+    const series = this.series;
     const starts = new Int32Array(seriesCount + 1);
     for (let cell = 0; cell < size; cell += 1) (starts[series[cell] as number] as number)++;
     for (let at = 1; at <= seriesCount; at += 1) (starts[at] as number) += starts[at - 1] as number;
@@ -50,10 +51,10 @@ export class Cells {
   #append(series: number, interval: number): number {
     if (this.size === this.intervals.length) {
       this.intervals = grown(this.intervals, 4 * this.size);
-      this.#series = grown(this.#series, 4 * this.size);
+      this.series = grown(this.series, 4 * this.size);
     }
     this.intervals[this.size] = interval;
-    this.#series[this.size] = series;
+    this.series[this.size] = series;
     return ++this.size;
   }
 
@@ -64,7 +65,7 @@ export class Cells {
     const mixed = Math.imul(series, multiplier) ^ interval;
     let slot = Math.imul(mixed ^ (mixed >>> 15), 0x9e3779b1 | 0) >>> Math.clz32(mask);
     for (let cell = (slots[slot] as number) - 1; cell >= 0; cell = (slots[slot] as number) - 1) {
-      if (this.#series[cell] === series && this.intervals[cell] === interval) break;
+      if (this.series[cell] === series && this.intervals[cell] === interval) break;
       slot = (slot + 1) & mask;
     }
     return slot;
@@ -73,7 +74,7 @@ export class Cells {
   #rehash(): void {
     this.#slots = new Int32Array(4 * this.#slots.length);
     for (let cell = 0; cell < this.size; cell += 1) {
-      const series = this.#series[cell] as number;
+      const series = this.series[cell] as number;
       if (this.#firsts[series] !== cell + 1)
         this.#slots[this.#slotOf(series, this.intervals[cell] as number)] = cell + 1;
     }

@@ -12,7 +12,7 @@
  * Release 0.2.0 sends and expects a JSON array of `SavedRow` instead. Release 0.3.0 cannot unpack sums, and gets those so too.
  */
 import { assert } from '../../../lib/base/assert.js';
-import { asBuffer } from '../../../lib/base/byte-buffer.js';
+import { asBuffer, viewOf } from '../../../lib/base/byte-buffer.js';
 import type { Dictionary } from '../segment/dictionary.js';
 import type { Accumulator, PackedState } from './accumulators.js';
 import type { Cells } from './cells.js';
@@ -26,7 +26,7 @@ interface Table {
   readonly states: readonly unknown[];
   labelSets(): SeriesLabels[];
   seriesOf(labels: SeriesLabels): number;
-  seriesOfKey(bytes: Uint8Array, start: number, end: number): number;
+  seriesOfKey(bytes: Uint8Array, start: number, end: number, view: DataView): number;
   add(series: number, interval: number, state: unknown): void;
 }
 
@@ -120,11 +120,26 @@ export function encodePartial(table: Table): Uint8Array {
   return frame;
 }
 
-function writeKeys({ size, bounds, content: { bytes } }: Dictionary, target: Buffer): void {
+function writeKeys({ size, bounds, content: { view } }: Dictionary, keys: Buffer): void {
+  const target = viewOf(keys);
   for (let row = 0, from = 0, to = 0; row < size; row += 1) {
-    if (row > 0) target[to++] = lineFeed;
-    for (const end = bounds[row + 1] as number; from < end;) target[to++] = bytes[from++] as number;
+    if (row > 0) target.setUint8(to++, lineFeed);
+    const end = bounds[row + 1] as number;
+    for (; from + 4 <= end; from += 4, to += 4) target.setInt32(to, view.getInt32(from, true), true);
+    while (from < end) target.setUint8(to++, view.getUint8(from++));
   }
+}
+
+function endOfKey(keys: DataView, start: number): number {
+  const end = keys.byteLength;
+  let at = start;
+  for (; at + 4 <= end; at += 4) {
+    // The subtraction sets the top bit of a byte that was a line feed.
+    const word = keys.getInt32(at, true) ^ (lineFeed * 0x01010101);
+    if (((word - 0x01010101) & ~word & 0x80808080) !== 0) break;
+  }
+  while (at < end && keys.getUint8(at) !== lineFeed) at += 1;
+  return at;
 }
 
 export function encodeJsonPartial(table: Table): Uint8Array {
@@ -157,11 +172,12 @@ export function addPartialTo(table: Table, partial: Uint8Array): void {
 function addFrameTo(table: Table, buffer: ArrayBufferLike, start: number): number {
   const { values, counts, intervals, firsts, seconds, keys, json, end } = partsOf(buffer, start);
   const { accumulator } = table;
+  const keyView = viewOf(keys);
   const saved = json.length === 0 ? undefined : (JSON.parse(json.toString()) as never[]);
   for (let row = 0, keyAt = 0, stateAt = 0, valueAt = 0, savedAt = 0; row < counts.length; row += 1) {
     const keyStart = keyAt;
-    while (keyAt < keys.length && keys[keyAt] !== lineFeed) keyAt += 1;
-    const series = table.seriesOfKey(keys, keyStart, keyAt++);
+    keyAt = endOfKey(keyView, keyStart);
+    const series = table.seriesOfKey(keys, keyStart, keyAt++, keyView);
     for (const last = stateAt + (counts[row] as number); stateAt < last; stateAt += 1) {
       const middle = valueAt + (firsts[stateAt] as number);
       const after = middle + (seconds[stateAt] as number);

@@ -46,6 +46,51 @@ export function rangeEvaluator(
   limits: SampleLimits,
   isOrdered: boolean,
 ): Evaluator {
+  const evaluate = separateWindows(table, steps, isOrdered) ?? slidingWindows(leaf, table, steps, limits, isOrdered);
+  if (leaf.operation !== 'absent_over_time') return evaluate;
+  const absent = [{ labels: labelsOfSelector(leaf), value: 1 }];
+  return (step) => (evaluate(step).length === 0 ? absent : []);
+}
+
+/** Returns undefined unless each cell is a whole window, as it is if the range is no longer than the step. */
+function separateWindows(table: SampleTable, steps: EvaluationSteps, isOrdered: boolean): Evaluator | undefined {
+  const { accumulator, states } = table;
+  const { size, intervals, series } = table.cells;
+  if (accumulator.alone === undefined) return undefined;
+  const byStep: (number[] | undefined)[] = Array.from({ length: steps.count });
+  for (let cell = 0; cell < size; cell++) {
+    const step = firstStepOf(intervals[cell] as number, steps);
+    if (step !== lastStepOf(intervals[cell] as number, steps)) return undefined;
+    (byStep[step] ??= []).push(cell);
+  }
+  const labelSets = table.labelSets();
+  const ranks = isOrdered ? ranksOf(labelSets) : undefined;
+  return (step) => {
+    const cells = byStep[step] ?? [];
+    if (ranks) cells.sort((a, b) => (ranks[series[a] as number] as number) - (ranks[series[b] as number] as number));
+    return cells.map((cell) => ({
+      labels: labelSets[series[cell] as number] as SeriesLabels,
+      value: accumulator.alone?.(states[cell]) as number,
+    }));
+  };
+}
+
+function ranksOf(labelSets: readonly SeriesLabels[]): Int32Array {
+  const sorted = [...labelSets.keys()].sort((a, b) =>
+    compareLabelSets(labelSets[a] as SeriesLabels, labelSets[b] as SeriesLabels),
+  );
+  const ranks = new Int32Array(sorted.length);
+  sorted.forEach((series, rank) => (ranks[series] = rank));
+  return ranks;
+}
+
+function slidingWindows(
+  leaf: RangeAggregation,
+  table: SampleTable,
+  steps: EvaluationSteps,
+  limits: SampleLimits,
+  isOrdered: boolean,
+): Evaluator {
   const { accumulator, states } = table;
   const { starts, cells } = table.cells.bySeries(table.keys.size);
   const firstSteps = new Int32Array(cells.length);
@@ -104,7 +149,7 @@ export function rangeEvaluator(
   // A counter is extrapolated to the edges of its window, so its rate changes at every step.
   const isSteady = leaf.operation !== 'rate_counter';
 
-  const evaluate: Evaluator = (step) => {
+  return (step) => {
     const endNanos = steps.firstNanos + BigInt(step) * steps.stepNanos - leaf.offsetNanos;
     for (const cursor of due.get(step) ?? []) {
       while (cursor.to < cursor.end && (firstSteps[cursor.to] as number) <= step) cursor.to += 1;
@@ -121,9 +166,6 @@ export function rangeEvaluator(
     due.delete(step);
     return vector;
   };
-  if (leaf.operation !== 'absent_over_time') return evaluate;
-  const absent = [{ labels: labelsOfSelector(leaf), value: 1 }];
-  return (step) => (evaluate(step).length === 0 ? absent : []);
 }
 
 function stepsWithValues({ start, end }: Cursor, firstSteps: Int32Array, lastSteps: Int32Array): number {

@@ -89,9 +89,9 @@ export class SampleTable {
   }
 
   /** @throws LogboomError QUERY_LIMIT_EXCEEDED */
-  seriesOfKey(bytes: Uint8Array, start: number, end: number): number {
+  seriesOfKey(bytes: Uint8Array, start: number, end: number, view?: DataView): number {
     const { size } = this.keys;
-    const series = this.keys.add(bytes, start, end);
+    const series = this.keys.add(bytes, start, end, view);
     if (series < size) return series;
     if (size >= this.#seriesFactor * this.#limits.series) throw tooManySeries(this.#limits, this.#seriesFactor);
     this.#grow(end - start);

@@ -10,6 +10,9 @@ const isPlain = (unit: number): boolean => unit >= 0x20 && unit < 0x80 && unit !
 /** Labels must be added in ascending order of their names. An empty value adds nothing. */
 export class SeriesKey {
   readonly #out = new ByteBuffer(256);
+  /** The first name of the last key is still in the buffer, up to where its value begins. */
+  #firstName: string | undefined;
+  #firstValueStart = 0;
 
   begin(): void {
     this.#out.length = 0;
@@ -40,15 +43,24 @@ export class SeriesKey {
   finish(): ByteBuffer {
     const out = this.#out;
     out.reserve(2);
-    if (out.length === 0) out.bytes[out.length++] = 0x5b;
+    if (out.length === 0) {
+      this.#firstName = undefined;
+      out.bytes[out.length++] = 0x5b;
+    }
     out.bytes[out.length++] = 0x5d;
     return out;
   }
 
   #open(name: string): void {
-    this.#three(this.#out.length === 0 ? 0x5b : 0x2c, 0x5b, quote);
+    const out = this.#out;
+    const isFirst = out.length === 0;
+    if (isFirst && name === this.#firstName) return void (out.length = this.#firstValueStart);
+    this.#three(isFirst ? 0x5b : 0x2c, 0x5b, quote);
     this.#text(name);
     this.#three(quote, 0x2c, quote);
+    if (!isFirst) return;
+    this.#firstName = name;
+    this.#firstValueStart = out.length;
   }
 
   #close(): void {

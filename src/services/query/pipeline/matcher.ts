@@ -34,7 +34,12 @@ function wholeMatch(source: string, place: StagePosition): (value: string) => bo
   if (source === '.+') return (value) => value !== '';
   const regexp = compileRegexp(source, place, 'whole');
   const results = new Map<string, boolean>();
+  // The cache is of no use to a field with many values, most of which lack a literal of the expression.
+  const required = regexp.required
+    .filter((group) => group.every(({ bytes, ignoresCase }) => !ignoresCase && bytes.every((byte) => byte < 0x80)))
+    .map((group) => group.map(({ bytes }) => Buffer.from(bytes).toString()));
   return (value) => {
+    for (const group of required) if (!group.some((literal) => value.includes(literal))) return false;
     if (value.length > cachedLengthMax) return regexp.test(value);
     let result = results.get(value);
     if (result === undefined) {

@@ -17,8 +17,10 @@ const fractionBytesMax = 24;
  * if it has bytes to spare.
  */
 const distinctTexts = { early: { count: 1024, share: 0.9 }, atEnd: { count: 64, share: 0.5 } };
-/** An optional column is given up early if its first entries compress to more than this each, as random ids do. */
+/** An optional column is given up if its entries compress to more than this each, as random ids do. */
 const optionalEntryBytesMax = 12;
+/** The size of compressed entries is estimated from this many bytes of them. */
+const sampleBytes = 2 ** 13;
 
 export interface ColumnStore {
   /** Writes a part of the file, unless it would take more than `bytesMax`. */
@@ -35,7 +37,8 @@ export class ColumnBuilder {
   /** The number of dictionary entries that are not numeric. */
   #texts = 0;
   readonly #allowsOptional: boolean;
-  #isSampled = false;
+  /** The compressed size of an entry, which is estimated once the column is found to be optional. */
+  #entryBytes: number | undefined;
 
   constructor(rowCount: number, allowsOptional: boolean) {
     this.#allowsOptional = allowsOptional;
@@ -53,15 +56,14 @@ export class ColumnBuilder {
     if (dictionary.size === size) return;
     if (!isFigure(bytes, start, end)) this.#texts += 1;
     if (dictionary.content.length > dictionaryBytesMax) return this.#giveUp();
-    if (this.#isSampled || !this.#isDistinct(distinctTexts.early)) return;
-    this.#isSampled = true;
-    const bytesMax = optionalEntryBytesMax * dictionary.size;
-    if (!this.#allowsOptional || compressZstd(dictionary.content.written).length > bytesMax) this.#giveUp();
+    if (this.#entryBytes === undefined && this.#isDistinct(distinctTexts.early)) this.#judge(dictionary);
   }
 
-  /** The size of the entries if the column is optional, and otherwise 0. */
-  get optionalBytes(): number {
-    return this.#isDistinct(distinctTexts.atEnd) ? (this.#dictionary?.content.length ?? 0) : 0;
+  /** Returns about the bytes that the column takes if it is optional, and otherwise 0. All rows must have been set. */
+  optionalBytes(): number {
+    if (this.#dictionary === undefined || !this.#isDistinct(distinctTexts.atEnd)) return 0;
+    if (this.#entryBytes === undefined) this.#judge(this.#dictionary);
+    return (this.#entryBytes as number) * ((this.#dictionary as Dictionary | undefined)?.size ?? 0);
   }
 
   setUnknown(row: number): void {
@@ -69,11 +71,11 @@ export class ColumnBuilder {
   }
 
   finish(target: ColumnStore): ListedColumn {
-    if (this.optionalBytes > 0) {
+    const optionalBytes = this.optionalBytes();
+    if (optionalBytes > 0) {
       const entries = this.#dictionary as Dictionary;
       const write = (out: PartWriter): void => writeValues(out, entries, this.#codes);
-      // A distinct entry takes more than a byte, so a column with more entries is not even tried.
-      const part = target.spareBytes > entries.size ? target.store(write, target.spareBytes) : undefined;
+      const part = target.spareBytes > optionalBytes / 2 ? target.store(write, target.spareBytes) : undefined;
       target.spareBytes -= part?.length ?? 0;
       if (part !== undefined) return part;
       this.#giveUp();
@@ -89,6 +91,14 @@ export class ColumnBuilder {
 
   #isDistinct({ count, share }: (typeof distinctTexts)['early']): boolean {
     return this.#texts > count && this.#texts > share * this.#values;
+  }
+
+  /** Times get no column either, because queries take them from the records' own. */
+  #judge({ content, size }: Dictionary): void {
+    const sample = content.written.subarray(0, sampleBytes);
+    const isWanted = this.#allowsOptional && !/^\d{4}-\d\d-\d\d[T ]\d/.test(sample.toString('latin1', 0, 12));
+    this.#entryBytes = isWanted ? (compressZstd(sample).length / sample.length) * (content.length / size) : 0;
+    if (!isWanted || this.#entryBytes > optionalEntryBytesMax) this.#giveUp();
   }
 
   #giveUp(): void {

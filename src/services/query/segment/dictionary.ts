@@ -7,6 +7,13 @@ import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
  */
 const seed = (Math.random() * 2 ** 32) | 0;
 
+/** After only one multiplication, a change of a word's top bit could be undone in the next word, whatever the seed. */
+function mixed(hash: number, word: number): number {
+  const first = Math.imul(hash ^ word, 0x9e3779b1 | 0);
+  const second = Math.imul(first ^ (first >>> 15), 0x85ebca6b | 0);
+  return second ^ (second >>> 13);
+}
+
 export class Dictionary {
   size = 0;
   /** The entries, one after another. */
@@ -16,22 +23,27 @@ export class Dictionary {
   /** Pairs of a hash and an entry's number plus one. */
   #slots = new Int32Array(64);
 
-  /** Returns the entry's number, which is `size - 1` afterwards if it is new. */
-  add(bytes: Uint8Array, start: number, end: number, mayAdd = true): number {
+  /**
+   * Returns the entry's number, which is `size - 1` afterwards if it is new.
+   *
+   * @param view a view of `bytes`, with which long entries are found faster
+   */
+  add(bytes: Uint8Array, start: number, end: number, view?: DataView, mayAdd = true): number {
     let hash = seed + end - start;
     let at = start;
-    // With a fourth byte in a step, a change in one step could be undone in the next, whatever the seed.
-    for (; at + 3 <= end; at += 3) {
-      const three = (bytes[at] as number) | ((bytes[at + 1] as number) << 8) | ((bytes[at + 2] as number) << 16);
-      hash = Math.imul(hash ^ (hash >>> 15) ^ three, 0x9e3779b1 | 0);
+    if (view !== undefined) for (; at + 4 <= end; at += 4) hash = mixed(hash, view.getInt32(at, true));
+    for (; at + 4 <= end; at += 4) {
+      const low = (bytes[at] as number) | ((bytes[at + 1] as number) << 8);
+      hash = mixed(hash, low | ((bytes[at + 2] as number) << 16) | ((bytes[at + 3] as number) << 24));
     }
-    for (; at < end; at += 1) hash = Math.imul(hash ^ (hash >>> 15) ^ (bytes[at] as number), 0x9e3779b1 | 0);
-    hash = Math.imul(hash ^ (hash >>> 15), 0x9e3779b1 | 0);
+    let rest = 0;
+    for (; at < end; at += 1) rest = (rest << 8) | (bytes[at] as number);
+    hash = mixed(hash, rest);
     const slots = this.#slots;
     const mask = slots.length - 2;
     let slot = (hash ^ (hash >>> 16)) & mask;
     for (let found = slots[slot + 1] as number; found !== 0; found = slots[slot + 1] as number) {
-      if (slots[slot] === hash && this.#is(found - 1, bytes, start, end)) return found - 1;
+      if (slots[slot] === hash && this.#is(found - 1, bytes, start, end, view)) return found - 1;
       slot = (slot + 2) & mask;
     }
     if (!mayAdd) return -1;
@@ -46,7 +58,7 @@ export class Dictionary {
 
   /** Returns the entry's number, or -1. */
   find(bytes: Uint8Array, start: number, end: number): number {
-    return this.add(bytes, start, end, false);
+    return this.add(bytes, start, end, undefined, false);
   }
 
   start(entry: number): number {
@@ -57,11 +69,17 @@ export class Dictionary {
     return this.bounds[entry + 1] as number;
   }
 
-  #is(entry: number, bytes: Uint8Array, start: number, end: number): boolean {
+  #is(entry: number, bytes: Uint8Array, start: number, end: number, view: DataView | undefined): boolean {
     const own = this.content.bytes;
     let from = this.start(entry);
     if (this.end(entry) - from !== end - start) return false;
-    for (let at = start; at < end; at += 1, from += 1) if (own[from] !== bytes[at]) return false;
+    let at = start;
+    if (view !== undefined) {
+      const ownView = this.content.view;
+      for (; at + 4 <= end; at += 4, from += 4)
+        if (ownView.getInt32(from, true) !== view.getInt32(at, true)) return false;
+    }
+    for (; at < end; at += 1, from += 1) if (own[from] !== bytes[at]) return false;
     return true;
   }
 

@@ -205,7 +205,7 @@ class Columns {
   finish(store: ColumnStore): Map<string, ListedColumn> {
     this.#spellings?.addTo(this.compoundKeys);
     const columns = [...this.#byName];
-    if (this.#isVersion2) columns.sort(([, a], [, b]) => a.optionalBytes - b.optionalBytes);
+    if (this.#isVersion2) columns.sort(([, a], [, b]) => a.optionalBytes() - b.optionalBytes());
     return new Map(columns.map(([name, column]) => [name, column.finish(store)]));
   }
 
@@ -221,7 +221,8 @@ class Columns {
   }
 
   #keyOf({ bytes, start, end }: LineBytes): Key {
-    const number = end - start > nameLengthMax ? -1 : this.#keys.add(bytes, start, end, this.#keys.size < keysMax);
+    const number =
+      end - start > nameLengthMax ? -1 : this.#keys.add(bytes, start, end, undefined, this.#keys.size < keysMax);
     if (number < 0) {
       this.#spellings = undefined;
       return newKey(bytes, start, end);

@@ -38,8 +38,11 @@ export interface SegmentWriteState {
 
 /** The compression ratio that is assumed for labels and attributes when sizing a filter. */
 const fieldCompression = 3;
-/** The columns of fields whose values are mostly distinct may together take this share of the group's stored text. */
-const optionalColumnsShare = 1 / 8;
+/**
+ * The columns of fields whose values are mostly distinct may together take these shares of the group's text. The longer
+ * the lines are, the more a column saves.
+ */
+const optionalShares = { ofSize: 1 / 48, ofStored: 1 / 4 };
 
 export function writeGroup(draft: SegmentWriteState, blocks: readonly RowRange[]): RowGroup {
   return new GroupWriter(draft, draft.order.subarray(blocks[0]?.from, blocks.at(-1)?.to)).write(blocks);
@@ -65,8 +68,10 @@ class GroupWriter {
     const records = this.#records;
     const first = places[0]?.from ?? 0;
     const blocks = places.map(({ from, to }) => this.#writeBlock(from - first, to - first));
-    const textBytes = blocks.reduce((sum, { text }) => sum + text.length, 0);
-    const spareBytes = this.#draft.derivedVersion >= 2 ? optionalColumnsShare * textBytes : 0;
+    const spareBytes = blocks.reduce(
+      (sum, { text }) => sum + Math.min(optionalShares.ofSize * text.size, optionalShares.ofStored * text.length),
+      0,
+    );
     const fields = this.#fields.finish({ store: file.storeWithin, spareBytes });
     for (const [name, column] of fields.attributes)
       if (name !== otherFields || column !== '') this.#draft.attributeNames.add(name);

@@ -33,6 +33,19 @@ test.each([
   for (const partial of [unaligned, mixed]) expect(await seriesOf(query, [partial], steps)).toEqual(whole);
 });
 
+test('a node that cannot unpack sums gets them as JSON, and all else as frames', async () => {
+  for (const [operation, isJson] of [
+    ['avg', true],
+    ['max', false],
+  ] as const) {
+    const query = `${operation}_over_time({} | logfmt | unwrap v [30s])`;
+    const partials = partialsOf(query, records, steps);
+    const whole = await seriesOf(query, partials, steps);
+    const merged = await mergeSamplesTask.run({ query, leaf: 0, steps, limits, partials, asJson: 'sums' });
+    expect([merged[0] === 0x5b, await seriesOf(query, [merged], steps)]).toEqual([isJson, whole]);
+  }
+});
+
 test('the quantiles of narrow and of wide windows are those of their sorted values', () => {
   const value = fc.oneof(fc.nat(5), fc.nat(1000), fc.constant(NaN));
   const items = fc.array(fc.array(value, { minLength: 1, maxLength: 6 }), { minLength: 80, maxLength: 80 });
