@@ -344,6 +344,8 @@ export interface SealingPlan {
   readonly builds: number;
   /** Undefined: all files are plain, which takes less of the processor than columns. */
   readonly blockBytes: number | undefined;
+  /** Files are first built with this outdated index, so the leaders reindex them. */
+  readonly firstSearchVersion?: number;
   /** Each is struck after so long on average, when a node next takes it. */
   readonly struckSteps: readonly SealingStep[];
   readonly strikeEveryMs: number;

@@ -293,6 +293,7 @@ export class HistoryBook {
       stream.segments[stream.segments.indexOf(old)] = segment;
       history.ended.set(old.id, lsn);
       this.#parts.count('segments rewritten');
+      if ((segment.search?.version ?? 0) > (old.search?.version ?? 0)) this.#parts.count('segments reindexed');
     }
     this.#parts.count(segment.search === undefined ? 'plain segments sealed' : 'segments sealed in columns');
     if (old === undefined && fromSeq < stream.firstSeq)

@@ -16,7 +16,10 @@ const aimed = new Set<ActionKind>(['objects-unavailable', 'objects-damage', 'wip
 export function withSealing(plan: Plan): Plan {
   const random = new RandomStream(plan.seed, 'sealing');
   if (!isAboutSegments(plan.profile) && (isFromBeforeSealing(plan) || random.chance(0.25))) return plan;
-  return { ...plan, sealing: drawSealing(random, plan) };
+  const sealing = drawSealing(random, plan);
+  const isStored = storedSeeds.some(({ seed, profile }) => seed === plan.seed && profile === plan.profile);
+  const isOutdated = isAboutSegments(plan.profile) && !isStored && plan.seed % 3 !== 0;
+  return { ...plan, sealing: isOutdated ? { ...sealing, firstSearchVersion: 1 } : sealing };
 }
 
 /**

@@ -11,6 +11,7 @@ import {
   type SegmentSource,
 } from '../../src/lib/base/ports/segment-codec.js';
 import type { StoredBatch } from '../../src/services/query/segment/batch-facts.js';
+import { derivedVersion } from '../../src/services/query/segment/directory.js';
 import { bytesInMemory, PartFile } from '../../src/services/query/segment/part-file.js';
 import { unreadable } from '../../src/services/query/segment/part.js';
 import { buildSealed, damagedBatch, type SealedBatch } from '../../src/services/query/sealed/build.js';
@@ -39,6 +40,7 @@ export function inProcessSegmentCodec({ disk, compressor }: Parts): SegmentCodec
     return new PartFile(bytesInMemory(bytes));
   };
   return {
+    searchVersion: derivedVersion,
     draft: (layout) => draftOf(layout, compressor),
     table: async (source, signal) => batchTableOf(await open(source, signal), pathOfSource(source)),
     producerSpans: async (source, signal) => spansOf(await open(source, signal), pathOfSource(source)),

@@ -189,9 +189,11 @@ export class MemberProgram implements ServerProgram {
 
   #segmentCodec({ disk, compressor }: Environment): SegmentCodec {
     const codec = inProcessSegmentCodec({ disk, compressor });
-    const { blockBytes } = this.#cluster.plan.sealing ?? {};
+    const { blockBytes, firstSearchVersion } = this.#cluster.plan.sealing ?? {};
     return {
-      draft: (layout) => codec.draft({ ...layout, blockBytes: layout.blockBytes && blockBytes }),
+      searchVersion: codec.searchVersion,
+      draft: ({ searchVersion = firstSearchVersion, ...layout }) =>
+        codec.draft({ ...layout, searchVersion, blockBytes: layout.blockBytes && blockBytes }),
       table: (...args) => codec.table(...args),
       producerSpans: (...args) => codec.producerSpans(...args),
       payloads: (...args) => codec.payloads(...args),

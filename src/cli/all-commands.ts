@@ -28,6 +28,7 @@ export const commandModules: readonly (readonly [names: readonly string[], load:
   [['partition'], async () => (await import('./commands/partition.js')).addPartitionCommands],
   [['snapshot'], async () => (await import('./commands/snapshot.js')).addSnapshotCommands],
   [['trim'], async () => (await import('./commands/trim.js')).addTrimCommands],
+  [['reindex'], async () => (await import('./commands/reindex.js')).addReindexCommand],
   [['cluster'], async () => (await import('./commands/cluster/cluster.js')).addClusterCommands],
   [['kubernetes'], async () => (await import('./commands/kubernetes/kubernetes.js')).addKubernetesCommands],
   [['plan'], async () => (await import('./commands/plan/plan.js')).addPlanCommand],

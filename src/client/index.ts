@@ -30,6 +30,8 @@ export type {
   Finding,
   ForkedHistory,
   GivenUpSegments,
+  OutdatedSegments,
+  ReindexedSegment,
   Growth,
   Limits,
   MemberInfo,

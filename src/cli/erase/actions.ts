@@ -1,9 +1,9 @@
 /** Implements the subcommands of `logboom erase`. */
-import { createInterface } from 'node:readline';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { isLogboomError, type Erasure, type ErasurePreview, type LogboomClient } from '../../client/index.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { auditTopic } from '../../lib/base/shards.js';
+import { ask, canAsk } from '../common/ask.js';
 import { toJsonLine, type CommandContext, type CommonOptions } from '../common/context.js';
 import { CommandError, setHint, UsageError } from '../common/failure.js';
 import { escapeControls, formatTime, plural } from '../common/format.js';
@@ -53,7 +53,7 @@ const eraseMatches: Action = async (client, context, [query = ''], flags) => {
   const { since, until } = flags;
   if (since !== undefined && until !== undefined && since > until)
     throw new UsageError(`--since (${formatTime(since)}) is not before --until (${formatTime(until)})`);
-  if (!flags.yes && !flags.dryRun && !(io.stdin.isTTY === true && io.stderr.isTTY === true)) {
+  if (!flags.yes && !flags.dryRun && !canAsk(io)) {
     throw new UsageError(
       'there is no terminal to ask on, and nothing was erased',
       'See what would be erased with --dry-run, and then give --yes.',
@@ -124,16 +124,12 @@ async function topicsOf(client: LogboomClient, context: CommandContext, given: s
   return topics;
 }
 
-async function confirm({ io, signal }: CommandContext, preview: ErasurePreview): Promise<ErasurePreview> {
+async function confirm(context: CommandContext, preview: ErasurePreview): Promise<ErasurePreview> {
   const question =
     preview.records === 0
       ? 'Record an erasure of nothing?'
       : 'Erase them for good, and delete the older snapshots of their partitions, and those that hold alerts?';
-  io.stderr.write(`${previewText(preview)}${question} [y/N] `);
-  const lines = createInterface({ input: io.stdin, terminal: false, signal });
-  const answer = await new Promise<string>((resolve) => lines.once('line', resolve).once('close', () => resolve('')));
-  lines.close();
-  if (/^y(es)?$/i.test(answer.trim())) return preview;
+  if (await ask(context, `${previewText(preview)}${question}`)) return preview;
   throw new CommandError('NOT_CONFIRMED', 'nothing was erased');
 }
 

@@ -22,6 +22,8 @@ export type AdoptedRepository = messages.AdoptRepositoryResponse;
 export type ForkedHistory = messages.ForkHistoryResponse;
 export type LeadershipTransfer = messages.TransferLeadershipResponse;
 export type GivenUpSegments = messages.GiveUpSegmentsResponse;
+export type ReindexedSegment = messages.ReindexSegmentResponse;
+export type OutdatedSegments = messages.OutdatedSegments;
 export type TrimOutcome = messages.TrimResponse;
 
 export type Membership = messages.DescribeMembershipResponse;
@@ -230,6 +232,25 @@ export class Cluster {
     const { segments, dryRun = false, force, signal, deadlineMs = Infinity } = options;
     const request = { partition, segments, dryRun, force };
     return this.#connection.unary(methods.GiveUpSegments, request, { signal, deadlineMs, idempotent: dryRun });
+  }
+
+  /**
+   * Gives a partition's newest outdated segment the newest search index, and reports what was outdated before. Call it
+   * again with the result's `segment` as `belowId`, until nothing is. It has no deadline unless one is given.
+   *
+   * @throws LogboomError FEATURE_LEVEL_UNSUPPORTED, PARTITION_NOT_FOUND, REPOSITORY_UNAVAILABLE, DISK_FULL
+   */
+  async reindexSegment(
+    partition: number,
+    options: CallOptions & {
+      readonly topics?: readonly string[] | undefined;
+      readonly belowId?: number | undefined;
+      readonly dryRun?: boolean | undefined;
+    } = {},
+  ): Promise<ReindexedSegment> {
+    const { topics, belowId, dryRun, signal, deadlineMs = Infinity } = options;
+    const request = { partition, topics, belowId, dryRun };
+    return this.#connection.unary(methods.ReindexSegment, request, { signal, deadlineMs, idempotent: true });
   }
 
   /**

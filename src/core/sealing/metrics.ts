@@ -6,6 +6,7 @@ const counters = (metrics: Metrics) => ({
   bytes: metrics.counter('logboom_sealing_bytes_total', 'Stored bytes of the batches in those segments.'),
   failures: metrics.counter('logboom_sealing_failures_total', 'Attempts to seal a segment that failed.'),
   rewrites: metrics.counter('logboom_sealing_rewrites_total', 'Segments that this node has written anew for erasures.'),
+  reindexed: metrics.counter('logboom_sealing_reindexed_total', 'Segments that this node has given the newest index.'),
   copies: metrics.counter('logboom_sealing_copies_total', 'Segment files that this node has fetched or built again.'),
   repairs: metrics.counter('logboom_sealing_repairs_total', 'Those of them that replaced a damaged or lost file.'),
   givenUp: metrics.counter('logboom_sealing_given_up_total', 'Files that this node has left to the repository.'),
@@ -19,6 +20,14 @@ const gauges = (metrics: Metrics) => ({
   remoteBytes: metrics.gauge('logboom_sealing_remote_bytes', 'Size of those that it reads from the repository.'),
   returningBytes: metrics.gauge('logboom_sealing_returning_bytes', 'Size of those of them that it has yet to fetch.'),
   lostFiles: metrics.gauge('logboom_sealing_lost_files', 'Segments that neither the repository nor a replica has.'),
+  outdatedLocalBytes: metrics.gauge(
+    'logboom_sealing_outdated_local_bytes',
+    'Size of the files on the disk that have an outdated index; 0 on a follower.',
+  ),
+  outdatedRemoteBytes: metrics.gauge(
+    'logboom_sealing_outdated_remote_bytes',
+    'Size of such files that only the repository has; 0 on a follower.',
+  ),
   backlogBytes: metrics.gauge(
     'logboom_sealing_backlog_bytes',
     'Stored bytes that are due to be sealed; 0 on a follower.',

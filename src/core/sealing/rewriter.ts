@@ -1,8 +1,8 @@
-/** Rewrites the segments that hold records marked for erasure, one at a time. Only the leader runs it. */
+/** Rewrites segments one at a time: those that hold records marked for erasure, and those that others ask for. Only the leader runs it. */
 import { backoffMs } from '../../lib/async/backoff.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
-import type { Lsn } from '../../lib/base/ids.js';
+import { LogboomError } from '../../lib/base/errors.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import { headerAt, type SegmentDraft, type SegmentReader } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
@@ -16,14 +16,10 @@ import {
 import { addErased } from './segment-loader.js';
 import { beginSegment, buildSegment, commitSegment, copyToQuorum, type SealIntent } from './seal.js';
 import type { ReplicaSealingParts } from './types.js';
+import { UnarchivedFiles } from './unarchived-files.js';
 
 /** Each read of the old file is limited, because other readers of sealed segments wait behind it. */
 const readMax = { bytes: 2 ** 21, batches: 1024 };
-/**
- * Rewriting an evicted segment puts a file back on the disks. Once such files take this many times `segmentBytes`,
- * rewriting waits for a snapshot, after which they can be evicted again.
- */
-const unarchivedSegmentsMax = 16;
 const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
 
@@ -33,6 +29,8 @@ export type OldBatches = Pick<SegmentReader, 'isRemote' | 'table' | 'payloads'>;
 export class Rewriter {
   /** The segment that is being written, which the sealer must not abort. */
   intent: SealIntent | undefined;
+  /** Whether marked segments were found at the last look. */
+  isErasing = false;
   readonly #parts: ReplicaSealingParts;
   readonly #turn = new Semaphore(1);
   /** The consecutive failures of each stream id. */
@@ -44,10 +42,11 @@ export class Rewriter {
   /** The applied LSN at which no segment had records marked for erasure. The search is skipped until more is applied. */
   #settledLsn: number | undefined;
   /** The new files of segments that had been evicted. These files stay on the disks until a snapshot includes them. */
-  #unarchived: { readonly sealLsn: Lsn; readonly fileBytes: number }[] = [];
+  readonly #unarchived: UnarchivedFiles;
 
   constructor(parts: ReplicaSealingParts) {
     this.#parts = parts;
+    this.#unarchived = new UnarchivedFiles(parts);
   }
 
   /**
@@ -70,6 +69,7 @@ export class Rewriter {
     const { replica, environment } = this.#parts;
     while (!signal.aborted && this.#settledLsn !== replica.lsns.applied) {
       const marked = this.#firstMarked();
+      this.isErasing = marked.size > 0;
       if (marked.size === 0) this.#settledLsn = replica.lsns.applied;
       for (const streamId of this.#failures.keys()) if (!marked.has(streamId)) this.#failures.delete(streamId);
       const nowMs = environment.clock.monotonicMs();
@@ -89,14 +89,9 @@ export class Rewriter {
    * disks, and rewriting adds too little to the Raft log to trigger a snapshot by size.
    */
   async waitsForSnapshot(): Promise<boolean> {
-    const { replica, options, space } = this.#parts;
-    this.#unarchived = this.#unarchived.filter((segment) => !replica.segments.remote.holds(segment));
-    const last = this.#unarchived.at(-1);
-    if (last === undefined) return false;
-    const bytes = this.#unarchived.reduce((sum, { fileBytes }) => sum + fileBytes, 0);
-    if (bytes < unarchivedSegmentsMax * options.segmentBytes && !(await space.isShort())) return false;
-    replica.askToPurge(last.sealLsn);
-    return true;
+    const lsn = await this.#unarchived.awaitedLsn();
+    if (lsn !== undefined) this.#parts.replica.askToPurge(lsn);
+    return lsn !== undefined;
   }
 
   /** Returns the next segment to rewrite for each stream id. */
@@ -124,25 +119,54 @@ export class Rewriter {
   }
 
   /** Seals a new file in the place of the segment, without the records that are marked. @throws LogboomError, DiskError */
-  async replace(old: SealedSegment, source: OldBatches, signal: AbortSignal): Promise<void> {
-    const parts = this.#parts;
+  replace(old: SealedSegment, source: OldBatches, signal: AbortSignal): Promise<void> {
+    return this.#inTurn(signal, async () => {
+      const { replica, metrics } = this.#parts;
+      const wasRemote = replica.segments.reads.isRemote(old);
+      const segment = await this.#build(old, source, undefined, signal);
+      await this.#seal(old, segment, signal);
+      if (wasRemote) this.#unarchived.add(segment);
+      this.#failures.delete(old.streamId);
+      metrics.count('rewrites');
+    });
+  }
+
+  /** Does the same only if the new file has the newest index. Returns undefined if the segment is gone already. */
+  reindex(old: SealedSegment, signal: AbortSignal): Promise<SealedSegment | undefined> {
+    return this.#inTurn(signal, async () => {
+      const { machine, segments } = this.#parts.replica;
+      if (machine.segments.byId(old.id) === undefined) return undefined;
+      const { searchVersion } = segments.codec;
+      const segment = await this.#build(old, segments.reads, searchVersion, signal);
+      if (segment.search?.version !== searchVersion)
+        throw new LogboomError('WORKER_FAILED', 'its columns could not be built');
+      await this.#seal(old, segment, signal);
+      return segment;
+    });
+  }
+
+  async #inTurn<Result>(signal: AbortSignal, work: () => Promise<Result>): Promise<Result> {
     const release = await this.#turn.acquire(1, signal);
     try {
-      const wasRemote = parts.replica.segments.reads.isRemote(old);
-      const segment = await this.#build(old, source, signal);
-      assert(segment.id > old.id, () => `segment ${old.id} is replaced by the older segment ${segment.id}`);
-      await copyToQuorum(parts, segment, signal);
-      await commitSegment(parts, segment);
-      if (wasRemote) this.#unarchived.push({ sealLsn: parts.replica.lsns.applied, fileBytes: segment.fileBytes });
-      this.#failures.delete(old.streamId);
-      parts.metrics.count('rewrites');
+      return await work();
     } finally {
       this.intent = undefined;
       release();
     }
   }
 
-  async #build(old: SealedSegment, source: OldBatches, signal: AbortSignal): Promise<SealedSegment> {
+  async #seal(old: SealedSegment, segment: SealedSegment, signal: AbortSignal): Promise<void> {
+    assert(segment.id > old.id, () => `segment ${old.id} is replaced by the older segment ${segment.id}`);
+    await copyToQuorum(this.#parts, segment, signal);
+    await commitSegment(this.#parts, segment);
+  }
+
+  async #build(
+    old: SealedSegment,
+    source: OldBatches,
+    searchVersion: number | undefined,
+    signal: AbortSignal,
+  ): Promise<SealedSegment> {
     const parts = this.#parts;
     const { replica, builds, space } = parts;
     await space.require(old.fileBytes);
@@ -150,7 +174,8 @@ export class Rewriter {
     if (source.isRemote(old)) await this.#read(old, source, [0], signal);
     return builds.run(async () => {
       const { name, erasures } = requireStreamById(replica.machine, old.streamId);
-      const draft = replica.segments.codec.draft({ topic: topicOfStream(name), blockBytes: old.search?.blockBytes });
+      const layout = { topic: topicOfStream(name), blockBytes: old.search?.blockBytes, searchVersion };
+      const draft = replica.segments.codec.draft(layout);
       await this.#load(old, source, draft, erasures.marks, signal);
       const intent: SealIntent = { id: undefined, afterLsn: replica.lsns.applied };
       assert(

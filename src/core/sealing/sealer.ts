@@ -11,6 +11,7 @@ import { topicOfStream } from '../../lib/base/shards.js';
 import { isMarkedForErasure, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
 import { Backlog } from './backlog.js';
 import { loadSegmentRange, type LoadedRange, type RangeDescriptor } from './segment-loader.js';
+import { Reindexer } from './reindexer.js';
 import { Rewriter } from './rewriter.js';
 import {
   dueTails,
@@ -59,6 +60,7 @@ export class Sealer {
   backlog: Backlog;
   readonly takeover: Takeover;
   readonly tailRepair: TailRepair;
+  readonly reindexer: Reindexer;
   readonly #parts: ReplicaSealingParts;
   readonly #sizes: TailSizes;
   readonly #rewriter: Rewriter;
@@ -81,6 +83,7 @@ export class Sealer {
     this.#rewriter = new Rewriter(parts);
     this.takeover = new Takeover(parts, this.#rewriter);
     this.tailRepair = new TailRepair(parts);
+    this.reindexer = new Reindexer(parts, this.#rewriter, () => this.#leadingSignal());
     this.#sizes = new TailSizes(parts.environment.compressor);
   }
 
@@ -102,6 +105,7 @@ export class Sealer {
     this.#settledLsn = undefined;
     this.#failures.clear();
     this.#rewriter.forgetFailures();
+    this.reindexer.forget();
     this.backlog = this.#newBacklog();
   }
 

@@ -25,6 +25,7 @@ import { SealingSpace } from './disk-space.js';
 import { FileReconciler, type MissingSegment } from './file-reconciler.js';
 import { giveUpSegments } from './give-up.js';
 import { SealingMetrics } from './metrics.js';
+import type { ReindexRequest, ReindexStatus, ReindexStep } from './reindexer.js';
 import { SealingThrottle } from './throttle.js';
 import { Scrub } from './scrub.js';
 import { Sealer } from './sealer.js';
@@ -46,7 +47,7 @@ export interface TierBytes {
   readonly remoteBytes: number;
 }
 
-export interface SealingStatus extends TierBytes {
+export interface SealingStatus extends TierBytes, ReindexStatus {
   readonly segments: number;
   readonly fileBytes: number;
   /** The part of `remoteBytes` that belongs on the disk, and is being fetched. */
@@ -130,8 +131,17 @@ export class Sealing {
 
   /** @throws LogboomError PARTITION_NOT_FOUND; as {@link giveUpSegments} does */
   async giveUp(partitionId: number, request: GiveUpRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
+    return this.#require(partitionId).giveUp(request, signal);
+  }
+
+  /** @throws LogboomError PARTITION_NOT_FOUND; as `Reindexer.step` does */
+  async reindex(partitionId: number, request: ReindexRequest, signal: AbortSignal): Promise<ReindexStep> {
+    return this.#require(partitionId).reindex(request, signal);
+  }
+
+  #require(partitionId: number): ReplicaSealing {
     const replica = this.#replicas.get(partitionId);
-    if (replica !== undefined) return replica.giveUp(request, signal);
+    if (replica !== undefined) return replica;
     throw new LogboomError('PARTITION_NOT_FOUND', `there is no partition ${partitionId} with segments`, {
       facts: { partition: partitionId },
     });
@@ -177,6 +187,7 @@ class ReplicaSealing {
     const rounds = [
       () => sealer.round(),
       () => sealer.rewrite(),
+      () => sealer.reindexer.round(),
       () => reconciler.sweep(),
       () => reconciler.fetchMissing(),
       () => reconciler.download(),
@@ -218,7 +229,7 @@ class ReplicaSealing {
         returningBytes: downloads.bytes,
         returnProblem: downloadProblem,
       };
-      return { ...backlog, ...tiers, segments, fileBytes, missing, lost: this.#lost };
+      return { ...backlog, ...tiers, ...this.#sealer.reindexer.status, segments, fileBytes, missing, lost: this.#lost };
     } catch (error) {
       if (!isLogboomError(error)) throw error;
       return undefined;
@@ -234,10 +245,17 @@ class ReplicaSealing {
 
   giveUp(request: GiveUpRequest, signal: AbortSignal): Promise<ExaminedSegment[]> {
     const { takeover, tailRepair } = this.#sealer;
-    const work = withAnySignal([signal, this.#stopping.signal], (either) =>
+    return this.#serve(signal, (either) =>
       giveUpSegments(this.#parts, { reconciler: this.#reconciler, takeover, tailRepair }, request, either),
     );
-    const tracked = work.finally(() => this.#requests.delete(tracked));
+  }
+
+  reindex(request: ReindexRequest, signal: AbortSignal): Promise<ReindexStep> {
+    return this.#serve(signal, (either) => this.#sealer.reindexer.step(request, either));
+  }
+
+  #serve<Result>(signal: AbortSignal, work: (signal: AbortSignal) => Promise<Result>): Promise<Result> {
+    const tracked = withAnySignal([signal, this.#stopping.signal], work).finally(() => this.#requests.delete(tracked));
     this.#requests.add(tracked);
     return tracked;
   }

@@ -13,6 +13,8 @@ export interface SealingOptions extends SpaceOptions {
    * that other nodes seal.
    */
   readonly isEnabled: boolean;
+  /** Whether the leader gives the files on its disk the newest index in the background. */
+  readonly reindex: boolean;
   /** A stream is sealed when its tail has this weight (`weightOf`), or `segmentBatches` batches. */
   readonly segmentBytes: number;
   readonly segmentBatches: number;

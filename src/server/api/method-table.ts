@@ -445,6 +445,11 @@ export const methodTable: MethodTable = {
     route: routes.partitionLeader({ isIdempotent: false }),
     handle: ({ losses }, request, context) => losses.giveUp(request, context),
   },
+  ReindexSegment: {
+    requires: onCluster('admin'),
+    route: routes.partitionLeader({ isIdempotent: true }),
+    handle: ({ reindexing }, request, context) => reindexing.reindex(request, context),
+  },
   TransferLeadership: {
     requires: onCluster('admin'),
     // A second attempt may meet another leader, which would transfer once more.

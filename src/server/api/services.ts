@@ -16,6 +16,7 @@ import type { ClusterNodes } from './admin/cluster-nodes.js';
 import { ClusterMethods, type NodeFacts } from './admin/cluster-service.js';
 import { DiagnoseMethod, type DiagnoseParts } from './admin/diagnose-method.js';
 import { GiveUpMethod } from './admin/give-up-method.js';
+import { ReindexMethod } from './admin/reindex-method.js';
 import { GrowthMethod } from './admin/growth-method.js';
 import { MembershipMethods } from './admin/membership-methods.js';
 import { RepositoryMethods } from './admin/repository-methods.js';
@@ -65,7 +66,7 @@ export interface ServicesParts {
   /** Aborts when the node drains: sessions and tails end. */
   readonly drain: AbortSignal;
   readonly nodeFacts: () => NodeFacts;
-  readonly sealing: Pick<Sealing, 'statusOf' | 'bytesOf' | 'admitAppend' | 'giveUp'>;
+  readonly sealing: Pick<Sealing, 'statusOf' | 'bytesOf' | 'admitAppend' | 'giveUp' | 'reindex'>;
   /** Finds the replica of any partition, including the metadata partition. @throws LogboomError PARTITION_NOT_FOUND */
   readonly replicaOf: (id: PartitionId) => ReturnType<SnapshotParts['replicaOf']> & TransferredReplica;
   readonly repository: SnapshotParts['repository'];
@@ -138,6 +139,7 @@ interface AdminServices {
   readonly snapshots: SnapshotMethods;
   readonly repository: RepositoryMethods;
   readonly losses: GiveUpMethod;
+  readonly reindexing: ReindexMethod;
   readonly repositoryMove: RepositoryMove;
   readonly transfers: TransferMethod;
   readonly verification: VerifyMethod;
@@ -317,6 +319,7 @@ function adminServices(parts: ServicesParts, { router, hasReplica, forwarding }:
     diagnosis: new DiagnoseMethod({ clock: environment.clock, cluster, membership, forwarding, serviceFindings }),
     snapshots: new SnapshotMethods(parts),
     losses: new GiveUpMethod(parts),
+    reindexing: new ReindexMethod(parts),
     repository,
     repositoryMove: new RepositoryMove({ ...parts, clock: environment.clock, nodes, forwarding, adoption: repository }),
     transfers: new TransferMethod({

@@ -9,6 +9,11 @@ export const sealingSettings = {
       description:
         'Whether this node, as a leader, moves the history of streams from the state store into segment files. Needs feature level 3. Sealed segments stay readable without it.',
     }),
+    reindex: flag({
+      default: true,
+      description:
+        'Whether this node, as a leader, writes the segments of earlier releases on its disk anew with the newest search index. Snapshots then upload them again. Needs feature level 4.',
+    }),
     segmentBytes: bytes({
       default: 28 * mib,
       min: kib,

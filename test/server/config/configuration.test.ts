@@ -173,6 +173,7 @@ const samples: Readonly<Record<string, readonly [written: string, loaded: unknow
   'coldReads.memoryBytes': ['32MiB', 32 * mib],
   'coldReads.requests': ['16', 16],
   'sealing.enabled': ['false', false],
+  'sealing.reindex': ['false', false],
   'sealing.segmentBytes': ['64KiB', 65_536],
   'sealing.segmentBatches': ['7', 7],
   'sealing.tailBatches': ['0', 0],

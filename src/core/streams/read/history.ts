@@ -145,7 +145,7 @@ export function boundaryOf({ sealed }: HistoryReader, streamId: number): Boundar
 
 /**
  * Reads at one boundary. A read is repeated if the store has released batches that it looked for there, or if it fails
- * while retention retires a segment, or an erasure replaces one.
+ * while retention retires a segment, or a rewrite replaces one.
  *
  * @param read `lowestSeq` in its result is the lowest seq that it looked for
  */

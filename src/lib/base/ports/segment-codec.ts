@@ -214,6 +214,8 @@ export const withRanges = (
 
 /** The methods that read a file throw {@link SegmentUnreadable}, {@link RangesNeeded}, LogboomError WORKER_FAILED, and the signal's reason. */
 export interface SegmentCodec {
+  /** The newest `version` of the search facts. */
+  readonly searchVersion: number;
   draft(layout: SegmentLayout): SegmentDraft;
   table(source: SegmentSource, signal?: AbortSignal): Promise<BatchTable>;
   /**

@@ -32,6 +32,8 @@ export type FindingCode =
   | 'SEALING_FAILED'
   | 'SEALING_BEHIND'
   | 'SEALING_UNDER_WAY'
+  | 'REINDEXING'
+  | 'INDEX_OUTDATED'
   | 'SEGMENT_MISSING'
   | 'SEGMENT_LOST'
   | 'RECORDS_LOST'

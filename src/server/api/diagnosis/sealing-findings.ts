@@ -22,6 +22,7 @@ export function sealingFindings(nodes: readonly Node[], partitions: readonly Par
     ...partitions.flatMap(givenUpFindings),
     ...ofLeaders(partitions, ({ sealing }) => (sealing === undefined ? [] : failureFindings(sealing))),
     ...backlogFindings(partitions),
+    ...reindexFindings(partitions),
   ];
 }
 
@@ -114,4 +115,41 @@ function backlogFindings(partitions: readonly Partition[]): Finding[] {
   if (inProgress.length > 0)
     found.push(finding({ ...about(inProgress, 'sealing older records'), code: 'SEALING_UNDER_WAY', severity: 'note' }));
   return found;
+}
+
+function reindexFindings(partitions: readonly Partition[]): Finding[] {
+  const about = (
+    field: 'outdatedLocalBytes' | 'outdatedRemoteBytes',
+    describe: (
+      size: string,
+      cause: string | undefined,
+    ) => Pick<Finding, 'code' | 'what'> & { readonly action?: string },
+  ): Finding[] => {
+    const some = partitions.filter((partition) => (leaderOf(partition)?.sealing?.[field] ?? 0) > 0);
+    if (some.length === 0) return [];
+    const reports = some.flatMap((partition) => leaderOf(partition)?.sealing ?? []);
+    const bytes = reports.reduce((sum, report) => sum + report[field], 0);
+    const { what, ...rest } = describe(formatBytes(bytes), reports.find((each) => each.reindexProblem)?.reindexProblem);
+    const details = { outdated_bytes: `${bytes}` };
+    return [
+      finding({
+        ...rest,
+        what: `${partitionsText(some, partitions)}: ${what}`,
+        severity: 'note',
+        partitions: idsOf(some),
+        details,
+      }),
+    ];
+  };
+  return [
+    ...about('outdatedLocalBytes', (size, cause) => ({
+      code: 'REINDEXING',
+      what: `older segments are getting the newest search index; ${size} to go${cause === undefined ? '' : `; paused: ${cause}`}`,
+    })),
+    ...about('outdatedRemoteBytes', (size) => ({
+      code: 'INDEX_OUTDATED',
+      what: `${size} of history in the repository have an older search index, so searches fetch more of them`,
+      action: '`logboom reindex` says what updating it would fetch and store, and asks.',
+    })),
+  ];
 }

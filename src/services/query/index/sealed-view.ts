@@ -91,9 +91,9 @@ function firstChangedSeq(replica: Replica, stream: StreamView, { absent }: Seale
   return seq;
 }
 
-/** Only an erasure or a loss replaces segments. @param sealed ends with the last one of the view, or goes beyond it */
+/** @param sealed ends with the last one of the view, or goes beyond it */
 function firstReplacedSeq(sealed: readonly SealedSegment[], view: SealedView): number {
-  if (view.erasedLsn === 0 || sealed === view.sealed) return Infinity;
+  if (sealed === view.sealed) return Infinity;
   const retired = indexAbove(view.sealed, sealed[0]?.fromSeq ?? 0);
   return sealed.find((segment, at) => segment !== view.sealed[retired + at])?.fromSeq ?? Infinity;
 }

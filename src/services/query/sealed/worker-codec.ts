@@ -11,6 +11,7 @@ import {
 import { freeBytes, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import { packStored } from '../segment/batch-facts.js';
+import { derivedVersion } from '../segment/directory.js';
 import type { buildSealedTask } from './build-task.js';
 import { PayloadPrefetcher } from './payload-prefetcher.js';
 import type * as reads from './read-tasks.js';
@@ -33,6 +34,7 @@ export function workerSegmentCodec({ builders, readers }: CodecWorkers): Segment
     { bytes: 64 * 2 ** 20, readers: 256, idleMs: 5000, nextFileBytes: 2 ** 20 },
   );
   return {
+    searchVersion: derivedVersion,
     draft: (layout) => draftOf(layout, builders),
     table: async (source, signal) => valueOf(await readers.run(tableTask, source, [], signal)),
     producerSpans: async (source, signal) => valueOf(await readers.run(spansTask, source, [], signal)),

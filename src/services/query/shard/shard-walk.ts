@@ -71,7 +71,7 @@ export async function partsInOrder(
 export const loadFirstBatches = ({ shard, signal, usage }: ShardWalk, range: SeqRange): Promise<QueryBatch[]> =>
   orAborted(shard.load(range, loadBytes, { signal, usage }), signal);
 
-/** Returns the repository's copy of the segment, or undefined if there is none or an erasure has replaced the file. */
+/** Returns the repository's copy of the segment, or undefined if there is none or the file was replaced. */
 function archivedFileOf(shard: LocalShard, segment: SearchSegment): ArchivedFile | undefined {
   const file = segment.ordinal === undefined ? undefined : shard.archivedAt(segment.toSeq - 1);
   return file?.path === segment.path ? file : undefined;

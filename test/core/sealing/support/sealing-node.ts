@@ -21,6 +21,7 @@ import { SealedPartition } from '../../streams/support/sealed-partition.js';
 
 const defaults: SealingOptions = {
   isEnabled: true,
+  reindex: true,
   segmentBytes: 2 ** 20,
   segmentBatches: 2,
   tailBatches: 100_000,
@@ -64,6 +65,7 @@ export class SealingNode {
     logger: noLogger,
     metrics: noMetrics,
   };
+  featureLevel = 3;
   /** This node has replica 1. */
   voters = [1];
   /** What the other replicas answer. */
@@ -150,7 +152,7 @@ export class SealingNode {
       },
       remote: () => this.remote as never,
     });
-    this.sealing = new Sealing({ environment, options, featureLevel: () => 3, dataDirectory: '/data' });
+    this.sealing = new Sealing({ environment, options, featureLevel: () => this.featureLevel, dataDirectory: '/data' });
     const end = this.sealing.add(this.#replica(), async () => {});
     this.sealing.run();
     // A build may be waiting for the clock.

@@ -513,6 +513,11 @@ export interface Sealing {
   /** Segments that were given up and whose seqs are still retained; and the first ten of them. */
   readonly givenUpCount: number;
   readonly givenUp: readonly MissingSegment[];
+  /** The files with an outdated search index: those on the leader's disk, and those that only the repository has. */
+  readonly outdatedLocalBytes: number;
+  readonly outdatedRemoteBytes: number;
+  /** Why the local ones are not being reindexed; empty if they are. */
+  readonly reindexProblem: string;
 }
 
 export interface MissingSegment {
@@ -545,6 +550,34 @@ export interface GiveUpSegmentsResponse {
   readonly recovered: readonly MissingSegment[];
   /** No copy was found, but a replica or the repository has not said that it has none. */
   readonly inDoubt: readonly MissingSegment[];
+}
+
+export interface ReindexSegmentRequest {
+  readonly partition: number;
+  /** Without any, all topics. */
+  readonly topics: readonly string[];
+  /** Only segments with a lower id; 0 sets no bound. Give the segment of the last response, to get past one that has failed. */
+  readonly belowId: number;
+  /** Only reports what is outdated. */
+  readonly dryRun: boolean;
+}
+
+export interface ReindexSegmentResponse {
+  /** What the request covered before the call; empty if nothing is left. */
+  readonly outdated: readonly OutdatedSegments[];
+  /** The id and the size of the segment that was tried. They are also 0 while the partition waits for a snapshot: call again. */
+  readonly segment: number;
+  readonly fileBytes: number;
+  /** Why that segment stays as it was; empty if it was reindexed. */
+  readonly problem: string;
+}
+
+export interface OutdatedSegments {
+  readonly topic: string;
+  readonly segments: number;
+  readonly fileBytes: number;
+  /** The part of file_bytes that the leader must fetch from the repository. */
+  readonly remoteBytes: number;
 }
 
 export interface SnapshotProgress {
@@ -5204,6 +5237,9 @@ function createBaseSealing(): Sealing {
     tieredStreams: 0,
     givenUpCount: 0,
     givenUp: [],
+    outdatedLocalBytes: 0,
+    outdatedRemoteBytes: 0,
+    reindexProblem: "",
   };
 }
 
@@ -5262,6 +5298,15 @@ export const Sealing: MessageFns<Sealing> = {
     }
     for (const v of message.givenUp) {
       MissingSegment.encode(v!, writer.uint32(146).fork()).join();
+    }
+    if (message.outdatedLocalBytes !== 0) {
+      writer.uint32(152).uint64(message.outdatedLocalBytes);
+    }
+    if (message.outdatedRemoteBytes !== 0) {
+      writer.uint32(160).uint64(message.outdatedRemoteBytes);
+    }
+    if (message.reindexProblem !== "") {
+      writer.uint32(170).string(message.reindexProblem);
     }
     return writer;
   },
@@ -5423,6 +5468,30 @@ export const Sealing: MessageFns<Sealing> = {
             message.givenUp.push(MissingSegment.decode(reader, reader.uint32()));
             continue;
           }
+          case 19: {
+            if (tag !== 152) {
+              break;
+            }
+
+            message.outdatedLocalBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 20: {
+            if (tag !== 160) {
+              break;
+            }
+
+            message.outdatedRemoteBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 21: {
+            if (tag !== 170) {
+              break;
+            }
+
+            message.reindexProblem = reader.string();
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5458,6 +5527,9 @@ export const Sealing: MessageFns<Sealing> = {
     message.tieredStreams = object.tieredStreams ?? 0;
     message.givenUpCount = object.givenUpCount ?? 0;
     message.givenUp = object.givenUp?.map((e) => MissingSegment.fromPartial(e)) || [];
+    message.outdatedLocalBytes = object.outdatedLocalBytes ?? 0;
+    message.outdatedRemoteBytes = object.outdatedRemoteBytes ?? 0;
+    message.reindexProblem = object.reindexProblem ?? "";
     return message;
   },
 };
@@ -5769,6 +5841,279 @@ export const GiveUpSegmentsResponse: MessageFns<GiveUpSegmentsResponse> = {
     message.givenUp = object.givenUp?.map((e) => MissingSegment.fromPartial(e)) || [];
     message.recovered = object.recovered?.map((e) => MissingSegment.fromPartial(e)) || [];
     message.inDoubt = object.inDoubt?.map((e) => MissingSegment.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseReindexSegmentRequest(): ReindexSegmentRequest {
+  return { partition: 0, topics: [], belowId: 0, dryRun: false };
+}
+
+export const ReindexSegmentRequest: MessageFns<ReindexSegmentRequest> = {
+  encode(message: ReindexSegmentRequest, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.partition !== 0) {
+      writer.uint32(8).uint32(message.partition);
+    }
+    for (const v of message.topics) {
+      writer.uint32(18).string(v!);
+    }
+    if (message.belowId !== 0) {
+      writer.uint32(24).uint64(message.belowId);
+    }
+    if (message.dryRun !== false) {
+      writer.uint32(32).bool(message.dryRun);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReindexSegmentRequest {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReindexSegmentRequest() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 8) {
+              break;
+            }
+
+            message.partition = reader.uint32();
+            continue;
+          }
+          case 2: {
+            if (tag !== 18) {
+              break;
+            }
+
+            message.topics.push(reader.string());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.belowId = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.dryRun = reader.bool();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReindexSegmentRequest>): ReindexSegmentRequest {
+    return ReindexSegmentRequest.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReindexSegmentRequest>): ReindexSegmentRequest {
+    const message = createBaseReindexSegmentRequest() as any;
+    message.partition = object.partition ?? 0;
+    message.topics = object.topics?.map((e) => e) || [];
+    message.belowId = object.belowId ?? 0;
+    message.dryRun = object.dryRun ?? false;
+    return message;
+  },
+};
+
+function createBaseReindexSegmentResponse(): ReindexSegmentResponse {
+  return { outdated: [], segment: 0, fileBytes: 0, problem: "" };
+}
+
+export const ReindexSegmentResponse: MessageFns<ReindexSegmentResponse> = {
+  encode(message: ReindexSegmentResponse, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    for (const v of message.outdated) {
+      OutdatedSegments.encode(v!, writer.uint32(10).fork()).join();
+    }
+    if (message.segment !== 0) {
+      writer.uint32(16).uint64(message.segment);
+    }
+    if (message.fileBytes !== 0) {
+      writer.uint32(24).uint64(message.fileBytes);
+    }
+    if (message.problem !== "") {
+      writer.uint32(34).string(message.problem);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): ReindexSegmentResponse {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseReindexSegmentResponse() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.outdated.push(OutdatedSegments.decode(reader, reader.uint32()));
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.segment = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.fileBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.problem = reader.string();
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<ReindexSegmentResponse>): ReindexSegmentResponse {
+    return ReindexSegmentResponse.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<ReindexSegmentResponse>): ReindexSegmentResponse {
+    const message = createBaseReindexSegmentResponse() as any;
+    message.outdated = object.outdated?.map((e) => OutdatedSegments.fromPartial(e)) || [];
+    message.segment = object.segment ?? 0;
+    message.fileBytes = object.fileBytes ?? 0;
+    message.problem = object.problem ?? "";
+    return message;
+  },
+};
+
+function createBaseOutdatedSegments(): OutdatedSegments {
+  return { topic: "", segments: 0, fileBytes: 0, remoteBytes: 0 };
+}
+
+export const OutdatedSegments: MessageFns<OutdatedSegments> = {
+  encode(message: OutdatedSegments, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.topic !== "") {
+      writer.uint32(10).string(message.topic);
+    }
+    if (message.segments !== 0) {
+      writer.uint32(16).uint64(message.segments);
+    }
+    if (message.fileBytes !== 0) {
+      writer.uint32(24).uint64(message.fileBytes);
+    }
+    if (message.remoteBytes !== 0) {
+      writer.uint32(32).uint64(message.remoteBytes);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): OutdatedSegments {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseOutdatedSegments() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.topic = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.segments = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.fileBytes = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.remoteBytes = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<OutdatedSegments>): OutdatedSegments {
+    return OutdatedSegments.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<OutdatedSegments>): OutdatedSegments {
+    const message = createBaseOutdatedSegments() as any;
+    message.topic = object.topic ?? "";
+    message.segments = object.segments ?? 0;
+    message.fileBytes = object.fileBytes ?? 0;
+    message.remoteBytes = object.remoteBytes ?? 0;
     return message;
   },
 };
@@ -6387,6 +6732,18 @@ export const ClusterServiceDefinition = {
       requestType: GiveUpSegmentsRequest as typeof GiveUpSegmentsRequest,
       requestStream: false,
       responseType: GiveUpSegmentsResponse as typeof GiveUpSegmentsResponse,
+      responseStream: false,
+      options: {},
+    },
+    /**
+     * Gives one of a partition's segments the newest search index, by writing it anew: the one with the highest id among those
+     * that an earlier release has sealed. The file may be fetched from the repository. Needs feature level 4.
+     */
+    reindexSegment: {
+      name: "ReindexSegment",
+      requestType: ReindexSegmentRequest as typeof ReindexSegmentRequest,
+      requestStream: false,
+      responseType: ReindexSegmentResponse as typeof ReindexSegmentResponse,
       responseStream: false,
       options: {},
     },

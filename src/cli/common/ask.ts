@@ -1,0 +1,15 @@
+/** Asks the person at the terminal before something costly or final. */
+import { createInterface } from 'node:readline';
+import type { CommandContext } from './context.js';
+import type { CommandIo } from './io.js';
+
+export const canAsk = ({ stdin, stderr }: CommandIo): boolean => stdin.isTTY === true && stderr.isTTY === true;
+
+/** Returns whether the answer is yes. An interrupt and the end of the input count as no. */
+export async function ask({ io, signal }: CommandContext, question: string): Promise<boolean> {
+  io.stderr.write(`${question} [y/N] `);
+  const lines = createInterface({ input: io.stdin, terminal: false, signal });
+  const answer = await new Promise<string>((resolve) => lines.once('line', resolve).once('close', () => resolve('')));
+  lines.close();
+  return /^y(es)?$/i.test(answer.trim());
+}

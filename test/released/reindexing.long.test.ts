@@ -1,0 +1,89 @@
+/** Segments that release 0.3.0 has sealed give the same answers before, while and after they are reindexed. */
+import { beforeAll, expect, test } from 'vitest';
+import type { LogboomClient } from '../../src/client/index.js';
+import { ServerHost } from '../integration/support/server-process.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
+import { today, type Build } from './support/build.js';
+import { fixtureSettings, lineOf, recordsOf } from './support/contents.js';
+import { buildOf, buildTimeoutMs } from './support/history.js';
+import { releases } from './support/releases.js';
+
+const topics = { local: {}, tiered: { localBytes: 1 } };
+const [batches, batchRecords] = [8, 16];
+const lineAt = (seq: number): string =>
+  JSON.stringify({ user: `u${seq % 50}`, msg: seq === 70 ? 'OOMKilled' : 'fine' });
+const filters = ['|= "OOMKilled"', '|~ "(?i)oomkill"', '| json | user="u7"', '|= "nowhere"', ''];
+
+let release: Build;
+beforeAll(async () => {
+  release = await buildOf(releases.find(({ version }) => version === '0.3.0')!.commit);
+}, buildTimeoutMs);
+
+async function answersOf(client: LogboomClient): Promise<unknown[]> {
+  const answers: unknown[] = [];
+  for (const topic of Object.keys(topics)) {
+    answers.push((await recordsOf(client, topic)).map(lineOf));
+    for (const filter of filters)
+      answers.push((await client.search.page(`{topic="${topic}"} ${filter}`, { limit: 1000 })).hits);
+  }
+  return answers;
+}
+
+test('local segments are reindexed in the background, and remote ones by the command', async () => {
+  const node = await ServerHost.make({
+    ...fixtureSettings,
+    stateStore: { flushAgeMs: 100 },
+    sealing: { segmentBatches: 2, intervalMs: 20 },
+    snapshots: { repository: await temporaryDirectory(), automatic: false },
+  });
+  const { program } = node;
+  node.program = release.server;
+  await node.start();
+  let client = node.client();
+  for (const [topic, settings] of Object.entries(topics)) {
+    await client.topics.create(topic, settings);
+    for (let from = 0; from < batches * batchRecords; from += batchRecords)
+      await client.append(
+        topic,
+        Array.from({ length: batchRecords }, (_, at) => lineAt(from + at)),
+      );
+    await expect.poll(async () => (await client.streams.get(topic)).sealedRecords).toBe(batches * batchRecords);
+  }
+  const leaveDisk = async (): Promise<void> => {
+    const { partition } = await client.streams.get('tiered');
+    await client.cluster.createSnapshot(partition);
+    await expect.poll(async () => (await client.streams.get('tiered')).diskBytes).toBe(0);
+  };
+  await leaveDisk();
+  const { remoteBytes } = await client.streams.get('tiered');
+  const expected = await answersOf(client);
+  await node.process.stop();
+
+  node.program = program;
+  await node.start();
+  client = node.client();
+  const env = { LOGBOOM_ADDRESS: node.address };
+  const codes = async (): Promise<string[]> => (await client.cluster.diagnose()).findings.map(({ code }) => code);
+  const scansFor = async (topic: string): Promise<number> =>
+    (await client.search.page(`{topic="${topic}"} |= "nowhere"`)).stats.blocksScanned;
+  expect(await answersOf(client)).toEqual(expected);
+  await expect.poll(codes).toContain('INDEX_OUTDATED');
+  await expect
+    .poll(async () => JSON.parse(await today.output(['reindex', '--dry-run', '-o', 'json'], { env })) as unknown)
+    .toMatchObject({
+      outdated: [{ topic: 'tiered', segments: 4, file_bytes: remoteBytes, remote_bytes: remoteBytes }],
+    });
+  expect([await scansFor('local'), await scansFor('tiered')]).toEqual([0, 4]);
+
+  const unasked = await today.run(['reindex'], { env });
+  expect(unasked).toMatchObject({ code: 1, stdout: expect.stringMatching(/This fetches \S+ KiB from/) as string });
+  expect(unasked.stderr).toContain('give --yes');
+  expect((await today.run(['reindex', 'teired', '--yes'], { env })).code).toBe(1);
+  expect(await today.output(['reindex', 'local', '--yes'], { env })).toBe('no segment has an outdated index\n');
+  expect(await today.output(['reindex', '--yes'], { env })).toContain('reindexed 4 segments');
+  await leaveDisk();
+  expect(await scansFor('tiered')).toBe(0);
+  expect(await answersOf(client)).toEqual(expected);
+  await expect.poll(codes).not.toContain('INDEX_OUTDATED');
+  expect(node.process.faults).toEqual([]);
+});
