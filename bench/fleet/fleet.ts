@@ -35,6 +35,7 @@ export interface Burst {
 }
 
 export const stepMs = 300_000;
+export const user = 'u4711';
 export const word = 'INFO';
 export const substring = 'rror';
 
@@ -145,7 +146,7 @@ export class Fleet {
     if (isFailure) count(tally, `failed ${route}`);
     if (isTraced) count(tally, 'trace');
     count(tally, `duration ${labels.app} ${durationMs}`);
-    return JSON.stringify({
+    const fields = {
       ts: new Date(timeMs).toISOString(),
       level: isFailure ? 'error' : 'info',
       msg: 'request completed',
@@ -156,7 +157,9 @@ export class Fleet {
       bytes: random.below(60_000),
       user: `u${random.below(50_000)}`,
       trace_id: isTraced ? this.subjects.traceId : this.#hex(4),
-    });
+    };
+    if (fields.user === user) count(tally, 'user');
+    return JSON.stringify(fields);
   }
 
   #hex(words: number): string {

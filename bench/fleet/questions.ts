@@ -27,7 +27,7 @@ export interface Scope extends Subjects {
 
 export const linesMax = 100;
 
-const total =
+export const total =
   (name: string, max = Infinity) =>
   (tally: Tally): Answer =>
     new Map(tally.has(name) ? [['', Math.min(max, tally.get(name) ?? 0)]] : []);

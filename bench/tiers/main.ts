@@ -10,7 +10,7 @@ import { ingest } from '../history/ingest.js';
 import { note, say, startNode, stopNode, type Node, type Side } from '../history/sides.js';
 import { findProgram } from '../ingest/servers.js';
 import { startBucket } from './bucket.js';
-import { leaveDisk, measureQuestion, newNodeSeconds, readRate, restarted } from './measure.js';
+import { leaveDisk, measureQuestion, newNodeSeconds, readRate, restarted, tierQuestionsOf } from './measure.js';
 
 const usage = `usage: npm run bench:tiers -- [FLAGS]
   --parts LIST           some of search,read,node (all)
@@ -48,7 +48,6 @@ if (values.help || !isValid || program === undefined) {
   process.exit(2);
 }
 
-const questions = ['a trace id', 'a word in one pod', 'histogram by level', 'newest 100 of one pod'];
 /** The newest lines are not sealed. */
 const recordsToRead = Math.min(5_000_000, Math.floor(0.75 * lines));
 
@@ -78,8 +77,8 @@ try {
   const storedBytes = await leaveDisk(node);
   if (storedBytes === 0) throw new Error('no segment was sealed: give more --lines');
   note(node, 'in the repository alone, MB', storedBytes / 1e6);
-  for (const name of parts.includes('search') ? questions : [])
-    await measureQuestion((node = await restarted(node)), name, { bucket, sent, storedBytes });
+  for (const question of parts.includes('search') ? tierQuestionsOf(sent.scope) : [])
+    await measureQuestion((node = await restarted(node)), question, { bucket, sent, storedBytes });
   if (parts.includes('read')) {
     const rate = await readRate((node = await restarted(node)), recordsToRead);
     note(node, 'catch-up read: from the disk, records/s', localRate);

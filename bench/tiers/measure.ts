@@ -1,7 +1,8 @@
 /** One node with the fleet's lines, before and after they have left its disk. */
 import { mkdtempSync } from 'node:fs';
 import { setTimeout as delay } from 'node:timers/promises';
-import { check, questionsOf } from '../fleet/questions.js';
+import { user } from '../fleet/fleet.js';
+import { check, linesMax, questionsOf, total, type Question, type Scope } from '../fleet/questions.js';
 import type { Bounds } from '../fleet/report.js';
 import { logboomOf } from '../fleet/systems.js';
 import type { Sent } from '../history/ingest.js';
@@ -16,7 +17,27 @@ const shareBounds: Readonly<Record<string, Bounds>> = {
   'a trace id': [10, 1],
   'a word in one pod': [10, 1],
   'histogram by level': [25, 1],
+  'a word that is nowhere': [3, 0.5],
+  'JSON: a trace id': [3, 0.5],
+  'JSON: one user': [3, 0.5],
 };
+
+export function tierQuestionsOf(scope: Scope): Question[] {
+  const ofFleet = ['a trace id', 'a word in one pod', 'histogram by level', 'newest 100 of one pod'];
+  const lookUp = (name: string, filter: string, tally: string): Question => ({
+    name,
+    logql: `{container="main"} ${filter}`,
+    logsql: '',
+    kind: 'lines',
+    expected: total(tally, linesMax),
+  });
+  return [
+    ...questionsOf(scope).filter(({ name }) => ofFleet.includes(name)),
+    lookUp('a word that is nowhere', '|= "OOMKilled"', 'nowhere'),
+    lookUp('JSON: a trace id', `| json | trace_id="${scope.traceId}"`, 'trace'),
+    lookUp('JSON: one user', `| json | user="${user}"`, 'user'),
+  ];
+}
 
 /** A node that is started again has an empty cache. */
 export async function restarted(node: Node): Promise<Node> {
@@ -48,10 +69,10 @@ export async function readRate(node: Node, records: number): Promise<number> {
 
 export async function measureQuestion(
   node: Node,
-  name: string,
+  question: Question,
   { bucket, sent, storedBytes }: { readonly bucket: Bucket; readonly sent: Sent; readonly storedBytes: number },
 ): Promise<void> {
-  const question = questionsOf(sent.scope).find((each) => each.name === name)!;
+  const { name } = question;
   const [before, startedMs] = [await bucket.traffic(), performance.now()];
   const answer = await logboomOf(node.server).ask(question, sent.scope);
   const [seconds, after] = [(performance.now() - startedMs) / 1000, await bucket.traffic()];

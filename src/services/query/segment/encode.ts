@@ -5,6 +5,7 @@ import { stripeCounts, type FilterKind } from '../filter/bloom.js';
 import { looksRandom } from '../filter/looks-random.js';
 import type { WholeBatch } from './batch-facts.js';
 import { writeHeaders, writeSpans } from './batch-table.js';
+import { placeColumns, withFieldList } from './column-layout.js';
 import { derivedVersion as newestVersion, nanosOf, spanOf } from './directory.js';
 import { writeErased } from './erased-list.js';
 import { otherFields } from './field-list.js';
@@ -41,6 +42,7 @@ export function encodeSegment(
   const weight = sum(batches, ({ facts }) => weightOf(facts));
   const hasText = weight < textlessWeightMin || !looksMostlyRandom(batches);
   const file = new SegmentFileWriter();
+  const staged = derivedVersion >= 2 ? new SegmentFileWriter() : file;
   const rows = new SegmentRows(sum(batches, ({ facts }) => facts.recordCount));
   const frames = new PartWriter(1024);
   for (const batch of batches)
@@ -51,6 +53,7 @@ export function encodeSegment(
   const attributeNames = new Set<string>();
   const draft = {
     file,
+    staged,
     rows,
     order,
     topic,
@@ -62,7 +65,14 @@ export function encodeSegment(
     attributeNames,
     text: new PartWriter(2 ** 16),
   };
-  const groups = places.map((blocks) => writeGroup(draft, blocks));
+  const groups =
+    staged === file
+      ? places.map((blocks) => withFieldList(file, writeGroup(draft, blocks)))
+      : placeColumns(
+          file,
+          staged,
+          places.map((blocks) => writeGroup(draft, blocks)),
+        );
   const spans = groups.flatMap(({ blocks }) => blocks.map(spanOf));
   // A segment without rows matches no search, whatever its times are.
   const emptyNanos = nanosOf(batches[0]?.facts.appendTimeMs ?? 0, 0);

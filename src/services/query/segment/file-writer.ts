@@ -34,6 +34,13 @@ export class SegmentFileWriter {
     return { offset, length: bytes.length, size, crc: crc32(bytes) };
   }
 
+  /** Stores a part of another writer here too. */
+  copy(source: SegmentFileWriter, part: Part): Part {
+    const offset = this.#file.length;
+    this.#file.raw(source.#file.bytes, part.offset, part.offset + part.length);
+    return { ...part, offset };
+  }
+
   finish(directory: Contents | Directory): Buffer {
     const file = this.#file;
     const start = file.length;

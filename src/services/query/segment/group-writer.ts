@@ -4,10 +4,11 @@ import { BlockKeys } from '../filter/block-keys.js';
 import { noFilter, type BloomFilter, type FilterKind } from '../filter/bloom.js';
 import { alphabets } from '../filter/words.js';
 import { readLabels } from '../records/fields.js';
+import type { DraftGroup } from './column-layout.js';
 import { Dictionary } from './dictionary.js';
-import type { Block, RowGroup } from './directory.js';
+import type { Block } from './directory.js';
 import { FieldColumns } from './field-columns.js';
-import { otherFields, writeFieldList } from './field-list.js';
+import { otherFields } from './field-list.js';
 import type { SegmentFileWriter } from './file-writer.js';
 import type { RowRange } from './grouping.js';
 import { writeNumberColumn } from './number-column.js';
@@ -20,6 +21,8 @@ import type { WordListWriter } from './word-list-writer.js';
 /** The state that all groups of a segment share while it is written. */
 export interface SegmentWriteState {
   readonly file: SegmentFileWriter;
+  /** The columns of fields, the times and the runs wait here until all groups are written. In derived version 1 it is `file`. */
+  readonly staged: SegmentFileWriter;
   readonly rows: SegmentRows;
   readonly order: Uint32Array;
   readonly topic: string;
@@ -44,7 +47,7 @@ const fieldCompression = 3;
  */
 const optionalShares = { ofSize: 1 / 48, ofStored: 1 / 4 };
 
-export function writeGroup(draft: SegmentWriteState, blocks: readonly RowRange[]): RowGroup {
+export function writeGroup(draft: SegmentWriteState, blocks: readonly RowRange[]): DraftGroup {
   return new GroupWriter(draft, draft.order.subarray(blocks[0]?.from, blocks.at(-1)?.to)).write(blocks);
 }
 
@@ -63,8 +66,8 @@ class GroupWriter {
     this.#fields = new FieldColumns(records.length, draft.derivedVersion >= 2);
   }
 
-  write(places: readonly RowRange[]): RowGroup {
-    const { file, rows } = this.#draft;
+  write(places: readonly RowRange[]): DraftGroup {
+    const { file, staged, rows } = this.#draft;
     const records = this.#records;
     const first = places[0]?.from ?? 0;
     const blocks = places.map(({ from, to }) => this.#writeBlock(from - first, to - first));
@@ -72,22 +75,21 @@ class GroupWriter {
       (sum, { text }) => sum + Math.min(optionalShares.ofSize * text.size, optionalShares.ofStored * text.length),
       0,
     );
-    const fields = this.#fields.finish({ store: file.storeWithin, spareBytes });
+    const fields = this.#fields.finish({ store: staged.storeWithin, spareBytes });
     for (const [name, column] of fields.attributes)
       if (name !== otherFields || column !== '') this.#draft.attributeNames.add(name);
     const recordsOfBlocks = places.map(({ from, to }) => records.subarray(from - first, to - first));
-    const byBlock = (write: (out: PartWriter, own: Uint32Array) => void): Part =>
-      file.store((out) => writeNumberColumn(out, recordsOfBlocks, write));
+    const byBlock = (write: (out: PartWriter, own: Uint32Array) => void, target = file): Part =>
+      target.store((out) => writeNumberColumn(out, recordsOfBlocks, write));
     const parts = {
-      runs: file.storeBytes(this.#runs.written),
+      runs: staged.storeBytes(this.#runs.written),
       seqs: byBlock((out, own) => writeDifferences(out, own, (record) => record)),
-      times: byBlock((out, own) => writeDifferences(out, own, (record) => rows.times[record] as number)),
+      times: byBlock((out, own) => writeDifferences(out, own, (record) => rows.times[record] as number), staged),
       nanos: file.store((out) => writePlanes(out, records, rows.nanos)),
       lengths: byBlock((out, own) => own.forEach((record) => out.number(rows.lengths[record] as number))),
       shapes: file.store((out) => writeShapes(out, records, rows)),
-      fields: file.store((out) => writeFieldList(out, fields)),
     };
-    return { blocks, parts };
+    return { blocks, parts, fields };
   }
 
   #writeBlock(from: number, to: number): Block {

@@ -15,7 +15,7 @@ import type { ColdCache, ColdLease } from './cold-cache.js';
 import { joinRanges } from './joined-ranges.js';
 import type { ColdEntry, ColdEntryKind } from './cold-entries.js';
 
-const joinLimits = { gapBytes: 16 * 2 ** 10, requestBytes: 4 * 2 ** 20 };
+export const joinLimits = { gapBytes: 16 * 2 ** 10, requestBytes: 4 * 2 ** 20 };
 /** One call has at most this many concurrent requests, so that permits remain for other calls. */
 const width = 16;
 const repairedMax = 256;
