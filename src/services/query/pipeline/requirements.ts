@@ -52,7 +52,8 @@ export function requirementsOf(
   const stages = log.stages.slice(0, stagesMax);
   const origins = new Origins(query, stages, hasImplied);
   const [literals, needles] = [[] as LiteralGroups[number][], [] as IndexCondition[]];
-  const filters = log.selector.map((matcher) =>
+  const filters: Required[] = [];
+  const matchers = log.selector.map((matcher) =>
     requiredByMatcher(matcher, origins.labelAt(0, matcher.name), query, selectorValuesMax),
   );
   let hasOnlyJsonErrors = true;
@@ -69,8 +70,9 @@ export function requirementsOf(
   }
   return {
     literals,
-    values: filters.flatMap(({ values }) => values),
-    condition: allOf([...needles, ...filters.map(({ condition }) => condition)]),
+    values: [...matchers, ...filters].flatMap(({ values }) => values),
+    // The selector mostly rules out the fewest blocks, and its stripes are not read once the others have ruled out all.
+    condition: allOf([...needles, ...[...filters, ...matchers].map(({ condition }) => condition)]),
     needles,
   };
 }

@@ -27,6 +27,7 @@ export class SegmentBlocks {
   readonly #groups: RowGroup[] = [];
   readonly #readers = new Map<RowGroup, GroupReader>();
   readonly #openGroupsMax: number;
+  readonly #columnBytesMax = new Map<RowGroup, number>();
 
   /** @param isInOrder whether blocks are read in ascending order, so that one open group is enough */
   constructor(file: SegmentFile, topic: string, isInOrder = true) {
@@ -69,6 +70,18 @@ export class SegmentBlocks {
     return numbers;
   }
 
+  /**
+   * Call before the blocks are searched for hits in the repository. A group's column is then not fetched if it takes more
+   * than half as much as these blocks' text, which their hits need anyway.
+   */
+  preferText(numbers: readonly number[]): void {
+    for (const number of numbers) {
+      const { text } = this.at(number);
+      const group = this.#groups[number] as RowGroup;
+      this.#columnBytesMax.set(group, (this.#columnBytesMax.get(group) ?? 0) + text.length / 2);
+    }
+  }
+
   /** The rows are valid until the next call. */
   rowsOf(number: number): BlockRows {
     const block = this.at(number);
@@ -92,6 +105,7 @@ export class SegmentBlocks {
       if (this.#readers.size === this.#openGroupsMax) this.#close(this.#readers.keys().next().value as RowGroup);
       this.#readers.set(group, (reader = new GroupReader(this.#file, group, this.#topic)));
     }
+    reader.columnBytesMax = this.#columnBytesMax.get(group) ?? Infinity;
     return reader;
   }
 }

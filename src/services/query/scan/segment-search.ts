@@ -205,6 +205,7 @@ class SegmentSearch {
 
   #searchBlocks(blocks: SegmentBlocks, numbers: readonly number[], search: (number: number) => void): LeftBlocks[] {
     this.#fetched?.leaveIndex();
+    if (this.#fetched !== undefined && this.#hits !== undefined) blocks.preferText(numbers);
     const left: number[] = [];
     for (const [at, number] of numbers.entries()) {
       if (this.#hits !== undefined && !this.#isWanted(spanOf(blocks.at(number)))) this.#work.blocksSkipped += 1;

@@ -92,6 +92,9 @@ export class BlockFilters {
   }
 }
 
+/** One key seldom rules out all blocks of a segment, so this many are fetched in the first round. */
+const firstKeys = 2;
+
 /** The filters of one kind, of all blocks. */
 class StripedFilters {
   readonly #file: SegmentFile;
@@ -112,14 +115,16 @@ class StripedFilters {
     for (const block of blocks) this.#starts.push((start += block[kind].stripeBytes));
   }
 
-  /** Announces that the keys are about to be tested, so that their stripes are fetched together. */
-  require(block: number, keys: ArrayLike<number> & object): void {
+  /** Announces that the first `count` keys are about to be tested, so that their stripes are fetched together. */
+  require(block: number, keys: ArrayLike<number> & object, count = keys.length): void {
     if (this.#required.has(keys) || (this.#blocks[block] as Block)[this.#kind].stripeBytes === 0) return;
-    this.#file.require(Array.from(keys, (key) => this.#partAt(stripeOf(key, this.#parts.length))));
+    const first = Array.from(keys).slice(0, count);
+    this.#file.require(first.map((key) => this.#partAt(stripeOf(key, this.#parts.length))));
     this.#required.add(keys);
   }
 
   mayHoldAll(block: number, keys: Int32Array): boolean {
+    this.require(block, keys, firstKeys);
     for (let at = 0; at < keys.length; at += 1) if (!this.mayHold(block, keys[at] as number)) return false;
     return true;
   }

@@ -33,6 +33,8 @@ const decodedRunsMax = 64;
 
 export class GroupReader {
   readonly rowCount: number;
+  /** A larger column of a parser counts as unknown, so that its values are taken from the lines. */
+  columnBytesMax = Infinity;
   readonly #file: SegmentFile;
   readonly #group: RowGroup;
   readonly #topic: string;
@@ -116,6 +118,7 @@ export class GroupReader {
     const columns = this.#fieldList[kind];
     const listed = columns.get(columns.has(name) ? name : otherFields);
     if (typeof listed !== 'object') return listed;
+    if (listed.length > this.columnBytesMax && kind !== 'attributes') return undefined;
     let values = this.#values.get(listed);
     if (values === undefined) {
       values = readValues(this.#file.read(listed), this.#memory.codes(this.rowCount));

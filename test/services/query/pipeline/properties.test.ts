@@ -117,7 +117,7 @@ describe('requirements', () => {
       if ('parts' in condition) return `(${condition.parts.map(shown).join(condition.type === 'all' ? ' ' : '|')})`;
       return condition.type === 'stored' ? condition.name + condition.value : condition.type;
     };
-    expect(shown(pipelineOf(query).requirements.condition)).toBe('(a1 dx (e2 (f3|g4)) value)');
+    expect(shown(pipelineOf(query).requirements.condition)).toBe('((e2 (f3|g4)) value a1 dx)');
   });
 });
 
