@@ -1,7 +1,7 @@
 /** Connects a node to the snapshot repository that its settings name. */
 import { openObjectStore, parseObjectStoreLocation, type ObjectStore } from '../core/object-store/index.js';
 import { RepositoryConnection, type RepositoryAccess } from '../core/partition/index.js';
-import { onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
+import { folderLevels, onObjectStore, SnapshotRepository } from '../core/snapshot/index.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import type { Configuration } from '../server/config/index.js';
 import type { NodeFacts } from '../server/api/admin/cluster-service.js';
@@ -59,7 +59,7 @@ export function connectRepository(
     location: snapshots.repository,
     open: async (signal) => {
       store ??= await onObjectStore(snapshots.repository, () =>
-        openObjectStore(location, environment, { signal, followsLinks: true }),
+        openObjectStore(location, environment, { signal, linkLevels: folderLevels }),
       );
       const graceMs = snapshots.collectGraceMs;
       const options = { store, clock, random, crc32, sha256, compressor, logger, graceMs };

@@ -49,8 +49,11 @@ export interface FileObjectStoreOptions {
   readonly random: Random;
   /** Opens the directory without creating anything in it, so it need not be writable. */
   readonly onlyRead?: boolean;
-  /** Whether listings follow symbolic links, as reads and writes do. Otherwise they leave links out. */
-  readonly followsLinks?: boolean;
+  /**
+   * Listings follow symbolic links to files, and those to folders in this many levels, so that a circle ends. By default they
+   * leave all links out.
+   */
+  readonly linkLevels?: number;
 }
 
 export class FileObjectStore implements ObjectStore {
@@ -61,7 +64,7 @@ export class FileObjectStore implements ObjectStore {
   readonly #staging: string;
   /** A path that exists as long as the file system is mounted. */
   readonly #mark: string;
-  readonly #followsLinks: boolean;
+  readonly #linkLevels: number;
   readonly #disk: Disk;
   readonly #clock: Clock;
   readonly #random: Random;
@@ -71,19 +74,12 @@ export class FileObjectStore implements ObjectStore {
   readonly #operations = new Semaphore(operationsMax);
   #cleanedMs = Number.NEGATIVE_INFINITY;
 
-  private constructor({
-    directory,
-    disk,
-    clock,
-    random,
-    onlyRead = false,
-    followsLinks = false,
-  }: FileObjectStoreOptions) {
+  private constructor({ directory, disk, clock, random, onlyRead = false, linkLevels = 0 }: FileObjectStoreOptions) {
     this.description = `file://${directory}`;
     this.#root = directory === '/' ? '' : directory.replace(/\/+$/, '');
     this.#staging = `${this.#root}/${stagingName}`;
     this.#mark = onlyRead ? directory : this.#staging;
-    this.#followsLinks = followsLinks;
+    this.#linkLevels = linkLevels;
     this.#disk = disk;
     this.#clock = clock;
     this.#random = random;
@@ -327,11 +323,13 @@ export class FileObjectStore implements ObjectStore {
       if (isDiskError(error, 'ENOENT')) return [];
       throw error;
     }
-    if (!this.#followsLinks) return entries;
+    if (this.#linkLevels === 0) return entries;
+    const followsFolders = above.split('/').length <= this.#linkLevels;
     for (const [at, { name, kind }] of entries.entries()) {
       if (kind !== 'other' || !isObjectName(name)) continue;
-      if (`${name}/`.startsWith(rest) || rest.startsWith(`${name}/`))
-        entries[at] = { name, kind: await this.#kindBehind(this.#pathOf(above + name)) };
+      if (!`${name}/`.startsWith(rest) && !rest.startsWith(`${name}/`)) continue;
+      const behind = await this.#kindBehind(this.#pathOf(above + name));
+      if (behind === 'file' || followsFolders) entries[at] = { name, kind: behind };
     }
     return entries;
   }
@@ -341,8 +339,6 @@ export class FileObjectStore implements ObjectStore {
     try {
       return (await this.#disk.status(link)).kind;
     } catch (error) {
-      // A link to a directory above it has led the listing in a circle.
-      if (isDiskError(error) && (error.cause as { code?: string } | undefined)?.code === 'ELOOP') return 'other';
       if (!isDiskError(error, 'ENOENT')) throw error;
       throw new ObjectStoreError(
         'UNAVAILABLE',
@@ -476,6 +472,8 @@ export class FileObjectStore implements ObjectStore {
 
   async #notFound(name: string): Promise<ObjectStoreError> {
     await this.#checkPresent();
+    // The walk fails at a link whose target is away, behind which the object may well exist.
+    if (this.#linkLevels > 0) await this.#walk('', { prefix: name, after: '', limit: 1, signal: undefined, found: [] });
     return new ObjectStoreError('NOT_FOUND', `${this.description}: there is no object ${name}.`);
   }
 

@@ -13,8 +13,8 @@ export type ObjectStoreEnvironment = Pick<Environment, 'clock' | 'random' | 'dis
 export interface OpeningOptions extends ObjectOptions {
   /** Opens the store for reading only. The store is not probed and nothing is created in it, so it need not be writable. */
   readonly withoutProbe?: boolean;
-  /** Whether a directory's listings follow symbolic links. */
-  readonly followsLinks?: boolean;
+  /** See `FileObjectStoreOptions.linkLevels`. */
+  readonly linkLevels?: number;
   /** The prefix of the names that the probe uses. */
   readonly probePrefix?: string;
   readonly s3?: Pick<S3Options, 'limits' | 'client'>;
@@ -67,9 +67,9 @@ async function openDirectory(
   options: OpeningOptions,
 ): Promise<ProbedStore> {
   const onlyRead = options.withoutProbe === true;
-  const followsLinks = options.followsLinks === true;
+  const { linkLevels = 0 } = options;
   await refuseMistyped(directory, environment);
-  const store = await FileObjectStore.open({ directory, ...environment, onlyRead, followsLinks }, options);
+  const store = await FileObjectStore.open({ directory, ...environment, onlyRead, linkLevels }, options);
   return { store, probe: (request) => probePutIfAbsent(store, environment.random, request, options.probePrefix) };
 }
 

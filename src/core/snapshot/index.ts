@@ -24,4 +24,4 @@ export type { WriteSnapshotParts } from './write/writer.js';
 export { isLiveEntry } from './common/liveness.js';
 export type { Claim } from './format/claim.js';
 export type { StoredClaim } from './write/claims.js';
-export { restorePlanName } from './format/names.js';
+export { folderLevels, restorePlanName } from './format/names.js';

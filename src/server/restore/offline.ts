@@ -3,7 +3,7 @@ import { noLogger } from '../../lib/base/ports/logger.js';
 import { noMetrics } from '../../lib/base/ports/metrics.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { openObjectStore, parseObjectStoreLocation, type ObjectStore } from '../../core/object-store/index.js';
-import { onObjectStore, SnapshotRepository } from '../../core/snapshot/index.js';
+import { folderLevels, onObjectStore, SnapshotRepository } from '../../core/snapshot/index.js';
 import { nodeEnvironmentParts } from '../../lib/platform/node-environment.js';
 import { ServerZstd } from '../../lib/zstd/server-zstd.js';
 
@@ -29,7 +29,7 @@ export async function withRepository<Result>(
     work: (options: Environment & { readonly store: ObjectStore }) => Promise<Value>,
   ): Promise<Value> => {
     const store = await onObjectStore(url, () =>
-      openObjectStore(location, environment, { signal, withoutProbe, followsLinks: true }),
+      openObjectStore(location, environment, { signal, withoutProbe, linkLevels: folderLevels }),
     );
     try {
       return await work({ ...environment, store });

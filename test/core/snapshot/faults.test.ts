@@ -116,7 +116,10 @@ describe.each(faults)('when any one operation of the object store meets: %s', (f
       const { repository, archive, stored } = await scenario();
       const { store } = repository;
       const { manifest } = await stored.write(archive);
-      store.objects.set('c1/3/chunks/foreign', { bytes: new Uint8Array(3), modifiedUnixMs: 0 });
+      store.objects.set(`c1/3/chunks/${'0'.repeat(64)}-${'0'.repeat(16)}`, {
+        bytes: new Uint8Array(3),
+        modifiedUnixMs: 0,
+      });
       const { signal, struck } = strike(store, number, fault);
       const memory = new CollectionMemory();
       let reason: unknown;

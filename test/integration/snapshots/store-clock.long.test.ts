@@ -2,7 +2,7 @@
  * An S3 store whose clock is hours ahead of one node's, hours behind another's, and other hours a moment later; and of which lists
  * say that objects are older, or younger, than they are. Nothing of what becomes of a snapshot goes by it.
  */
-import { randomUUID } from 'node:crypto';
+import { randomBytes } from 'node:crypto';
 import { existsSync, utimesSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
@@ -38,7 +38,7 @@ async function plant(server: S3Server, repository: string, clusterId: string): P
   const planted: Planted[] = [];
   for (const partition of [1, 2]) {
     for (const hours of [-10, 10]) {
-      const name = `${clusterId}/${partition}/chunks/planted-${randomUUID()}`;
+      const name = `${clusterId}/${partition}/chunks/${'0'.repeat(64)}-${randomBytes(8).toString('hex')}`;
       const atMs = performance.now();
       await store.putIfAbsent(name, [new Uint8Array(10)]);
       const modified = new Date(Date.now() + hours * hourMs);

@@ -3,6 +3,9 @@ import { spawnSync } from 'node:child_process';
 import { cpSync, existsSync, mkdirSync, readdirSync, renameSync, rmSync, symlinkSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
+import { FileObjectStore } from '../../../src/core/object-store/file.js';
+import { folderLevels } from '../../../src/core/snapshot/index.js';
+import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
 import { runHere, type CommandResult } from '../../cli/command-runner.js';
 import { readStream } from '../../integration/support/contents.js';
 import { startLocalNode, type LocalNode } from '../../integration/support/local-node.js';
@@ -90,6 +93,32 @@ test('folders and objects behind symbolic links count, and a link without a targ
   expect([refused.code, refused.errors]).toEqual([1, expect.stringMatching(/link \S+segments is missing: mount it/)]);
   renameSync(`${segments}.away`, segments);
   await expectRestored(repository);
+});
+
+test('a purge deletes nothing through a link in a linked folder, and no foreign file there', async () => {
+  const { repository, cluster, client, node, stop } = await stored();
+  const chunks = replaceByLink(path.join(cluster, '1/chunks'));
+  // Each repeated `ln -s` puts a link to the folder into the folder.
+  for (const name of ['again', 'twice']) symlinkSync(chunks, path.join(chunks, name));
+  writeFileSync(path.join(chunks, 'notes.txt'), 'not ours');
+  await client.streams.create('secret');
+  await client.append('secret', ['hunter2']);
+  await client.streams.delete('secret');
+  const env = { LOGBOOM_ADDRESS: node.addresses.grpc };
+  expect(await runHere(['erase', 'purge', 'secret', '--wait'], { env })).toMatchObject({ code: 0 });
+  await stop();
+  expect(readdirSync(chunks)).toEqual(expect.arrayContaining(['again', 'twice', 'notes.txt']));
+  await expectRestored(repository);
+});
+
+test('an object behind a link whose target is away is unavailable, and not missing', async () => {
+  const directory = temporaryDirectory();
+  const store = await FileObjectStore.open({ directory, ...nodeEnvironmentParts, linkLevels: folderLevels });
+  const get = (name: string): Promise<Uint8Array> => store.get(name, { bytesMax: 1 });
+  await expect(get('c/1/chunks/a')).rejects.toMatchObject({ code: 'NOT_FOUND' });
+  for (const link of ['folder', 'object']) symlinkSync(path.join(directory, '.away'), path.join(directory, link));
+  for (const name of ['folder/1/chunks/a', 'object'])
+    await expect(get(name), name).rejects.toMatchObject({ code: 'UNAVAILABLE' });
 });
 
 test('a copy that ended between the confirmations and the manifests does not pass as whole', async () => {

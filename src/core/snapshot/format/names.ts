@@ -16,6 +16,8 @@ import { whole } from '../../../lib/base/whole-numbers.js';
 import type { ManifestEntry } from '../common/types.js';
 
 export const repositoryName = 'repository.json';
+/** A repository has folders for a cluster, a partition and a kind of object, and none below those. */
+export const folderLevels = 3;
 
 const numberDigits = 14;
 const manifestPattern = /^([0-9a-f]{14})-([0-9a-f]{14})-[1-9][0-9]{0,15}-[0-9a-f]{8}\.json$/;
@@ -36,6 +38,7 @@ export interface PartitionPrefixes {
   readonly segments: string;
   readonly claims: string;
   readonly objections: string;
+  readonly fork: string;
 }
 
 export function partitionPrefixes(clusterId: string, partitionId: PartitionId): PartitionPrefixes {
@@ -49,6 +52,7 @@ export function partitionPrefixes(clusterId: string, partitionId: PartitionId): 
     segments: `${partition}/segments/`,
     claims: `${partition}/claims/`,
     objections: `${partition}/objections/`,
+    fork: `${partition}/fork/`,
   };
 }
 

@@ -57,7 +57,7 @@ import { isLogboomError } from '../../../lib/base/errors.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import type { ArchivedObjects } from '../read/archived-objects.js';
 import { onObject } from '../common/failures.js';
-import { newestLsn } from '../format/names.js';
+import { hashOfChunkName, newestLsn } from '../format/names.js';
 import { NamedChunks, referencesOf, segmentOf, segmentsFolder } from './named-chunks.js';
 import { type FoundManifest, superseded, unreferenced, UselessSince } from './retention.js';
 import { SpareObjects } from './spare-objects.js';
@@ -198,7 +198,10 @@ class CollectionRun {
     return chunks;
   }
 
-  /** Leaves out the segments that wait for their first confirmed snapshot, and those that may be an only copy. */
+  /**
+   * Leaves out the segments that wait for their first confirmed snapshot, and those that may be an only copy. Files with other
+   * names than ours stay too, because the folder may be a link to a directory that has other uses.
+   */
   collectable(there: ReadonlyMap<string, number>, hasArchived: boolean): string[] {
     const confirmedLsn = newestLsn(this.#confirmed);
     const missing = new Set<number | undefined>();
@@ -206,7 +209,7 @@ class CollectionRun {
       if (bytes === undefined || there.get(name) !== bytes) missing.add(segmentOf(name)?.id);
     return [...there.keys()].filter((name) => {
       if (this.#named.chunks.has(name)) return false;
-      if (!name.startsWith(segmentsFolder)) return true;
+      if (!name.startsWith(segmentsFolder)) return hashOfChunkName(name) !== undefined;
       const { id, snapshotLsn = Infinity } = segmentOf(name) ?? {};
       return hasArchived && snapshotLsn <= confirmedLsn && !missing.has(id);
     });

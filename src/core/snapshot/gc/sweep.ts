@@ -24,7 +24,7 @@ import type { Lsn } from '../../../lib/base/ids.js';
 import type { ObjectOptions, UnfinishedUpload } from '../../object-store/types.js';
 import { onObject } from '../common/failures.js';
 import type { Manifest } from '../common/types.js';
-import { parseManifestName, parseSegmentObjectName } from '../format/names.js';
+import { hashOfChunkName, parseManifestName, parseSegmentObjectName } from '../format/names.js';
 import type { ArchivedObjects } from '../read/archived-objects.js';
 
 const deletionObjects = 1000;
@@ -87,7 +87,7 @@ export async function findGarbage(
 ): Promise<string[]> {
   const { prefixes } = archive;
   const options = signal === undefined ? {} : { signal };
-  const chunks = new Set(inventory.chunks);
+  const chunks = new Set(inventory.chunks.filter((name) => hashOfChunkName(name) !== undefined));
   const segmentIds = new Set<number>();
   const keep = (manifest: Manifest | undefined): void => {
     for (const { name } of manifest?.chunks ?? []) chunks.delete(name);
