@@ -1,6 +1,7 @@
 /** History that has left the disk, through a restore, a move and a loss, with real files and the commands that an operator uses. */
 import { cp, readdir, rename, rm } from 'node:fs/promises';
 import { expect, test } from 'vitest';
+import { nodeClock } from '../../../src/lib/platform/node-clock.js';
 import { runHere, type CommandResult } from '../../cli/command-runner.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
@@ -111,6 +112,34 @@ test('after the loss of the repository, status names all of it, and one command 
   expect(await snapshot(node)).toMatchObject({ code: 0 });
   expect(await command(node, 'status')).toMatchObject({ code: 0 });
   expect(await linesOf(node)).toEqual(['line 40']);
+});
+
+test('status reports what an older copy of the repository lacks, without a read or a request for a snapshot', async () => {
+  const { directory, repository, data } = await history();
+  await cp(repository, `${directory}/older`, { recursive: true });
+  let skippedMs = 0;
+  const clock = { ...nodeClock, monotonicMs: () => nodeClock.monotonicMs() + skippedMs };
+  const start = { environment: { clock } };
+  let node = await startTestNode({ flags: flagsFor(repository), directory: data });
+  for (const line of lines.slice(0, 10)) await node.append('s', [line]);
+  const sealed = async (): Promise<unknown> =>
+    (await node.node.api.call('ListPartitions', {}, {})).partitions[0]?.replicas[0]?.sealing?.segments;
+  await expect.poll(sealed, patience).toBe(5);
+  expect(await snapshot(node)).toMatchObject({ code: 0 });
+  await expect.poll(() => filesOf(node), patience).toEqual([]);
+  expect(await command(node, 'trim', '1')).toMatchObject({ code: 0 });
+  await node.call('createStream', { name: 'third' });
+  await node.stop();
+
+  await rm(repository, { recursive: true });
+  await rename(`${directory}/older`, repository);
+  node = await startTestNode({ flags: flagsFor(repository), directory: data, start });
+  // The collector would notice it too, but only after many minutes.
+  const status = async (): Promise<string> => {
+    skippedMs = Math.min(skippedMs + 5000, 60_000);
+    return (await command(node, 'status')).text;
+  };
+  await expect.poll(status, { interval: 400 }).toMatch(/40 to 49 of topic s cannot be read/);
 });
 
 test('a lost object costs its own records only: snapshots and a restore go on, and putting it back mends it', async () => {

@@ -33,7 +33,7 @@ export interface HistoryGuardParts extends ArchivingContext {
 
 /** A new leader checks at once and claims after this pause, in which another partition may find the cluster to be a copy. */
 const claimAfterMs = 1000;
-/** A leader looks this often for a later claim. A quiesced one is ticked only twice a minute. */
+/** A leader looks this often for a later claim, and for its archived snapshot. A quiesced one is ticked only twice a minute. */
 const lookEveryMs = 20_000;
 /** A running original has objected within this time after the start of its clone. */
 const objectionWithinMs = 45_000;
@@ -178,7 +178,7 @@ export class HistoryGuard {
   }
 
   async #look(archive: PartitionArchive): Promise<void> {
-    const { committed, signal } = this.#parts;
+    const { repository, committed, signal } = this.#parts;
     const objection = this.#objection;
     if (objection !== undefined && committed.state.archivedLsn > objection.lsn) {
       this.#objection = undefined;
@@ -186,6 +186,10 @@ export class HistoryGuard {
     }
     if (committed.remoteLsn > 0 && (await archive.claims.has(this.#own.number + 1, { signal })))
       await this.#check(archive, signal);
+    // An older copy of the repository has the right id and no later claim. Only the archived snapshot is missing from it.
+    const { archivedLsn } = committed.state;
+    if (archivedLsn === 0 || committed.isLost || (await archive.hasManifestOf(archivedLsn, { signal }))) return;
+    if (repository !== undefined) await committed.verify(repository, committed.state);
   }
 
   /** Makes sure that the log's newest claim is the repository's newest, and returns it. */
