@@ -18,8 +18,8 @@ const help = `
 Asks every replica and the repository for the segments that the leader knows to
 be missing or damaged. A segment that one of them has, or can rebuild, is
 recovered. The others are listed with their records, and given up with --yes.
-The same goes for corrupt batches that are not sealed, which the log or a
-snapshot may still have.
+The same goes for corrupt batches that are not sealed, which the log, another
+replica or a snapshot may still have.
 
 That cannot be undone. Readers then get a gap, and snapshots, trimming and
 erasure go on. A segment stays if a node or the repository does not answer, and

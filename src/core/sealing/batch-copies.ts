@@ -1,7 +1,8 @@
-/** Finds the value of an unsealed batch outside the state store: in the log, or else in a snapshot. */
-import { isLogboomError } from '../../lib/base/errors.js';
+/** Finds the value of an unsealed batch outside the state store: in the log, on another replica, or in a snapshot. */
+import { isLogboomError, type LogboomError } from '../../lib/base/errors.js';
 import { asLsn, type Lsn } from '../../lib/base/ids.js';
 import type { PastState, StateReader } from '../../lib/base/state-machine.js';
+import { membersOf } from '../raft/index.js';
 import { replayAppend, type BatchEntry } from '../streams/index.js';
 import type { SealedReplica } from './types.js';
 
@@ -16,19 +17,28 @@ export class BatchCopies {
     this.#signal = signal;
   }
 
-  /** Returns undefined if there is no copy. @throws LogboomError if that is not known */
+  /** Returns undefined if every source says that it has no copy. @throws LogboomError if that is not known */
   async find(batch: BatchEntry): Promise<Uint8Array | undefined> {
+    const replica = this.#replica;
     const lsn = asLsn(batch.lsn);
-    const command = await this.#replica.commandAt(lsn);
-    if (command !== undefined) return replayAppend(command, batch);
-    let value = await this.#inSnapshot(lsn);
-    for (let belowLsn = Infinity; value === undefined;) {
-      this.#snapshot = await this.#replica.pastState({ lsn, belowLsn, signal: this.#signal });
-      if (this.#snapshot === undefined || this.#snapshot.baseLsn < lsn) return undefined;
-      belowLsn = this.#snapshot.baseLsn;
-      value = await this.#inSnapshot(lsn);
+    const peers = membersOf(replica.confState).filter((id) => id !== replica.replicaId);
+    const sources = [
+      () => replica.commandAt(lsn).then((command) => command && replayAppend(command, batch)),
+      ...peers.map((id) => () => replica.recordsOfPeer(id, lsn, this.#signal)),
+      () => this.#inAnySnapshot(lsn),
+    ];
+    let doubt: LogboomError | undefined;
+    for (const source of sources) {
+      try {
+        const value = await source();
+        if (value !== undefined) return value;
+      } catch (error) {
+        if (this.#signal.aborted || !isLogboomError(error)) throw error;
+        doubt ??= error;
+      }
     }
-    return value;
+    if (doubt !== undefined) throw doubt;
+    return undefined;
   }
 
   /** Returns a reader of the store that takes the values of these batches from their copies. */
@@ -47,6 +57,17 @@ export class BatchCopies {
         return values;
       },
     };
+  }
+
+  async #inAnySnapshot(lsn: Lsn): Promise<Uint8Array | undefined> {
+    let value = await this.#inSnapshot(lsn);
+    for (let belowLsn = Infinity; value === undefined;) {
+      this.#snapshot = await this.#replica.pastState({ lsn, belowLsn, signal: this.#signal });
+      if (this.#snapshot === undefined || this.#snapshot.baseLsn < lsn) return undefined;
+      belowLsn = this.#snapshot.baseLsn;
+      value = await this.#inSnapshot(lsn);
+    }
+    return value;
   }
 
   async #inSnapshot(lsn: Lsn): Promise<Uint8Array | undefined> {

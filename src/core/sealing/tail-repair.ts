@@ -1,12 +1,11 @@
 /**
- * Gets a stream past corrupt batches in its tail, at the operator's request, where no other replica can. The tail is sealed up to
+ * Gets a stream past corrupt batches in its tail, at the operator's request. The tail is sealed up to
  * the last of them, after which the store deletes them. A batch with a copy goes into a segment as usual. Any other can only be given
  * up, and is then sealed as a lost segment that never had a file.
  */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import type { StateReader } from '../../lib/base/state-machine.js';
-import { membersOf } from '../raft/index.js';
 import { readTailBatches, requireStreamById, scanStoredBatches } from '../streams/index.js';
 import type { BatchEntry, SealedSegment } from '../streams/index.js';
 import { BatchCopies } from './batch-copies.js';
@@ -91,9 +90,7 @@ export class TailRepair {
       if (!isLogboomError(error)) throw error;
       return { outcome: 'in-doubt', problem: error.message };
     }
-    return membersOf(this.#parts.replica.confState).length > 1
-      ? { outcome: 'in-doubt', problem: 'another replica may have them: make that one the leader, and read them' }
-      : { outcome: 'given-up', problem: 'they are corrupt, and neither the log nor a snapshot has them' };
+    return { outcome: 'given-up', problem: 'they are corrupt, and no log, replica or snapshot has them' };
   }
 
   async #giveUp(lost: SealedSegment, signal: AbortSignal): Promise<void> {

@@ -53,7 +53,7 @@ export class Takeover {
   async takeOver(lost: SealedSegment, signal: AbortSignal): Promise<boolean> {
     const { replica, environment, options } = this.#parts;
     const isGone = (): boolean => replica.machine.segments.byId(lost.id) === undefined;
-    const values = await replica.leftHistories.valuesOf(segmentKey(lost.streamId, lost.toSeq), signal);
+    const values = await replica.leftHistories.valuesOf(segmentKey(lost.streamId, lost.toSeq), lost.sealLsn, signal);
     const rewritten = values.map(decodeSegmentValue).find((other) => isRewriteOf(lost, other));
     if (rewritten === undefined) return false;
     if (isGone()) return true;
@@ -91,7 +91,7 @@ export class Takeover {
 /** After they have parted, two copies may give the same seqs to other records, but not also the same LSN, sizes and times. */
 const isRewriteOf = (lost: SealedSegment, other: SealedSegment): boolean =>
   !other.isLost &&
-  other.generation > 0 &&
+  other.generation > lost.generation &&
   other.fromSeq === lost.fromSeq &&
   other.batchCount === lost.batchCount &&
   other.bytesThrough === lost.bytesThrough &&

@@ -46,6 +46,7 @@ export type SealedReplica = Pick<
   | 'askToPurge'
   | 'pastState'
   | 'commandAt'
+  | 'recordsOfPeer'
   | 'leftHistories'
   | 'findCorruption'
   | 'requireOwnRepository'

@@ -123,13 +123,19 @@ export class ArchivedSegments {
     throw failure;
   }
 
-  /** Whether this is the first snapshot after a fork, and the history before it is here but lacks the segment. */
+  /**
+   * Whether this is the first snapshot after a fork, and the history before it is here but lacks the segment. If so, this stores the
+   * fork point for left-histories.ts, because the snapshot is about to replace the archived LSN that tells it.
+   */
   async wasLostBeforeFork(segment: SegmentRef, signal: AbortSignal): Promise<boolean> {
-    const { partitionId, repository } = this.#parts;
+    const { partitionId, repository, committed } = this.#parts;
+    const { remoteLsn } = committed;
     const inherited = repository?.inherited(partitionId) ?? [];
     const lsns = await Promise.all(inherited.map(({ claims }) => claims.confirmedLsn({ signal })));
     if (lsns.every((lsn) => lsn === 0) || (await this.archive.claims.confirmedLsn({ signal })) > 0) return false;
-    return (await this.readAny(segment, signal).catch(unlessUnusable)) === undefined;
+    if ((await this.readAny(segment, signal).catch(unlessUnusable)) !== undefined) return false;
+    await repository?.archive(partitionId).claims.storeForkPoint(remoteLsn, { signal });
+    return true;
   }
 
   /** @throws LogboomError SNAPSHOT_CORRUPT, REPOSITORY_UNAVAILABLE, ... */

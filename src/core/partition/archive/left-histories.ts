@@ -9,25 +9,40 @@ const manifestsMax = 8;
 export class LeftHistories {
   readonly #partitionId: PartitionId;
   readonly #repository: RepositoryAccess | undefined;
+  readonly #isArchived: (lsn: number) => boolean;
   /** The manifest that was last read in each prefix, because lookups come by the thousand. */
   readonly #known = new Map<string, { readonly name: string; readonly manifest: Pick<Manifest, 'chunks'> }>();
 
-  constructor(partitionId: PartitionId, repository: RepositoryAccess | undefined) {
+  constructor(
+    partitionId: PartitionId,
+    repository: RepositoryAccess | undefined,
+    isArchived: (lsn: number) => boolean,
+  ) {
     this.#partitionId = partitionId;
     this.#repository = repository;
+    this.#isArchived = isArchived;
   }
 
   /**
-   * Returns the key's value in the newest snapshot of each history that has one.
+   * Returns the key's value in the newest snapshot of each history that has the entry of `sealLsn` in common with this one. A
+   * segment that was sealed later may lack records that were erased only here, and which the other history would bring back.
+   *
    * @throws LogboomError REPOSITORY_UNAVAILABLE, REPOSITORY_MISMATCH, ...
    */
-  async valuesOf(key: Uint8Array, signal: AbortSignal): Promise<Uint8Array[]> {
+  async valuesOf(key: Uint8Array, sealLsn: number, signal: AbortSignal): Promise<Uint8Array[]> {
     const repository = this.#repository;
     if (repository?.pin === undefined || repository.pin.histories.length < 2) return [];
+    const own = repository.archive(this.#partitionId);
     // The absence of a value proves nothing in another repository.
-    await repository.archive(this.#partitionId).requireSameRepository({ signal });
+    await own.requireSameRepository({ signal });
+    // Until the first snapshot after the fork, the archived one is that of the history before.
+    const isArchivedBefore = this.#isArchived(sealLsn) && (await own.claims.confirmedLsn({ signal })) === 0;
     const values: Uint8Array[] = [];
+    let later = own;
     for (const archive of repository.inherited(this.#partitionId)) {
+      const isCommon = (later === own && isArchivedBefore) || sealLsn <= (await later.claims.forkPoint({ signal }));
+      if (!isCommon) break;
+      later = archive;
       for (const { name } of (await archive.candidates(asLsn(0), { signal })).slice(0, manifestsMax)) {
         const found = await this.#lookUp(archive, name, key, signal).catch(unlessUnusable);
         if (found?.value !== undefined) values.push(found.value);

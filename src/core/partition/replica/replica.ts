@@ -27,6 +27,7 @@ import { LeftHistories } from '../archive/left-histories.js';
 import { CorruptionHandover } from './corruption-handover.js';
 import { answerSpareRequest, isSpareRequest } from './spare-replica.js';
 import { answerVerifyRequest, isVerifyRequest } from './intact-peer.js';
+import { answerRecordsRequest, askForRecords, isRecordsRequest } from './peer-records.js';
 import { ReplicaAssembly } from './replica-assembly.js';
 import { commandAt, pastState, type PastStateRequest } from './replica-history.js';
 import type { ReplicaParts } from './replica-options.js';
@@ -58,7 +59,9 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     this.partitionId = components.partitionId;
     this.replicaId = components.replicaId;
     this.segments = components.segments;
-    this.leftHistories = new LeftHistories(components.partitionId, components.parts.repository);
+    this.leftHistories = new LeftHistories(components.partitionId, components.parts.repository, (sealLsn) =>
+      this.segments.remote.holds({ sealLsn }),
+    );
     this.#corruptionHandover = new CorruptionHandover(components);
     this.replayed = { from: components.watermarks.applied, to: components.parts.log.lastLsn };
   }
@@ -293,6 +296,11 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
     return commandAt(this.#components.parts.log, lsn);
   }
 
+  /** See {@link askForRecords}. */
+  recordsOfPeer(to: ReplicaId, lsn: Lsn, signal: AbortSignal): Promise<Uint8Array | undefined> {
+    return askForRecords(this.#components.parts.host.ask, { partitionId: this.partitionId, to, lsn }, signal);
+  }
+
   /** An object's absence proves nothing without this. @throws LogboomError REPOSITORY_MISMATCH, REPOSITORY_UNAVAILABLE */
   async requireOwnRepository(signal: AbortSignal): Promise<void> {
     await this.#components.parts.repository?.archive(this.partitionId).requireSameRepository({ signal });
@@ -375,6 +383,7 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
    */
   answerPeer(from: NodeId, request: Uint8Array, signal: AbortSignal): Promise<Uint8Array> {
     if (isVerifyRequest(request)) return answerVerifyRequest(this, request, signal);
+    if (isRecordsRequest(request)) return answerRecordsRequest(this, request, signal);
     if (isSpareRequest(request)) return answerSpareRequest(this.#components, request, signal);
     if (isSegmentRequest(request)) return this.segments.answer(request, signal);
     return this.#components.snapshots.answerPeer(from, request, signal);

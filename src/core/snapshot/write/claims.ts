@@ -1,4 +1,4 @@
-/** Stores and reads a partition's claims and objections. src/core/partition/archive/history-guard.ts decides by them. */
+/** Stores and reads a partition's claims, objections and fork point. src/core/partition/archive/history-guard.ts decides by them. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { ObjectOptions } from '../../object-store/types.js';
 import { onObject } from '../common/failures.js';
@@ -74,6 +74,17 @@ export class Claims {
   async objections(options: ObjectOptions): Promise<string[]> {
     const { objections } = this.#archive.prefixes;
     return (await this.#list(objections, options)).map((name) => `${objections}${name}`);
+  }
+
+  /** Records that this history has the entries up to `lsn` in common with the one from which it has forked. */
+  async storeForkPoint(lsn: number, options: ObjectOptions): Promise<void> {
+    await this.#put(`${this.#archive.prefixes.fork}${lsn}`, new TextEncoder().encode(`${lsn}\n`), options);
+  }
+
+  /** Returns 0 if none is stored. */
+  async forkPoint(options: ObjectOptions): Promise<number> {
+    const names = (await this.#list(this.#archive.prefixes.fork, options)).filter((name) => /^\d{1,16}$/.test(name));
+    return names.length === 0 ? 0 : Math.min(...names.map(Number));
   }
 
   async delete(objects: readonly string[], options: ObjectOptions): Promise<void> {
