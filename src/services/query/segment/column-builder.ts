@@ -39,21 +39,38 @@ export class ColumnBuilder {
   readonly #allowsOptional: boolean;
   /** The compressed size of an entry, which is estimated once the column is found to be optional. */
   #entryBytes: number | undefined;
+  #lastEntry = -1;
+  #repeats = false;
 
   constructor(rowCount: number, allowsOptional: boolean) {
     this.#allowsOptional = allowsOptional;
     this.#codes = new Uint16Array(rowCount);
   }
 
-  /** Rows must be set in order. A row's first non-empty value wins, as in a query. */
-  set(row: number, bytes: Uint8Array, start: number, end: number): void {
-    if (start === end || this.#codes[row] !== noCode) return;
+  /**
+   * Rows must be set in order. A row's first non-empty value wins, as in a query. Returns the number of the value's
+   * entry, or -1 if it got none.
+   */
+  set(row: number, bytes: Uint8Array, start: number, end: number): number {
+    if (start === end || this.#codes[row] !== noCode) return -1;
     const dictionary = this.#dictionary;
-    if (dictionary === undefined || end - start > valueBytesMax) return this.setUnknown(row);
+    if (dictionary === undefined || end - start > valueBytesMax) {
+      this.setUnknown(row);
+      return -1;
+    }
     const { size } = dictionary;
-    this.#codes[row] = firstCode + dictionary.add(bytes, start, end);
+    // A value that has just repeated mostly does so again, and a comparison costs less than a hash.
+    const last = this.#lastEntry;
+    const entry = this.#repeats && dictionary.is(last, bytes, start, end) ? last : dictionary.add(bytes, start, end);
+    this.#repeats = entry === last;
+    this.#lastEntry = entry;
+    this.#codes[row] = firstCode + entry;
     this.#values += 1;
-    if (dictionary.size === size) return;
+    if (dictionary.size > size) this.#noteEntry(dictionary, bytes, start, end);
+    return entry;
+  }
+
+  #noteEntry(dictionary: Dictionary, bytes: Uint8Array, start: number, end: number): void {
     if (!isFigure(bytes, start, end)) this.#texts += 1;
     if (dictionary.content.length > dictionaryBytesMax) return this.#giveUp();
     if (this.#entryBytes === undefined && this.#isDistinct(distinctTexts.early)) this.#judge(dictionary);

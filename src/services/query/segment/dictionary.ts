@@ -43,7 +43,7 @@ export class Dictionary {
     const mask = slots.length - 2;
     let slot = (hash ^ (hash >>> 16)) & mask;
     for (let found = slots[slot + 1] as number; found !== 0; found = slots[slot + 1] as number) {
-      if (slots[slot] === hash && this.#is(found - 1, bytes, start, end, view)) return found - 1;
+      if (slots[slot] === hash && this.is(found - 1, bytes, start, end, view)) return found - 1;
       slot = (slot + 2) & mask;
     }
     if (!mayAdd) return -1;
@@ -69,7 +69,8 @@ export class Dictionary {
     return this.bounds[entry + 1] as number;
   }
 
-  #is(entry: number, bytes: Uint8Array, start: number, end: number, view: DataView | undefined): boolean {
+  /** Whether the entry has these bytes. */
+  is(entry: number, bytes: Uint8Array, start: number, end: number, view?: DataView): boolean {
     const own = this.content.bytes;
     let from = this.start(entry);
     if (this.end(entry) - from !== end - start) return false;

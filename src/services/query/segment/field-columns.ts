@@ -3,15 +3,16 @@ import type { RecordView } from '../common/records.js';
 import { textOfField } from '../common/searched-text.js';
 import type { BlockKeys } from '../filter/block-keys.js';
 import { blockTraits } from '../filter/traits.js';
-import { seedOf, seedsBeforeUnderscores, type ValueKeys } from '../filter/value-keys.js';
+import type { ValueKeys } from '../filter/value-keys.js';
 import { detectedLevelLabel, detectLevel } from '../pipeline/detected-level.js';
 import { invalidJson, jsonParser, notAnObject, partlyRead } from '../pipeline/json.js';
 import { logfmtPairsParser } from '../pipeline/logfmt.js';
 import type { LineBytes } from '../pipeline/needle.js';
-import { nameOfKey, type BytesParser, type MutableLine } from '../pipeline/parser.js';
+import type { BytesParser, MutableLine } from '../pipeline/parser.js';
 import { errorLabel, isErrorLabel } from '../pipeline/stage.js';
 import { ColumnBuilder, type ColumnStore } from './column-builder.js';
 import { Dictionary } from './dictionary.js';
+import { FieldKey, isCompound } from './field-key.js';
 import { otherFields, type FieldList, type ListedColumn } from './field-list.js';
 import { KeySpellings } from './key-spellings.js';
 
@@ -110,38 +111,6 @@ function hasLongKeys(parser: BytesParser, { start, end }: LineBytes): boolean {
   return left < 0;
 }
 
-/** A key as lines have it. */
-interface Key {
-  /** The depth at which the key was seen last. It is -1, without a column, until a line that is valid to its end has it. */
-  depth: number;
-  column: ColumnBuilder | undefined;
-  readonly seed: number;
-  /** The seeds of the objects that the key may lie in. */
-  readonly parents: readonly number[];
-  /** The keys of the last block, which have the parents. */
-  notedIn: ValueKeys | undefined;
-}
-
-function newKey(bytes: Buffer, start: number, end: number): Key {
-  const name = nameOfKey(bytes, start, end);
-  // A dot has become `_`, and so may other characters have, which only adds keys. An empty key has the name `_`.
-  const parents = bytes.subarray(start, end).includes(0x2e) ? seedsBeforeUnderscores(name) : [];
-  if (bytes[start] === 0x2e) parents.push(seedOf('_'));
-  return { depth: -1, column: undefined, seed: seedOf(name), parents, notedIn: undefined };
-}
-
-/** An array or an empty object has no value, and is shown by where it begins. */
-const isCompound = ({ bytes, start, end }: LineBytes): boolean =>
-  start === end && (bytes[start] === 0x5b || bytes[start] === 0x7b);
-
-function addValueKeys(values: ValueKeys, key: Key, value: LineBytes): void {
-  if (isCompound(value)) values.addCompound(key.seed);
-  else values.add(key.seed, value.bytes, value.start, value.end);
-  if (key.notedIn === values) return;
-  key.notedIn = values;
-  for (const parent of key.parents) values.addCompound(parent);
-}
-
 /** The columns of one kind. */
 class Columns {
   /** The comment on `fieldKinds` explains these keys. */
@@ -151,7 +120,8 @@ class Columns {
   readonly #byName = new Map<string, ColumnBuilder>();
   readonly #others: ColumnBuilder;
   readonly #keys = new Dictionary();
-  readonly #byKey: Key[] = [];
+  readonly #byKey: FieldKey[] = [];
+  #lastKey: FieldKey | undefined;
   /** The spellings are given up once a key has gone unrecorded. */
   #spellings: KeySpellings | undefined;
 
@@ -180,13 +150,11 @@ class Columns {
       const depth = parser.depth?.(index) ?? 0;
       if (key.depth !== depth) this.#noteKey(key, field, depth);
       parser.showValue(index, field);
-      this.#set(key.column, row, field.bytes, field.start, field.end);
-      if (values !== undefined) addValueKeys(values, key, field);
+      const entry = this.#set(key.column, row, field.bytes, field.start, field.end);
+      if (values !== undefined) key.addValue(values, field, entry);
       if (!isCompound(field)) continue;
-      parser.showKey(index, field);
-      const name = nameOfKey(field.bytes, field.start, field.end);
-      this.#noteCompound(name);
-      this.#spellings?.exclude(name);
+      this.#noteCompound(key.name);
+      this.#spellings?.exclude(key.name);
     }
   }
 
@@ -197,7 +165,7 @@ class Columns {
       parser.showKey(index, field);
       const key = this.#keyOf(field);
       parser.showValue(index, field);
-      addValueKeys(values, key, field);
+      key.addValue(values, field, -1);
     }
   }
 
@@ -209,30 +177,40 @@ class Columns {
     return new Map(columns.map(([name, column]) => [name, column.finish(store)]));
   }
 
-  #set(column: ColumnBuilder | undefined, row: number, bytes: Buffer, start: number, end: number): void {
-    if (column === this.#others) column.setUnknown(row);
-    else column?.set(row, bytes, start, end);
+  /** Returns as `ColumnBuilder.set` does. */
+  #set(column: ColumnBuilder | undefined, row: number, bytes: Buffer, start: number, end: number): number {
+    if (column !== this.#others) return column?.set(row, bytes, start, end) ?? -1;
+    column.setUnknown(row);
+    return -1;
   }
 
-  #noteKey(key: Key, { bytes, start, end }: LineBytes, depth: number): void {
-    if (key.depth < 0) key.column = this.#columnOfNewKey(bytes, start, end);
+  #noteKey(key: FieldKey, { bytes, start, end }: LineBytes, depth: number): void {
+    if (key.depth < 0) key.column = this.#columnOfNewKey(key.name, bytes, start, end);
     key.depth = depth;
     this.#spellings?.add(bytes.toString('utf8', start, end), depth);
   }
 
-  #keyOf({ bytes, start, end }: LineBytes): Key {
-    const number =
-      end - start > nameLengthMax ? -1 : this.#keys.add(bytes, start, end, undefined, this.#keys.size < keysMax);
-    if (number < 0) {
-      this.#spellings = undefined;
-      return newKey(bytes, start, end);
-    }
-    if (number === this.#byKey.length) this.#byKey.push(newKey(bytes, start, end));
-    return this.#byKey[number] as Key;
+  #keyOf(key: LineBytes): FieldKey {
+    const last = this.#lastKey;
+    const expected = last?.next;
+    if (expected !== undefined && this.#keys.is(expected.number, key.bytes, key.start, key.end))
+      return (this.#lastKey = expected);
+    return this.#lookUp(key, last);
   }
 
-  #columnOfNewKey(bytes: Buffer, start: number, end: number): ColumnBuilder | undefined {
-    const name = nameOfKey(bytes, start, end);
+  #lookUp(key: LineBytes, last: FieldKey | undefined): FieldKey {
+    const { bytes, start, end } = key;
+    const number = end - start > nameLengthMax ? -1 : this.#keys.add(bytes, start, end, undefined, this.#keys.size < keysMax);
+    if (number < 0) {
+      this.#spellings = undefined;
+      return new FieldKey(number, key);
+    }
+    const found = (this.#byKey[number] ??= new FieldKey(number, key));
+    if (last !== undefined) last.next = found;
+    return (this.#lastKey = found);
+  }
+
+  #columnOfNewKey(name: string, bytes: Buffer, start: number, end: number): ColumnBuilder | undefined {
     if (this.compoundKeys.get(otherFields) !== undefined) {
       const key = bytes.toString('utf8', start, end);
       if (key !== name) this.#noteCompound(name);
