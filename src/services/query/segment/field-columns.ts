@@ -200,7 +200,8 @@ class Columns {
 
   #lookUp(key: LineBytes, last: FieldKey | undefined): FieldKey {
     const { bytes, start, end } = key;
-    const number = end - start > nameLengthMax ? -1 : this.#keys.add(bytes, start, end, undefined, this.#keys.size < keysMax);
+    const number =
+      end - start > nameLengthMax ? -1 : this.#keys.add(bytes, start, end, undefined, this.#keys.size < keysMax);
     if (number < 0) {
       this.#spellings = undefined;
       return new FieldKey(number, key);

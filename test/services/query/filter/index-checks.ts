@@ -62,9 +62,10 @@ export function checkWords(folder: string, seed: number): void {
   const asked: [line: number, needle: string, IndexCondition][] = [];
   for (const [line, value] of values.entries()) {
     const end = value.subarray(-120);
-    for (let start = 0; start < end.length; start += 1) {
+    // A flood is cut at both ends, since its first words are handled before it is known to be one.
+    for (let start = 0; start < value.length; start = start === 60 ? Math.max(61, value.length - 120) : start + 1) {
       for (const length of [3, 4, 5, 7, 12, 40]) {
-        const part = end.subarray(start, start + length);
+        const part = value.subarray(start, start + length);
         asked.push([line, part.toString('latin1'), containing(part)]);
       }
     }
@@ -94,7 +95,7 @@ export function checkWords(folder: string, seed: number): void {
 }
 
 function lineFilterOf(random: SeededRandom, cut: () => string): Step {
-  const escaped = (text: string): string => text.replaceAll(/[.[{]/g, '\\$&').replaceAll('\n', '\\n');
+  const escaped = (text: string): string => text.replaceAll(/[.[{+]/g, '\\$&').replaceAll('\n', '\\n');
   const expression = (source: string, ignoresCase: boolean): Step =>
     containsMatch([{ source, re2: source, ignoresCase }], false);
   return random.pick([

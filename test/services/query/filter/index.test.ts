@@ -1,11 +1,18 @@
 /** The list of words and the filter of values lose no record, and skip the blocks that they should. */
+import { readFileSync } from 'node:fs';
+import { crc32 } from '@node-rs/crc32';
 import { RE2JS } from 're2js';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { allTime } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { SearchStats } from '../../../../src/services/query/common/shard-search.js';
 import { foldBeyondAscii, unfoldedLetters } from '../../../../src/services/query/filter/words.js';
-import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
+import {
+  searchSegments,
+  type SegmentsInput,
+  type SegmentsOutput,
+} from '../../../../src/services/query/scan/segment-search.js';
+import type { Part } from '../../../../src/services/query/segment/part.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { rounds } from '../../../support/rounds.js';
@@ -13,7 +20,7 @@ import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { limits } from '../metrics/support.js';
 import { asInLoki } from '../naive/model.js';
 import { pipelineOf } from '../pipeline/records.js';
-import { blocksMeeting, writeLines, type Line } from '../segment/support.js';
+import { blocksMeeting, randomHex, writeLines, type Line } from '../segment/support.js';
 import { checkValues, checkWords } from './index-checks.js';
 
 let folder = '';
@@ -22,7 +29,7 @@ beforeEach(async () => void (folder = await temporaryDirectory()));
 const many = <Item>(count: number, make: (index: number) => Item): Item[] =>
   Array.from({ length: count }, (_, at) => make(at));
 
-it.each(many(rounds(1, 100), (at) => 1000 * testSeed() + at))(
+it.each(many(rounds(1, 100), (at) => testSeed() + at))(
   'no needle and no value loses a record, with seed %i',
   (seed) => {
     checkWords(folder, seed);
@@ -44,6 +51,40 @@ it('folds all cases of each letter that a needle may have to the same bytes', ()
     const matcher = RE2JS.compile(`(?i)[${own.join('')}]`).matcher(all);
     while (matcher.find()) expect(folded(matcher.group() ?? ''), own.join('')).toBe(letters);
   }
+});
+
+it('has the words and keys that derived version 2 has', () => {
+  const value = '{"msg":"Retry3 to 10.9.8.7: ОШИБКА","user":"u4711","n":{"took":1.50}}';
+  const { segment } = writeLines(folder, [{ value }, { value: randomHex(1)(600) }]);
+  const index = withSegmentFile(segment, (file) => {
+    const { words, stripes } = file.directory;
+    const crcOf = (parts: readonly Part[]): number => crc32(Buffer.concat(parts.map((part) => file.bytesOf(part))));
+    return [
+      file.bytesOf(words!.text).toString(),
+      crc32(words!.sketch.bits),
+      crcOf(stripes.values),
+      crcOf(stripes.letters),
+    ];
+  });
+  expect(index).toMatchInlineSnapshot(`
+    [
+      "
+    topic
+    web
+    msg
+    retry0
+    00.0.0.0
+    ошибка
+    user
+    u0000
+    took
+    0.00
+    ",
+      1075280496,
+      2359492090,
+      2648783767,
+    ]
+  `);
 });
 
 const blockCount = 20;
@@ -72,7 +113,7 @@ const chosenBy = (segment: SearchSegment, queries: readonly string[]): Record<st
 const only = (blocks: number[], queries: readonly string[]): Record<string, number[]> =>
   Object.fromEntries(queries.map((query) => [query, blocks]));
 
-function workOf(segment: SearchSegment, query: string): SearchStats {
+function outputOf(segment: SearchSegment, query: string, fetched?: SegmentsInput['fetched']): SegmentsOutput {
   const search = {
     type: 'hits',
     query: `{} ${query}`,
@@ -81,7 +122,8 @@ function workOf(segment: SearchSegment, query: string): SearchStats {
     limit: 9999,
     bytesMax: 1e9,
   } as const;
-  const output = searchSegments({
+  return searchSegments({
+    fetched,
     topic: 'web',
     shard: 0,
     range: segment,
@@ -90,6 +132,10 @@ function workOf(segment: SearchSegment, query: string): SearchStats {
     works: [{ segment }],
     budgetMs: Infinity,
   });
+}
+
+function workOf(segment: SearchSegment, query: string): SearchStats {
+  const output = outputOf(segment, query);
   if (output.type !== 'searched') throw new Error(output.type);
   return output.work;
 }
@@ -119,6 +165,22 @@ describe('a word', () => {
     expect(chosenBy(segment, queries)).toEqual(only([rare], queries));
     expect(workOf(segment, '|= "panic"')).toMatchObject({ blocksSkipped: 19, blocksScanned: 1, blocksUnfiltered: 0 });
     expect(workOf(segment, '|= "segfault"')).toMatchObject({ blocksSkipped: 20 });
+  });
+
+  it('that is absent takes one request for a segment in the repository, and a value two at most', () => {
+    const segment = segmentWith((random) => ({ value: JSON.stringify({ user: withIds(random).value }) }), line);
+    const bytes = readFileSync(segment.path);
+    const requestsOf = (query: string): number => {
+      const ranges: { offset: number; bytes: Buffer }[] = [];
+      for (;;) {
+        const output = outputOf(segment, query, { size: bytes.length, ranges });
+        if (output.type !== 'missing') return ranges.length;
+        for (const { offset, length } of output.missing.ranges)
+          ranges.push({ offset, bytes: bytes.subarray(offset, offset + length) });
+      }
+    };
+    expect(requestsOf('|= "segfault"')).toBe(1);
+    expect(requestsOf('| json | user="u4712"')).toBeLessThanOrEqual(2);
   });
 
   it('skips most blocks of base64 or of random names, whose list is bounded', () => {
