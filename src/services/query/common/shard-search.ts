@@ -167,6 +167,8 @@ export interface ShardSearchOptions {
   readonly workers?: Workers;
   /** The callback receives the cumulative statistics. */
   readonly onProgress: (work: SearchStats) => void;
+  /** Returns the newest value for `HitsSearch.untilNanos`, which the hits of other shards bring nearer. */
+  readonly untilNanos?: (() => bigint | undefined) | undefined;
   /** The search calls this before each wait for the repository. */
   readonly onRemote?: () => void;
   /** A sealed segment that cannot be read for one of these reasons is a gap. Any other reason fails the search. */

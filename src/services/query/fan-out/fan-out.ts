@@ -115,12 +115,13 @@ export class QueryRuns {
     work: (run: QueryRun) => Promise<Result>,
   ): Promise<Result> {
     const { clock } = this.#parts.environment;
+    const { threads } = this.#parts.configuration.query;
     const startMs = clock.monotonicMs();
     let outcome = 'complete';
     try {
       return await withTimeLimit(this.#parts, outer, (context) =>
         this.#admission.run(context.signal, async (permit) => {
-          const run = new QueryRun(this.#searches, clock, context, permit, allowPartial);
+          const run = new QueryRun(this.#searches, { clock, threads }, context, permit, allowPartial);
           try {
             return await work(run);
           } finally {

@@ -56,7 +56,7 @@ export class HitMerge {
     // The array consists of two sorted runs, which the sort merges in linear time.
     const all = [...this.#hits, ...hits.map(({ timeNanos, seq, bytes }) => ({ timeNanos, seq, rank, bytes }))];
     all.sort((left, right) => this.#compare(left, right));
-    this.#hits = this.#cut(all).map((hit) => (hit.rank === rank ? detached(hit) : hit));
+    this.#hits = detached(this.#cut(all));
     if (this.#hits.length < all.length) this.#end = this.#hits.at(-1);
     for (const hit of all.slice(this.#hits.length)) {
       if (hit.seq < (this.#restFromSeqs.get(hit.rank) ?? 0)) this.#restFromSeqs.set(hit.rank, hit.seq);
@@ -81,9 +81,18 @@ export class HitMerge {
   }
 }
 
-/** A view keeps all of its buffer alive: one hit from each of many shards would keep all their responses. */
-function detached(hit: RankedHit): RankedHit {
-  return hit.bytes.buffer.byteLength > 2 * hit.bytes.length ? { ...hit, bytes: Buffer.from(hit.bytes) } : hit;
+/**
+ * A view keeps all of its buffer alive: one hit from each of many shards would keep all their responses. So the hits are
+ * copied that together use less than half of their buffer.
+ */
+function detached(hits: readonly RankedHit[]): RankedHit[] {
+  const used = new Map<ArrayBufferLike, number>();
+  for (const { bytes } of hits) used.set(bytes.buffer, (used.get(bytes.buffer) ?? 0) + bytes.length);
+  return hits.map((hit) => {
+    const { buffer } = hit.bytes;
+    const isSparse = buffer.byteLength > Math.max(2 * Buffer.poolSize, 2 * (used.get(buffer) as number));
+    return isSparse ? { ...hit, bytes: Buffer.from(hit.bytes) } : hit;
+  });
 }
 
 /** Translates a page key for one shard. Among hits with the key's time, all those of a lower-ranked shard sort below it. */

@@ -13,12 +13,21 @@ const loadedBytesPerMs = 200_000;
 export class Loads {
   readonly #queue = new FairQueue(loadsAtOnce);
 
-  queued(shard: LocalShard, permit: Pick<QueryPermit, 'share' | 'hold'>, signal: AbortSignal): LocalShard {
+  /** @param awaitSlot is awaited unless the load is the first, and from this node's disk */
+  queued(
+    shard: LocalShard,
+    permit: Pick<QueryPermit, 'share' | 'hold'>,
+    signal: AbortSignal,
+    awaitSlot?: () => Promise<void>,
+  ): LocalShard {
+    let loads = 0;
     return {
       ...shard,
       load: async (range, storedBytesMax, options) => {
+        const isRemote = isRemoteAt(shard, range.fromSeq);
+        if (awaitSlot !== undefined && (loads++ > 0 || isRemote)) await awaitSlot();
         // Loads from the repository have their own budget, and would otherwise hold these slots while they wait.
-        const release = isRemoteAt(shard, range.fromSeq) ? undefined : await this.#queue.acquire(permit.share, signal);
+        const release = isRemote ? undefined : await this.#queue.acquire(permit.share, signal);
         let bytes = 0;
         try {
           const batches = await shard.load(range, storedBytesMax, options);

@@ -25,14 +25,17 @@ import { parseInWorker } from './plan.js';
 import { withProgress } from './progress.js';
 import { invalidField } from './requests.js';
 import { pinnedShardOf, shardResponsesOf, shardSearchOf } from './shard-messages.js';
+import { shardsAtOnce } from './shard-searches.js';
 import type { PinnedShard } from './shards.js';
 import { withTimeLimit } from './time-limit.js';
 
-/** The number of shards that one query searches concurrently. */
-export const shardsAtOnce = 4;
-
-export interface AdmittedSearch extends Pick<ShardSearchOptions, 'signal' | 'onProgress' | 'gapReasons'> {
+export interface AdmittedSearch extends Pick<
+  ShardSearchOptions,
+  'signal' | 'onProgress' | 'gapReasons' | 'untilNanos'
+> {
   readonly permit: QueryPermit;
+  /** As in `ShardTurn`. A search without this may be large. */
+  readonly awaitSlot?: () => Promise<void>;
 }
 
 export class LocalSearches {
@@ -50,7 +53,7 @@ export class LocalSearches {
     this.#searcher = searcher;
     this.#admission = new Admission({
       workers: parts.workers,
-      permits: concurrent * shardsAtOnce,
+      permits: concurrent * shardsAtOnce.large,
       waiting: { max: waiting, setting: 'query.waiting', what: 'searches' },
       aheadBytes: resultBytes,
     });
@@ -66,13 +69,20 @@ export class LocalSearches {
   }
 
   async search(shard: PinnedShard, search: ShardSearch, options: AdmittedSearch): Promise<ShardResult> {
-    const { signal, onProgress, gapReasons = [], permit } = options;
+    const { signal, onProgress, gapReasons = [], permit, awaitSlot, untilNanos } = options;
     const { workers, onRemote } = permit;
-    const local = this.#loads.queued(await openShard(this.#parts, shard, signal), permit, signal);
+    const local = this.#loads.queued(await openShard(this.#parts, shard, signal), permit, signal, awaitSlot);
     const range = { fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
     this.#runningGauge.set(++this.#running);
     try {
-      return await this.#searcher.search(local, range, search, { signal, onProgress, gapReasons, workers, onRemote });
+      return await this.#searcher.search(local, range, search, {
+        signal,
+        onProgress,
+        gapReasons,
+        workers,
+        onRemote,
+        untilNanos,
+      });
     } finally {
       this.#runningGauge.set(--this.#running);
     }

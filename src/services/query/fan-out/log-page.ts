@@ -40,6 +40,7 @@ export async function logPage(
       const after = last && keyInShard(last, rank);
       return { type: 'hits', query, time, direction, after, untilNanos: merge.next?.timeNanos, limit, bytesMax };
     },
+    untilNanos: () => merge.next?.timeNanos,
     take: (result) => {
       merge.add(rank, result);
       trimmed.set(rank, result.trimmed);

@@ -10,16 +10,18 @@ import type { Gap, QueryStats, ResultType } from '../../../lib/proto/generated/l
 import type { SeqRange } from '../common/records.js';
 import { noSearchStats, type ShardResult, type ShardSearch } from '../common/shard-search.js';
 import type { QueryPermit } from './admission.js';
-import { shardsAtOnce } from './local-searches.js';
 import { Tally } from './progress.js';
 import type { RoutedSearches } from './routed-searches.js';
 import { readPermission } from './shard-listing.js';
+import { shardsAtOnce, ShardSearches, type ShardTurn } from './shard-searches.js';
 import { errorOfGap, gapOf, isUnreachable, type PinnedShard } from './shards.js';
 
 export interface ShardJob {
   readonly shard: PinnedShard;
   /** The run calls this when the job starts. */
   search(): ShardSearch;
+  /** As in `ShardSearchOptions`. */
+  readonly untilNanos?: () => bigint | undefined;
   /** The run does not call this if the shard becomes a gap. */
   take(result: ShardResult): void | Promise<void>;
 }
@@ -46,6 +48,7 @@ export class QueryRun {
   #context: CallContext;
   readonly #searches: RoutedSearches;
   readonly #clock: Clock;
+  readonly #threads: number;
   readonly #allowsPartial: boolean;
   readonly #startMs: number;
   #tally = new Tally();
@@ -57,7 +60,7 @@ export class QueryRun {
 
   constructor(
     searches: RoutedSearches,
-    clock: Clock,
+    { clock, threads }: { readonly clock: Clock; readonly threads: number },
     context: CallContext,
     permit: QueryPermit,
     allowsPartial: boolean,
@@ -66,6 +69,7 @@ export class QueryRun {
     this.#context = context;
     this.#searches = searches;
     this.#clock = clock;
+    this.#threads = threads;
     this.#allowsPartial = allowsPartial;
     this.#startMs = clock.monotonicMs();
   }
@@ -111,13 +115,13 @@ export class QueryRun {
 
   /** Empty shards are skipped. */
   async search(all: readonly ShardJob[]): Promise<void> {
+    this.context.signal.throwIfAborted();
     const jobs = all.filter(({ shard }) => recordsOf(shard) > 0);
     this.#shards = new Set(jobs.map(({ shard }) => shard)).size;
     for (const { shard } of jobs) this.#tally.expect(recordsOf(shard));
     try {
-      await inParallel(jobs, { width: shardsAtOnce, signal: this.context.signal, pause: setImmediate }, (job, signal) =>
-        this.#do(job, signal),
-      );
+      const [only] = jobs;
+      await (only !== undefined && jobs.length === 1 ? this.#do(only, this.context.signal) : this.#doAll(jobs));
     } finally {
       this.#tally.settle();
     }
@@ -126,16 +130,44 @@ export class QueryRun {
       this.context.caller.require(readPermission, topic);
   }
 
-  async #do(job: ShardJob, signal: AbortSignal): Promise<void> {
+  async #doAll(jobs: readonly ShardJob[]): Promise<void> {
+    // A bundle serves several searches, and is given up only when all have ended.
+    const ended = new AbortController();
+    setMaxListeners(0, ended.signal);
+    const searches = new ShardSearches(this.permit.workers, this.#threads, ended.signal);
+    const options = { width: shardsAtOnce.begun, signal: this.context.signal, pause: setImmediate };
+    try {
+      await inParallel(jobs, options, (job, signal) => searches.run(signal, (turn) => this.#do(job, signal, turn)));
+    } catch (error) {
+      ended.abort(error);
+      throw error;
+    }
+  }
+
+  async #do(job: ShardJob, signal: AbortSignal, turn?: ShardTurn): Promise<void> {
     // A search listens once for each of its loads and scans.
     setMaxListeners(0, signal);
     const { shard } = job;
     const { authorization, deadlineUnixMs } = this.context;
     const search = job.search();
     const onProgress = this.#tally.track();
-    const { permit } = this;
-    const how = { authorization, deadlineUnixMs, gapReasons: this.#allowsPartial ? segmentReasons : [] };
-    const call = { ...how, shard, search, signal, permit, onProgress, failed: this.#failed };
+    const permit = turn === undefined ? this.permit : { ...this.permit, workers: turn.workers };
+    const how = {
+      authorization,
+      deadlineUnixMs,
+      untilNanos: job.untilNanos,
+      gapReasons: this.#allowsPartial ? segmentReasons : [],
+    };
+    const call = {
+      ...how,
+      ...(turn && { awaitSlot: turn.awaitSlot }),
+      shard,
+      search,
+      signal,
+      permit,
+      onProgress,
+      failed: this.#failed,
+    };
     const result = await this.#searches.search(call).catch((error: unknown) => {
       signal.throwIfAborted();
       this.#fail(shard, error);

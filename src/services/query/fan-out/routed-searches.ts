@@ -105,6 +105,9 @@ export class RoutedSearches {
     const { environment, cluster } = this.#parts;
     const { path, request, response } = methods.SearchShard;
     const { authorization, deadlineUnixMs } = call;
+    await call.awaitSlot?.();
+    const search =
+      call.search.type === 'hits' && call.untilNanos ? { ...call.search, untilNanos: call.untilNanos() } : call.search;
     const controller = new AbortController();
     const unlink = linkAbort(controller, call.signal);
     const lost = (): LogboomError =>
@@ -125,7 +128,7 @@ export class RoutedSearches {
     // The replica has the range whoever leads, so a change of leaders ends no search.
     const how = { path, partitionId, isIdempotent: true, outlivesLeadership: true, authorization, deadlineUnixMs };
     try {
-      const bytes = request.encode({ ...shardRequestOf(call.shard, call.search), gapReasons: call.gapReasons ?? [] });
+      const bytes = request.encode({ ...shardRequestOf(call.shard, search), gapReasons: call.gapReasons ?? [] });
       await cluster.remote.stream(node, { ...how, signal: controller.signal }, bytes, { write });
     } finally {
       silence.cancel();

@@ -12,7 +12,7 @@ import { encodeHits } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import type { TimeRange } from '../common/records.js';
 import type { HitKey, ShapesSearch, ShardResult } from '../common/shard-search.js';
-import { shardsAtOnce } from '../fan-out/local-searches.js';
+import { shardsAtOnce } from '../fan-out/shard-searches.js';
 import type { QueryRun, ShardJob } from '../fan-out/query-run.js';
 import type { PinnedShard } from '../fan-out/shards.js';
 import { evaluateTask } from '../shard/pool-tasks.js';
@@ -147,7 +147,7 @@ async function scanCells(
   usage: ReadUsage,
 ): Promise<ReadCell[] | undefined> {
   const scans = cells.flatMap((cell) => (cell.scan ? [{ cell, scan: cell.scan, pages: [] as Uint8Array[] }] : []));
-  const bytesMax = Math.floor(usage.bytesMax / shardsAtOnce);
+  const bytesMax = Math.floor(usage.bytesMax / shardsAtOnce.large);
   let { bytes, records } = usage;
   const jobs = scans.map(({ cell, scan, pages }): ShardJob => ({
     shard: cell.shard,

@@ -1,4 +1,5 @@
 /** The tasks that the query pool runs for a search. */
+import { isLogboomError } from '../../../lib/base/errors.js';
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { topicLabel } from '../common/records.js';
@@ -67,7 +68,46 @@ export const mergeSourcesTask: Task<{ readonly partials: readonly Uint8Array[]; 
     run: ({ partials, limit }) => mergeSources(partials, limit),
   };
 
+export interface BundledJob {
+  readonly name: string;
+  readonly input: unknown;
+}
+
+export interface BundledOutput {
+  readonly output: unknown;
+  readonly elapsedMs: number;
+}
+
+const bundledTasks: readonly Task<never, unknown>[] = [searchSegmentsTask, scanTask, mergeSourcesTask];
+/** No further task of a bundle begins after this time. */
+const bundleMs = 20;
+
+/**
+ * Runs the small tasks of several shards. The outputs end where the time was over or a task was refused. The caller runs the
+ * others by themselves, so each gets its own error.
+ */
+export const bundleTask: Task<readonly BundledJob[], BundledOutput[]> = {
+  name: 'run-bundle',
+  run(jobs) {
+    const outputs: BundledOutput[] = [];
+    const untilMs = performance.now() + bundleMs;
+    for (const { name, input } of jobs) {
+      const startMs = performance.now();
+      if (startMs > untilMs) break;
+      try {
+        const output = (bundledTasks.find((task) => task.name === name) as Task<never, unknown>).run(input as never);
+        outputs.push({ output, elapsedMs: performance.now() - startMs });
+      } catch (error) {
+        if (isLogboomError(error)) break;
+        throw error;
+      }
+    }
+    return outputs;
+  },
+};
+
 export const scanTasks = [
+  bundleTask,
   planTask,
   searchSegmentsTask,
   selectSeqsTask,

@@ -30,10 +30,17 @@ export class TopHits {
   #droppedBytes = 0;
 
   constructor(search: HitsSearch, bound?: HitKey) {
-    const { untilNanos, direction } = search;
-    const seq = direction === 'forward' ? Number.MAX_SAFE_INTEGER : -1;
     this.#search = search;
-    this.bound = bound ?? (untilNanos === undefined ? undefined : { timeNanos: untilNanos, seq });
+    this.bound = bound;
+    this.endAt(search.untilNanos);
+  }
+
+  /** Hits beyond this time are left for a later page. */
+  endAt(untilNanos: bigint | undefined): void {
+    if (untilNanos === undefined) return;
+    const { direction } = this.#search;
+    const end = { timeNanos: untilNanos, seq: direction === 'forward' ? Number.MAX_SAFE_INTEGER : -1 };
+    if (this.bound === undefined || keyOrder(direction)(end, this.bound) < 0) this.bound = end;
   }
 
   leaveOut(seq: number): void {

@@ -10,6 +10,7 @@ export const readRowsTask: TaskName<typeof scan.readRowsTask> = { name: 'read-ro
 export const scanTask: TaskName<typeof scan.scanTask> = { name: 'scan-batches' };
 export const filterTask: TaskName<typeof scan.filterTask> = { name: 'filter-batches' };
 export const mergeSourcesTask: TaskName<typeof scan.mergeSourcesTask> = { name: 'merge-sources' };
+export const bundleTask: TaskName<typeof scan.bundleTask> = { name: 'run-bundle' };
 export const mergeSamplesTask: TaskName<typeof metrics.mergeSamplesTask> = { name: 'merge-samples' };
 export const evaluateTask: TaskName<typeof metrics.evaluateTask> = { name: 'evaluate' };
 export const joinSeriesTask: TaskName<typeof metrics.joinSeriesTask> = { name: 'join-series' };

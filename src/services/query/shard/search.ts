@@ -88,7 +88,7 @@ export class SearchPass {
   readonly #taskInput: SearchTaskInput;
   /** Aborts with the caller's signal and with the first failure. */
   readonly #stop: AbortController;
-  readonly #caller: Pick<ShardSearchOptions, 'onProgress' | 'onRemote'>;
+  readonly #caller: Pick<ShardSearchOptions, 'onProgress' | 'onRemote' | 'untilNanos'>;
   readonly #frontier: Frontier;
   readonly #page: TopHits | undefined;
   readonly #partials: Partials;
@@ -179,6 +179,12 @@ export class SearchPass {
     };
   }
 
+  /** No hit after this key is needed. */
+  get #bound(): HitKey | undefined {
+    this.#page?.endAt(this.#caller.untilNanos?.());
+    return this.#page?.bound;
+  }
+
   get #statsSoFar(): SearchStats {
     return { ...this.#stats, ...remoteWorkOf(this.#usage) };
   }
@@ -263,7 +269,7 @@ export class SearchPass {
   }
 
   #mayImprovePage(part: ShardPart): boolean {
-    return this.#comesBefore(part, this.#page?.bound);
+    return this.#comesBefore(part, this.#bound);
   }
 
   /** Whether the part sorts after a fatally failed part. Its hits then cannot fill the page before the failure matters. */
@@ -362,7 +368,7 @@ export class SearchPass {
       works,
       fetched,
       range: this.#range,
-      bound: this.#page?.bound,
+      bound: this.#bound,
       budgetMs: this.#taskInput.search.type === 'sources' ? sourcesTaskMs : taskMs,
     };
     return this.#options.workers.run(searchSegmentsTask, input, [], this.#stop.signal);
@@ -448,7 +454,7 @@ export class SearchPass {
     const packed = packBatches(batches);
     const { hits, restFromSeq, partial, elapsedMs } = await this.#options.workers.run(
       scanTask,
-      { ...this.#taskInput, batches: packed, range, bound: this.#page?.bound },
+      { ...this.#taskInput, batches: packed, range, bound: this.#bound },
       [packed.headers.buffer, packed.payloads.buffer],
       this.#stop.signal,
     );

@@ -159,6 +159,33 @@ describe('with any layout of batches and any state of the index', () => {
     await fc.assert(property, { numRuns: rounds(60, 3000) });
   });
 
+  test('a time that comes nearer during the search leaves out only hits beyond it', async () => {
+    const directions = fc.constantFrom('forward' as const, 'backward' as const);
+    const property = fc.asyncProperty(
+      cases,
+      directions,
+      seconds,
+      fc.nat(12),
+      async (given, direction, until, delay) => {
+        const { shard, range, matches } = setUp(given, given.time);
+        const all = matches.toSorted((a, b) => Number(a.timeNanos - b.timeNanos));
+        if (direction === 'backward') all.reverse();
+        let asked = 0;
+        const untilNanos = (): bigint | undefined => (asked++ < delay ? undefined : until);
+        const search = hitsOf({ query: given.query, time: given.time, direction, limit: 12 });
+        const { hits, restFromSeq } = await shard.searcher().search(shard, range, search, { ...options, untilNanos });
+        const before = (each: readonly HitKey[]): number[] =>
+          each
+            .filter(({ timeNanos }) => (direction === 'forward' ? timeNanos <= until : timeNanos >= until))
+            .map(({ seq }) => seq);
+        expect(before(hits)).toEqual(before(all).slice(0, 12));
+        const omitted = all.filter(({ seq }) => !hits.some((hit) => hit.seq === seq));
+        expect(omitted.filter(({ seq }) => seq < restFromSeq)).toEqual([]);
+      },
+    );
+    await fc.assert(property, { numRuns: rounds(40, 2000) });
+  });
+
   test('hits beyond a time are left out, and none of them lies below the seq that is told', async () => {
     const directions = fc.constantFrom('forward' as const, 'backward' as const);
     const property = fc.asyncProperty(cases, directions, seconds, small, async (given, direction, untilNanos, few) => {
