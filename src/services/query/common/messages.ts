@@ -1,11 +1,12 @@
 /** Divides hits among messages. */
-import { ProtobufWriter } from '../../../lib/base/protobuf.js';
+import { fieldBytes } from '../../../lib/base/byte-buffer.js';
+import { writeVarint } from '../../../lib/base/varint.js';
 
 /** The maximum bytes of hits or series in one message, well below the default limit of gRPC clients. */
 export const resultMessageBytes = 2 ** 20;
 
-/** The field number of the hits in every response that has them. */
-const hitsField = 2;
+/** The tag of the hits in every response that has them. */
+const hitsTag = 0x12;
 
 interface Encoded {
   readonly bytes: Uint8Array;
@@ -26,9 +27,16 @@ export function* inMessages<Item extends Encoded>(items: Iterable<Item>): Genera
   if (run.length > 0) yield run;
 }
 
-/** Encodes a response that has only hits. Concatenated protobuf messages decode as one message with the fields of all. */
-export function encodeHits(hits: readonly Encoded[]): Uint8Array {
-  const writer = new ProtobufWriter();
-  for (const { bytes } of hits) writer.bytes(hitsField, bytes);
-  return writer.finish();
+/** @param others the encoded fields that the response has besides its hits */
+export function encodeHits(hits: readonly Encoded[], others: Uint8Array = new Uint8Array(0)): Buffer {
+  const message = Buffer.allocUnsafe(hits.reduce((sum, { bytes }) => sum + fieldBytes(bytes.length), others.length));
+  let at = 0;
+  for (const { bytes } of hits) {
+    message[at] = hitsTag;
+    at = writeVarint(message, at + 1, bytes.length);
+    message.set(bytes, at);
+    at += bytes.length;
+  }
+  message.set(others, at);
+  return message;
 }

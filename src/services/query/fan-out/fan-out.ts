@@ -9,6 +9,7 @@ import type { Init } from '../../../lib/proto/codec.js';
 import { ResultType, type QueryRequest, type QueryResponse } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { encodeColdResponse } from '../../../server/api/wire/cold-responses.js';
 import { methods } from '../../../lib/proto/methods.js';
+import { encodeHits, inMessages } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import type { ShardSearcher } from '../common/shard-search.js';
 import { Admission } from './admission.js';
@@ -63,12 +64,11 @@ async function serveQuery(
         query.type === 'log' ? logPage(parts, run, request, query) : metricResult(parts, run, request, query),
       ),
   );
-  const { type, messages, nextPageToken = '', tailToken = '' } = result;
+  const { type, hits = [], messages, nextPageToken = '', tailToken = '' } = result;
   let head: Buffer | undefined;
-  for (const message of messages) {
-    head ??= encodeColdResponse(methods.Query, { type, stats: run.stats, done: false });
-    await write(Buffer.concat([head, message]));
-  }
+  const headOf = (): Buffer => (head ??= encodeColdResponse(methods.Query, { type, stats: run.stats, done: false }));
+  for (const some of inMessages(hits)) await write(encodeHits(some, headOf()));
+  for (const message of messages) await write(Buffer.concat([headOf(), message]));
   await write({ type, stats: run.stats, done: true, nextPageToken, tailToken, gaps: run.gaps });
 }
 

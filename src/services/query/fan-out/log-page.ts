@@ -1,11 +1,10 @@
 /** One page of a log query. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { ResultType, type QueryRequest } from '../../../lib/proto/generated/logboom/v1/query.js';
-import { encodeHits, inMessages } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import type { SeqRange } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
-import { HitMerge, keyInShard, type RankedHit } from './hit-merge.js';
+import { HitMerge, keyInShard } from './hit-merge.js';
 import { decodeQueryPageToken, encodeQueryPageToken, type PagePosition, type PageScope } from './page-token.js';
 import { matchingShards } from './plan.js';
 import type { QueryOutput, QueryRun, ShardJob } from './query-run.js';
@@ -71,7 +70,8 @@ export async function logPage(
   });
   return {
     type: ResultType.RESULT_TYPE_HITS,
-    messages: messagesOf(merge.hits),
+    hits: merge.hits,
+    messages: [],
     nextPageToken: next === undefined ? '' : encodeQueryPageToken(scope, { shards: rest, isPartial, last: next }),
     tailToken: encodeTailToken(shards.map(({ stream, epoch, nextSeq }) => ({ stream, epoch, seq: nextSeq }))),
   };
@@ -100,8 +100,4 @@ function laterStart(run: QueryRun, scope: PageScope, { pageToken, allowPartial }
   const message = 'the shards that the first page could not reach are missing from every page';
   run.miss(gapOf(shardOf(''), { reason: 'NODE_UNREACHABLE', message }));
   return position;
-}
-
-function* messagesOf(hits: readonly RankedHit[]): Generator<Uint8Array> {
-  for (const run of inMessages(hits)) yield encodeHits(run);
 }

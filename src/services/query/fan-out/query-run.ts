@@ -7,7 +7,7 @@ import type { PartitionId } from '../../../lib/base/ids.js';
 import { inParallel } from '../../../lib/async/in-parallel.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Gap, QueryStats, ResultType } from '../../../lib/proto/generated/logboom/v1/query.js';
-import type { SeqRange } from '../common/records.js';
+import type { EncodedHit, SeqRange } from '../common/records.js';
 import { noSearchStats, type ShardResult, type ShardSearch } from '../common/shard-search.js';
 import type { QueryPermit } from './admission.js';
 import { Tally } from './progress.js';
@@ -29,7 +29,8 @@ export interface ShardJob {
 /** The result of a Query call, ready to be sent. */
 export interface QueryOutput {
   readonly type: ResultType;
-  /** Encoded QueryResponses that have only hits or series. */
+  readonly hits?: readonly EncodedHit[];
+  /** Encoded QueryResponses that have only series. */
   readonly messages: Iterable<Uint8Array>;
   readonly nextPageToken?: string;
   readonly tailToken?: string;

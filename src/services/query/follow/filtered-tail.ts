@@ -239,7 +239,7 @@ class FilteredTail {
 
   async #send(hits: readonly EncodedHit[], ...gaps: Gap[]): Promise<void> {
     const tailToken = encodeTailToken([...this.#positions.values()]);
-    const message = Buffer.concat([encodeHits(hits), methods.TailQuery.response.encode({ tailToken, gaps })]);
+    const message = encodeHits(hits, methods.TailQuery.response.encode({ tailToken, gaps }));
     await orAborted(this.#sink.write(message), this.#ended.signal);
     this.#sentMs = this.#parts.environment.clock.monotonicMs();
   }

@@ -132,7 +132,7 @@ class GroupSearch {
       const inOrder = [...seqs.backward.toReversed(), ...seqs.forward];
       const hits = inOrder.map((each) => ({ bytes: this.#hits.get(each) as Uint8Array }));
       if (hits.length === 0) yield rest;
-      for (const run of inMessages(hits)) yield Buffer.concat([encodeHits(run), rest]);
+      for (const run of inMessages(hits)) yield encodeHits(run, rest);
     }
   }
 

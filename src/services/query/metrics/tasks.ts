@@ -42,9 +42,14 @@ interface TimedSeries {
   readonly values: number[];
 }
 
+/** Parsing takes longer than evaluating a small result. */
+let last: { readonly text: string; readonly query: MetricQuery } | undefined;
+
 function parseMetricQuery(text: string): MetricQuery {
+  if (last?.text === text) return last.query;
   const query = parseQuery(text);
   assert(query.type !== 'log', () => 'a log query has no samples');
+  last = { text, query };
   return query;
 }
 

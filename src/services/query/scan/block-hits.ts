@@ -71,7 +71,7 @@ export function addHits(
     bytes += hit.bytes.length;
   }
   page.add(hits);
-  page.settle();
+  page.tighten();
 }
 
 function runOf(runs: readonly Run[], row: number): Run {

@@ -26,6 +26,7 @@ export class TopHits {
   readonly #search: HitsSearch;
   readonly #hits: EncodedHit[] = [];
   #unsorted = 0;
+  #addedBytes = 0;
   /** The size of the hits that were dropped from the page. The remaining hits may be views that keep those in memory. */
   #droppedBytes = 0;
 
@@ -52,8 +53,14 @@ export class TopHits {
     for (const hit of hits) {
       this.#hits.push(hit);
       this.#unsorted += Math.max(1 / limit, hit.bytes.length / bytesMax);
+      this.#addedBytes += hit.bytes.length;
     }
-    if (this.#unsorted >= unsortedShare) this.settle();
+    if (this.#unsorted >= unsortedShare) this.tighten();
+  }
+
+  /** Brings `bound` and `isFull` up to date. A page that cannot be full yet needs no sorting for that. */
+  tighten(): void {
+    if (this.#hits.length >= this.#search.limit || this.#addedBytes >= this.#search.bytesMax) this.settle();
   }
 
   /** Sorts and truncates the page, and returns its hits. */

@@ -133,7 +133,7 @@ class StripedFilters {
     const shape = (this.#blocks[block] as Block)[this.#kind];
     if (shape.stripeBytes === 0) return true;
     const index = stripeOf(key, this.#parts.length);
-    const stripe = (this.#stripes[index] ??= this.#file.bytesOf(this.#partAt(index)));
+    const stripe = (this.#stripes[index] ??= this.#file.indexBytes(this.#partAt(index)));
     return mayHold(shape, stripe, this.#starts[block] as number, key);
   }
 

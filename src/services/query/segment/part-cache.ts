@@ -1,5 +1,5 @@
 /**
- * Caches small parts of local files that a worker has decoded, such as summaries and lists of fields.
+ * Caches small parts of local files that a worker has decoded, such as summaries, lists of fields and stripes of filters.
  *
  * The key is the `Part` object itself, which only the directory of its file has. A search reaches that directory by the
  * checksum in the file as it is now, so nothing of a file that an erasure has replaced is found again.

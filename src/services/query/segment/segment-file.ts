@@ -1,5 +1,6 @@
 /** Opens segment files on the disk, in a worker. */
 import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
 import type { SearchSegment } from '../common/segments.js';
@@ -77,6 +78,16 @@ export class SegmentFile extends PartFile {
     if (!fetched.has(part)) fetched.set(part, decode(this.read(part)));
     return fetched.get(part) as Value;
   }
+
+  /** Returns the bytes of a part of the index, like `decoded`. */
+  indexBytes(part: Part): Buffer {
+    return this.decoded(part, 1, withOwnMemory);
+  }
+}
+
+/** A small Buffer lies in a pool, all of which the cache would keep. */
+function withOwnMemory({ bytes }: PartReader): Buffer {
+  return bytes.length === bytes.buffer.byteLength ? bytes : asBuffer(new Uint8Array(bytes));
 }
 
 const damageCodes: readonly unknown[] = ['ENOENT', 'EIO', 'EISDIR', 'ENOTDIR'];

@@ -2,18 +2,18 @@
 import { mayHold } from '../filter/bloom.js';
 import { wordBorder, type NeedleWord } from '../filter/words.js';
 import type { WordListParts } from './directory.js';
-import type { PartFile } from './part-file.js';
 import { PartReader } from './part.js';
+import type { SegmentFile } from './segment-file.js';
 
 export class WordList {
-  readonly #file: PartFile;
+  readonly #file: SegmentFile;
   readonly #parts: WordListParts;
   readonly #blockCount: number;
   readonly #found = new Map<NeedleWord, Uint8Array>();
   #text: Buffer | undefined;
   #blocks: Buffer | undefined;
 
-  constructor(file: PartFile, parts: WordListParts, blockCount: number) {
+  constructor(file: SegmentFile, parts: WordListParts, blockCount: number) {
     this.#file = file;
     this.#parts = parts;
     this.#blockCount = blockCount;
@@ -36,10 +36,10 @@ export class WordList {
     const found = new Uint8Array(this.#blockCount);
     if (!this.#mayHave(word)) return found;
     this.#file.require([this.#parts.text, this.#parts.blocks]);
-    const text = (this.#text ??= this.#file.bytesOf(this.#parts.text));
+    const text = (this.#text ??= this.#file.indexBytes(this.#parts.text));
     let place = text.indexOf(word.bytes);
     if (place < 0) return found;
-    const input = new PartReader((this.#blocks ??= this.#file.bytesOf(this.#parts.blocks)));
+    const input = new PartReader((this.#blocks ??= this.#file.indexBytes(this.#parts.blocks)));
     // `at` is where the word begins whose blocks come next in the input.
     for (let at = 1; place >= 0; place = text.indexOf(word.bytes, at - 1)) {
       for (; at <= place; at += 1) if (text[at] === wordBorder) input.skip(input.number());

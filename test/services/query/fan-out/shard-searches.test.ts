@@ -1,3 +1,4 @@
+import { setMaxListeners } from 'node:events';
 import { setImmediate } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { Workers } from '../../../../src/lib/platform/worker-pool.js';
@@ -12,6 +13,7 @@ import { times } from '../naive/random-records.js';
 import { batchOf } from '../records/batches.js';
 
 const { signal } = new AbortController();
+setMaxListeners(0, signal);
 
 function setUp(): { readonly searches: ShardSearches; readonly messages: string[] } {
   const messages: string[] = [];

@@ -1,4 +1,4 @@
-/** Calls QueryService for a route. Hits, series and sources stay bytes on this thread: the query pool renders them. */
+/** Calls QueryService for a route. Hits and long lists stay bytes on this thread: the query pool renders them. */
 import { ProtobufReader } from '../../../../lib/base/protobuf.js';
 import { FairShare } from '../../../../lib/async/fair-queue.js';
 import { Semaphore } from '../../../../lib/async/semaphore.js';
@@ -49,6 +49,8 @@ const shapes = {
  * much anyway.
  */
 const smallBytes = 64 * 1024;
+/** Messages of this size are decoded and rendered in a fraction of a millisecond. */
+const decodedBytesMax = 8 * 1024;
 
 export class Searches {
   readonly parts: ListenerParts;
@@ -102,10 +104,25 @@ export class Searches {
     job: Parameters<Of['run']>[0],
   ): Promise<Awaited<ReturnType<Of['run']>>> {
     const given = job as Partial<Messages>;
-    // The messages are copied, because a view would send its whole buffer to the thread.
-    const messages = given.messages?.map((message) => new Uint8Array(message));
-    const moved = messages?.map(({ buffer }) => buffer);
-    return this.parts.queryWorkers.run({ name }, { ...given, messages }, moved, signal, new FairShare());
+    // A view is copied, because it would send its whole buffer to a thread.
+    const messages = given.messages?.map((each) =>
+      each.length < each.buffer.byteLength ? new Uint8Array(each) : each,
+    );
+    return this.parts.queryWorkers.run({ name }, { ...given, messages }, [], signal, new FairShare());
+  }
+
+  /**
+   * Runs the task on this thread if its messages are so short that passing them to a worker and back would cost more.
+   * Hits are never rendered here.
+   */
+  async render<Job extends Messages>(
+    exchange: Exchange,
+    task: Task<Job, Uint8Array>,
+    job: Job,
+    shortBytes = decodedBytesMax,
+  ): Promise<Uint8Array> {
+    const isShort = job.messages.reduce((sum, { length }) => sum + length, 0) <= shortBytes;
+    return isShort ? task.run(job) : this.run<Task<Job, Uint8Array>>(exchange, task.name, job);
   }
 
   /**

@@ -10,14 +10,14 @@ import { write } from '../../http/server/sending.js';
 import type { lokiFieldsTask } from './fields-task.js';
 import type { lokiPatternsTask } from './patterns-task.js';
 import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
-import { renderSources, type SourcesJob } from './source-lists.js';
-import type { lokiSourcesTask } from './sources-tasks.js';
+import type { SourcesJob } from './source-lists.js';
+import { lokiSourcesTask } from './sources-tasks.js';
 import { lokiWarningsOf } from './warnings.js';
 
 type Sources = EncodedResult<ListSourcesResponse>;
 
 const selectorsMax = 16;
-/** Rendering a list of this size costs this thread no more than passing it to a worker and back. */
+/** A list is rendered from its bytes, so a longer one than of other messages is still short. */
 const shortListBytes = 64 * 1024;
 
 export async function labels(searches: Searches, request: LokiRequest): Promise<void> {
@@ -126,11 +126,7 @@ async function sendList(
   fields: object = { warnings: warningsOfSources(found) },
 ): Promise<void> {
   const job = { messages: found.flatMap(({ messages }) => messages), list, fields };
-  const isShort = job.messages.reduce((sum, { length }) => sum + length, 0) <= shortListBytes;
-  const json = isShort
-    ? renderSources(job)
-    : await searches.run<typeof lokiSourcesTask>(request.exchange, 'loki-sources', job);
-  await sendJson(searches, request, json);
+  await sendJson(searches, request, await searches.render(request.exchange, lokiSourcesTask, job, shortListBytes));
 }
 
 export function sendJson(searches: Searches, { exchange }: LokiRequest, json: Uint8Array): Promise<void> {

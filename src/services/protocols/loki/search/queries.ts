@@ -9,7 +9,7 @@ import { badParameter } from '../../http/server/query.js';
 import { write } from '../../http/server/sending.js';
 import { topicWarning } from './hidden-topic.js';
 import { hourMs, rangeFields, type LokiRequest, type Range } from './request.js';
-import type { lokiResultTask, ResultJob } from './result-task.js';
+import { lokiResultTask, type ResultJob } from './result-task.js';
 import { lokiWarningsOf } from './warnings.js';
 
 const metricTypes: Readonly<Record<number, ResultJob['type']>> = {
@@ -69,8 +69,12 @@ async function respond(
   const flags = isCategorized ? '"encodingFlags":["categorize-labels"],' : '';
   const head = JSON.stringify({ status: 'success', warnings }).slice(0, -1);
   await searches.send(exchange, messages, async () => {
-    const rendered = (message: Uint8Array): Promise<Uint8Array> =>
-      searches.run<typeof lokiResultTask>(exchange, 'loki-result', { messages: [message], type, isCategorized });
+    const rendered = (message: Uint8Array): Promise<Uint8Array> => {
+      const job: ResultJob = { messages: [message], type, isCategorized };
+      return type === 'streams'
+        ? searches.run<typeof lokiResultTask>(exchange, 'loki-result', job)
+        : searches.render(exchange, lokiResultTask, job);
+    };
     // A response usually has one message. It is rendered first, so that the whole response is sent together.
     const [first, ...others] = messages;
     const items = first === undefined ? new Uint8Array(0) : await rendered(first);

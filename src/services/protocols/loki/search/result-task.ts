@@ -1,4 +1,4 @@
-/** Runs in the query pool, and renders messages of Query and TailQuery as the items of Loki's `result`. */
+/** Renders messages of Query and TailQuery as the items of Loki's `result`. */
 import { QueryResponse, type Hit, type Series } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import { itemsJson, objectIfAny, objectOf, renderingTask } from '../../http/search/rendering.js';
 import type { Messages } from '../../http/search/searches.js';

@@ -44,6 +44,19 @@ export class Field {
   }
 }
 
+/** A key as the lines have it. */
+interface Key {
+  readonly bytes: Uint8Array;
+  readonly plainName: string;
+  /** The key that has followed this one last. Lines mostly repeat their keys, and comparing is quicker than a look-up. */
+  next: Key | undefined;
+  /** `name` and `field` hold for hits that have these stored names. */
+  taken: ReadonlySet<string> | undefined;
+  /** The name is undefined if none is left for the key, or if its field is not collected. */
+  name: string | undefined;
+  field: Field | undefined;
+}
+
 /** Where keys are ids, a sample has millions of fields, which would fill the heap. */
 const fieldsMax = 20_000;
 const valuesMax = 500_000;
@@ -55,8 +68,6 @@ const parsers = { json: jsonParser({ text: '' }), logfmt: logfmtPairsParser(fals
 const hitFields = { line: 5, labels: 6, attributes: 7, parsed: 8 };
 const hitsField = 2;
 
-const isHidden = (name: string): boolean => name.startsWith('__error');
-
 export class SampledFields {
   readonly fields = new Map<string, Field>();
   isCut = false;
@@ -64,10 +75,15 @@ export class SampledFields {
   #values = 0;
   #hits = 0;
   #keys = new Dictionary();
-  #namesOfKeys: string[] = [];
+  #byKey: Key[] = [];
+  #firstKeys: Record<ParserName, Key | undefined> = { json: undefined, logfmt: undefined };
   /** The encoded labels and attributes of hits, and the names in each. */
   #stored = new Dictionary();
   #storedNames: ReadonlySet<string>[] = [];
+  /** Equal sets of stored names are one object. */
+  readonly #nameSets = new Map<string, ReadonlySet<string>>();
+  /** The current response, through which dictionaries compare whole words. */
+  #view: DataView = new DataView(new ArrayBuffer(0));
   readonly #line: MutableLine = { bytes: Buffer.alloc(0), start: 0, end: 0 };
   readonly #piece: MutableLine = { ...this.#line };
 
@@ -79,6 +95,8 @@ export class SampledFields {
   /** Adds the hits of a QueryResponse, until there are too many fields or values. */
   add(response: Uint8Array): void {
     const bytes = asBuffer(response);
+    this.#line.bytes = bytes;
+    this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
     for (const reader = new ProtobufReader(bytes); !this.isCut && reader.next();) {
       if (reader.field !== hitsField) reader.skip();
       else if (this.fields.size > fieldsMax || this.#values > valuesMax) this.isCut = true;
@@ -92,7 +110,6 @@ export class SampledFields {
     let storedEnd = 0;
     while (reader.next()) {
       if (reader.field === hitFields.line) {
-        line.bytes = bytes;
         line.start = reader.range();
         line.end = reader.position;
       } else reader.skip();
@@ -110,16 +127,22 @@ export class SampledFields {
 
   /** Adds the attributes, and returns the names that a parser cannot use. */
   #addStored(bytes: Buffer, start: number, end: number): ReadonlySet<string> {
-    if (this.#stored.content.length > cachedBytesMax) [this.#stored, this.#storedNames] = [new Dictionary(), []];
-    const known = this.#storedNames[this.#stored.add(bytes, start, end)];
+    if (this.#stored.content.length > cachedBytesMax) {
+      [this.#stored, this.#storedNames] = [new Dictionary(), []];
+      this.#nameSets.clear();
+    }
+    const known = this.#storedNames[this.#stored.add(bytes, start, end, this.#view)];
     if (known !== undefined) return known;
-    const names = new Set<string>();
+    const names: string[] = [];
     visitPairs(bytes, start, end, (field, name, valueStart, valueEnd) => {
-      names.add(name);
+      names.push(name);
       if (field === hitFields.attributes) this.#addValue(name, bytes, valueStart, valueEnd);
     });
-    this.#storedNames.push(names);
-    return names;
+    const key = names.join();
+    const set = this.#nameSets.get(key) ?? new Set(names);
+    this.#nameSets.set(key, set);
+    this.#storedNames.push(set);
+    return set;
   }
 
   #addQueried(bytes: Buffer, start: number, end: number): Field[] {
@@ -135,19 +158,29 @@ export class SampledFields {
   #parse(parserName: ParserName, taken: ReadonlySet<string>): void {
     const parser = parsers[parserName];
     const piece = this.#piece;
+    const isJson = parserName === 'json';
+    const hit = this.#hits;
     let lacksPath = false;
+    let previous: Key | undefined;
     parser.read(this.#line);
     for (let index = 0, count = parser.count(); index < count; index += 1) {
       parser.showKey(index, piece);
-      const name = this.#nameOf(piece, taken);
-      if (name === undefined || this.fields.get(name)?.lastHits[parserName] === this.#hits) continue;
+      const key = this.#keyOf(piece, previous === undefined ? this.#firstKeys[parserName] : previous.next, taken);
+      if (previous === undefined) this.#firstKeys[parserName] = key;
+      else previous.next = key;
+      previous = key;
+      if (key.name === undefined) continue;
       parser.showValue(index, piece);
-      const field = this.#addValue(name, piece.bytes, piece.start, piece.end);
-      if (field === undefined) continue;
-      field.lastHits[parserName] = this.#hits;
+      if (piece.start >= piece.end) continue;
+      const field = (key.field ??= this.#fieldOf(key.name));
+      const { lastHits } = field;
+      if ((isJson ? lastHits.json : lastHits.logfmt) === hit) continue;
+      if (isJson) lastHits.json = hit;
+      else lastHits.logfmt = hit;
+      this.#addTo(field, piece.bytes, piece.start, piece.end);
       lacksPath ||= field.jsonPath === undefined;
     }
-    if (lacksPath && parserName === 'json' && this.#only === undefined) this.#addPaths();
+    if (lacksPath && isJson && this.#only === undefined) this.#addPaths();
   }
 
   #findPairs(fields: readonly Field[], taken: ReadonlySet<string>): void {
@@ -156,30 +189,58 @@ export class SampledFields {
     logfmt.read(this.#line);
     for (let index = 0, count = logfmt.count(); index < count; index += 1) {
       logfmt.showKey(index, this.#piece);
-      const field = this.fields.get(this.#nameOf(this.#piece, taken) ?? '');
+      const field = this.fields.get(this.#keyOf(this.#piece, undefined, taken).name ?? '');
       if (field !== undefined && wanted.has(field) && logfmt.value(index) !== '') field.lastHits.logfmt = this.#hits;
     }
   }
 
-  /** Returns undefined if the hit has no name left for the key. */
-  #nameOf({ bytes, start, end }: MutableLine, taken: ReadonlySet<string>): string | undefined {
-    if (this.#keys.content.length > cachedBytesMax) [this.#keys, this.#namesOfKeys] = [new Dictionary(), []];
-    const name = (this.#namesOfKeys[this.#keys.add(bytes, start, end)] ??= nameOfKey(bytes, start, end));
-    if (!taken.has(name) && name !== detectedLevelLabel) return name;
-    return taken.has(name + extractedSuffix) ? undefined : name + extractedSuffix;
+  #keyOf(piece: MutableLine, guess: Key | undefined, taken: ReadonlySet<string>): Key {
+    const key = guess !== undefined && isSame(guess.bytes, piece) ? guess : this.#findKey(piece);
+    if (key.taken === taken) return key;
+    const { plainName } = key;
+    const name = taken.has(plainName) || plainName === detectedLevelLabel ? plainName + extractedSuffix : plainName;
+    key.taken = taken;
+    key.name = !taken.has(name) && this.#collects(name) ? name : undefined;
+    key.field = undefined;
+    return key;
+  }
+
+  #findKey({ bytes, start, end }: MutableLine): Key {
+    if (this.#keys.content.length > cachedBytesMax || this.#keys.size > fieldsMax) {
+      [this.#keys, this.#byKey] = [new Dictionary(), []];
+      this.#firstKeys = { json: undefined, logfmt: undefined };
+    }
+    return (this.#byKey[this.#keys.add(bytes, start, end)] ??= {
+      bytes: Buffer.from(bytes.subarray(start, end)),
+      plainName: nameOfKey(bytes, start, end),
+      next: undefined,
+      taken: undefined,
+      name: undefined,
+      field: undefined,
+    });
+  }
+
+  #collects(name: string): boolean {
+    return name === (this.#only ?? name) && !name.startsWith('__error');
+  }
+
+  #fieldOf(name: string): Field {
+    let field = this.fields.get(name);
+    if (field === undefined) this.fields.set(name, (field = new Field()));
+    return field;
   }
 
   /** Returns undefined if the value is not collected. */
   #addValue(name: string, bytes: Buffer, start: number, end: number): Field | undefined {
-    if (start >= end || name !== (this.#only ?? name)) return undefined;
-    let field = this.fields.get(name);
-    if (field === undefined) {
-      if (isHidden(name)) return undefined;
-      this.fields.set(name, (field = new Field()));
-    }
-    const { size } = field.values;
-    if (field.values.add(bytes, start, end) === size) this.#values += 1;
+    if (start >= end || !this.#collects(name)) return undefined;
+    const field = this.#fieldOf(name);
+    this.#addTo(field, bytes, start, end);
     return field;
+  }
+
+  #addTo({ values }: Field, bytes: Buffer, start: number, end: number): void {
+    const { size } = values;
+    if (values.add(bytes, start, end, bytes === this.#line.bytes ? this.#view : undefined) === size) this.#values += 1;
   }
 
   #addPaths(): void {
@@ -207,6 +268,12 @@ export class SampledFields {
       if (!(error instanceof JsonError)) throw error;
     }
   }
+}
+
+function isSame(key: Uint8Array, { bytes, start, end }: MutableLine): boolean {
+  if (key.length !== end - start) return false;
+  for (let at = 0; at < key.length; at += 1) if (key[at] !== bytes[start + at]) return false;
+  return true;
 }
 
 function beginsAsObject({ bytes, start, end }: MutableLine): boolean {

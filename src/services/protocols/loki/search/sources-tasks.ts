@@ -1,7 +1,4 @@
-/**
- * Runs in the query pool, and renders the sources of ListSources, or the series of a query, as Loki's lists and
- * volumes.
- */
+/** Renders the sources of ListSources, or the series of a query, as Loki's lists and volumes. */
 import { ListSourcesResponse, QueryResponse, type Series } from '../../../../lib/proto/generated/logboom/v1/query.js';
 import { objectOf, renderingTask } from '../../http/search/rendering.js';
 import type { Messages } from '../../http/search/searches.js';

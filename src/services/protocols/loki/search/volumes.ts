@@ -11,7 +11,7 @@ import { nanosOfMs } from '../../http/search/time-range.js';
 import { badParameter } from '../../http/server/query.js';
 import { sendJson, sourcesOf, warningsOfSources } from './metadata.js';
 import { rangeFields, type LokiRequest } from './request.js';
-import type { lokiVolumeTask, VolumeJob } from './sources-tasks.js';
+import { lokiVolumeTask, type VolumeJob } from './sources-tasks.js';
 import { lokiWarningsOf } from './warnings.js';
 
 interface Sums extends Pick<VolumeJob, 'messages' | 'sumNames'> {
@@ -98,5 +98,5 @@ async function aggregationOf(
 }
 
 async function sendVolume(searches: Searches, request: LokiRequest, job: VolumeJob): Promise<void> {
-  await sendJson(searches, request, await searches.run<typeof lokiVolumeTask>(request.exchange, 'loki-volume', job));
+  await sendJson(searches, request, await searches.render(request.exchange, lokiVolumeTask, job));
 }
