@@ -103,3 +103,15 @@ test('retention goes on from a seq at which only the lost file had a batch', asy
   expectResult(partition.run(command!), 'first-seq-set');
   expect(partition.machine.segments.lostOf(streamId)).toEqual([]);
 });
+
+test('batches that are given up unsealed count as an erasure, so that copies of them are dropped', async () => {
+  const { partition, streamId } = await partitionWithLoss();
+  const { segment } = await partition.build('s', 1);
+  const lost = { ...segment, sha256: '0'.repeat(64), fileBytes: 0, search: undefined, isLost: true } as const;
+  expectResult(partition.run({ type: 'seal-segment', segment: lost }), 'segment-sealed');
+  const lsn = partition.store.appliedLsn;
+  const lastErasure = (): number | undefined => partition.machine.streamById(streamId)?.erasures.lastLsn;
+  expect(lastErasure()).toBe(lsn);
+  await partition.install();
+  expect(lastErasure()).toBe(lsn);
+});
