@@ -21,7 +21,7 @@ const emptyBesideOthers = 'this cluster has no streams, and its repository has s
 
 export interface NodeRepository {
   readonly connection: RepositoryAccess;
-  /** Returns the problem for the node's report. The simulator omits this method. */
+  /** Returns the problem for the node's report. */
   problem?(): NodeFacts['repositoryProblem'];
   /** Returns the problem to report if `problem` has none and the node has no streams. */
   problemIfEmpty?(): NodeFacts['repositoryProblem'];
@@ -81,9 +81,7 @@ export function connectRepository(
     connection,
     problem: () => {
       if (connection.isConnecting && clock.monotonicMs() - startedMs < connectGraceMs) return undefined;
-      if (connection.mismatch !== '') return { code: 'MISMATCH', message: connection.mismatch, details: {} };
-      if (connection.divergence !== '') return { code: 'OTHER_HISTORY', message: connection.divergence, details: {} };
-      if (connection.problem !== '') return { code: 'UNUSABLE', message: connection.problem, details: {} };
+      if (connection.problem !== '') return connectionProblem(connection);
       if (writes.problem !== '') return { code: 'UNUSABLE', message: writes.problem, details: {} };
       if (pin?.().isPrivate === true) return { code: 'PRIVATE', message: notShared, details: {} };
       if (left.length > 0)
@@ -97,6 +95,17 @@ export function connectRepository(
       await store?.close();
     },
   };
+}
+
+/** Returns why the node cannot use its repository now, or undefined if it can. */
+export function connectionProblem({
+  mismatch,
+  divergence,
+  problem,
+}: RepositoryConnection): NodeFacts['repositoryProblem'] {
+  if (mismatch !== '') return { code: 'MISMATCH', message: mismatch, details: {} };
+  if (divergence !== '') return { code: 'OTHER_HISTORY', message: divergence, details: {} };
+  return problem === '' ? undefined : { code: 'UNUSABLE', message: problem, details: {} };
 }
 
 async function stillThere(

@@ -36,7 +36,8 @@ import { writeFormationRecord } from '../cluster/common/formation-record.js';
 import { confStateOf } from '../cluster/common/own-replicas.js';
 import { replicationFactorOf, type Configuration } from '../config/index.js';
 import { lockForRestore, restoredFile, writeIdentity } from '../cluster/common/data-directory.js';
-import { partitionManagerOptions } from '../cluster/common/partition-options.js';
+import type { DataDirectoryOptions } from '../cluster/common/data-directory.js';
+import { partitionManagerOptions, type ManagerOptions } from '../cluster/common/partition-options.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../lib/platform/checksummed-json.js';
 import type { LostRecords } from './lost-segments.js';
 import { makePlan, configuredNodes, type PlanOptions } from './make-plan.js';
@@ -52,6 +53,9 @@ export interface RestoreOptions extends PlanOptions {
   /** The progress covers all partitions of this node. */
   readonly onProgress?: (progress: SnapshotProgress) => void;
   readonly onRestored?: (partition: RestoredPartition) => Promise<void>;
+  /** The simulator names the process, and puts in its own databases and sizes. */
+  readonly holder?: DataDirectoryOptions['holder'];
+  readonly adjust?: (options: ManagerOptions) => ManagerOptions;
 }
 
 export interface RestoredPartition extends PlannedPartition {
@@ -110,7 +114,7 @@ export async function restoreNode(
   options: RestoreOptions,
 ): Promise<RestorePlan> {
   const directory = path.resolve(configuration.dataDir);
-  const holder = { pid: process.pid, hostname: hostname() };
+  const { holder = { pid: process.pid, hostname: hostname() } } = options;
   const lock = await lockForRestore(environment, { path: directory, holder });
   try {
     const begun = await readHeld(environment, directory);
@@ -249,7 +253,8 @@ class NodeRestore {
     const storeProvider = new LevelDbProvider(parts.environment);
     const transport = { send: () => {}, ask: () => Promise.reject(new Error('a restore asks no other node')) };
     const nobody = { replicas: [], transport, nodesKnown: () => 1, clusterId: this.#held.plan.clusterId };
-    this.#sizing = partitionManagerOptions(parts.configuration, parts.held.nodeId, storeProvider, () => {}, nobody);
+    const sizing = partitionManagerOptions(parts.configuration, parts.held.nodeId, storeProvider, () => {}, nobody);
+    this.#sizing = parts.options.adjust?.(sizing) ?? sizing;
   }
 
   async run(): Promise<void> {

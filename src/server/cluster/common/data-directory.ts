@@ -78,7 +78,7 @@ export async function lockForRestore(
 ): Promise<DiskLock> {
   const { disk } = environment;
   await makeRoot(disk, path);
-  await checkUnused(disk, path, [restoredFile, `${restoredFile}.new`]);
+  if (!(await disk.exists(`${path}/${restoredFile}`))) await checkUnused(disk, path, [`${restoredFile}.new`]);
   const lock = await takeLock(disk, path);
   try {
     const names = await disk.list(path);

@@ -162,6 +162,15 @@ describe('refused, saying what and how to go on', () => {
   });
 });
 
+test('an interrupted restore is resumed without its lock file', async () => {
+  const directory = await temporaryDirectory();
+  await writeFile(path.join(directory, 'restored.json'), '{}');
+  await mkdir(path.join(directory, 'partitions'));
+  const lock = await lockForRestore(nodeEnvironmentParts, { path: directory, holder });
+  await lock.release();
+  expect(await readdir(directory)).toEqual(expect.arrayContaining(['lock', 'partitions', 'restored.json']));
+});
+
 describe('two at once', () => {
   test('in one process', async () => {
     const directory = await temporaryDirectory();
