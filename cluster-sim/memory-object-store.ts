@@ -19,12 +19,14 @@ export interface StoredObject {
 export class MemoryObjectStore implements ObjectStore {
   readonly description: string;
   /** By name; for tests and faults to look into and to change. */
-  readonly objects = new Map<string, StoredObject>();
+  readonly objects: Map<string, StoredObject>;
   /** Bytes that all objects may take together. */
   capacityBytes = Number.POSITIVE_INFINITY;
   readonly #nowUnixMs: () => number;
 
-  constructor(nowUnixMs: () => number = () => 0, description = 'memory://') {
+  /** @param objects those of another store, to which this one is a second way */
+  constructor(nowUnixMs: () => number = () => 0, description = 'memory://', objects = new Map<string, StoredObject>()) {
+    this.objects = objects;
     this.#nowUnixMs = nowUnixMs;
     this.description = description;
   }

@@ -15,6 +15,7 @@ import type { SimulatedStoreFaults } from './simulated-ordered-store.js';
  * `groups` is `swarm` with a consumer group in place of most other clients, `exports` with an export, and `alerts` with alerting rules.
  * `sealing` is `swarm` with tiny segments and the faults that are aimed at them, and `tiering` is `sealing` with streams whose files leave the disks.
  * `erasure` is either of these with an operator who erases records, in place of most other clients.
+ * `operator` is a short run of `tiering`, after which an operator makes mistakes with disks and the repository, and restores the cluster.
  */
 export const profiles = [
   'swarm',
@@ -32,10 +33,12 @@ export const profiles = [
   'sealing',
   'tiering',
   'erasure',
+  'operator',
 ] as const;
 export type Profile = (typeof profiles)[number];
 
-export const isAboutSegments = (profile: Profile): boolean => ['sealing', 'tiering', 'erasure'].includes(profile);
+export const isAboutSegments = (profile: Profile): boolean =>
+  ['sealing', 'tiering', 'erasure', 'operator'].includes(profile);
 
 /** Odds a million operations. */
 export interface DiskWeather {
@@ -382,6 +385,32 @@ export interface ErasurePlan {
   readonly localBytes: number;
 }
 
+export type Harm = 'damaged' | 'cut short' | 'gone missing';
+
+/** What an operator does wrong, or runs into. cluster-sim/operator/mistakes.ts describes each. */
+export type Mistake =
+  | { readonly kind: 'old-disks'; readonly isHot: boolean; readonly erases: boolean }
+  | { readonly kind: 'old-disk' }
+  | { readonly kind: 'clone'; readonly erases: boolean }
+  | { readonly kind: 'cloned-node' }
+  | {
+      readonly kind: 'unmounted';
+      readonly finds: 'nothing' | 'another repository' | 'a copy';
+      readonly isOnAll: boolean;
+      readonly isAtStart: boolean;
+    }
+  | { readonly kind: 'new-repository'; readonly isCopy: boolean }
+  | { readonly kind: 'harmed-segments'; readonly copies: 'files' | 'objects' | 'all but one' | 'all' }
+  | { readonly kind: 'erasure'; readonly hasMatches: boolean }
+  | { readonly kind: 'restore'; readonly nodes: number; readonly harms: 'nothing' | 'segments' | 'the snapshot' };
+
+export interface OperatorPlan {
+  /** They are made one after another. The last is a restore. */
+  readonly mistakes: readonly Mistake[];
+  /** The share of the usual crashes, cuts and outages that go with them. */
+  readonly faultShare: number;
+}
+
 export interface Plan {
   readonly seed: number;
   readonly profile: Profile;
@@ -413,6 +442,7 @@ export interface Plan {
   readonly export?: ExportPlan;
   readonly alerts?: AlertPlan;
   readonly erasure?: ErasurePlan;
+  readonly operator?: OperatorPlan;
   /** Undefined: sealing is switched off. */
   readonly sealing?: SealingPlan;
   /** Undefined: no stream has local limits. */

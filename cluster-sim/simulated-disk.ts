@@ -245,9 +245,15 @@ export class SimulatedDisk {
   /** A synced copy of everything, without the original's faults. */
   copy(clock: Clock, random: Random): SimulatedDisk {
     const copy = new SimulatedDisk(clock, random, this.options);
-    for (const directory of this.#namespace.directories()) copy.#namespace.putDirectory(directory);
-    for (const [path, inode] of this.#namespace.files()) copy.putFile(path, inode.contents());
+    copy.fillFrom(this);
     return copy;
+  }
+
+  /** Replaces everything by a synced copy of another disk; to be preceded by a crash. */
+  fillFrom(other: SimulatedDisk): void {
+    this.wipe();
+    for (const directory of other.#namespace.directories()) this.#namespace.putDirectory(directory);
+    for (const [path, inode] of other.#namespace.files()) this.putFile(path, inode.contents());
   }
 
   #file(path: string): Inode {

@@ -156,6 +156,15 @@ class Contents {
     return batches;
   }
 
+  /** Returns what a crash is sure to leave. */
+  durableCopy(): Contents {
+    const copy = new Contents(this.deleted !== undefined);
+    for (const name of this.namesIn('', endOfNames)) copy.#set(name, this.get(name));
+    copy.recent.push(...this.recent);
+    copy.forgetRecent();
+    return copy;
+  }
+
   /** Durable at once. */
   applyDurably(operations: NamedOperations): void {
     this.#apply(operations);
@@ -290,6 +299,12 @@ export class SimulatedStoreProvider implements OrderedStoreProvider {
   /** The process dies, or the power fails: every open database stops in the middle of what it does; nothing of it settles any more. */
   crash(): void {
     for (const store of [...this.#open.values()]) store.crash();
+  }
+
+  /** Replaces all databases by what a crash would leave of another node's; to be preceded by a crash. */
+  fillFrom(other: SimulatedStoreProvider): void {
+    this.#contents.clear();
+    for (const [name, contents] of other.#contents) this.#contents.set(name, contents.durableCopy());
   }
 
   /** Moves a database, as a restorer does that built it beside its place. */

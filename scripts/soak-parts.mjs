@@ -46,6 +46,7 @@ export const parts = {
       range('sealing', 100, '1m'),
       range('tiering', 100, '1m'),
       range('erasure', 100, '1m'),
+      range('operator', 100, '10s'),
       range('bootstrap', 60, '1m'),
       range('single', 30, '1m'),
       range('lease', 30, '1m'),

@@ -112,6 +112,18 @@ export const invariants = {
     'A replica gives up a file only if an archived snapshot names the segment, and the replica has read its object and found it sound (rule 15).',
   'segments-keep-a-copy':
     'No server deletes the last sound copy of a live segment, and no snapshot calls a sound one missing.',
+  'only-the-pinned-repository-counts':
+    'A cluster archives nothing in another repository and trims nothing for its sake, until an operator adopts it. Its status names the mismatch (rule 17).',
+  'files-go-with-the-proof-of-a-trim':
+    "A replica gives up a file only if the cluster's own repository and history have the segment, and every voter's node has seen it there (rule 17).",
+  'one-history-a-prefix':
+    'The confirmed snapshots under a prefix are of one history. A copy that is out of date changes nothing there, only a cluster with a copy reports one, and a restore does not choose (rule 18).',
+  'damage-costs-only-its-records':
+    'A record is lost only if all its copies were destroyed. A restore takes the newest snapshot that is whole apart from segments (rule 19).',
+  'losses-are-named':
+    'The status reports records that cannot be read. A command or the status names the seqs of every lost record (rule 19).',
+  'nothing-else-is-destroyed':
+    'A partition keeps its older snapshots unless an erasure has a match in it, and only the records of an erasure are emptied (rule 20).',
   'sealed-is-on-a-durable-quorum': 'A segment is sealed only after a majority of the voters has synced its file.',
   'builds-support-the-feature-level': "The cluster's feature level never decreases, and every member supports it.",
   'deleted-replicas-never-return':

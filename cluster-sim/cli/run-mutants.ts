@@ -3,6 +3,7 @@ import { fork, type ChildProcess } from 'node:child_process';
 import { mutantDescriptions } from '../mutants/descriptions.js';
 import { alertMutants } from '../mutants/alert-mutants.js';
 import { erasureMutants } from '../mutants/erasure-mutants.js';
+import { operatorMutants } from '../mutants/operator-mutants.js';
 import { sealingMutants } from '../mutants/sealing-mutants.js';
 import { isSourceMutant } from '../mutants/source-mutants.js';
 import { tieringMutants } from '../mutants/tiering-mutants.js';
@@ -40,6 +41,7 @@ const profileOf: Readonly<Record<string, Profile>> = {
   ...Object.fromEntries(Object.keys(tieringMutants).map((name) => [name, 'tiering'])),
   ...Object.fromEntries(Object.keys(alertMutants).map((name) => [name, 'alerts'])),
   ...Object.fromEntries(Object.keys(erasureMutants).map((name) => [name, 'erasure'])),
+  ...Object.fromEntries(Object.keys(operatorMutants).map((name) => [name, 'operator'])),
   'accept-append-below-snapshot': 'bootstrap',
   'campaign-with-unapplied-conf-change': 'churn',
   'conf-change-before-current-term-commit': 'churn',
@@ -82,9 +84,13 @@ const profileOf: Readonly<Record<string, Profile>> = {
 /** What has to catch a bug whose consequences others may stumble over as well; of the rest, any check will do. */
 const provenBy: Readonly<Record<string, string>> = {
   ...Object.fromEntries(
-    Object.entries({ ...alertMutants, ...erasureMutants, ...sealingMutants, ...tieringMutants }).map(
-      ([name, mutant]) => [name, mutant.provenBy],
-    ),
+    Object.entries({
+      ...alertMutants,
+      ...erasureMutants,
+      ...operatorMutants,
+      ...sealingMutants,
+      ...tieringMutants,
+    }).map(([name, mutant]) => [name, mutant.provenBy]),
   ),
   'accept-append-below-snapshot': 'commit-never-regresses',
   'collect-without-grace': 'needed-chunks-stay',
@@ -117,7 +123,8 @@ const provenBy: Readonly<Record<string, string>> = {
   'fencing-token-is-optional': 'fences-hold',
 };
 
-const durationMs = 120_000;
+/** The mistakes of an operator come after this time, and are as many however long it is. */
+const durationOf = (profile: Profile): number => (profile === 'operator' ? 10_000 : 120_000);
 
 export function listMutants(print: (line: string) => void): void {
   for (const [name, what] of Object.entries(mutantDescriptions)) print(`${name.padEnd(44)} ${what}`);
@@ -187,7 +194,11 @@ async function runUntilCaught(
   const profile = profileFor(mutant);
   try {
     return await huntSeeds({ mutant, firstSeed, seedsMax, print }, (seed, planted) =>
-      (planted === undefined ? control : worker).run(seed, { profile, durationMs, mutant: planted }),
+      (planted === undefined ? control : worker).run(seed, {
+        profile,
+        durationMs: durationOf(profile),
+        mutant: planted,
+      }),
     );
   } finally {
     worker.end();
@@ -277,6 +288,7 @@ function describe(hunt: Hunt): string {
   const { mutant, invariants, seed } = hunt;
   const found = `${mutant.padEnd(44)} ${triesText(hunt)} (${invariants.join(', ')})`;
   if (seed === undefined) return found;
-  const flags = `--profile ${profileFor(mutant)} --time ${durationMs / 1000}s --mutant ${mutant}`;
+  const profile = profileFor(mutant);
+  const flags = `--profile ${profile} --time ${durationOf(profile) / 1000}s --mutant ${mutant}`;
   return `${found}\n  npm run sim -- viz ${seed} ${flags}`;
 }

@@ -58,6 +58,7 @@ const oddsOf: Readonly<Record<Profile, number>> = {
   sealing: 0.8,
   tiering: 1,
   erasure: 1,
+  operator: 1,
 };
 
 /** Drawn from a stream of its own: seeds from before there were snapshots keep the rest of their course. */

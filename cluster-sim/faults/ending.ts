@@ -11,6 +11,8 @@ import type { StreamBooks } from '../checkers/stream-books.js';
 import { isQuorum, membersOf } from '../checkers/quorums.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
+import { Mistakes } from '../operator/mistakes.js';
+import type { OperatorPlan } from '../plan.js';
 import type { Nemesis } from './nemesis.js';
 import { noStoreFailures, noStoreFaults } from '../simulated-ordered-store.js';
 import { misplaced, restMs } from './placement-ending.js';
@@ -65,6 +67,17 @@ export class Ending {
       this.#alerts() ??
       this.#converge() ??
       this.#equalStates() ??
+      (cluster.plan.operator === undefined ? this.#comeToRest() : this.#mistakes(cluster.plan.operator))
+    );
+  }
+
+  #mistakes(plan: OperatorPlan): string | undefined {
+    const { cluster, books } = this.#parts;
+    return new Mistakes(cluster, books).run(plan, (isSo) => this.#until(Infinity, 'the end of the mistakes', isSo));
+  }
+
+  #comeToRest(): string | undefined {
+    return (
       this.#placement() ??
       this.#newcomer() ??
       this.#erasures() ??

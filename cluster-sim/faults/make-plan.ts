@@ -3,6 +3,7 @@ import { withAlerts } from '../alerts/draw-alerts.js';
 import { RandomStream } from '../engine/random.js';
 import { withErasure } from '../erasure/draw-erasure.js';
 import { fairWeather } from '../network/network.js';
+import { withOperator } from '../operator/draw-operator.js';
 import { isAboutSegments, type ClientPlan, type DiskWeather, type Plan, type Profile } from '../plan.js';
 import { noStoreFaults } from '../simulated-ordered-store.js';
 import { placedByName } from '../stream-places.js';
@@ -64,6 +65,8 @@ export function makePlan(seed: number, profile: Profile, durationMs: number): Pl
       return withTiering(withSealing(swarmPlan(seed, durationMs, profile)));
     case 'erasure':
       return withErasure(withSealing(withFewClients(swarmPlan(seed, durationMs, profile))));
+    case 'operator':
+      return withOperator(withSealing(swarmPlan(seed, durationMs, profile)));
     case 'wired':
     case 'bootstrap':
     case 'churn':
@@ -232,6 +235,7 @@ function nodesOf(random: RandomStream, profile: Profile): number {
   if (profile === 'single') return 1;
   if (profile === 'lease' || profile === 'quiet') return random.pick([3, 5]);
   if (profile === 'bootstrap') return random.pick([3, 4, 4, 5]);
+  if (profile === 'operator') return random.pick([1, 1, 3, 3, 3]);
   if (isAboutSegments(profile)) return random.pick([1, 2, 3, 3, 3, 4, 4, 4]);
   return random.pick(profile === 'churn' ? [4, 5] : [1, 2, 3, 3, 3, 3, 3, 3, 4, 5, 5, 5]);
 }

@@ -55,7 +55,7 @@ export class Nemesis {
       const onDamaged = (node: SimulatedNode): void => this.#damaged(node);
       void rotUnflushedLog(this.#cluster, { mayDamage, isOver, onDamaged });
     }
-    const starves = isAboutSegments(plan.profile) && plan.erasure === undefined;
+    const starves = isAboutSegments(plan.profile) && (plan.erasure ?? plan.operator) === undefined;
     if (this.#has('starvation', 'bootstrap') || starves) void starveNodes(this.#cluster, isOver);
     if (this.#has('archive-races', 'bootstrap')) void raceArchives(this.#cluster, isOver);
     const isUnheard = plan.membership === undefined || this.#has('unheard-step-downs');
@@ -68,7 +68,7 @@ export class Nemesis {
     }
     for (const action of plan.actions) {
       world.at(action.atMs, () => {
-        if (!this.#ended) this.#do(action);
+        if (!this.#ended) this.do(action);
       });
     }
   }
@@ -145,7 +145,7 @@ export class Nemesis {
     this.#cluster.clientsWaitUntilMs = 0;
   }
 
-  #do(action: Action): void {
+  do(action: Action): void {
     const cluster = this.#cluster;
     const { world, network } = cluster;
     switch (action.kind) {

@@ -5,9 +5,16 @@ import { segmentPath } from '../checkers/segment-places.js';
 import type { RandomStream } from '../engine/random.js';
 import type { Cluster } from '../nodes/cluster.js';
 import type { SimulatedNode } from '../nodes/simulated-node.js';
-import type { SealingPlan, TieringPlan } from '../plan.js';
+import type { Harm, SealingPlan, TieringPlan } from '../plan.js';
 
-const harms = ['damaged', 'cut short', 'gone missing'] as const;
+export const harms: readonly Harm[] = ['damaged', 'cut short', 'gone missing'];
+
+/** Returns what is left of a file or an object; undefined if it is gone. */
+export function harmed(random: RandomStream, bytes: Uint8Array, harm: Harm): Uint8Array | undefined {
+  const at = random.integer(0, bytes.length - 1);
+  if (harm === 'gone missing') return undefined;
+  return harm === 'cut short' ? bytes.slice(0, at) : bytes.with(at, (bytes[at] as number) ^ (1 << (at % 8)));
+}
 
 export class SegmentDamage {
   readonly #cluster: Cluster;
@@ -49,7 +56,7 @@ export class SegmentDamage {
     const node = this.#random.pick(holders);
     const path = segmentPath(segment);
     const harm = this.#random.pick(harms);
-    const bytes = this.#harmed(node.disk.contents(path), harm);
+    const bytes = harmed(this.#random, node.disk.contents(path), harm);
     this.#segments.damaged.push({ node, segment });
     if (bytes === undefined) node.disk.removeNow(path);
     else node.disk.putFile(path, bytes);
@@ -65,7 +72,7 @@ export class SegmentDamage {
     if (name === undefined || stored === undefined) return;
     if (soundHolders(cluster, segment).length < Math.min(2, cluster.plan.nodes)) return;
     const harm = this.#random.pick(harms);
-    this.#segments.objects.damage(name, this.#harmed(stored, harm));
+    this.#segments.objects.damage(name, harmed(this.#random, stored, harm));
     cluster.count(`objects of segments ${harm}`);
     cluster.note(0, `object store: ${name} is ${harm}`);
   }
@@ -79,19 +86,13 @@ export class SegmentDamage {
     const holders = soundHolders(cluster, segment).length;
     if (!tiers.mayBeRemote(segment) && holders < Math.min(2, cluster.plan.nodes)) return;
     const harm = this.#random.pick(harms);
-    const putBack = objects.lose(segment, name, this.#harmed(stored, harm));
+    const putBack = objects.lose(segment, name, harmed(this.#random, stored, harm));
     if (holders === 0) cluster.count('objects harmed that were the only copy');
     cluster.note(0, `object store: ${name} is ${harm}`);
     cluster.world.after(this.#random.between(2000, 30_000), () => {
       cluster.note(0, `object store: ${name} is put back, unless it was repaired`);
       putBack();
     });
-  }
-
-  #harmed(bytes: Uint8Array, harm: (typeof harms)[number]): Uint8Array | undefined {
-    const at = this.#random.integer(0, bytes.length - 1);
-    if (harm === 'gone missing') return undefined;
-    return harm === 'cut short' ? bytes.slice(0, at) : bytes.with(at, (bytes[at] as number) ^ (1 << (at % 8)));
   }
 }
 

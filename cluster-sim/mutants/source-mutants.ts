@@ -3,6 +3,7 @@ import { alertMutants } from './alert-mutants.js';
 import { after, before, remove, replace, type Patch } from './patches.js';
 import { sealingMutants } from './sealing-mutants.js';
 import { erasureMutants } from './erasure-mutants.js';
+import { operatorMutants } from './operator-mutants.js';
 import { tieringMutants } from './tiering-mutants.js';
 
 const leader = 'src/core/raft/leader.ts';
@@ -309,6 +310,7 @@ export const sourceMutants = {
   ...sealingMutants,
   ...tieringMutants,
   ...erasureMutants,
+  ...operatorMutants,
 } satisfies Record<string, { readonly description: string; readonly patches: readonly Patch[] }>;
 
 export type SourceMutant = keyof typeof sourceMutants;

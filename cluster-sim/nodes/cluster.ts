@@ -15,6 +15,7 @@ import type { World } from '../engine/world.js';
 import { AlertWorld } from '../alerts/alert-world.js';
 import { ErasureBook } from '../erasure/erasure-book.js';
 import { ExportWorld } from '../exports/export-world.js';
+import type { StoredObject } from '../memory-object-store.js';
 import { Network } from '../network/network.js';
 import { LinkFabric } from '../network/simulated-links.js';
 import { Sockets } from '../network/sockets.js';
@@ -51,9 +52,12 @@ export interface ClusterParts {
   readonly counts: Counts;
   readonly timeLine: TimeLine;
   readonly mutant: SimulationMutant | undefined;
+  /** What a later cluster of the run takes over from an earlier one. */
+  readonly inherited?: { readonly verdict: Verdict; readonly bucket: Map<string, StoredObject> };
 }
 
 export class Cluster implements Surroundings {
+  readonly parts: ClusterParts;
   readonly world: World;
   readonly plan: Plan;
   readonly network: Network;
@@ -92,19 +96,22 @@ export class Cluster implements Surroundings {
   readonly #randoms = new Map<string, RandomStream>();
 
   constructor(parts: ClusterParts) {
-    const { world, plan, counts, timeLine } = parts;
+    const { world, plan, counts, timeLine, inherited } = parts;
+    this.parts = parts;
     this.world = world;
     this.plan = plan;
     this.mutant = parts.mutant;
     this.#counts = counts;
     this.#timeLine = timeLine;
-    this.verdict = new Verdict(
-      () => world.nowMs,
-      (violation) => {
-        this.note(0, `BROKEN ${violation.invariant}: ${violation.message}`);
-        world.stop();
-      },
-    );
+    this.verdict =
+      inherited?.verdict ??
+      new Verdict(
+        () => world.nowMs,
+        (violation) => {
+          this.note(0, `BROKEN ${violation.invariant}: ${violation.message}`);
+          world.stop();
+        },
+      );
     this.network = new Network(world, this.random('network'), plan.network);
     this.staleMessages = plan.profile === 'bootstrap' ? new StaleMessages(world, this.random('stale')) : undefined;
     this.applied = new AppliedCommands(this.verdict);
@@ -113,11 +120,11 @@ export class Cluster implements Surroundings {
       isPlaced: plan.membership !== undefined,
       isDamaged: (nodeId) => this.node(nodeId)?.damaged === true,
     });
-    this.objects = new SharedObjects(() => world.nowMs, 'simulated://');
+    this.objects = new SharedObjects(() => world.nowMs, 'simulated://', inherited?.bucket);
     this.exports = plan.export && new ExportWorld(this, plan.export);
     this.alerts = plan.alerts && new AlertWorld(this, plan.alerts);
     this.erasures = plan.erasure && new ErasureBook(this);
-    this.segments = plan.sealing && new SegmentChecker(this);
+    this.segments = inherited === undefined ? plan.sealing && new SegmentChecker(this) : undefined;
     this.archives = new ArchiveChecker({
       verdict: this.verdict,
       objects: this.objects,
@@ -251,6 +258,10 @@ export class Cluster implements Surroundings {
     return timeLine.isKept
       ? watchedObserver({ checker, timeLine, nowMs: () => world.nowMs, nodeId, start })
       : checker.observe(nodeId, start);
+  }
+
+  checkSent(partitionId: number, message: WireMessage): void {
+    this.checker.checkSent(partitionId, message);
   }
 
   trace(nodeId: number, partitionId: number, message: WireMessage): void {

@@ -7,6 +7,9 @@ import { supportedFeatureLevel, type MetadataMachine } from '../../src/core/meta
 import { loadConfiguration, type Configuration } from '../../src/server/config/index.js';
 import { openAuthenticator } from '../../src/server/auth/authenticator.js';
 import { checkPipelines } from '../../src/server/pipelines/central.js';
+import type { SnapshotRepository } from '../../src/core/snapshot/index.js';
+import type { RestorePlan } from '../../src/server/restore/plan.js';
+import { planRestore, restoreNode, type RestoreOptions } from '../../src/server/restore/restore-node.js';
 import { NodeServer } from '../../src/node/node-server.js';
 import type { ClusterMember } from '../../src/server/cluster/cluster-member.js';
 import type { ManagerOptions } from '../../src/server/cluster/common/partition-options.js';
@@ -89,7 +92,7 @@ export class MemberProgram implements ServerProgram {
 
   async start({ environment, disk, isAlive, onFatal }: ProcessStart): Promise<Manager> {
     const { id, clock, stores, repository } = this.#machine;
-    const { fabric, sockets, checker, mutant, verdict } = this.#cluster;
+    const { fabric, sockets, plan, mutant, verdict } = this.#cluster;
     this.#upgrade();
     const grpcMachine = {
       sockets,
@@ -108,7 +111,7 @@ export class MemberProgram implements ServerProgram {
           clock,
           host,
           onSent: (partitionId, message) => {
-            checker.checkSent(partitionId, message);
+            this.#cluster.checkSent(partitionId, message);
             checkWord(this.#cluster, this.#machine, partitionId, message);
           },
           isUnheard: (partitionId) =>
@@ -132,6 +135,8 @@ export class MemberProgram implements ServerProgram {
       connectRepository: (clusterId, pin) =>
         repository && {
           connection: repository.connect(environment, clock, clusterId, pin),
+          // Only this operator reads it, and a longer report would change the course of the stored seeds.
+          problem: () => plan.operator && repository.problem,
           stop: () => repository.stop(),
         },
       dataDirectory,
@@ -148,6 +153,24 @@ export class MemberProgram implements ServerProgram {
     await node.start();
     // Who asks for a partition of streams gets one, as in src/server/cluster/common/replicas.ts.
     return node.storage.manager as unknown as Manager;
+  }
+
+  /** Runs `logboom snapshot restore` with this node's configuration, as a dry run or for real. */
+  restore(
+    environment: Environment,
+    repository: SnapshotRepository,
+    options: RestoreOptions,
+    isDryRun: boolean,
+  ): Promise<RestorePlan> {
+    const { plan, mutant } = this.#cluster;
+    const { id, settings, stores } = this.#machine;
+    const storeProvider = new NodeStores({ provider: stores, disk: environment.disk, mutant });
+    const configuration = { ...this.#configuration(), dataDir: dataDirectory };
+    return (isDryRun ? planRestore : restoreNode)(environment, repository, configuration, {
+      ...options,
+      holder: { pid: 1, hostname: `node-${id}` },
+      adjust: (given) => ({ ...given, ...sizedOptions(plan, settings), storeProvider }),
+    });
   }
 
   async stop(): Promise<void> {
@@ -224,7 +247,7 @@ export class MemberProgram implements ServerProgram {
         electionTimeoutMs: settings.electionTicks * plan.tickMs,
         leaseDriftBound: plan.readMode === 'lease' ? leaseDriftBound : undefined,
       },
-      trim: { ...defaults.trim, mode: founders.length > 1 ? 'auto' : 'persisted' },
+      trim: { ...defaults.trim, mode: founders.length > 1 || plan.operator !== undefined ? 'auto' : 'persisted' },
       snapshots: { ...defaults.snapshots, repository: plan.snapshots === undefined ? '' : 'file:///simulated' },
       ...sealingSettings(plan.sealing),
       shutdown: { drainMs },

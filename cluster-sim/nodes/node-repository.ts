@@ -11,6 +11,8 @@ import {
 } from '../../src/core/partition/index.js';
 import { SnapshotRepository, type SnapshotSizes } from '../../src/core/snapshot/index.js';
 import { encodeRepository, parseRepository } from '../../src/core/snapshot/repository.js';
+import type { Cause } from '../../src/lib/proto/generated/logboom/v1/cluster.js';
+import { connectionProblem } from '../../src/node/snapshots.js';
 import type { RandomStream } from '../engine/random.js';
 import { MemoryObjectStore } from '../memory-object-store.js';
 import type { SnapshotPlan } from '../plan.js';
@@ -91,7 +93,7 @@ export class NodeRepository {
   /** Of its own, by mistake. */
   readonly #own: SimulatedObjectStore;
   /** What is in the place of the shared repository. */
-  #copy: { readonly objects: CopiedObjects; readonly store: SimulatedObjectStore } | undefined;
+  #copy: { readonly objects: MemoryObjectStore; readonly store: SimulatedObjectStore } | undefined;
   #mounted: MountedObjectStore | undefined;
   #mountedCopy: MountedObjectStore | undefined;
   /** Of this process, those that it has left among them. */
@@ -124,13 +126,18 @@ export class NodeRepository {
   /** False when it sees one already. */
   goesToCopy(forMs: number): boolean {
     if (this.#copy !== undefined) return false;
-    const objects = new CopiedObjects(this.#cluster.objects, () => this.#clock.wallMs());
-    const copy = { objects, store: this.#storeOf(objects) };
-    this.#copy = copy;
+    this.goesTo(new CopiedObjects(this.#cluster.objects, () => this.#clock.wallMs()));
+    const copy = this.#copy;
     this.#cluster.world.after(forMs, () => {
       if (this.#copy === copy) this.leavesCopy();
     });
     return true;
+  }
+
+  /** These objects are in the place of the repository, until `leavesCopy`. */
+  goesTo(objects: MemoryObjectStore): void {
+    this.#copy = { objects, store: this.#storeOf(objects) };
+    this.#mountedCopy = undefined;
   }
 
   leavesCopy(): void {
@@ -140,7 +147,8 @@ export class NodeRepository {
 
   /** Why it cannot be that the node has seen a snapshot; undefined when it may have. */
   whyUnseen(partitionId: number, lsn: number): string | undefined {
-    const chunk = this.#copy?.objects.missingOf(partitionId, lsn);
+    const objects = this.#copy?.objects;
+    const chunk = objects instanceof CopiedObjects ? objects.missingOf(partitionId, lsn) : undefined;
     return chunk && `its repository is a copy without ${chunk}`;
   }
 
@@ -155,6 +163,16 @@ export class NodeRepository {
 
   get isBlind(): boolean {
     return this.#plan.blind.some(({ node, untilMs }) => node === this.#nodeId && this.#cluster.world.nowMs < untilMs);
+  }
+
+  get problem(): Cause | undefined {
+    return this.#connection && connectionProblem(this.#connection);
+  }
+
+  /** For a command that runs without a server. */
+  find(environment: Environment, nodeClock: NodeClock): Promise<SnapshotRepository> {
+    this.#mounted = this.#shared.mount(nodeClock.inProcess);
+    return SnapshotRepository.find({ ...environment, store: this.#mounted, sizes: sizesOf(this.#plan) });
   }
 
   /** For a process that starts. */

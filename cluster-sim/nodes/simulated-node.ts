@@ -261,15 +261,14 @@ export class SimulatedNode implements Machine {
     this.#cluster.note(this.id, 'resume');
   }
 
-  async #open(life: number): Promise<Manager> {
-    const { mutant } = this.#cluster;
-    mutateLogBeforeStart(this.disk, mutant);
-    const disk = mutatedDisk(this.disk.mount(), mutant);
+  /** The ports of a process that starts now: the server, or a command while the server is down. A crash ends either. */
+  newEnvironment(): Environment {
+    const life = this.#life;
     const clock = this.clock.ofThisProcess();
-    const environment: Environment = {
+    return {
       clock,
       random: this.serviceRandom,
-      disk,
+      disk: mutatedDisk(this.disk.mount(), this.#cluster.mutant),
       compressor: new SimulatedCompressor(clock),
       crc32: shortOrNativeCrc32,
       sha256: simulatedSha256(clock),
@@ -280,9 +279,14 @@ export class SimulatedNode implements Machine {
       }),
       metrics: quietMetrics(this.#cluster),
     };
+  }
+
+  async #open(life: number): Promise<Manager> {
+    mutateLogBeforeStart(this.disk, this.#cluster.mutant);
+    const environment = this.newEnvironment();
     return this.#program.start({
       environment,
-      disk,
+      disk: environment.disk,
       isAlive: () => life === this.#life,
       onFatal: (error) => {
         if (life === this.#life) this.#processEnds(error);

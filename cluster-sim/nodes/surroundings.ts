@@ -1,5 +1,6 @@
 /** What a node sees of the cluster around it. */
 import type { Environment } from '../../src/lib/base/ports/environment.js';
+import type { Cause } from '../../src/lib/proto/generated/logboom/v1/cluster.js';
 import type {
   PartitionManager,
   ReplicaObserver,
@@ -49,6 +50,8 @@ export interface Machine {
     | {
         /** The repository that its process has seen last. */
         readonly recordedId: string;
+        /** What the node reports about it. */
+        readonly problem: Cause | undefined;
         whyUnseen(partitionId: number, lsn: number): string | undefined;
         connect(
           environment: Environment,
@@ -113,6 +116,8 @@ export interface Surroundings {
   tell(nodeId: number, partitionId: number, text: string): void;
   /** For `PartitionManagerOptions.observe`. */
   observe(nodeId: number, start: ReplicaStart): ReplicaObserver;
+  /** A message as it is sent. */
+  checkSent(partitionId: number, message: WireMessage): void;
   /** A message as it is delivered. */
   trace(nodeId: number, partitionId: number, message: WireMessage): void;
 }

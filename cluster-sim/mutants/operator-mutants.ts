@@ -1,0 +1,66 @@
+/** The source mutants of what keeps an operator's mistakes from costing records. They run in the profile `operator`. */
+import { remove, replace } from './patches.js';
+import type { ProvenMutant } from './sealing-mutants.js';
+
+const historyGuard = 'src/core/partition/archive/history-guard.ts';
+
+export const operatorMutants = {
+  'any-repository-will-do': {
+    description: 'a node takes whatever lies at the configured location for the repository',
+    provenBy: 'only-the-pinned-repository-counts',
+    patches: [
+      replace('src/core/partition/archive/repository-access.ts', "pinnedId === '' || seenId === pinnedId", 'true'),
+    ],
+  },
+  'copies-share-a-prefix': {
+    description: 'a backup that is put back, or a clone, goes on writing under the prefix of its original',
+    provenBy: 'one-history-a-prefix',
+    patches: [
+      replace(
+        historyGuard,
+        'if (pin?.isKnown !== false) return pin !== undefined;',
+        'if (pin?.isKnown !== false) return false;',
+      ),
+      replace(historyGuard, 'this.#isForeignClaim(stored) || this.#isForeignSnapshot(confirmedLsn)', 'false'),
+    ],
+  },
+  'restore-takes-any-history': {
+    description: 'a restore takes the first of several histories without asking',
+    provenBy: 'one-history-a-prefix',
+    patches: [replace('src/server/restore/make-plan.ts', 'if (others.length === 0) return only;', 'return only;')],
+  },
+  'gives-up-what-one-node-sees': {
+    description: 'a replica gives up a file although the node of another voter has another repository',
+    provenBy: 'files-go-with-the-proof-of-a-trim',
+    patches: [
+      remove('src/core/partition/archive/eviction-proof.ts', '&& voters.unverified(repositoryId, heard).length === 0'),
+    ],
+  },
+  'loss-takes-the-older-segments': {
+    description: 'giving up a segment also gives up those before it',
+    provenBy: 'damage-costs-only-its-records',
+    patches: [
+      replace(
+        'src/core/streams/commands/segment-commands.ts',
+        'ids.has(id) && !isLost',
+        'id <= Math.max(...ids) && !isLost',
+      ),
+    ],
+  },
+  'status-hides-lost-objects': {
+    description: 'the status does not report a segment whose only copy is lost',
+    provenBy: 'losses-are-named',
+    patches: [remove('src/server/api/diagnosis/tiering-findings.ts', '...partitions.flatMap(lostFindings),')],
+  },
+  'erasure-purges-all-partitions': {
+    description: 'an erasure deletes the older snapshots of partitions in which it has no match',
+    provenBy: 'nothing-else-is-destroyed',
+    patches: [
+      replace(
+        'src/services/erasure/removal/removal.ts',
+        'this.#partitions = new Set(partitions);',
+        'this.#partitions = new Set(parts.cluster.nodes.partitions.map(({ id }) => id).filter((id) => id > 0));',
+      ),
+    ],
+  },
+} satisfies Record<string, ProvenMutant>;

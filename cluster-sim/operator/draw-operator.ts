@@ -1,0 +1,113 @@
+/** What a seed of the profile `operator` makes of a plan of `sealing`. */
+import { RandomStream } from '../engine/random.js';
+import { withTiering } from '../faults/draw-sealing.js';
+import { streamPlan } from '../faults/draw-weather.js';
+import type { Action, ActionKind, Mistake, Plan, SnapshotPlan, StreamPlan } from '../plan.js';
+import { placedByName } from '../stream-places.js';
+
+/** These faults destroy nothing, so whatever is lost was lost by the operator or the server. */
+const passing: ReadonlySet<ActionKind> = new Set<ActionKind>([
+  'cut',
+  'crash',
+  'power-loss',
+  'restart',
+  'pause',
+  'flush',
+  'transfer-leader',
+  'objects-unavailable',
+  'objects-cut-off',
+]);
+
+/** No request reaches the repository later than this, apart from its way through the network. */
+export const lateMsMax = 2000;
+
+export const someOf = (random: RandomStream, actions: readonly Action[], share: number): Action[] =>
+  actions.filter(({ kind }) => passing.has(kind) && random.chance(share));
+
+/** The streams whose records the operator accounts for. */
+export const keptStreams = ({ streams }: Plan): StreamPlan[] =>
+  streams.filter(({ retentionBytes }) => retentionBytes === 0);
+
+export const isTiered = (stream: string): boolean => stream.startsWith('tiered');
+
+export function withOperator(drawn: Plan): Plan {
+  const random = new RandomStream(drawn.seed, 'operator plan');
+  const plan = withTiering(drawn);
+  const { partitions, membership, sealing, tiering, snapshots } = plan;
+  const faultShare = random.pick([0, 0.3, 1]);
+  const mistakes = Array.from({ length: 2 }, () => drawMistake(random, plan.nodes));
+  const restore = drawRestore(random);
+  return {
+    ...plan,
+    ...(membership && { membership: { ...membership, applicationStreams: 0, disturbances: [] } }),
+    ...(sealing && { sealing: { ...sealing, tailBatches: 1, struckSteps: [], fileDamageEveryMs: 0 } }),
+    ...(tiering && { tiering: { ...tiering, objectLossEveryMs: 0 } }),
+    ...(snapshots && { snapshots: forCopies(snapshots) }),
+    network: { ...plan.network, bytesPerMs: 0, latencyMsMax: Math.min(5, plan.network.latencyMsMax) },
+    // A copy's clocks go on where those of its original were.
+    clocks: plan.clocks.map(({ skewMs }) => ({ skewMs, drift: 0 })),
+    streams: [
+      streamPlan('tiered', 1),
+      streamPlan('tiered-too', partitions),
+      streamPlan('local', partitions),
+      { ...streamPlan('expiring', 1), retentionBytes: 2048 },
+    ].map((stream) => placedByName(stream, partitions)),
+    clients: { ...plan.clients, conditionalAppenders: 0, readers: 0, walkers: 0, lullEveryMs: 0 },
+    actions: someOf(random, drawn.actions, faultShare),
+    operator: {
+      mistakes: random.chance(0.15) ? [drawRestore(random), ...mistakes, restore] : [...mistakes, restore],
+      faultShare,
+    },
+  };
+}
+
+/** The grace period is the time in which the operator must fork. An object that is misread twice in a row would pass for lost. */
+function forCopies(snapshots: SnapshotPlan): SnapshotPlan {
+  const { objects } = snapshots;
+  return {
+    ...snapshots,
+    marginEntries: 0,
+    delayMs: 0,
+    manifestsKept: 3,
+    graceMs: 60_000,
+    collectEveryMs: 10_000,
+    logBytes: 8192,
+    objects: {
+      ...objects,
+      networkMsMax: Math.min(10, objects.networkMsMax),
+      happenLaterMsMax: Math.min(lateMsMax, objects.happenLaterMsMax),
+      delayMsMax: Math.min(lateMsMax, objects.delayMsMax),
+      misreadPerMillion: Math.min(500, objects.misreadPerMillion),
+    },
+  };
+}
+
+function drawMistake(random: RandomStream, nodes: number): Mistake {
+  const harmed = (): Mistake => ({
+    kind: 'harmed-segments',
+    copies: random.pick(['files', 'objects', 'all but one', 'all', 'all']),
+  });
+  const unmounted = (): Mistake => ({
+    kind: 'unmounted',
+    finds: random.pick(['nothing', 'another repository', 'a copy']),
+    isOnAll: random.chance(0.3),
+    isAtStart: random.chance(0.6),
+  });
+  return random.pick<Mistake>([
+    { kind: 'old-disks', isHot: random.chance(0.5), erases: random.chance(0.3) },
+    { kind: 'clone', erases: random.chance(0.3) },
+    nodes === 1 ? { kind: 'clone', erases: false } : { kind: random.pick(['old-disk', 'old-disk', 'cloned-node']) },
+    unmounted(),
+    unmounted(),
+    { kind: 'new-repository', isCopy: random.chance(0.5) },
+    harmed(),
+    harmed(),
+    { kind: 'erasure', hasMatches: random.chance(0.6) },
+  ]);
+}
+
+const drawRestore = (random: RandomStream): Mistake => ({
+  kind: 'restore',
+  nodes: random.pick([1, 3]),
+  harms: random.pick(['nothing', 'segments', 'segments', 'the snapshot']),
+});
