@@ -166,7 +166,7 @@ export class ArchivedSegments {
     const nowMs = environment.clock.monotonicMs();
     const isScrubDue = replica.isLeader && options.scrubIntervalMs > 0 && nowMs >= this.#scrubAtMs;
     if ((!isScrubDue && !this.#hasDoubts) || this.#inProgress !== undefined || nowMs < this.#retryAtMs) return;
-    if (repository?.problem !== '' || committed.state.archivedLsn === 0) return;
+    if (repository?.problem !== '' || repository.pin?.isKnown === false || committed.state.archivedLsn === 0) return;
     this.#inProgress = (isScrubDue ? this.#scrub() : Promise.resolve())
       .then(() => this.#repairSuspects())
       .catch((error: unknown) => {

@@ -211,7 +211,7 @@ export class Archiver {
   async #archiveState(signal: AbortSignal, isOnlyLive: boolean): Promise<ArchiveState> {
     const { replica, repository, facts, options, environment, metrics, throttle, committed } = this.#parts;
     if (repository === undefined) throw noRepository(this.#parts.partitionId);
-    const archive = repository.archive(this.#parts.partitionId);
+    let archive = repository.archive(this.#parts.partitionId);
     // A partition's snapshot does not overlap its garbage collection. Wait before taking a slot, so that no other
     // partition waits too.
     await this.#parts.collection.ended();
@@ -225,6 +225,8 @@ export class Archiver {
       this.#inProgress = { lsn, progress: undefined };
       let name: string;
       try {
+        // A node that has just started may have learned only now which repository and prefix are the cluster's.
+        archive = repository.archive(this.#parts.partitionId);
         await this.#parts.history.claim(archive, signal);
         const written = await archive.write({
           state,
