@@ -314,4 +314,19 @@ export const storedSeeds: readonly StoredSeed[] = [
     seals: true,
     found: 'a power loss brought back a file that an erasure had deleted from the cache (cache-files.ts)',
   },
+  {
+    seed: 77000066,
+    profile: 'operator',
+    durationMs: 10_000,
+    seals: true,
+    found:
+      'a snapshot that began before the node had its metadata went to a repository that was not pinned (archiver.ts)',
+  },
+  {
+    seed: 77000130,
+    profile: 'operator',
+    durationMs: 10_000,
+    seals: true,
+    found: 'one misread object made a restore fall back on an older snapshot (restore-partition.ts, make-plan.ts)',
+  },
 ];

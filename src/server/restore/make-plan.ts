@@ -176,20 +176,38 @@ async function chooseSnapshot(
     else if (!confirmed.has(name)) skip('no majority has confirmed it');
     else {
       try {
-        const manifest = await archive.read(name, { signal });
-        // No replica has a file of a remote segment, so an older snapshot would lack it too. The restore reports it as lost.
-        const needed = { ...manifest, segments: allowMissing ? [] : localSegmentsOf(manifest) };
-        await archive.requireObjects(`${archive.prefixes.manifests}${name}`, needed, { signal });
-        await archive.requireConfirmed(manifest, name, { signal });
+        const check = (): Promise<Manifest> => readUsable(archive, name, { allowMissing, signal });
+        // The second attempt rules out a transfer error, which would cost the records since the snapshot before.
+        const manifest = await check().catch((error: unknown) => {
+          if (!isUnusableSnapshot(error)) throw error;
+          return check();
+        });
         return { chosen: { name, manifest }, skipped };
       } catch (error) {
-        const isUnusable = ['SNAPSHOT_CORRUPT', 'SNAPSHOT_NOT_FOUND', 'SNAPSHOT_VERSION_UNSUPPORTED'] as const;
-        if (!isUnusable.some((reason) => isLogboomError(error, reason))) throw error;
-        skip((error as LogboomError).message);
+        if (!isUnusableSnapshot(error)) throw error;
+        skip(error.message);
       }
     }
   }
   return { chosen: undefined, skipped };
+}
+
+const isUnusableSnapshot = (error: unknown): error is LogboomError =>
+  (['SNAPSHOT_CORRUPT', 'SNAPSHOT_NOT_FOUND', 'SNAPSHOT_VERSION_UNSUPPORTED'] as const).some((reason) =>
+    isLogboomError(error, reason),
+  );
+
+async function readUsable(
+  archive: PartitionArchive,
+  name: string,
+  { allowMissing, signal }: Omit<ChoiceOptions, 'without'>,
+): Promise<Manifest> {
+  const manifest = await archive.read(name, { signal });
+  // No replica has a file of a remote segment, so an older snapshot would lack it too. The restore reports it as lost.
+  const needed = { ...manifest, segments: allowMissing ? [] : localSegmentsOf(manifest) };
+  await archive.requireObjects(`${archive.prefixes.manifests}${name}`, needed, { signal });
+  await archive.requireConfirmed(manifest, name, { signal });
+  return manifest;
 }
 
 function factsOf({ name, manifest }: NonNullable<Choice['chosen']>): NonNullable<PlannedPartition['snapshot']> {

@@ -115,7 +115,22 @@ class PartitionRestore {
 
   /** Returns the segments that belong on the disk and have no intact object. */
   async #import(directory: string): Promise<ManifestSegment[]> {
-    const { environment, plan, snapshot, sizing, signal, onProgress } = this.#parts;
+    const { plan, snapshot } = this.#parts;
+    // An object that fails twice is damaged. A mere transfer error must not send the operator to an older snapshot.
+    const failed = new Set<unknown>();
+    for (;;) {
+      try {
+        return await this.#importOnce(directory);
+      } catch (error) {
+        if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
+        if (failed.has(error.facts['object'])) throw withOlderSnapshot(error, snapshot, plan);
+        failed.add(error.facts['object']);
+      }
+    }
+  }
+
+  async #importOnce(directory: string): Promise<ManifestSegment[]> {
+    const { environment, sizing, signal, onProgress } = this.#parts;
     const unfetched: ManifestSegment[] = [];
     await restoreSnapshot({
       source: this.#archive,
@@ -138,8 +153,6 @@ class PartitionRestore {
       keepsProgress: true,
       signal,
       onProgress: ({ bytesDone }) => onProgress(this.#copiedBytes + bytesDone),
-    }).catch((error: unknown) => {
-      throw isLogboomError(error, 'SNAPSHOT_CORRUPT') ? withOlderSnapshot(error, snapshot, plan) : error;
     });
     return unfetched;
   }
