@@ -44,11 +44,17 @@ export function withCloseRetention(plan: Plan): Plan {
   };
 }
 
-/** Strikes at the other steps hold sealing up, so these are seldom reached. Every tenth seed strikes only them, and often. */
+/** Strikes at the other steps hold sealing up, so these are seldom reached. Every tenth seed strikes only them, and often, among few other faults. */
 export function withRareStrikes(plan: Plan): Plan {
-  const { sealing } = plan;
+  const { sealing, snapshots } = plan;
   if (sealing === undefined || plan.seed % 10 !== 5) return plan;
-  return { ...plan, sealing: { ...sealing, struckSteps: ['copy', 'upload', 'install'], strikeEveryMs: 8000 } };
+  const random = new RandomStream(plan.seed, 'rare strikes');
+  return {
+    ...withQuickFlushes(plan),
+    ...(snapshots && { snapshots: { ...snapshots, ...quickSnapshots } }),
+    actions: plan.actions.filter(() => random.chance(0.25)),
+    sealing: { ...sealing, struckSteps: ['copy', 'upload', 'sweep', 'install'], strikeEveryMs: 8000 },
+  };
 }
 
 /** An install needs a snapshot with segments, a trim and a lost disk, which other faults seldom let come together. Every tenth seed aims at it. */
