@@ -27,6 +27,8 @@ const written = (timesMs: number[]): string[] => timesMs.map((atMs) => new Date(
 test.each([
   [5, 24 * 150],
   [400, 24],
+  // The first line has the day of the last. Some slice of the agent begins there in any longer file.
+  [732, 24],
   [9000, 3],
 ])('%i lines that are %i hours apart get their years', async (count, hours) => {
   const timesMs = Array.from({ length: count }, (_, index) => Date.UTC(2019, 2, 14) + index * hours * hourMs);
@@ -52,4 +54,12 @@ test('a last line from a wrong clock moves the lines of the present into no othe
     '2019-11-03T00:00:00.000Z',
     '2019-01-01T00:00:00.000Z?',
   ]);
+});
+
+test('a last line from a wrong clock moves the days before the present into no other year', async () => {
+  const timesMs = ['2019-10-27', '2019-11-03', '2019-01-01'].map(Date.parse);
+  const marks = ['', '', '?'];
+  expect(await readBack(timesMs, Date.UTC(2019, 10, 3, 1))).toEqual(
+    written(timesMs).map((at, index) => at + marks[index]),
+  );
 });

@@ -14,6 +14,10 @@ interface DatedLine {
   readonly date: string;
 }
 
+interface Point extends DatedLine {
+  readonly dateMs: number;
+}
+
 export const sampleBytes = 2048;
 const samplesMax = 64;
 const dayMs = 86_400_000;
@@ -26,7 +30,7 @@ export function sampleStepBytes(logBytes: number): number {
 }
 
 export class YearSamples {
-  /** These are the lines whose dates lack a year and have one reading. */
+  /** Each of these is the last of a run of lines whose date lacks a year and has one reading. */
   readonly #lines: DatedLine[] = [];
 
   /**
@@ -39,6 +43,11 @@ export class YearSamples {
       const endOffset = offset + index + line.length;
       const stamp = endOffset > lastOffset && (index > 0 || beginsWithLine) ? findStamp(line.slice(0, 256)) : undefined;
       if (stamp === undefined || isMention(line, stamp)) continue;
+      // Most logs have one date for many lines, and it is read only once.
+      if (stamp.date === this.#lines.at(-1)?.date) {
+        this.#lines.splice(-1, 1, { endOffset, date: stamp.date });
+        continue;
+      }
       const [first, ...others] = readDate(stamp.date, Date.now() / dayMs);
       if (first?.lacksYear === true && others.every(({ days }) => days === first.days))
         this.#lines.push({ endOffset, date: stamp.date });
@@ -52,18 +61,16 @@ export class YearSamples {
     const [first] = this.#lines;
     if (first === undefined) return undefined;
     const latestMs = Math.min(writtenMs, Date.now()) + aheadMsMax;
-    const firstMs = dateMsOf(first.date, latestMs);
-    // A log that begins with the day of its last write more likely has a line from a wrong clock than exactly a year.
-    if (latestMs - firstMs < aheadMsMax + 2 * dayMs) return undefined;
-    const points: { readonly endOffset: number; readonly dateMs: number }[] = [];
+    const points: Point[] = [];
     for (const { endOffset, date } of this.#lines.toReversed()) {
       const nextMs = points.at(-1)?.dateMs;
       // The date is in the year that brings it closest to the next one.
       const dateMs = dateMsOf(date, nextMs === undefined ? latestMs : nextMs + halfYearMs);
       if (nextMs !== undefined && dateMs > nextMs + disorderMsMax) return undefined;
-      points.push({ endOffset, dateMs });
+      points.push({ endOffset, date, dateMs });
     }
-    if (points.at(-1)?.dateMs === firstMs) return undefined;
+    if (points.at(-1)?.dateMs === dateMsOf(first.date, latestMs) || endsWithWrongClock(points, latestMs))
+      return undefined;
     let index = points.length - 1;
     return (offset) => {
       while (offset <= (points[index + 1]?.endOffset ?? -Infinity)) index += 1;
@@ -79,6 +86,18 @@ export function yearsOfBytes(log: Buffer, writtenMs: number): LogYears | undefin
   for (let offset = 0; offset < log.length; offset += sampleStepBytes(log.length))
     if (!samples.add(log.subarray(offset), offset)) break;
   return samples.years(writtenMs);
+}
+
+/**
+ * A log that leaps from the day of its last write to its last date more likely ends with lines from a wrong clock than
+ * began exactly a year ago.
+ * @param points begin with the last line
+ */
+function endsWithWrongClock(points: readonly Point[], latestMs: number): boolean {
+  const lastMs = points[0]?.dateMs ?? NaN;
+  const before = points.find(({ dateMs }) => lastMs - dateMs > 2 * dayMs);
+  const beforeMs = before === undefined ? NaN : dateMsOf(before.date, latestMs);
+  return beforeMs > lastMs && latestMs - beforeMs < aheadMsMax + 2 * dayMs;
 }
 
 function dateMsOf(date: string, latestMs: number): number {
