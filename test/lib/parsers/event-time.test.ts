@@ -408,7 +408,7 @@ it.each(['14 Mar 2026, 3:00:00 alasiri INFO a', '[2026-03-14 3:00:00 CH] WARN a'
 );
 
 it.each(
-  'am ar ar-EG az bg bn cs cy da de el es eu fa fi fr fr-CA he hi hu id ja ko lv mn mr my ne pl ps pt ru si sq ta th tr uk ur vi yo zh'.split(
+  'am ar ar-EG az bg bn cs cy da de el es eu fa fi fr fr-CA he hi hu id ja ko lv mn mr my ne pl ps pt ru si sq ta th tr uk ur vi yo zh zu'.split(
     ' ',
   ),
 )('every date that the locale %s writes is read or marked', (locale) => {
@@ -431,4 +431,11 @@ it.each([
   'In 2024 we sold 3 items for about 12.50',
   'Größe 12 von 2026 Bytes',
   'retry 3 at 12:00:01',
+  'Processed 12 of 2000 rows in 1.25 s',
+  'Обработано 12 из 2000 строк за 1.25 с',
+  'Epoch 3/2000 loss 0.25',
+  'Downloaded 3 of 2048 files in 00:12',
+  'Job 7 took 00:01:23',
+  'numpy 1.26.4 2.10.0 wheel',
+  'nginx 1.25.3 ports 80:80',
 ])('%j has no date, and continues its entry', (line) => expect(judged([six, line])).toEqual([six, six]));

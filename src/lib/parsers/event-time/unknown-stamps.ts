@@ -44,10 +44,44 @@ const dateAndClock = new RegExp(
 /** Most lines fail this test, which spares decoding them. */
 const mayHaveClock = /\d(?:[:.]| h )\d|[\x80-\xff]/;
 
+/** Matches day, month and year as numbers. After a word without a comma, they are more likely a version. */
+const numericDate = /^(?:\S+, )?(?=\d).*?\d[./-] ?\d\d?[./ -] ?\d|^\d\d? \d\d? \d{4}/;
+/** With a year and a colon in the time, any word may be the month. The total of a count is no year. */
+const yearAndClock = /(?<!of |\/)20\d\d\b.*\d:[0-5]\d/;
+/** The months of these languages are recognized without a year too, and before a time with a dot. */
+const languages =
+  'af as az bs ca cs cy da de en es et eu fi fil fo fr ga gl hr hu id is it kl lt lv ms mt nb nl pl pt ro si sk sl sq su sv sw tr uz vi';
+/** The set is made on first use, because loading the languages takes time. */
+let monthNames: ReadonlySet<string> | undefined;
+
+const wordsOf = (text: string): string[] => text.toLowerCase().match(/[\p{L}\p{M}]{3,}/gu) ?? [];
+
+/** Programs shorten a name as they like, so its beginnings count too. */
+function loadMonthNames(): Set<string> {
+  const names = new Set<string>();
+  for (const language of languages.split(' '))
+    for (const month of ['short', 'long'] as const) {
+      const format = new Intl.DateTimeFormat(language, { day: 'numeric', month, timeZone: 'UTC' });
+      for (let index = 0; index < 12; index += 1)
+        for (const name of wordsOf(format.format(Date.UTC(2000, index))))
+          for (let length = 3; length <= name.length; length += 1) names.add(name.slice(0, length));
+    }
+  return names;
+}
+
+/** Counts and durations have the form of a date too, as in `12 of 2000 rows in 1.25 s`, but they have no month. */
+function mayHaveMonth(written: string): boolean {
+  if (numericDate.test(written) || yearAndClock.test(written)) return true;
+  // Other scripts have too many languages to know their months.
+  if (/[^ -~]/.test(written) && !/ \d\d?\.\d\d$/.test(written)) return true;
+  const names = (monthNames ??= loadMonthNames());
+  return wordsOf(written).some((name) => names.has(name));
+}
+
 /** Returns the time that begins a line, for a line whose date is missing or is in another language. The text is Latin-1. */
 export function findUnknownStamp(text: string, hasKnownOne: boolean): string | undefined {
   const found = leadingClock.exec(text)?.[1];
   if (found !== undefined || hasKnownOne || text.startsWith('  ') || !mayHaveClock.test(text)) return found;
   const written = dateAndClock.exec(decoded(text))?.[1];
-  return written && asBytes(written);
+  return written !== undefined && mayHaveMonth(written) ? asBytes(written) : undefined;
 }
