@@ -119,7 +119,7 @@ export class JournalSource implements AgentSource {
       const run = (this.#run ??= this.#nextRun());
       if (run === undefined) return this.#endRound(out);
       try {
-        await (run.range.position.isUnsearched ? this.#search(run, out) : this.#advance(run, out));
+        await (run.range.position.searchesFrom === undefined ? this.#advance(run, out) : this.#search(run, out));
       } catch (error) {
         if (error instanceof InvariantViolation) throw error;
         // A failure in one sequence must not stop the others.
@@ -174,7 +174,8 @@ export class JournalSource implements AgentSource {
 
   #nextRun(): Run | undefined {
     const range = this.#ranges.shift();
-    if (range?.position.isUnsearched) return this.#startRun(range, 1, openPieceMatches);
+    if (range?.position.searchesFrom !== undefined)
+      return this.#startRun(range, range.position.searchesFrom, openPieceMatches);
     // The last entry is read again, to see that it is still the same.
     return range && this.#startRun(range, Math.max(1, range.position.done));
   }
@@ -194,18 +195,24 @@ export class JournalSource implements AgentSource {
 
   /**
    * Takes every stream that has ever split a line for one whose line is open. Its next entry, if that is among those up to
-   * `skipsTo`, shows the truth. The journal has an index of field values, so this reads only the pieces.
+   * `skipsTo`, shows the truth. The journal has an index of field values, so this reads only the pieces. The search
+   * keeps its place, or it would never end in a journal that rotates faster than it is searched.
    */
   async #search({ range: { sequence, position }, journalctl }: Run, out: RecordOutput): Promise<void> {
     const entries = await journalctl.next();
     if (entries?.length !== 0 && !(await this.#files.isCurrent(this.#listing))) return this.#startOver();
     for (const entry of entries ?? []) {
       const cursor = cursorOf(entry);
-      if (cursor.sequence === sequence && cursor.number <= position.done)
-        this.#splitLines?.pass(entry, cursor.micros, out);
+      if (cursor.sequence !== sequence) continue;
+      if (cursor.number > position.done) return this.#endSearch(position);
+      this.#splitLines?.pass(entry, cursor.micros, out);
+      position.searchesFrom = cursor.number + 1;
     }
-    if (entries !== undefined) return;
-    position.isUnsearched = undefined;
+    if (entries === undefined) this.#endSearch(position);
+  }
+
+  #endSearch(position: JournalPosition): void {
+    position.searchesFrom = undefined;
     this.#startOver();
   }
 

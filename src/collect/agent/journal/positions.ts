@@ -31,8 +31,8 @@ export interface JournalPosition {
   followsGap?: boolean | undefined;
   /** The entries up to this number were there at `start: end`. They are read only to find the lines that go on. */
   skipsTo?: number | undefined;
-  /** The entries up to `done` were skipped at `start: end`, and must still be searched for the pieces of split lines. */
-  isUnsearched?: boolean | undefined;
+  /** The entries from this number up to `done` were skipped at `start: end`, and must still be searched for split lines. */
+  searchesFrom?: number | undefined;
 }
 
 /** The entries that one run of journalctl reads: those after `position.done`, up to `last`. */
@@ -104,7 +104,7 @@ export function positionsAtEnd(files: readonly JournalFile[], looksBack = false)
     const live = files.filter((file) => looksBack && file.sequence === sequence && !file.isArchived);
     position.done = Math.max(last - lookBackEntries, Math.min(last, ...live.map(({ first }) => first - 1)));
     position.skipsTo = position.done < last ? last : undefined;
-    position.isUnsearched = (looksBack && position.done > 0) || undefined;
+    position.searchesFrom = looksBack && position.done > 0 ? 1 : undefined;
     position.followsGap = undefined;
   }
   return positions;
