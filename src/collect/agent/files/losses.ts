@@ -112,7 +112,7 @@ export class Losses {
       const wasRestored = this.#restoredIds.includes(record.id);
       // A truncated file keeps its inode, so only the id of a checkpoint tells the lost generation from the next.
       const isSame = ({ id, inode, born }: GenerationRecord): boolean =>
-        inode === record.inode && born === record.born && (id === record.id || !wasRestored);
+        inode === record.inode && born === record.born && (id <= record.id || !wasRestored);
       const saved = [...unmatched].find(isSame) ?? [...unmatched].find((other) => isArchiveOf(record, other));
       if (!saved) return !wasRestored && loss.cause !== 'damaged';
       unmatched.delete(saved);

@@ -8,9 +8,10 @@ function generation(id: number, offset: number): GenerationRecord {
 }
 
 test.each([
+  ['an earlier generation, as after a restore', 0, 900],
   ['the same generation', 1, 900],
   ['the next generation of the file', 2, 100],
-])('a truncation that an old local copy shows is charged to no other generation: the server has %s', (_, id, seen) => {
+])('a truncation that an old local copy shows is charged to no later generation: the server has %s', (_, id, seen) => {
   const losses = new Losses();
   losses.restore([generation(1, 900)]);
   const loss = { type: 'loss', file: '/a.log', cause: 'truncated', bytes: 0, offset: 900 } as const;
