@@ -46,14 +46,18 @@ export function rangeEvaluator(
   limits: SampleLimits,
   isOrdered: boolean,
 ): Evaluator {
-  const evaluate = separateWindows(table, steps, isOrdered) ?? slidingWindows(leaf, table, steps, limits, isOrdered);
+  const separate = isOrdered ? undefined : separateWindows(table, steps);
+  const evaluate = separate ?? slidingWindows(leaf, table, steps, limits, isOrdered);
   if (leaf.operation !== 'absent_over_time') return evaluate;
   const absent = [{ labels: labelsOfSelector(leaf), value: 1 }];
   return (step) => (evaluate(step).length === 0 ? absent : []);
 }
 
-/** Returns undefined unless each cell is a whole window, as it is if the range is no longer than the step. */
-function separateWindows(table: SampleTable, steps: EvaluationSteps, isOrdered: boolean): Evaluator | undefined {
+/**
+ * Returns undefined unless each cell is a whole window, as it is if the range is no longer than the step. The samples
+ * come in any order.
+ */
+function separateWindows(table: SampleTable, steps: EvaluationSteps): Evaluator | undefined {
   const { accumulator, states } = table;
   const { size, intervals, series } = table.cells;
   if (accumulator.alone === undefined) return undefined;
@@ -64,24 +68,11 @@ function separateWindows(table: SampleTable, steps: EvaluationSteps, isOrdered: 
     (byStep[step] ??= []).push(cell);
   }
   const labelSets = table.labelSets();
-  const ranks = isOrdered ? ranksOf(labelSets) : undefined;
-  return (step) => {
-    const cells = byStep[step] ?? [];
-    if (ranks) cells.sort((a, b) => (ranks[series[a] as number] as number) - (ranks[series[b] as number] as number));
-    return cells.map((cell) => ({
+  return (step) =>
+    (byStep[step] ?? []).map((cell) => ({
       labels: labelSets[series[cell] as number] as SeriesLabels,
       value: accumulator.alone?.(states[cell]) as number,
     }));
-  };
-}
-
-function ranksOf(labelSets: readonly SeriesLabels[]): Int32Array {
-  const sorted = [...labelSets.keys()].sort((a, b) =>
-    compareLabelSets(labelSets[a] as SeriesLabels, labelSets[b] as SeriesLabels),
-  );
-  const ranks = new Int32Array(sorted.length);
-  sorted.forEach((series, rank) => (ranks[series] = rank));
-  return ranks;
 }
 
 function slidingWindows(

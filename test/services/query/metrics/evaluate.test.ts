@@ -219,3 +219,16 @@ describe('the answer', () => {
     expect(series.map((one) => one.values.length)).toEqual(given.map(() => 11_000));
   });
 });
+
+it('rounds a sum of series alike whether or not their windows overlap', async () => {
+  const large = Object.entries({ b: '1e16', c: '-1e16', d: '1' });
+  const given = [
+    at(9, 'a', 'a', 'v=0'),
+    ...large.flatMap(([app, value]) => [at(9, app, 'a', `v=${value}`), at(19, app, 'a', `v=${value}`)]),
+  ];
+  const sumOf = (records: TestRecord[]): Promise<string[]> =>
+    run('sum(avg_over_time({} | logfmt | unwrap v [10500ms]))', records, stepsOf(10, 10, 2));
+  // Only a record in the half second before the first step is in both windows. This one changes no average.
+  const overlapping = { ...at(0, 'b', 'a', 'v=1e16'), timeNanos: nanos(10) };
+  expect(await sumOf(given)).toEqual(await sumOf([...given, overlapping]));
+});
