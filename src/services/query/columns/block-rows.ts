@@ -36,6 +36,8 @@ export class BlockRows {
   readonly #view = new RowView();
   #text: Buffer | undefined;
   #lineColumns: LineColumns | undefined;
+  /** The runs as they were before `joinRuns`. */
+  #unjoined: readonly Run[] | undefined;
 
   constructor(file: SegmentFile, group: GroupReader, block: Block) {
     this.#file = file;
@@ -91,8 +93,8 @@ export class BlockRows {
   }
 
   /**
-   * Returns the parser's first non-empty value of the name in each stored line, or its failure under the error labels.
-   * The column is unknown until `readLines` is called.
+   * Returns the parser's first non-empty value of the name in each stored line, or its failure under `__error__`.
+   * The column is unknown until `readLines` is called, and once the block has too many.
    */
   parsedColumn(parser: StageParser, name: string): Column {
     return this.#lineColumns?.parsed(parser, name);
@@ -124,7 +126,8 @@ export class BlockRows {
 
   /**
    * Joins neighbouring runs that have the same labels under these names, because a run of a few rows costs more than its
-   * rows do. A joined run has the labels of its first source, and its rows are not in the order of their seqs.
+   * rows do. A joined run has the labels of its first source, and its rows are not in the order of their seqs. A record
+   * keeps its own labels, since any of them may state its level.
    */
   joinRuns(names: ReadonlySet<string>): void {
     const joined: { -readonly [Field in keyof Run]: Run[Field] }[] = [];
@@ -139,6 +142,7 @@ export class BlockRows {
       last.minMs = Math.min(last.minMs, run.minMs);
       last.maxMs = Math.max(last.maxMs, run.maxMs);
     }
+    this.#unjoined = this.runs;
     this.runs = joined;
   }
 
@@ -198,7 +202,7 @@ export class BlockRows {
 
   /** The view is valid until the next call of `recordAt` or `lineAt`. */
   recordAt(run: Run, row: number): RecordView {
-    this.group.show(this.#view, run, row);
+    this.group.show(this.#view, this.#unjoined === undefined ? run : runOf(this.#unjoined, row), row);
     return this.lineAt(row);
   }
 
@@ -212,4 +216,15 @@ export class BlockRows {
     view.end = (bounds[row + 1] as number) - textStart;
     return view;
   }
+}
+
+/** The runs must be in order, and one of them must have the row. */
+export function runOf(runs: readonly Run[], row: number): Run {
+  let low = 0;
+  for (let high = runs.length - 1; low < high;) {
+    const middle = (low + high) >>> 1;
+    if ((runs[middle] as Run).to <= row) low = middle + 1;
+    else high = middle;
+  }
+  return runs[low] as Run;
 }

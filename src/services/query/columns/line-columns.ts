@@ -6,7 +6,7 @@ import { LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import type { LineBytes } from '../pipeline/needle.js';
 import type { BytesParser, MutableLine, StageParser } from '../pipeline/parser.js';
-import { errorDetailsLabel, errorLabel, extractedSuffix, isErrorLabel } from '../pipeline/stage.js';
+import { errorLabel, extractedSuffix, isErrorLabel } from '../pipeline/stage.js';
 import type { FieldKind } from '../segment/field-list.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { noCode, unknownCode, type ByteValues, type Column, type StoredColumn } from '../segment/values.js';
@@ -23,13 +23,16 @@ interface Rows {
 
 const range: MutableLine = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
-/** The names that were asked of a parser that cannot list its own. The next block gets them all in one pass. */
+/** The names that earlier blocks were asked for. The next block gets them all in one pass of the parser. */
 const askedNames = new WeakMap<StageParser, Set<string>>();
 const askedNamesMax = 32;
+/** Each column may be a copy of the block's text, and a query can extract thousands. Records give the further ones. */
+const parsedColumnsMax = 64;
 
 export class LineColumns {
   readonly #rows: Rows;
   readonly #made = new Map<FieldKind | StageParser, Map<string, Column>>();
+  #parsedColumnsLeft = parsedColumnsMax;
 
   constructor(rows: Rows) {
     this.#rows = rows;
@@ -46,12 +49,14 @@ export class LineColumns {
   parsed(parser: StageParser, name: string): Column {
     if (isErrorLabel(name) ? !parser.canFail : parser.names?.includes(name) === false) return '';
     const made = this.#madeBy(parser);
-    if (made.has(name)) return made.get(name);
+    if (made.has(name) || this.#parsedColumnsLeft === 0) return made.get(name);
     const asked = askedNames.get(parser) ?? new Set(parser.canFail ? [errorLabel] : []);
     askedNames.set(parser, asked);
     if (asked.size < askedNamesMax) asked.add(name);
-    const errors = parser.canFail ? [errorDetailsLabel] : [];
-    const names = [...new Set([name, ...asked, ...errors, ...(parser.names ?? [])])].filter((each) => !made.has(each));
+    const names = [...new Set([name, ...asked, ...(parser.names ?? [])])]
+      .filter((each) => !made.has(each))
+      .slice(0, this.#parsedColumnsLeft);
+    this.#parsedColumnsLeft -= names.length;
     this.#parse(parser, names).forEach((values, at) => made.set(names[at] as string, values));
     return made.get(name);
   }
@@ -94,7 +99,7 @@ export class LineColumns {
   #parse(parser: StageParser & Partial<BytesParser>, names: readonly string[]): ByteValues[] {
     const rows = this.#rows;
     const columns = names.map(() => new MadeValues(rows.group.rowCount));
-    const [errors, details] = [columns[names.indexOf(errorLabel)], columns[names.indexOf(errorDetailsLabel)]];
+    const errors = columns[names.indexOf(errorLabel)];
     const fields = columns.map((values, at) => ({ values, name: names[at] as string }));
     const wanted = fields.filter(({ name }) => !isErrorLabel(name));
     const mayHaveFields = parser.required && rangeFinder(new LiteralFinder(parser.required), rows.text);
@@ -102,10 +107,7 @@ export class LineColumns {
       const line = rows.lineAt(row);
       if (mayHaveFields?.(line.start, line.end) === false) return;
       const failure = parser.read(line);
-      if (failure !== undefined) {
-        errors?.setText(row, failure.error);
-        details?.setText(row, failure.details);
-      }
+      if (failure !== undefined) errors?.setText(row, failure.error);
       for (let index = 0, count = parser.count(); index < count; index += 1) {
         for (const { name, values } of wanted) {
           if (!(parser.hasName?.(index, name) ?? parser.name(index) === name)) continue;

@@ -4,7 +4,7 @@ import type { LineBytes } from '../pipeline/needle.js';
 import { Dictionary } from '../segment/dictionary.js';
 import { ByteValues, firstCode, noCode, unknownCode } from '../segment/values.js';
 
-/** A longer value is left to its record, so that many captures of one long line take little memory. */
+/** A longer value is left to its record, so that a column does not copy a very long line. */
 const valueBytesMax = 4096;
 
 export class MadeValues {

@@ -5,7 +5,7 @@
 import type { Stage } from '../common/syntax.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
 import { compileDropOrKeep } from '../pipeline/drop-keep.js';
-import { effectsOf, errorLabels } from '../pipeline/effects.js';
+import { effectsOf, errorLabels, namesListedIn } from '../pipeline/effects.js';
 import type { ImpliedNames } from '../pipeline/implied.js';
 import type { LineBytes } from '../pipeline/needle.js';
 import { StoredView } from '../pipeline/plain-entry.js';
@@ -110,7 +110,7 @@ export function namesAfterDrop(
       return output.label(name);
     });
   };
-  const kept = stage.labels.map((label) => (typeof label === 'string' ? label : label.name));
+  const kept = namesListedIn(stage);
   return {
     ...namesAfter(before, columnOf, stage.type === 'keep' ? () => kept : before.list),
     mayBeChanged: (name) => effects.writes(name) || before.mayBeChanged(name),

@@ -33,7 +33,7 @@ export function readsOf(text: string, leaf: Leaf): readonly string[] {
   ]);
 }
 
-/** Returns the labels of a record's source that can affect its sample, or undefined if any can. */
+/** Returns the labels of a source that the columns of a range aggregation read, or undefined if they may read any. */
 export function sourceLabelsOf(text: string, leaf: Leaf): ReadonlySet<string> | undefined {
   const { selector, stages } = leaf.range.log;
   const names = new Set([

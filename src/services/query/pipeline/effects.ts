@@ -85,9 +85,14 @@ function parsedNamesOf(stage: Stage): string[] | undefined {
   return [...stage.expression.matchAll(/<(\w+)>/g)].map(([, name = '']) => labelName(name));
 }
 
-function effectsOfDrop({ type, labels }: Stage & { readonly type: 'drop' | 'keep' }): Effects {
+/** Returns the names in a `drop` or `keep`, with those that it compares. */
+export const namesListedIn = ({ labels }: Stage & { readonly type: 'drop' | 'keep' }): string[] =>
+  labels.map((label) => (typeof label === 'string' ? label : label.name));
+
+function effectsOfDrop(stage: Stage & { readonly type: 'drop' | 'keep' }): Effects {
+  const { type, labels } = stage;
   const always = labels.filter((label) => typeof label === 'string');
-  const listed = labels.map((label) => (typeof label === 'string' ? label : label.name));
+  const listed = namesListedIn(stage);
   if (type === 'keep') {
     const isLabel = (part: string): boolean => part !== theLine && part !== isCutShort && !isErrorLabel(part);
     return {

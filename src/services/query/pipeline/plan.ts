@@ -5,7 +5,7 @@
 import { topicLabel } from '../common/records.js';
 import type { LogQuery, Matcher, Stage } from '../common/syntax.js';
 import { detectedLevelLabel } from './detected-level.js';
-import { allLabels, effectsOf, errorLabels, theLine, type Effects } from './effects.js';
+import { allLabels, effectsOf, errorLabels, namesListedIn, theLine, type Effects } from './effects.js';
 import { isErrorLabel } from './stage.js';
 
 /** The parts that a log query returns. */
@@ -31,6 +31,7 @@ export function planOf(log: LogQuery, reads: readonly string[] = wholeEntry): Pl
   return { selector: log.selector, stages, decidingCount: stages.findLastIndex(isFilter) + 1 };
 }
 
+/** Follows the labels that every record has, because no parser changes those and a filter on them can go first. */
 function stepsOf({ selector, stages }: LogQuery): Step[] {
   let set = [topicLabel, detectedLevelLabel, ...selector.filter(needsValue).map(({ name }) => name)];
   return stages.map((stage) => {
@@ -49,7 +50,10 @@ function needsValue({ operator, value }: Matcher): boolean {
 const seesErrors = (parts: readonly string[]): boolean =>
   parts.some((part) => part === allLabels || isErrorLabel(part));
 
-/** A template that is not evaluated takes no memory, so its limit of size is no reason to keep it. */
+/**
+ * Returns the filters, and the stages whose results or errors are read. A template that can only fail by its size is
+ * left out, since that limit protects memory which it then does not take.
+ */
 function liveSteps(steps: readonly Step[], reads: readonly string[]): Step[] {
   const live: Step[] = [];
   let wanted = reads;
@@ -61,15 +65,12 @@ function liveSteps(steps: readonly Step[], reads: readonly string[]): Step[] {
       (step.fails === 'on-input' && seesErrors(wanted))
     ) {
       live.unshift(step);
-      const kept = stage.type === 'keep' && wanted.includes(allLabels) ? [...namesIn(stage), ...errorLabels] : [];
+      const kept = stage.type === 'keep' && wanted.includes(allLabels) ? [...namesListedIn(stage), ...errorLabels] : [];
       wanted = [...new Set([...wanted.filter((part) => !step.removes(part)), ...kept, ...step.reads])];
     }
   }
   return live;
 }
-
-const namesIn = ({ labels }: Stage & { readonly type: 'drop' | 'keep' }): string[] =>
-  labels.map((label) => (typeof label === 'string' ? label : label.name));
 
 function withFiltersFirst(steps: readonly Step[]): Step[] {
   const ordered: Step[] = [];
@@ -82,6 +83,7 @@ function withFiltersFirst(steps: readonly Step[]): Step[] {
   return ordered;
 }
 
+/** A filter stays behind a stage that changes what it reads, and behind one that must not see the filter's own error. */
 const dependsOn = (filter: Step, earlier: Step): boolean =>
   filter.reads.some((part) => earlier.writes(part)) ||
   (earlier.fails !== 'never' && seesErrors(filter.reads)) ||

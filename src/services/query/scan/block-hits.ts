@@ -2,12 +2,12 @@
  * Adds a block's hits to a page. Rows are sorted by their columns, so only those that fit the page are decoded into
  * records.
  */
-import { rejected, type BlockRows } from '../columns/block-rows.js';
+import { rejected, runOf, type BlockRows } from '../columns/block-rows.js';
 import { instantOf } from '../columns/period.js';
 import type { EncodedHit, QueryPipeline } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { encodeHit } from '../records/hit.js';
-import { recordParts, type GroupReader, type Run } from '../segment/group-reader.js';
+import { recordParts, type GroupReader } from '../segment/group-reader.js';
 import type { TopHits } from './top-hits.js';
 
 /** Rejects the rows that were on earlier pages, and those that come after this one. */
@@ -72,14 +72,4 @@ export function addHits(
   }
   page.add(hits);
   page.tighten();
-}
-
-function runOf(runs: readonly Run[], row: number): Run {
-  let low = 0;
-  for (let high = runs.length - 1; low < high;) {
-    const middle = (low + high) >>> 1;
-    if ((runs[middle] as Run).to <= row) low = middle + 1;
-    else high = middle;
-  }
-  return runs[low] as Run;
 }

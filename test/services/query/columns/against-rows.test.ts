@@ -1,7 +1,8 @@
 /** Columns change no answer: any query gives for a segment what it gives for the batches, on lines as ragged as they come. */
 import fc from 'fast-check';
-import { beforeEach, describe, expect, it } from 'vitest';
+import { beforeEach, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
+import { MadeValues } from '../../../../src/services/query/columns/made-values.js';
 import { storedNames } from '../../../../src/services/query/columns/names.js';
 import { inErasureMode } from '../../../../src/services/query/common/erasure-mode.js';
 import { inLokiMode } from '../../../../src/services/query/common/loki-mode.js';
@@ -62,6 +63,8 @@ const keys = [
   'scope_b',
   'scope_name',
 ];
+/** In a line, this character stands for a byte that is not UTF-8. */
+const notUtf8 = '~';
 const texts = [
   '',
   'x',
@@ -82,6 +85,8 @@ const texts = [
   '10.0.0.1',
   'é"\\',
   'z'.repeat(300),
+  'x\ufffd',
+  `x${notUtf8}`,
 ];
 const jsonValues = [
   ...texts.map((text) => JSON.stringify(text)),
@@ -127,12 +132,15 @@ function raggedLines(random: SeededRandom): Line[] {
     () => `\u001b[31m${random.pick([json, logfmt])()}\u001b[0m`,
     () => JSON.stringify({ [key()]: random.pick(ofFields), _entry: random.pick([json, logfmt])() }),
   ]);
-  return times(random.between(1, 120), (at) => ({
-    value: random.pick(kinds)(),
+  // With so many sources, labels are decoded on demand and neighbouring runs are joined.
+  const hasPods = random.below(3) === 0;
+  const levels = some(['', 'info', 'error']);
+  return times(random.between(hasPods ? 70 : 1, 120), (at) => ({
+    value: Buffer.from(random.pick(kinds)()).map((byte) => (byte === notUtf8.charCodeAt(0) ? 0xff : byte)),
     timeNanos:
       BigInt(random.pick([at >> 4, at >> 4, random.below(8)]) * secondMs) * 1_000_000n +
       BigInt(random.pick([0, 0, 1, -1, 5e8])),
-    labels: random.pick(sources),
+    labels: { ...random.pick(sources), ...(hasPods && { pod: `p${at}`, severity: random.pick(levels) }) },
     attributes: pairs(attributesMax),
   }));
 }
@@ -140,7 +148,7 @@ function raggedLines(random: SeededRandom): Line[] {
 function logQuery(random: SeededRandom): string {
   const name = (): string => random.pick([...names, ...names.slice(0, 4), 'k7']);
   const matcher = (): string =>
-    `${name()}${random.pick(['=', '!=', '!=', '=~', '!~'])}"${random.pick(['', '', 'x', '1', 'error', 'unknown_service'])}"`;
+    `${name()}${random.pick(['=', '!=', '!=', '=~', '!~'])}"${random.pick(['', '', 'x', '1', 'error', 'unknown_service', 'x\ufffd'])}"`;
   const comparison = (): string =>
     random.pick([
       matcher,
@@ -161,6 +169,9 @@ function logQuery(random: SeededRandom): string {
       `{{if .${name()}}}x{{end}}`,
       '{{__line__}}',
       '{{len .}}',
+      `{{index . "${name()}"}}`,
+      `{{with .${name()}}}{{.}}{{$.${name()}}}{{end}}`,
+      '{{__timestamp__ | unixEpoch}}',
     ])}\``;
   const stages = [
     ...times(3, () => () => '| json'),
@@ -302,6 +313,40 @@ it('takes as many regular expressions as a search of records does', async () => 
   const query = `{${times(60, (at) => `app!~"${at}x{1000}"`).join()}}`;
   const page = { direction: 'forward', limit: 9, bytesMax: 1e9 } as const;
   await compare(writeBatches(folder, batches).segment, batches, { type: 'hits', query, time: allTime, ...page });
+});
+
+it('gives a record the level of its own source, though the query joins neighbouring sources', async () => {
+  const lines = times(200, (at) => ({
+    value: '{"n":1,"cut":',
+    timeNanos: 500_000_000n,
+    labels: { pod: `pod-${at}`, level: at % 4 === 0 ? 'error' : 'info' },
+  }));
+  const batches = [batchOf(0, lines)];
+  const { segment } = writeBatches(folder, batches);
+  for (const query of [
+    'sum by (detected_level) (count_over_time({} | json | n=1 [1s]))',
+    'sum(count_over_time({} | json | n=1 | detected_level="error" [1s]))',
+  ])
+    expect(await compare(segment, batches, samplesOf(query))).toMatchObject({ blocksScanned: 1 });
+});
+
+it('copies a block only a few times, however many fields a query extracts', async () => {
+  const batches = [
+    batchOf(
+      0,
+      times(5, (at) => ({ value: `{"list":["text ${at}"]}`, timeNanos: 500_000_000n })),
+    ),
+  ];
+  const { segment } = writeBatches(folder, batches);
+  const made = vi.spyOn(MadeValues.prototype, 'finish');
+  onTestFinished(() => made.mockRestore());
+  const log = `{} | json ${times(100, (at) => `f${at}="list[0]"`).join()}`;
+  for (const grouping of ['by (f99, f80)', 'without (f0)']) {
+    made.mockClear();
+    const query = `sum ${grouping} (count_over_time(${log} [1s]))`;
+    expect(await compare(segment, batches, samplesOf(query))).toMatchObject({ blocksScanned: 1 });
+    expect(made.mock.calls.length).toBeLessThanOrEqual(64);
+  }
 });
 
 it('keeps one array of codes for the services that many sources imply', async () => {
