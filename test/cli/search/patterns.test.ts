@@ -227,6 +227,23 @@ describe('of more records than it reads', () => {
     });
   });
 
+  test('slices that are read together each add up to their own count, and a quiet one is read whole', async () => {
+    const counts = [600, 900, 700, 30, 800, 9000];
+    const lines = counts.flatMap((count, step) =>
+      times(count, (n) => ({ value: `${count < 99 ? 'lull' : 'tick'} ${n}`, timeMs: minute(step) + n })),
+    );
+    await fill('uneven', [lines]);
+    // With this many steps, none is sliced again.
+    const busy = times(54 * 400, (n) => ({ value: `busy ${n} times`, timeMs: minute(6) + 150 * n }));
+    await fill('uneven-not', [busy]);
+    const { found, summary } = await patterns('uneven*', ...between(0, 60));
+    expect(summary['records_read']).toBeLessThanOrEqual(12_000);
+    const trends = Object.fromEntries(found.map(({ pattern, trend }) => [pattern, trend]));
+    expect(trends['tick <_>']?.slice(0, 6)).toEqual([600, 900, 700, 0, 800, 9000]);
+    expect(trends['lull <_>']?.slice(0, 6)).toEqual([0, 0, 0, 30, 0, 0]);
+    expect(trends['busy <_> times']?.slice(6)).toEqual(Array.from({ length: 54 }, () => 400));
+  });
+
   test('long lines that all differ make the sample smaller', async () => {
     const random = new SeededRandom(testSeed());
     const noise = (): string =>

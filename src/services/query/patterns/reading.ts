@@ -11,11 +11,12 @@ import { hitsIn, withinLimit } from '../common/masked-pages.js';
 import { encodeHits } from '../common/messages.js';
 import type { QueryParts } from '../common/parts.js';
 import type { TimeRange } from '../common/records.js';
-import type { HitKey, ShapesSearch, ShardResult } from '../common/shard-search.js';
+import type { HitKey, ShardResult } from '../common/shard-search.js';
 import { shardsAtOnce } from '../fan-out/shard-searches.js';
 import type { QueryRun, ShardJob } from '../fan-out/query-run.js';
 import type { PinnedShard } from '../fan-out/shards.js';
 import { evaluateTask } from '../shard/pool-tasks.js';
+import { joinedScans, type Cell } from './cells.js';
 import type * as masking from './mask-task.js';
 import { lengthMsOf, msToNanos } from './steps.js';
 
@@ -30,20 +31,10 @@ export interface PatternSource {
   readonly shards: readonly PinnedShard[];
 }
 
-export type ShapeScan = Pick<ShapesSearch, 'time' | 'leftOut'>;
-
-/** Hits of one shard that are to be read: all in the spans, or the first `quota` of `count`. */
-export interface Cell {
-  readonly shard: PinnedShard;
-  readonly spans: readonly TimeRange[];
-  readonly quota: number;
-  /**
-   * A faster way to get about as many hits: the shard masks the hits of this time range itself, and omits a fraction of
-   * them.
-   */
-  readonly scan: ShapeScan | undefined;
-  /** The number of hits that the cell represents. If it is undefined, the cell represents only the hits that are read. */
-  readonly count?: number;
+interface ReadSlice {
+  /** The slice's end, counted as the `offsetsMs` of a page are. */
+  readonly endMs: number;
+  readonly count: number;
 }
 
 export interface ReadCell {
@@ -54,6 +45,8 @@ export interface ReadCell {
   readonly records: number;
   /** The number of hits that each sampled hit represents. */
   readonly weight: number;
+  /** The cells that were read together, if there are several. `weight` is then only their mean. */
+  readonly slices?: readonly ReadSlice[];
 }
 
 /** Returns the time of the shards' oldest or newest record in the range, whether it matches the query or not. */
@@ -146,12 +139,15 @@ async function scanCells(
   originNanos: bigint,
   usage: ReadUsage,
 ): Promise<ReadCell[] | undefined> {
-  const scans = cells.flatMap((cell) => (cell.scan ? [{ cell, scan: cell.scan, pages: [] as Uint8Array[] }] : []));
-  const bytesMax = Math.floor(usage.bytesMax / shardsAtOnce.large);
+  const scans = joinedScans(cells).map((scan) => ({ ...scan, pages: [] as Uint8Array[] }));
+  const cellCount = scans.reduce((sum, scan) => sum + scan.cells.length, 0);
   let { bytes, records } = usage;
-  const jobs = scans.map(({ cell, scan, pages }): ShardJob => ({
-    shard: cell.shard,
-    search: () => ({ type: 'shapes', query, ...scan, originNanos, bytesMax }),
+  const jobs = scans.map(({ shard, cells: own, time, leftOut, pages }): ShardJob => ({
+    shard,
+    search() {
+      const bytesMax = Math.floor(usage.bytesMax * Math.max(1 / shardsAtOnce.large, own.length / cellCount));
+      return { type: 'shapes', query, time, leftOut, originNanos, bytesMax };
+    },
     take({ partial }) {
       pages.push(withinLimit(partial, usage.bytesMax - bytes));
       bytes += partial.length;
@@ -167,10 +163,14 @@ async function scanCells(
     throw error;
   }
   Object.assign(usage, { bytes, records });
-  return scans.map(({ cell, pages }) => readCellOf(cell, pages));
+  return scans.map(({ shard, cells: own, pages }) => {
+    if (own.length === 1) return readCellOf(own[0] as Cell, pages);
+    const slices = own.map(({ scan, count = 0 }) => ({ endMs: Number(scan.time.endNanos - originNanos) / 1e6, count }));
+    return { ...readCellOf({ shard, count: slices.reduce((sum, { count }) => sum + count, 0) }, pages), slices };
+  });
 }
 
-function readCellOf({ shard, count }: Cell, pages: Uint8Array[]): ReadCell {
+function readCellOf({ shard, count }: Pick<Cell, 'shard' | 'count'>, pages: Uint8Array[]): ReadCell {
   const records = pages.reduce((sum, each) => sum + hitsIn(each), 0);
   const weight = count === undefined || records === 0 ? 1 : count / records;
   return { topic: shard.topic, shard: shard.index, pages, records, weight };

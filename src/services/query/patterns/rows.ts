@@ -36,21 +36,23 @@ export function patternRowsOf(
   options: RowOptions,
 ): PatternRow[] {
   const miner = new OrderedMiner();
-  const pages = [...now, ...before].flatMap((cell, index) =>
-    cell.pages.flatMap(decodePages).map((page) => {
+  const pages = [...now, ...before].flatMap((cell, index) => {
+    const decoded = cell.pages.flatMap(decodePages);
+    const cellAt = cellsByTime(cell, decoded);
+    return decoded.map((page) => {
       const counts = new Uint32Array(page.kinds.length);
       for (const kind of page.kindOf) counts[kind] = (counts[kind] as number) + 1;
       return {
-        cell,
+        cellAt,
         page,
         isBefore: index >= now.length,
         shapes: page.kinds.map(({ shape }, kind) => miner.add(shape, counts[kind])),
       };
-    }),
-  );
+    });
+  });
   const { patterns, patternOfShape } = miner.finish(options.needsByte);
   const rows = new Map<string, PatternRow>();
-  for (const { cell, page, isBefore, shapes } of pages) {
+  for (const { cellAt, page, isBefore, shapes } of pages) {
     const linesOfKind = page.kinds.map((kind, at) => {
       const index = patternOfShape[shapes[at] as number] as number;
       const key = options.byLevel ? `${index} ${kind.level}` : `${index}`;
@@ -59,9 +61,29 @@ export function patternRowsOf(
       row.kinds.push(kind);
       return isBefore ? row.linesBefore : row.lines;
     });
-    page.kindOf.forEach((kind, hit) => linesOfKind[kind]?.push(lineOf(cell, page, hit)));
+    page.kindOf.forEach((kind, hit) =>
+      linesOfKind[kind]?.push(lineOf(cellAt(page.offsetsMs[hit] as number), page, hit)),
+    );
   }
   return [...rows.values()];
+}
+
+/** Gives each slice of a cell its own weight, so that the lines of each add up to its count. */
+function cellsByTime(cell: ReadCell, pages: readonly MaskedPage[]): (offsetMs: number) => ReadCell {
+  const { slices } = cell;
+  if (slices === undefined) return () => cell;
+  const endsMs = slices.map(({ endMs }) => endMs);
+  let last = 0;
+  // Neighbouring hits are mostly in the same slice.
+  const sliceAt = (offsetMs: number): number => {
+    while (last > 0 && offsetMs < (endsMs[last - 1] as number)) last -= 1;
+    while (last < endsMs.length - 1 && offsetMs >= (endsMs[last] as number)) last += 1;
+    return last;
+  };
+  const records = slices.map(() => 0);
+  for (const { offsetsMs } of pages) for (const offsetMs of offsetsMs) (records[sliceAt(offsetMs)] as number) += 1;
+  const cells = slices.map(({ count }, at) => ({ ...cell, weight: count / Math.max(1, records[at] as number) }));
+  return (offsetMs) => cells[sliceAt(offsetMs)] as ReadCell;
 }
 
 function lineOf(cell: ReadCell, page: MaskedPage, hit: number): SampledLine {

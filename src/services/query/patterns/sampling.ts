@@ -5,7 +5,8 @@
  */
 import type { TimeRange } from '../common/records.js';
 import type { PinnedShard } from '../fan-out/shards.js';
-import { countsOf, type Cell, type ShapeScan, type PatternSource } from './reading.js';
+import type { Cell, ShapeScan } from './cells.js';
+import { countsOf, type PatternSource } from './reading.js';
 import { lengthMsOf, msToNanos } from './steps.js';
 
 /** A slice is sampled from at most this many shards, because each of them costs a search. */
@@ -13,10 +14,10 @@ const shardsOfSliceMax = 16;
 /** A slice that inherits the shares of many empty ones is sliced again, so that its sample is not one contiguous run. */
 const slicing = { usual: 60, least: 4, depthMax: 4 };
 /**
- * A hit costs several times as much as a scanned line. So while a cell has at most `factorMax` times its quota, all its
+ * A hit costs far more than a line that a scan omits. So while a cell has at most `factorMax` times its quota, all its
  * lines are scanned and some are omitted.
  */
-const thinning = { factorMax: 4, quotaMin: 100 };
+const thinning = { factorMax: 64, quotaMin: 100 };
 const goldenRatio = (Math.sqrt(5) - 1) / 2;
 
 export interface SamplingPlan {

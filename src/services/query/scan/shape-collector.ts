@@ -1,12 +1,12 @@
 /** Masks lines where they are scanned, which spares patterns the encoding, ordering and paging of hits. */
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { shapeOf } from '../../../lib/patterns/mask.js';
-import { passed, unsure, type BlockRows } from '../columns/block-rows.js';
+import { rejected, unsure, type BlockRows } from '../columns/block-rows.js';
 import { encodePage, withinLimit, type LineKind, type LabelSet, type MaskedPage } from '../common/masked-pages.js';
 import type { PipelineEntry, Labels } from '../common/records.js';
 import type { ShapesSearch } from '../common/shard-search.js';
 import { detectedLevelLabel } from '../pipeline/detected-level.js';
-import type { Run } from '../segment/group-reader.js';
+import { recordParts, type Run } from '../segment/group-reader.js';
 
 const exampleBytes = 1024;
 /** Multiples of the golden ratio spread evenly, and do not align with any periodic pattern in a log. */
@@ -70,7 +70,7 @@ export class ShapeCollector {
 
   add(entry: PipelineEntry): void {
     const { record } = entry;
-    if ((record.seq * goldenRatio) % 1 < this.#leftOut) return;
+    if (this.#isLeftOut(record.seq)) return;
     let labelSet = this.#labelSets.get(record.labels);
     if (labelSet === undefined) {
       labelSet = this.#page.addLabels([...entry.fields().labels]);
@@ -80,9 +80,18 @@ export class ShapeCollector {
     this.#page.add(entry.line(), level, labelSet, record.seq, record.timeNanos());
   }
 
-  /** Every line has to be read. */
-  addRun(rows: BlockRows, run: Run): void {
-    rows.change(run, passed, unsure);
+  /** The lines of the sample have to be read. The others never become records. */
+  addRun(rows: BlockRows, { from, to }: Run): void {
+    rows.requireText(recordParts);
+    const { states } = rows;
+    const { seqs } = rows.group;
+    for (let row = from; row < to; row += 1)
+      if (states[row] !== rejected) states[row] = this.#isLeftOut(seqs[row] as number) ? rejected : unsure;
+  }
+
+  #isLeftOut(seq: number): boolean {
+    const multiple = seq * goldenRatio;
+    return multiple - Math.floor(multiple) < this.#leftOut;
   }
 
   finish(): Uint8Array {
