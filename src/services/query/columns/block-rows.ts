@@ -1,5 +1,5 @@
 /** The rows of one block, each with its state in the search. A thread searches one block at a time. */
-import type { RecordView, SeqRange } from '../common/records.js';
+import type { IndexCondition, RecordView, SeqRange } from '../common/records.js';
 import { probeBuffer } from '../filter/byte-probe.js';
 import type { StageParser } from '../pipeline/parser.js';
 import { errorLabel } from '../pipeline/stage.js';
@@ -31,6 +31,8 @@ export class BlockRows {
   runs: readonly Run[];
   /** The state of each row of the group. Only the rows in `runs` are set. */
   readonly states = sharedStates;
+  /** Returns false only if the index shows that no row of the block meets the condition. */
+  readonly mayMeet: (condition: IndexCondition) => boolean;
   readonly #file: SegmentFile;
   readonly #firstRow: number;
   readonly #view = new RowView();
@@ -39,8 +41,9 @@ export class BlockRows {
   /** The runs as they were before `joinRuns`. */
   #unjoined: readonly Run[] | undefined;
 
-  constructor(file: SegmentFile, group: GroupReader, block: Block) {
+  constructor(file: SegmentFile, group: GroupReader, block: Block, mayMeet: BlockRows['mayMeet']) {
     this.#file = file;
+    this.mayMeet = mayMeet;
     this.group = group;
     this.block = block;
     group.focusOn(block);

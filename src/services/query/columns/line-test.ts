@@ -1,11 +1,13 @@
 /**
  * Applies a line filter to a block. The whole text is searched for the filter's literals, and only rows that have one
- * are tested.
+ * are tested. A filter that is nothing but literals needs no further test.
  */
+import type { IndexCondition } from '../common/records.js';
 import type { Stage } from '../common/syntax.js';
 import { LiteralFinder, rangeFinder } from '../filter/literal-finder.js';
 import { compileLineFilter } from '../pipeline/line-filter.js';
 import { StoredView } from '../pipeline/plain-entry.js';
+import { conditionOfLiterals } from '../pipeline/requirements.js';
 import type { CompiledStage, StagePosition } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { rejected, type BlockRows } from './block-rows.js';
@@ -23,7 +25,12 @@ export class BlockLineFilter {
   readonly #view = new StoredView();
   /** The filter, compiled without its negation. */
   readonly #stage: CompiledStage;
-  readonly #finder: LiteralFinder | undefined;
+  /** A line that matches has a literal of each finder. The most selective is first. */
+  readonly #finders: readonly LiteralFinder[];
+  /** A line matches exactly if this finder has a candidate in it. */
+  readonly #exact: LiteralFinder | undefined;
+  /** A block that fails this condition has no line that a negated filter rejects. */
+  readonly #excluded: IndexCondition | undefined;
   readonly #shapeMarks = new WeakMap<GroupReader, Uint8Array>();
   #marks: FieldMarks | undefined;
 
@@ -31,8 +38,13 @@ export class BlockLineFilter {
     this.#isNegated = filter.isNegated;
     this.#looksAtFields = filter.scope === 'anywhere';
     this.#stage = compileLineFilter({ ...filter, isNegated: false }, place, this.#view);
-    const finders = this.#stage.literals?.map((group) => new LiteralFinder(group));
-    this.#finder = finders?.sort((a, b) => b.length - a.length)[0];
+    const { literals = [], equivalent } = this.#stage;
+    const finders = literals.map((group) => new LiteralFinder(group)).sort((a, b) => b.length - a.length);
+    // The literals of a wider filter may be in different fields, and only those of one finder are marked there.
+    this.#finders = filter.scope === undefined ? finders : finders.slice(0, 1);
+    const whole = equivalent && new LiteralFinder(equivalent);
+    this.#exact = whole?.isExact === true ? whole : undefined;
+    this.#excluded = filter.isNegated && literals.length > 0 ? conditionOfLiterals(literals) : undefined;
   }
 
   /** Whether every line passes, as with the `|= ""` that Grafana adds to its queries. */
@@ -43,7 +55,7 @@ export class BlockLineFilter {
   /** This must be called before any test reads the block's text. */
   prepare(rows: BlockRows): void {
     const { group, runs } = rows;
-    const finder = this.#finder;
+    const [finder] = this.#finders;
     this.#marks = undefined;
     if (finder === undefined || !this.#looksAtFields) return;
     rows.requireText(['shapes']);
@@ -54,11 +66,33 @@ export class BlockLineFilter {
   }
 
   apply(rows: BlockRows): void {
+    if (rows.runs.length === 0) return;
+    if (this.#excluded !== undefined && !rows.isTextRead && !rows.mayMeet(this.#excluded)) return;
+    if (this.#exact?.open(rows.text) === true) this.#applyExact(rows, this.#exact);
+    else this.#applyToCandidates(rows);
+  }
+
+  #applyExact({ states, runs, textStart, group: { bounds } }: BlockRows, finder: LiteralFinder): void {
+    const isNegated = this.#isNegated;
+    for (const { from, to } of runs) {
+      for (let row = from; row < to; row += 1) {
+        if (states[row] === rejected) continue;
+        const start = ((bounds[row] as number) - textStart) | 0;
+        if (finder.isWithin(start, ((bounds[row + 1] as number) - textStart) | 0) === isNegated) states[row] = rejected;
+      }
+    }
+  }
+
+  #applyToCandidates(rows: BlockRows): void {
     const { states, group, text, textStart } = rows;
     const { bounds } = group;
     const marks = this.#marks;
     const shapeCodes = marks && group.shapes.codes;
-    const isFound = this.#finder === undefined ? (): boolean => true : rangeFinder(this.#finder, text);
+    const tests = this.#finders.map((finder) => rangeFinder(finder, text));
+    const isFound = (start: number, end: number): boolean => {
+      for (const test of tests) if (!test(start, end)) return false;
+      return true;
+    };
     for (const run of rows.runs) {
       const isInLabels = marks?.runs.has(run) === true;
       for (let row = run.from; row < run.to; row += 1) {

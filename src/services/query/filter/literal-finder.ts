@@ -1,20 +1,20 @@
 /**
- * Finds candidate positions of any of several literals. The finder never misses a match; the pipeline verifies each
- * candidate.
+ * Finds candidate positions of any of several literals. The finder never misses a match. Unless it `isExact`, the
+ * pipeline verifies each candidate.
  */
 import { escapesHiding } from '../../../lib/parsers/common/escapes.js';
 import type { Literal } from '../common/records.js';
 import { distanceMax, findProbe } from './byte-probe.js';
 import type { Probe } from './byte-probe.js';
 
-/** Setting this bit makes an ASCII letter lower case. Other bytes that become equal only add false candidates. */
+/** Setting this bit makes an ASCII letter lower case. The probe also finds other bytes that become equal. */
 const caseBit = 0x20;
 const backslash = 0x5c;
 /** The letters that `k` and `s` also match when case is ignored. */
 const otherCases = [Buffer.from('\u212a'), Buffer.from('\u017f')];
 
 interface Needle extends Probe {
-  /** The case-folded beginning of the literal. Keeping it short bounds the work per position. */
+  /** The beginning of the literal. Keeping it short bounds the work per position. */
   readonly start: Uint8Array;
   /**
    * The position of the last match: -1 before the first search, and the length of the bytes if there is no further
@@ -28,6 +28,8 @@ export class LiteralFinder {
   readonly length: number;
   /** Whether labels are searched too. A match in a label set applies to all records with that set. */
   readonly looksAtLabels: boolean;
+  /** Whether a literal is at each candidate position. */
+  readonly isExact: boolean;
   readonly #all: readonly Needle[];
   /** The needles without the escapes. One search for a backslash saves most batches a pass per escape. */
   readonly #plain: readonly Needle[];
@@ -42,6 +44,7 @@ export class LiteralFinder {
     );
     this.#all = [...own, ...escapes];
     this.#plain = own;
+    this.isExact = literals.every(({ bytes, reach }) => reach === undefined && bytes.length <= distanceMax + 1);
     this.looksAtLabels = literals.some(({ reach }) => reach === 'values' || reach === 'pairs');
     this.length = own.reduce((least, { start }) => Math.min(least, start.length), distanceMax + 1);
     this.#hasOtherCases = own.some(({ fold, start }) => fold !== 0 && /[ks]/.test(String.fromCharCode(...start)));
@@ -65,6 +68,17 @@ export class LiteralFinder {
     }
     return first < bytes.length ? first : -1;
   }
+
+  /** Whether a candidate lies wholly in `[start, end)`. `start` must not decrease between calls. */
+  isWithin(start: number, end: number): boolean {
+    const needles = this.#needles;
+    for (let at = 0; at < needles.length; at += 1) {
+      const needle = needles[at] as Needle;
+      if (needle.place < start) needle.place = placeOf(needle, this.#bytes, start);
+      if (needle.place + needle.start.length <= end) return true;
+    }
+    return false;
+  }
 }
 
 /**
@@ -85,10 +99,10 @@ export function rangeFinder(finder: LiteralFinder, bytes: Buffer): (start: numbe
 
 function needleOf({ bytes, ignoresCase }: Literal): Needle {
   const fold = ignoresCase ? caseBit : 0;
-  const start = Uint8Array.from(bytes.subarray(0, distanceMax + 1), (byte) => byte | fold);
+  const start = Uint8Array.from(bytes.subarray(0, distanceMax + 1));
   const last = Math.max(0, start.length - 1);
   const middle = last >> 1;
-  const probed = [start[0] ?? 0, start[middle] ?? 0, start[last] ?? 0] as const;
+  const probed = [(start[0] ?? 0) | fold, (start[middle] ?? 0) | fold, (start[last] ?? 0) | fold] as const;
   return { fold, bytes: probed, distances: [middle, last], start, place: -1 };
 }
 
@@ -102,8 +116,11 @@ function placeOf(needle: Needle, bytes: Buffer, from: number): number {
   const { start, fold } = needle;
   const to = bytes.length - start.length + 1;
   for (let place = findProbe(needle, bytes, from, to); place >= 0; place = findProbe(needle, bytes, place + 1, to)) {
-    let at = 1;
-    while (at < start.length && ((bytes[place + at] ?? 0) | fold) === start[at]) at++;
+    let at = 0;
+    for (; at < start.length; at += 1) {
+      const byte = bytes[place + at] as number;
+      if ((byte >= 0x41 && byte <= 0x5a ? byte | fold : byte) !== start[at]) break;
+    }
     if (at === start.length) return place;
   }
   return bytes.length;

@@ -22,6 +22,8 @@ interface AddressRange {
 const dot = 0x2e;
 const colon = 0x3a;
 const ipv6LengthMax = 45;
+/** An address without `::` has this many colons if it ends in one of IPv4, and otherwise more. */
+const ipv6ColonsMin = 6;
 
 const isDigit = (byte: number): boolean => byte >= 0x30 && byte <= 0x39;
 const isLetter = (byte: number, last = 0x7a): boolean => (byte | 0x20) >= 0x61 && (byte | 0x20) <= last;
@@ -109,8 +111,14 @@ function hasIpv6({ bytes, start, end }: LineBytes, { first, last }: AddressRange
   for (let at = start; at < end; at += 1) {
     let from = at;
     let colons = 0;
-    for (; at < end && isOfIpv6(bytes[at] as number); at += 1) if (bytes[at] === colon) colons += 1;
-    if (colons < 2) continue;
+    let hasGap = false;
+    for (; at < end && isOfIpv6(bytes[at] as number); at += 1) {
+      if (bytes[at] !== colon) continue;
+      colons += 1;
+      hasGap ||= at > from && bytes[at - 1] === colon;
+    }
+    // Nearly every line has a time of day, which must not be parsed.
+    if (!hasGap && colons < ipv6ColonsMin) continue;
     // In `source:fd00::1` the letters before the first colon end a word.
     if (from > start && isLetter(bytes[from - 1] as number)) from = bytes.indexOf(colon, from) + 1;
     let to = at;

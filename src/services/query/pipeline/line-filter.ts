@@ -18,6 +18,8 @@ export interface LineMatcher {
   testLine(line: LineBytes): boolean;
   /** A line that passes contains one literal of each group. The most selective group is first. */
   readonly required: readonly (readonly Literal[])[];
+  /** If this is defined, a line passes exactly when it contains one of these. */
+  readonly equivalent?: readonly Literal[] | undefined;
   readonly matchesEverything: boolean;
 }
 
@@ -28,7 +30,7 @@ export function compileLineFilter(filter: LineFilter, place: StagePosition, inpu
 
 function compileFilter(filter: LineFilter, place: StagePosition, input: View): CompiledStage {
   const { kind, values, networks = [], isNegated, scope } = filter;
-  const tests = [
+  const tests: LineMatcher[] = [
     ...values.map((value) => compileTest(kind, value, place)),
     ...networks.map((network) => compileIp(network, place)),
   ];
@@ -43,6 +45,10 @@ function compileFilter(filter: LineFilter, place: StagePosition, input: View): C
     },
     judge: () => 'some',
     literals: isNegated ? [] : requiredByAny(tests),
+    equivalent:
+      !isNegated && tests.every(({ equivalent }) => equivalent !== undefined)
+        ? tests.flatMap(({ equivalent = [] }) => equivalent)
+        : undefined,
   };
 }
 
@@ -87,6 +93,7 @@ function compileTest(kind: LineFilter['kind'], value: string, place: StagePositi
   return {
     testLine: ({ bytes, start, end }) => needle.find(bytes, start, end) >= 0,
     required: [[literal]],
+    equivalent: [literal],
     matchesEverything: value === '',
   };
 }

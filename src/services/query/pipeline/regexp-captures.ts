@@ -3,44 +3,15 @@
  * program of re2js, and takes each branch at most once at each position, so its time is linear as in RE2's BitState.
  */
 import { literalOf, Needle, type LineBytes } from './needle.js';
+import * as programs from './regexp-program.js';
+import type { Instruction, Program } from './regexp-program.js';
 
-/** The part of re2js's program that is read here. The version of re2js is pinned. */
-export interface Program {
-  readonly start: number;
-  readonly inst: readonly Instruction[];
-  numInst(): number;
-  /** Returns the assertions that hold at the beginning of every match. */
-  startCond(): number;
-}
-
-interface Instruction {
-  readonly op: number;
-  readonly out: number;
-  readonly arg: number;
-  readonly runes: ArrayLike<number>;
-  matchRune(rune: number): boolean;
-}
-
-const ops = {
-  alt: 1,
-  altMatch: 2,
-  capture: 3,
-  assertion: 4,
-  fail: 5,
-  match: 6,
-  nop: 7,
-  rune: 8,
-  exactRune: 9,
-  any: 10,
-  notNewline: 11,
-};
-const assertions = { lineStart: 1, lineEnd: 2, textStart: 4, textEnd: 8, boundary: 16, noBoundary: 32 };
-const newline = 0x0a;
+// V8 folds a module's own constants into hot loops, but not imported ones.
+const { holdsBetween, instructionsMax, isAnchored, ops, outside, takes } = programs;
 
 /** What a byte means to an instruction. The first byte of a longer character needs decoding. */
 const [refused, accepted, wide] = [0, 1, 2];
 
-const instructionsMax = 1000;
 /** A branch was taken at a position if its mark is the current `round`, which saves clearing the marks for each line. */
 const marks = new Uint16Array(2 ** 18);
 let round = 0;
@@ -71,7 +42,7 @@ export class CaptureFinder {
     const instructions = (this.#instructions = count > instructionsMax ? [] : program.inst.slice(0, count));
     this.places = new Int32Array(2 * groupCount + 2);
     this.#start = program.start;
-    this.#isAnchored = (program.startCond() & assertions.textStart) !== 0;
+    this.#isAnchored = isAnchored(program);
     this.#code = new Int32Array(4 * instructions.length);
     this.#bytes = new Uint8Array(256 * instructions.length);
     for (const [at, instruction] of instructions.entries()) {
@@ -146,8 +117,7 @@ export class CaptureFinder {
           }
         }
       } else if (op === ops.match) return 'match';
-      else if (op === ops.assertion)
-        holds = ((code[4 * next + 2] as number) & ~assertionsAt(bytes, start, end, at)) === 0;
+      else if (op === ops.assertion) holds = holdsAt(code[4 * next + 2] as number, bytes, start, end, at);
       else holds = op === ops.nop;
 
       if (holds) next = code[4 * next + 1] as number;
@@ -186,26 +156,12 @@ function prefixOf(instructions: readonly Instruction[], start: number): string {
   return prefix;
 }
 
-const takes = (instruction: Instruction, rune: number): boolean =>
-  instruction.op === ops.any || (instruction.op === ops.notNewline ? rune !== newline : instruction.matchRune(rune));
-
 /** A single letter with an argument ignores case, and may then match a character such as the Kelvin sign. */
 const mayTakeWide = ({ op, runes, arg }: Instruction): boolean =>
   op >= ops.any || (runes[runes.length - 1] ?? 0) >= 0x80 || (runes.length === 1 && arg !== 0);
 
-const wordBytes = Uint8Array.from({ length: 256 }, (_, byte) => Number(/\w/.test(String.fromCharCode(byte))));
-
-function assertionsAt(bytes: Buffer, start: number, end: number, at: number): number {
-  const before = at > start ? (bytes[at - 1] as number) : newline;
-  const after = at < end ? (bytes[at] as number) : newline;
-  return (
-    (at === start ? assertions.textStart : 0) |
-    (at === end ? assertions.textEnd : 0) |
-    (before === newline ? assertions.lineStart : 0) |
-    (after === newline ? assertions.lineEnd : 0) |
-    (wordBytes[before] === wordBytes[after] ? assertions.noBoundary : assertions.boundary)
-  );
-}
+const holdsAt = (assertion: number, bytes: Buffer, start: number, end: number, at: number): boolean =>
+  holdsBetween(assertion, at > start ? (bytes[at - 1] as number) : outside, at < end ? (bytes[at] as number) : outside);
 
 const widthOf = (rune: number): number => (rune < 0x80 ? 1 : rune < 0x800 ? 2 : rune < 0x1_0000 ? 3 : 4);
 

@@ -6,8 +6,9 @@ import { invalidQuery } from '../common/errors.js';
 import type { Literal } from '../common/records.js';
 import type { LineBytes } from './needle.js';
 import { bytesOfLine, Needle } from './needle.js';
-import type { Program } from './regexp-captures.js';
+import { Dfa } from './regexp-dfa.js';
 import { literalsOfRegexp } from './regexp-literals.js';
+import type { Program } from './regexp-program.js';
 import type { StagePosition } from './stage.js';
 
 /**
@@ -23,6 +24,8 @@ const groupsMax = 200;
 /** The cache of a matcher grows to 8 MB, so only this many expressions of a query get a full one. */
 const fullCachesMax = 4;
 const smallCacheBytes = 256 * 1024;
+/** A state of our own DFA takes 512 bytes. */
+const statesMax = { full: 1024, small: 64 };
 
 const unanchored = 0;
 
@@ -75,6 +78,8 @@ export class Regexp {
   readonly groupNumbers: ReadonlyMap<string, number>;
   /** A text with a match contains one literal of each group. */
   readonly required: readonly (readonly Literal[])[];
+  /** If this is defined, a text has a match exactly when it contains one of these. */
+  readonly equivalent: readonly Literal[] | undefined;
   readonly matchesEverything: boolean;
   readonly #engine: RE2JS;
   readonly #isWhole: boolean;
@@ -82,6 +87,8 @@ export class Regexp {
   readonly #needles: readonly Needle[] | undefined;
   /** A needle has a `k` or an `s` that ignores case, and so also matches U+212A or U+017F. */
   readonly #hasWideForms: boolean;
+  readonly #statesMax: number;
+  #madeDfa: Dfa | undefined;
 
   constructor(source: string, tree: RegexpNode, extent: Extent, cacheBytes: number | undefined) {
     this.#isWhole = extent === 'whole';
@@ -93,6 +100,8 @@ export class Regexp {
     const { required, equivalent } = literalsOfRegexp(tree);
     const literals = this.#isWhole ? undefined : equivalent;
     this.required = required;
+    this.equivalent = literals;
+    this.#statesMax = cacheBytes === undefined ? statesMax.full : statesMax.small;
     this.matchesEverything = source === '.*' || (literals ?? []).some(({ bytes }) => bytes.length === 0);
     this.#needles = literals?.map((literal) => new Needle(literal));
     this.#hasWideForms = (literals ?? []).some(
@@ -108,7 +117,15 @@ export class Regexp {
     return this.#engine.re2().prog as Program;
   }
 
+  get #dfa(): Dfa {
+    return (this.#madeDfa ??= new Dfa(this.program, this.#isWhole, this.#statesMax));
+  }
+
   test(text: string): boolean {
+    return this.#dfa.test(text) ?? this.#testByEngine(text);
+  }
+
+  #testByEngine(text: string | Uint8Array): boolean {
     return this.#isWhole ? this.#engine.testExact(text) : this.#engine.test(text);
   }
 
@@ -119,7 +136,7 @@ export class Regexp {
       for (const needle of this.#needles) if (needle.find(bytes, start, end) >= 0) return true;
       if (!this.#hasWideForms || !mayHaveWideForm(bytes, start, end)) return false;
     }
-    return this.#isWhole ? this.#engine.testExact(bytesOfLine(line)) : this.#engine.test(bytesOfLine(line));
+    return this.#dfa.testLine(line) ?? this.#testByEngine(bytesOfLine(line));
   }
 
   /** Returns the first match. */

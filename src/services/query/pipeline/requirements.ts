@@ -88,8 +88,12 @@ const hasQuantity = (filter: LabelFilter): boolean =>
     ? hasQuantity(filter.left) || hasQuantity(filter.right)
     : filter.type !== 'text' && filter.type !== 'ip';
 
+/** Returns what a block must have if a stored line has one literal of each group. */
+export const conditionOfLiterals = (groups: LiteralGroups): IndexCondition =>
+  allOf(groups.map((group) => anyOf(group.map(textOf))));
+
 function inLine({ form, decodings, separators }: LineOrigin, groups: LiteralGroups): IndexCondition {
-  if (form === 'stored') return allOf(groups.map((group) => anyOf(group.map(textOf))));
+  if (form === 'stored') return conditionOfLiterals(groups);
   // A filter that decodes the line would go beyond the forms that the index has.
   if (decodings >= decodingsMax || groups.flat().some(({ reach }) => reach !== undefined)) return always;
   return inParts(groups, separators);
@@ -102,7 +106,7 @@ function inParts(groups: LiteralGroups, separators = ''): IndexCondition {
     return isVerbatim(text) && ![...separators].some((separator) => text.includes(separator));
   };
   const usable = groups.filter((group) => group.every(isWithinPart));
-  return anyOf([oddEscapes, allOf(usable.map((group) => anyOf(group.map(textOf))))]);
+  return anyOf([oddEscapes, conditionOfLiterals(usable)]);
 }
 
 /** Parsers make U+FFFD of other bytes, and they differ from the index in the escapes that they leave alone. */
@@ -150,7 +154,13 @@ function requiredByMatcher(
   const { stored, scoped, parsed } = origin;
   if (texts === undefined) {
     const isInIndex = parsed.length > 0 && parsed.every(({ line }) => line.decodings === 0);
-    return tree && isInIndex ? { condition: inParts(literalsOfRegexp(tree).required), values: [] } : nothing;
+    if (tree === undefined || !isInIndex) return nothing;
+    const { required } = literalsOfRegexp(tree);
+    const group = required.find((each) => each.every(({ bytes }) => isVerbatim(Buffer.from(bytes).toString())));
+    const literals = readsStoredLine(origin)
+      ? group?.map((each): Literal => ({ ...each, reach: 'values' }))
+      : undefined;
+    return { condition: inParts(required), values: literals ? [{ names: [...stored, ...scoped], literals }] : [] };
   }
   if (texts.includes('') || texts.length > valuesMax) return nothing;
   if (parsed.length === 0) return { condition: anyOf(texts.map((text) => equalToStored(text, origin))), values: [] };

@@ -130,6 +130,8 @@ export interface CompiledStage {
   knownAfter?(known: Known): Known;
   /** A line that passes the stage contains one literal of each group. */
   readonly literals?: readonly (readonly Literal[])[];
+  /** If this is defined, a line passes the stage exactly when it contains one of these. */
+  readonly equivalent?: readonly Literal[] | undefined;
 }
 
 /** A query that is being compiled. Its regular expressions share one limit, and `regexps` counts their use of it. */

@@ -28,6 +28,7 @@ export class SegmentBlocks {
   readonly #readers = new Map<RowGroup, GroupReader>();
   readonly #openGroupsMax: number;
   readonly #columnBytesMax = new Map<RowGroup, number>();
+  #madeFilters: BlockFilters | undefined;
 
   /** @param isInOrder whether blocks are read in ascending order, so that one open group is enough */
   constructor(file: SegmentFile, topic: string, isInOrder = true) {
@@ -53,9 +54,7 @@ export class SegmentBlocks {
    * were checked
    */
   select(pipeline: QueryPipeline, range: SeqRange, period: SegmentPeriod): number[] {
-    const filters = new BlockFilters(this.#file, this.all, (block, name) =>
-      this.#readerOf(block).mayHaveAttribute(name),
-    );
+    const filters = this.#filters;
     const numbers: number[] = [];
     let needed: RangesNeeded | undefined;
     for (const [number, block] of this.all.entries()) {
@@ -82,15 +81,30 @@ export class SegmentBlocks {
     }
   }
 
-  /** The rows are valid until the next call. */
-  rowsOf(number: number): BlockRows {
+  /**
+   * The rows are valid until the next call.
+   *
+   * @param asksIndex whether the rows may consult the index, to avoid reading their text
+   */
+  rowsOf(number: number, asksIndex = false): BlockRows {
     const block = this.at(number);
-    return new BlockRows(this.#file, this.#readerOf(number), block);
+    return new BlockRows(
+      this.#file,
+      this.#readerOf(number),
+      block,
+      (condition) => !asksIndex || this.#filters.mayMeet(number, condition),
+    );
   }
 
   /** No rows of the segment may be used afterwards. */
   close(): void {
     for (const group of this.#readers.keys()) this.#close(group);
+  }
+
+  get #filters(): BlockFilters {
+    return (this.#madeFilters ??= new BlockFilters(this.#file, this.all, (block, name) =>
+      this.#readerOf(block).mayHaveAttribute(name),
+    ));
   }
 
   #close(group: RowGroup): void {

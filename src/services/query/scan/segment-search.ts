@@ -176,9 +176,11 @@ class SegmentSearch {
     }
     const blocks = new SegmentBlocks(file, this.#input.topic, this.#hits === undefined);
     const { sources } = this.#compiled;
+    // Hits need their text anyway. From the repository, the index would cost a further round of requests.
+    const asksIndex = this.#hits === undefined && this.#fetched === undefined;
     try {
       return this.#searchBlocks(blocks, given ?? this.#choose(blocks), (number) =>
-        sources ? this.#countRuns(file, blocks, number, sources) : this.#searchBlock(blocks.rowsOf(number)),
+        sources ? this.#countRuns(file, blocks, number, sources) : this.#searchBlock(blocks.rowsOf(number, asksIndex)),
       );
     } finally {
       blocks.close();

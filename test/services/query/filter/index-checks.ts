@@ -212,6 +212,12 @@ function filtersFor(random: SeededRandom, parser: string, mode: string, { value,
         `| g="nowhere" or ${name}=${JSON.stringify(text)}`,
         `| ${name}=~${JSON.stringify(`u1|u2|${pattern}`)}`,
         `| ${name}=~${JSON.stringify(`(?i)${pattern}.*`)}`,
+        `| ${name}=~${JSON.stringify(
+          `.*${[...text]
+            .slice(1, 6)
+            .join('')
+            .replaceAll(/[\\.+[\]{}]/g, '\\$&')}.*`,
+        )}`,
         `| ${name} == ${Number.isFinite(Number(text)) ? Number(text) : 0}`,
       ]),
     ];

@@ -1,0 +1,58 @@
+/** The compiled form of a regular expression in re2js, whose version is pinned. Only the parts that are read here. */
+export interface Program {
+  readonly start: number;
+  readonly inst: readonly Instruction[];
+  numInst(): number;
+  /** Returns the assertions that hold at the beginning of every match. */
+  startCond(): number;
+}
+
+export interface Instruction {
+  readonly op: number;
+  readonly out: number;
+  readonly arg: number;
+  readonly runes: ArrayLike<number>;
+  matchRune(rune: number): boolean;
+}
+
+export const ops = {
+  alt: 1,
+  altMatch: 2,
+  capture: 3,
+  assertion: 4,
+  fail: 5,
+  match: 6,
+  nop: 7,
+  rune: 8,
+  exactRune: 9,
+  any: 10,
+  notNewline: 11,
+} as const;
+
+/** A larger program is left to re2js. */
+export const instructionsMax = 1000;
+
+const assertions = { lineStart: 1, lineEnd: 2, textStart: 4, textEnd: 8, boundary: 16, noBoundary: 32 };
+const newline = 0x0a;
+/** This stands for the byte before the text, and for the one after it. */
+export const outside = 256;
+
+const wordBytes = Uint8Array.from({ length: outside + 1 }, (_, byte) => Number(/\w/.test(String.fromCharCode(byte))));
+
+/** Whether an assertion holds between two bytes. */
+export function holdsBetween(assertion: number, before: number, after: number): boolean {
+  const holding =
+    (before === outside ? assertions.textStart | assertions.lineStart : before === newline ? assertions.lineStart : 0) |
+    (after === outside ? assertions.textEnd | assertions.lineEnd : after === newline ? assertions.lineEnd : 0) |
+    (wordBytes[before] === wordBytes[after] ? assertions.noBoundary : assertions.boundary);
+  return (assertion & ~holding) === 0;
+}
+
+/** Returns one byte for all those that no assertion tells apart. */
+export const kindOfByte = (byte: number): number => (byte === newline ? byte : wordBytes[byte] === 1 ? 0x61 : 0x20);
+
+/** Whether every match begins where the text does. */
+export const isAnchored = (program: Program): boolean => (program.startCond() & assertions.textStart) !== 0;
+
+export const takes = (instruction: Instruction, rune: number): boolean =>
+  instruction.op === ops.any || (instruction.op === ops.notNewline ? rune !== newline : instruction.matchRune(rune));
