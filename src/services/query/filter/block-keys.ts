@@ -62,7 +62,10 @@ export class BlockKeys {
       this.#words?.add(text.bytes, text.start, text.end);
       this.values?.add(seedOf(name), text.bytes, text.start + name.length + 1, text.end);
       if (text.end > name.length + 1 + value.length) this.#noteFoldingLetters(text);
-      if (value.includes('\\')) someDecoded(text, this.#addDecoded);
+      if (!value.includes('\\')) continue;
+      someDecoded(text, this.#addDecoded);
+      // `line_format` can hand a field to a parser.
+      if (value.includes('\\x')) this.traits |= blockTraits.oddEscapes;
     }
   }
 

@@ -1,8 +1,12 @@
-/** Traces the line and the labels of a stage back to the stored record, which is all that an index knows. */
+/**
+ * Traces the line and the labels of a stage back to the stored record, which is all that an index knows. effects.ts says
+ * whether a stage writes a part, and this file says from what.
+ */
 import { labelName, topicLabel } from '../common/records.js';
 import { decodingsMax } from '../common/searched-text.js';
 import type { Stage } from '../common/syntax.js';
 import { detectedLevelLabel } from './detected-level.js';
+import { effectsOf, theLine } from './effects.js';
 import { isDerived, scopeAttributeOf } from './implied.js';
 import { parsePath } from './json.js';
 import { extractedSuffix, isErrorLabel, type Compilation } from './stage.js';
@@ -97,10 +101,8 @@ export class Origins {
           });
       case 'regexp':
       case 'pattern':
-        // A group whose name begins with a digit gives a label with `_` before it.
-        return stage.expression.includes(`${name.replace(/^_/, '')}>`) ? [{}] : [];
       case 'unpack':
-        return [{}];
+        return effectsOf(stage).writes(name) ? [{}] : [];
       default:
         return [];
     }
@@ -125,7 +127,7 @@ export class Origins {
         return { form: 'parts', decodings, separators: line.separators + stage.template.replaceAll(templateField, '') };
       }
       default:
-        return line;
+        return effectsOf(stage).writes(theLine) ? undefined : line;
     }
   }
 }

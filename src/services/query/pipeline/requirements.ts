@@ -4,6 +4,7 @@ import { decodingsMax } from '../common/searched-text.js';
 import type { LabelFilter, LogQuery, Matcher, QuantityFilter, Stage } from '../common/syntax.js';
 import { parseRegexp } from '../../../lib/parsers/regexp-tree.js';
 import { invalidQuery } from '../common/errors.js';
+import { effectsOf } from './effects.js';
 import { literalOf } from './needle.js';
 import { Origins, type LabelOrigin, type LineOrigin } from './origins.js';
 import { literalsOfRegexp, textsOfRegexp } from './regexp-literals.js';
@@ -26,6 +27,7 @@ const anyOf = (parts: readonly IndexCondition[]): IndexCondition =>
   parts.includes(always) ? always : parts.length === 1 ? (parts[0] as IndexCondition) : { type: 'any', parts };
 const always: IndexCondition = { type: 'all', parts: [] };
 const oddEscapes: IndexCondition = { type: 'trait', trait: 'oddEscapes' };
+const invalidJson: IndexCondition = { type: 'trait', trait: 'invalidJson' };
 const textOf = (literal: Literal): IndexCondition => ({ type: 'text', literal });
 
 type LiteralGroups = Requirements['literals'];
@@ -64,7 +66,7 @@ export function requirementsOf(
       if (line?.form === 'stored') literals.push(...groups);
       needles.push(line === undefined ? always : inLine(line, groups));
     }
-    hasOnlyJsonErrors &&= stage.type === 'json' ? line?.form === 'stored' : !mayFail(stage);
+    hasOnlyJsonErrors &&= stage.type === 'json' ? line?.form === 'stored' : effectsOf(stage).fails === 'never';
     if (stage.type === 'label-filter')
       filters.push(requiredBy(stage.filter, (name) => origins.labelAt(index, name), query, hasOnlyJsonErrors));
   }
@@ -76,17 +78,6 @@ export function requirementsOf(
     needles,
   };
 }
-
-const mayFail = (stage: Stage): boolean => {
-  if (stage.type === 'label-filter') return hasQuantity(stage.filter);
-  if (stage.type === 'logfmt') return stage.isStrict;
-  return ['unpack', 'line-format', 'label-format'].includes(stage.type);
-};
-
-const hasQuantity = (filter: LabelFilter): boolean =>
-  'left' in filter
-    ? hasQuantity(filter.left) || hasQuantity(filter.right)
-    : filter.type !== 'text' && filter.type !== 'ip';
 
 /** Returns what a block must have if a stored line has one literal of each group. */
 export const conditionOfLiterals = (groups: LiteralGroups): IndexCondition =>
@@ -130,7 +121,7 @@ function requiredBy(
   }
   if (filter.type === 'text') {
     const needsError = filter.name === errorLabel && filter.operator === (filter.value === '' ? '!=' : '=');
-    if (needsError && hasOnlyJsonErrors) return { condition: { type: 'trait', trait: 'invalidJson' }, values: [] };
+    if (needsError && hasOnlyJsonErrors) return { condition: invalidJson, values: [] };
     return requiredByMatcher(filter, originOf(filter.name), query, Infinity);
   }
   const origin = filter.type === 'number' && filter.operator === '==' ? originOf(filter.name) : undefined;
@@ -193,7 +184,9 @@ const equalToStored = (value: string, { stored, scoped }: LabelOrigin): IndexCon
 function equalToNumber({ value, exact = String(value) }: QuantityFilter, origin: LabelOrigin): IndexCondition {
   const names = keyedNames(origin, exact);
   if (names === undefined) return always;
-  const condition: IndexCondition = { type: 'number', names, value: exact };
+  const keyed: IndexCondition = { type: 'number', names, value: exact };
+  // A path also gives the array or boolean at which a line is cut off. That has no key, and may pass with an error.
+  const condition = origin.parsed.some(({ isPath }) => isPath) ? anyOf([invalidJson, keyed]) : keyed;
   return readsStoredLine(origin) ? condition : anyOf([oddEscapes, condition]);
 }
 

@@ -1,5 +1,6 @@
 /** Random records, and queries that are cut from them. Each check throws if the index loses a record. Mutants run them too. */
 import { deepStrictEqual, ok } from 'node:assert';
+import { inErasureMode } from '../../../../src/services/query/common/erasure-mode.js';
 import { allTime, type IndexCondition } from '../../../../src/services/query/common/records.js';
 import { filterBatches } from '../../../../src/services/query/scan/batch-scan.js';
 import { unpackHits } from '../../../../src/services/query/scan/packing.js';
@@ -167,14 +168,15 @@ function raggedLineOf(random: SeededRandom): Line {
   const pair = (): string =>
     `${random.pick(keys)}=${random.below(3) === 0 ? random.pick(numbers) : `"${random.pick(strings)}"`}`;
   const json = jsonOf(random);
+  const cutAtValue = `{"g":1,"f":${random.pick(['true', '[1]', '{}', '503'])}`;
   const value = random.pick([
-    ...[json, json, json, json, json.slice(0, random.below(json.length)), `${json} f=u4711`, '{"g":1,"f":true'],
+    ...[json, json, json, json, json.slice(0, random.below(json.length)), `${json} f=u4711`, cutAtValue],
     ...many(3, () => many(random.between(1, 3), pair).join(' ')),
     `{"g":"${random.pick(strings)}","_entry":"${random.pick(strings)}"}`,
     `{"f":503,"${'k'.repeat(500)}":{${many(40, (at) => `"${at}":1`).join(',')}}}`,
   ]);
   const stored = {
-    [random.pick(['f', 'g', 'scope_f'])]: random.pick([...numbers, 'u4711', 'Müller']),
+    [random.pick(['f', 'g', 'scope_f'])]: random.pick([...numbers, 'u4711', 'Müller', json, pair(), pair()]),
     scope_name: 'x',
   };
   return { value, attributes: random.below(4) === 0 ? stored : {} };
@@ -195,16 +197,20 @@ const parsers = [
     '| json | line_format "{{.f}} {{.g}}"',
   ],
   '| logfmt | line_format "{{.f}}{{.g}}"',
+  ...['| line_format "{{.f}}" | logfmt', '| line_format "{{.g}}" | json', '| unpack | logfmt', '| decolorize | unpack'],
+  ...['| json x="f" | drop __error__', '| json x=`[""]`, f=`["1"]["é"]`', '| regexp `(?P<1>\\d+)` | keep _1'],
 ];
 
 /** Returns filters that the record passes after the parser, or nearly so. */
 function filtersFor(random: SeededRandom, parser: string, mode: string, { value, attributes }: Line): string[] {
   const entry = pipelineOf(parser + mode).run(recordOf(value, {}, attributes));
   const { parsed = [], attributes: own = [] } = entry?.fields() ?? {};
-  const line = [...Buffer.from(entry?.line() ?? []).toString()];
-  const from = random.below(line.length + 1);
+  const line = Buffer.from(entry?.line() ?? []).toString();
+  const partOf = (text: string, from = random.below(text.length + 1)): string =>
+    [...text].slice(from, from + 6).join('');
+  const escaped = (text: string): string => text.replaceAll(/[\\.+[\]{}]/g, '\\$&');
   const filters = [...parsed, ...own].flatMap(([name, text]) => {
-    const pattern = text.replaceAll(/[\\.+[\]{}]/g, '\\$&');
+    const pattern = escaped(text);
     return [
       `| ${name}=${JSON.stringify(text)}`,
       `| ${name} = ${/^-?[\d.]+$/.test(text) ? text.replace(/\.$/, '') : 503}`,
@@ -212,17 +218,15 @@ function filtersFor(random: SeededRandom, parser: string, mode: string, { value,
         `| g="nowhere" or ${name}=${JSON.stringify(text)}`,
         `| ${name}=~${JSON.stringify(`u1|u2|${pattern}`)}`,
         `| ${name}=~${JSON.stringify(`(?i)${pattern}.*`)}`,
-        `| ${name}=~${JSON.stringify(
-          `.*${[...text]
-            .slice(1, 6)
-            .join('')
-            .replaceAll(/[\\.+[\]{}]/g, '\\$&')}.*`,
-        )}`,
+        `| ${name}=~${JSON.stringify(`.*${escaped(partOf(text, 1))}.*`)}`,
+        `| ${name}=~${JSON.stringify(`(?s).*${escaped(partOf(text))}.*`)}`,
+        `|= anywhere ${JSON.stringify(partOf(`${name}=${text}`))}`,
+        `|~ decoded ${JSON.stringify(`(?i)${escaped(partOf(text).toUpperCase())}`)}`,
         `| ${name} == ${Number.isFinite(Number(text)) ? Number(text) : 0}`,
       ]),
     ];
   });
-  return [...filters, `|= ${JSON.stringify(line.slice(from, from + 6).join(''))}`, '| f="nowhere" or __error__!=""'];
+  return [...filters, `|= ${JSON.stringify(partOf(line))}`, '| f="nowhere" or __error__!=""'];
 }
 
 /** The stages themselves, run on each record, are the oracle. */
@@ -232,7 +236,7 @@ export function checkValues(folder: string, seed: number): void {
   const queries = new Set<string>();
   for (const line of lines) {
     for (const parser of many(3, () => random.pick(parsers))) {
-      const mode = random.pick(['', asInLoki]);
+      const mode = random.pick(['', '', asInLoki, asInLoki, inErasureMode('')]);
       for (const filter of filtersFor(random, parser, mode, line)) queries.add(`{} ${parser} ${filter}${mode}`);
     }
   }
