@@ -125,6 +125,7 @@ function planText(outdated: readonly OutdatedSegments[], columns?: number): stri
 This fetches ${formatBytes(remoteBytes)} from the repository, and stores about ${formatBytes(fileBytes)} anew.
 A repository keeps the old files too, while a snapshot names them. Each new file
 is read back after its upload, and by each replica before it leaves the disk.
+A long run takes snapshots, which displace older ones (snapshots.keep).
 `;
 }
 

@@ -1,4 +1,8 @@
-/** Rewrites segments one at a time: those that hold records marked for erasure, and those that others ask for. Only the leader runs it. */
+/**
+ * Rewrites segments one at a time: those that hold records marked for erasure, and those that the reindexer and the takeover
+ * ask for. Only the leader runs it. A new file is sealed only in the place of the generation that it was made from, so two
+ * rewrites of one segment cannot undo each other.
+ */
 import { backoffMs } from '../../lib/async/backoff.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
@@ -131,7 +135,10 @@ export class Rewriter {
     });
   }
 
-  /** Does the same only if the new file has the newest index. Returns undefined if the segment is gone already. */
+  /**
+   * Like `replace`, but seals the new file only if it has the newest index. Returns undefined if the segment is gone already.
+   * @throws LogboomError, DiskError
+   */
   reindex(old: SealedSegment, signal: AbortSignal): Promise<SealedSegment | undefined> {
     return this.#inTurn(signal, async () => {
       const { machine, segments } = this.#parts.replica;

@@ -172,7 +172,7 @@ class ReplicaSealing {
   readonly #requests = new Set<Promise<unknown>>();
   readonly #unwatch: () => void;
   readonly #logRate = new LogRate(logEveryMs);
-  #segmentsSeen = 0;
+  #seen = { count: 0, fileBytes: 0 };
 
   constructor(nodeParts: SealingParts, replica: SealedReplica, release: ReplicaSealingParts['releaseNow']) {
     this.#replica = replica;
@@ -278,11 +278,14 @@ class ReplicaSealing {
     return Promise.resolve();
   }
 
-  /** Reclaims the space of newly sealed batches at once. A follower may be short of space while its leader is not. */
+  /**
+   * Reclaims the space of newly sealed batches and of replaced files at once. A follower may be short of space while its
+   * leader is not.
+   */
   async #releaseIfShort(): Promise<void> {
-    const { count } = this.#replica.machine.segments;
-    if (count === this.#segmentsSeen) return;
-    this.#segmentsSeen = count;
+    const { count, fileBytes } = this.#replica.machine.segments;
+    if (count === this.#seen.count && fileBytes === this.#seen.fileBytes) return;
+    this.#seen = { count, fileBytes };
     if (await this.#parts.space.isShort()) await this.#parts.releaseNow();
   }
 

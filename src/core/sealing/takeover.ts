@@ -1,7 +1,7 @@
 /**
  * An erasure on another copy of the cluster rewrites segments, and deletes their old objects without a grace period. This copy may
  * have been stopped, and have had no other. After its fork, its leader therefore replaces each lost segment with the rewritten one
- * from the history that it has left. So an erasure there costs it the erased records and no others.
+ * from the history that it has left. So an erasure there costs it the erased records and no others, and reindexing costs it none.
  */
 import { InvariantViolation } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
@@ -71,7 +71,10 @@ export class Takeover {
     }
     this.#sealLsn = replica.lsns.applied;
     const facts = { partition: replica.partitionId, segment: lost.id, fromSeq: lost.fromSeq, toSeq: lost.toSeq };
-    environment.logger.warn('a lost segment was replaced by one in which another copy has erased records', facts);
+    environment.logger.warn(
+      'a lost segment was replaced by one that another copy has reindexed, or has erased records in',
+      facts,
+    );
     return true;
   }
 

@@ -156,3 +156,33 @@ test('an erasure that arrives during a build is not undone', async () => {
   expect(await read()).toEqual(sent.with(3, ''));
   expect(versions()).toEqual([2, 2]);
 });
+
+test('a disk that is short of space does not wait for the next flush to drop a replaced file', async () => {
+  const { node, versions, step } = await upgraded(2, { shortBelowBytes: Infinity });
+  await node.tick(5);
+  expect([versions(), node.status.reindexProblem]).toEqual([[1, 1], 'the disk is nearly full']);
+  const { releases } = node;
+  await step();
+  await node.tick(5);
+  expect([versions(), node.releases]).toEqual([[1, 2], releases + 1]);
+});
+
+test('a segment that is given up during its build stays lost, and is not tried again', async () => {
+  const { node, partition, streamId } = await upgraded(1);
+  const { id } = node.sealed[0]!;
+  partition.featureLevel = 4;
+  const draft = node.codec.draft.bind(node.codec);
+  let builds = 0;
+  node.codec.draft = (layout) => {
+    const begun = draft(layout);
+    const finish: typeof begun.finish = (...args) => {
+      builds += 1;
+      partition.run({ type: 'lose-segment', streamId, id });
+      return begun.finish(...args);
+    };
+    return { ...begun, finish };
+  };
+  await node.tick(100);
+  expect(partition.machine.segments.of(streamId)).toMatchObject([{ id, isLost: true }]);
+  expect([builds, node.status.outdatedLocalBytes, await node.fileNames()]).toEqual([1, 0, []]);
+});

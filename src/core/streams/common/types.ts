@@ -71,7 +71,7 @@ export interface StreamView extends StreamWithResets {
 
 /** The descriptor of a file that holds a range of a stream's batches in place of the store. */
 export interface SealedSegment extends PlacedSegment {
-  /** The number of times that erasures have rewritten the range. */
+  /** The number of times that the range was rewritten or given up. */
   readonly generation: number;
   readonly streamId: number;
   readonly batchCount: number;

@@ -75,6 +75,8 @@ export class SealingNode {
   archivedLsn = 0;
   /** That of the snapshot which was last asked for. */
   wantedLsn = 0;
+  /** How often the replica was told to free its space at once. */
+  releases = 0;
   readonly remote = {
     holds: ({ sealLsn }: { sealLsn: number }) => sealLsn <= this.archivedLsn,
     isKept: async ({ id }: { id: number }) => this.objects.has(id),
@@ -153,7 +155,7 @@ export class SealingNode {
       remote: () => this.remote as never,
     });
     this.sealing = new Sealing({ environment, options, featureLevel: () => this.featureLevel, dataDirectory: '/data' });
-    const end = this.sealing.add(this.#replica(), async () => {});
+    const end = this.sealing.add(this.#replica(), async () => void (this.releases += 1));
     this.sealing.run();
     // A build may be waiting for the clock.
     onTestFinished(async () => void (await Promise.all([end(), this.sealing.stop(), this.tick(5)])));
