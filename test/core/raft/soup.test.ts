@@ -1,6 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { alertMutants } from '../../../cluster-sim/mutants/alert-mutants.js';
 import { erasureMutants } from '../../../cluster-sim/mutants/erasure-mutants.js';
+import { operatorMutants } from '../../../cluster-sim/mutants/operator-mutants.js';
 import { sealingMutants } from '../../../cluster-sim/mutants/sealing-mutants.js';
 import { sourceMutants, type SourceMutant } from '../../../cluster-sim/mutants/source-mutants.js';
 import { tieringMutants } from '../../../cluster-sim/mutants/tiering-mutants.js';
@@ -96,7 +97,13 @@ describe('consensus under random schedules', () => {
       [
         ...Object.keys(caughtAt),
         ...uncaught,
-        ...Object.keys({ ...alertMutants, ...erasureMutants, ...sealingMutants, ...tieringMutants }),
+        ...Object.keys({
+          ...alertMutants,
+          ...erasureMutants,
+          ...operatorMutants,
+          ...sealingMutants,
+          ...tieringMutants,
+        }),
       ].toSorted(),
     ).toEqual(Object.keys(sourceMutants).toSorted());
   });

@@ -21,7 +21,7 @@ const kept = 1e6 * (14 * 86_400 + 10);
 test('every node of three holds all records, and the repository one copy', async () => {
   const { data, snapshots, logs, shared_logs: shared } = await plan();
   expect(data.parts).toMatchObject({ records: kept, outage: 86_400e6, install: kept / 8 });
-  expect(snapshots.parts['records']).toBe(1.5 * kept);
+  expect(snapshots.parts['records']).toBe(1.6 * kept);
   expect((await plan('--sealing-enabled=false')).snapshots.parts['records']).toBe(kept);
   expect([logs.needed_bytes, shared.needed_bytes]).toEqual([gib / 2, 1.5 * gib]);
   expect(data.volume_bytes * 0.9).toBeGreaterThanOrEqual(data.needed_bytes);
@@ -51,7 +51,7 @@ test('the search index is planned somewhat larger than segments of ordinary line
 
 test('sealed records are stored once, and leave little to reclaim', async () => {
   const { records = 0, search_index: index = 0, deleted } = (await plan()).data.parts;
-  expect((records + index) / kept).toBeCloseTo(1.5, 2);
+  expect((records + index) / kept).toBeCloseTo(1.6, 2);
   expect(deleted).toBeLessThan(gib);
 });
 
@@ -59,7 +59,7 @@ test('local limits bound the disks whatever the retention, and the repository ho
   const day = 86_400e6;
   const year = await plan('--retention 365d --local-age 2d');
   expect((year.data.parts['records'] ?? 0) / day).toBeCloseTo(2, 1);
-  expect(year.data.parts).toMatchObject({ outage: day, unarchived: 1.5 * day, cache: gib });
+  expect(year.data.parts).toMatchObject({ outage: day, unarchived: 1.6 * day, cache: gib });
   expect(year.data).toEqual((await plan('--local-age 2d')).data);
   expect(year.snapshots).toEqual((await plan('--retention 365d')).snapshots);
   expect(await plan('--retention 365d --new-topics-local-age-ms 2d --snapshots-repository /r')).toMatchObject(year);

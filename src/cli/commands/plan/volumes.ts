@@ -44,8 +44,8 @@ export interface Volumes {
 const mib = 2 ** 20;
 const gib = 2 ** 30;
 const minuteMs = 60_000;
-/** Segments have the records once more, with columns and filters. Plain text takes 1.2, and lines of many fields 1.5. */
-const searchIndexShare = 1.5;
+/** Segments have the records once more, with columns and filters. Plain text takes about 1.3, and lines of many fields 1.6. */
+const searchIndexShare = 1.6;
 /** Sealed segments replace the records in the state store. Records that are kept no longer than this are not sealed. */
 const unsealedRetentionMs = 10 * minuteMs;
 /** The time from the append that fills a segment until the space of its batches is freed. */
