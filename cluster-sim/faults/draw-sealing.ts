@@ -17,8 +17,8 @@ export function withSealing(plan: Plan): Plan {
   const random = new RandomStream(plan.seed, 'sealing');
   if (!isAboutSegments(plan.profile) && (isFromBeforeSealing(plan) || random.chance(0.25))) return plan;
   const sealing = drawSealing(random, plan);
-  const isStored = storedSeeds.some(({ seed, profile }) => seed === plan.seed && profile === plan.profile);
-  const isOutdated = isAboutSegments(plan.profile) && !isStored && plan.seed % 3 !== 0;
+  const stored = storedSeeds.find(({ seed, profile }) => seed === plan.seed && profile === plan.profile);
+  const isOutdated = isAboutSegments(plan.profile) && (stored ? stored.reindexes === true : plan.seed % 3 !== 0);
   return { ...plan, sealing: isOutdated ? { ...sealing, firstSearchVersion: 1 } : sealing };
 }
 

@@ -10,6 +10,8 @@ export interface StoredSeed {
   readonly durationMs: number;
   /** It was found when its profile had sealing. The others run without, as they did then. */
   readonly seals?: true;
+  /** It was found with files of an outdated index, which the leaders reindex. */
+  readonly reindexes?: true;
   readonly found: string;
 }
 
@@ -328,5 +330,13 @@ export const storedSeeds: readonly StoredSeed[] = [
     durationMs: 10_000,
     seals: true,
     found: 'one misread object made a restore fall back on an older snapshot (restore-partition.ts, make-plan.ts)',
+  },
+  {
+    seed: 77000218,
+    profile: 'operator',
+    durationMs: 10_000,
+    seals: true,
+    reindexes: true,
+    found: 'a reindexed file that no snapshot had was given up, though the repository had the one before (rebuild.ts)',
   },
 ];

@@ -29,7 +29,7 @@ const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
 const noCopyFact = 'no_copy';
 
-/** Whether the error says that a replica has tried everything, and that neither its disk nor its log has the segment. */
+/** Whether the error says that a replica has tried everything, and can neither fetch nor rebuild the segment. */
 export const hasNoCopy = (error: unknown): error is LogboomError =>
   isLogboomError(error, 'SEGMENT_UNAVAILABLE') && noCopyFact in error.facts;
 

@@ -7,6 +7,7 @@ import { fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-
 import { membersOf } from '../raft/index.js';
 import { encodeSegmentValue, expectResult, type SealedSegment } from '../streams/index.js';
 import { hasNoCopy, type FileReconciler } from './file-reconciler.js';
+import { lacksObject } from './old-batches.js';
 import { propose } from './seal.js';
 import type { TailRepair } from './tail-repair.js';
 import type { Takeover } from './takeover.js';
@@ -106,9 +107,6 @@ async function examine(
 }
 
 const repository = 'the repository';
-
-const lacksObject = ({ reason }: LogboomError): boolean =>
-  reason === 'SNAPSHOT_NOT_FOUND' || reason === 'SNAPSHOT_CORRUPT';
 
 async function giveUp(parts: ReplicaSealingParts, { id, streamId, fromSeq, toSeq }: SealedSegment): Promise<void> {
   const { replica, environment } = parts;

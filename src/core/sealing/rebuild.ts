@@ -1,12 +1,21 @@
 /**
  * Builds the file of a sealed segment again, as a last resort: from the state store, which keeps the batches until the replica has
- * had the file, or else from the log. The result counts only if it has the sealed hash, which an older software version may not give.
+ * had the file, or else from a snapshot before the seal. That leads to the batches in the log, or names an earlier generation of the file.
+ * The result counts only if it has the sealed hash, so no erased record comes back. An older software version may not give that hash.
  */
 import { isLogboomError } from '../../lib/base/errors.js';
 import { sleep } from '../../lib/base/ports/clock.js';
+import type { SegmentDraft } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
 import type { StateReader } from '../../lib/base/state-machine.js';
-import { replayStream, type SealedSegment } from '../streams/index.js';
+import {
+  decodeSegmentValue,
+  replayStream,
+  segmentKey,
+  type ErasureMark,
+  type SealedSegment,
+} from '../streams/index.js';
+import { fetchOldBatches, lacksObject, loadOldBatches, type OldBatches } from './old-batches.js';
 import { loadSegmentRange } from './segment-loader.js';
 import type { ReplicaSealingParts } from './types.js';
 
@@ -16,55 +25,111 @@ export const isInStore = ({ replica }: ReplicaSealingParts, { streamId, fromSeq 
 export class SegmentRebuilds {
   readonly #parts: ReplicaSealingParts;
   /** A replay may read the whole log, and would fail for these segments again. */
-  readonly #notInLog = new WeakSet<SealedSegment>();
+  readonly #failed = new WeakSet<SealedSegment>();
 
   constructor(parts: ReplicaSealingParts) {
     this.#parts = parts;
   }
 
   /** Returns undefined if the batches are gone or the hash differs. @throws LogboomError if that is not known */
-  rebuild(segment: SealedSegment): Promise<Uint8Array | undefined> {
-    return isInStore(this.#parts, segment) ? this.#build(segment, this.#parts.replica.reader) : this.#fromLog(segment);
+  async rebuild(segment: SealedSegment): Promise<Uint8Array | undefined> {
+    if (isInStore(this.#parts, segment)) return this.#fromState(segment, this.#parts.replica.reader);
+    if (this.#failed.has(segment)) return undefined;
+    const bytes = (await this.#fromOwnHistory(segment)) ?? (await this.#fromLeftHistories(segment));
+    if (bytes === undefined) this.#failed.add(segment);
+    return bytes;
   }
 
   /** Has the next rebuild replay the log again, since an earlier snapshot may have been put back. */
   forgetFailure(segment: SealedSegment): void {
-    this.#notInLog.delete(segment);
+    this.#failed.delete(segment);
   }
 
-  async #fromLog(segment: SealedSegment): Promise<Uint8Array | undefined> {
+  /** Goes back one generation at a time, because from each seal on, a snapshot has that descriptor in place of what came before. */
+  async #fromOwnHistory(segment: SealedSegment): Promise<Uint8Array | undefined> {
     const { replica, environment, signal } = this.#parts;
-    if (this.#notInLog.has(segment)) return undefined;
-    try {
-      // From the seal on, a snapshot has the descriptor in place of the batches.
-      const past = await replica.pastState({ lsn: segment.last.lsn, belowLsn: segment.sealLsn, signal });
-      const state = past && (await replayStream(past, segment, () => sleep(environment.clock, 0, signal)));
-      const bytes = state && (await this.#build(segment, state));
-      if (bytes !== undefined) {
-        environment.logger.warn('a sealed segment was rebuilt from the log', {
-          partition: replica.partitionId,
-          segment: segment.id,
-        });
-        return bytes;
+    for (let belowLsn = segment.sealLsn; belowLsn > 0;) {
+      const past = await replica.pastState({ lsn: segment.last.lsn, belowLsn, signal });
+      if (past === undefined) break;
+      belowLsn = past.baseLsn;
+      try {
+        const state = await replayStream(past, segment, () => sleep(environment.clock, 0, signal));
+        const value = state.getIndex(segmentKey(segment.streamId, segment.toSeq));
+        if (value === undefined) return this.#logged(segment, 'the log', await this.#fromState(segment, state));
+        const old = decodeSegmentValue(value);
+        const bytes = await this.#fromObject(segment, old);
+        if (bytes !== undefined) return bytes;
+        belowLsn = Math.min(belowLsn, old.sealLsn);
+      } catch (error) {
+        if (isLogboomError(error, 'RECORD_TRIMMED')) break;
+        if (!isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
       }
-    } catch (error) {
-      if (!isLogboomError(error, 'RECORD_TRIMMED') && !isLogboomError(error, 'SNAPSHOT_CORRUPT')) throw error;
     }
-    this.#notInLog.add(segment);
     return undefined;
   }
 
-  async #build(segment: SealedSegment, reader: StateReader): Promise<Uint8Array | undefined> {
-    const { replica, environment, signal } = this.#parts;
+  /** After a fork, the snapshots that name the earlier generation are under another prefix. */
+  async #fromLeftHistories(segment: SealedSegment): Promise<Uint8Array | undefined> {
+    const { replica, signal } = this.#parts;
+    const { generation, streamId, toSeq, last } = segment;
+    if (generation === 0) return undefined;
+    let bytes: Uint8Array | undefined;
+    for (const value of await replica.leftHistories.valuesOf(segmentKey(streamId, toSeq), last.lsn, signal))
+      bytes ??= await this.#fromObject(segment, decodeSegmentValue(value));
+    return bytes;
+  }
+
+  async #fromObject(segment: SealedSegment, old: SealedSegment): Promise<Uint8Array | undefined> {
+    const { environment, signal } = this.#parts;
+    if (old.isLost) return undefined;
+    // The second attempt rules out an error of the transfer.
+    const source = (await this.#fetch(old)) ?? (await this.#fetch(old));
+    if (source === undefined) return undefined;
+    const bytes = await this.#build(segment, (draft, marks) =>
+      loadOldBatches(environment, { old, source, marks }, draft, signal),
+    );
+    return this.#logged(segment, 'an earlier file in the repository', bytes);
+  }
+
+  async #fetch(old: SealedSegment): Promise<OldBatches | undefined> {
+    const { replica, signal } = this.#parts;
+    try {
+      return await fetchOldBatches(replica, old, signal);
+    } catch (error) {
+      if (!lacksObject(error)) throw error;
+      await replica.requireOwnRepository(signal);
+      return undefined;
+    }
+  }
+
+  #fromState(segment: SealedSegment, reader: StateReader): Promise<Uint8Array | undefined> {
+    const { environment, signal } = this.#parts;
+    const bounds = { ...segment, weightMax: Infinity, batchesMax: Infinity, spanMsMax: Infinity };
+    return this.#build(segment, (draft, marks) =>
+      loadSegmentRange({ replica: { reader }, environment }, { ...bounds, marks }, draft, signal),
+    );
+  }
+
+  async #build(
+    segment: SealedSegment,
+    load: (draft: SegmentDraft, marks: readonly ErasureMark[]) => Promise<unknown>,
+  ): Promise<Uint8Array | undefined> {
+    const { replica, signal } = this.#parts;
     const { machine, segments } = replica;
     const stream = machine.streamById(segment.streamId);
     if (stream === undefined) return undefined;
     const { blockBytes, version: searchVersion } = segment.search ?? {};
     const draft = segments.codec.draft({ topic: topicOfStream(stream.name), blockBytes, searchVersion });
     const marks = stream.erasures.marks.filter(({ lsn }) => lsn < segment.id);
-    const bounds = { ...segment, weightMax: Infinity, batchesMax: Infinity, spanMsMax: Infinity, marks };
-    await loadSegmentRange({ replica: { reader }, environment }, bounds, draft, signal);
+    await load(draft, marks);
     const { bytes } = await draft.finish(segment.id, signal);
     return (await segments.files.matches(segment, bytes)) ? bytes : undefined;
+  }
+
+  #logged({ id }: SealedSegment, source: string, bytes: Uint8Array | undefined): Uint8Array | undefined {
+    const { replica, environment } = this.#parts;
+    const facts = { partition: replica.partitionId, segment: id };
+    if (bytes !== undefined) environment.logger.warn(`a sealed segment was rebuilt from ${source}`, facts);
+    return bytes;
   }
 }

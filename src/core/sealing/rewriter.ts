@@ -8,27 +8,15 @@ import { Semaphore } from '../../lib/async/semaphore.js';
 import { assert, InvariantViolation } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { LogRate } from '../../lib/base/log-rate.js';
-import { headerAt, type SegmentDraft, type SegmentReader } from '../../lib/base/ports/segment-codec.js';
 import { topicOfStream } from '../../lib/base/shards.js';
-import {
-  batchCountOf,
-  markedSegment,
-  requireStreamById,
-  type ErasureMark,
-  type SealedSegment,
-} from '../streams/index.js';
-import { addErased } from './segment-loader.js';
+import { markedSegment, requireStreamById, type SealedSegment } from '../streams/index.js';
+import { loadOldBatches, type OldBatches } from './old-batches.js';
 import { beginSegment, buildSegment, commitSegment, copyToQuorum, type SealIntent } from './seal.js';
 import type { ReplicaSealingParts } from './types.js';
 import { UnarchivedFiles } from './unarchived-files.js';
 
-/** Each read of the old file is limited, because other readers of sealed segments wait behind it. */
-const readMax = { bytes: 2 ** 21, batches: 1024 };
 const retryIntervalsMax = 30;
 const logEveryMs = 60_000;
-
-/** The source from which the batches of the old segment are read. */
-export type OldBatches = Pick<SegmentReader, 'isRemote' | 'table' | 'payloads'>;
 
 export class Rewriter {
   /** The segment that is being written, which the sealer must not abort. */
@@ -178,12 +166,12 @@ export class Rewriter {
     const { replica, builds, space } = parts;
     await space.require(old.fileBytes);
     // Try the repository before taking a build permit, so that a repository that hangs does not block sealing.
-    if (source.isRemote(old)) await this.#read(old, source, [0], signal);
+    if (source.isRemote(old)) await source.payloads(old, { indexes: [0], isCompact: true }, signal);
     return builds.run(async () => {
       const { name, erasures } = requireStreamById(replica.machine, old.streamId);
       const layout = { topic: topicOfStream(name), blockBytes: old.search?.blockBytes, searchVersion };
       const draft = replica.segments.codec.draft(layout);
-      await this.#load(old, source, draft, erasures.marks, signal);
+      await loadOldBatches(parts.environment, { old, source, marks: erasures.marks }, draft, signal);
       const intent: SealIntent = { id: undefined, afterLsn: replica.lsns.applied };
       assert(
         this.intent === undefined,
@@ -193,41 +181,6 @@ export class Rewriter {
       intent.id = await beginSegment(parts, old.streamId, erasures.lastLsn);
       return buildSegment(parts, intent.id, { draft, facts: old, generation: old.generation + 1 }, signal);
     });
-  }
-
-  /** Reads the file directly and not through the stream, because the file may begin below the stream's first seq. */
-  async #load(
-    old: SealedSegment,
-    source: OldBatches,
-    draft: SegmentDraft,
-    marks: readonly ErasureMark[],
-    signal: AbortSignal,
-  ): Promise<void> {
-    const { environment } = this.#parts;
-    const table = await source.table(old, signal);
-    for (let next = 0; next < batchCountOf(table);) {
-      const indexes: number[] = [];
-      for (let bytes = 0; next < batchCountOf(table) && bytes < readMax.bytes && indexes.length < readMax.batches;) {
-        bytes += table.uncompressedBytes[next] as number;
-        indexes.push(next++);
-      }
-      const payloads = await this.#read(old, source, indexes, signal);
-      const batches = indexes.map((index, at) => ({
-        header: headerAt(table, index),
-        payload: payloads[at] as Uint8Array,
-      }));
-      await addErased(draft, batches, marks, environment);
-    }
-  }
-
-  /** Asks for compact payloads, because a plain file stores payloads as they are given. */
-  #read(
-    old: SealedSegment,
-    source: OldBatches,
-    indexes: readonly number[],
-    signal: AbortSignal,
-  ): Promise<Uint8Array[]> {
-    return source.payloads(old, { indexes, isCompact: true }, signal);
   }
 
   #failed({ id, streamId }: SealedSegment, error: unknown): void {

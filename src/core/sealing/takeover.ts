@@ -8,7 +8,8 @@ import { LogboomError } from '../../lib/base/errors.js';
 import { asLsn } from '../../lib/base/ids.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import { decodeSegmentValue, segmentKey, type SealedSegment } from '../streams/index.js';
-import type { OldBatches, Rewriter } from './rewriter.js';
+import { fetchOldBatches } from './old-batches.js';
+import type { Rewriter } from './rewriter.js';
 import type { ReplicaSealingParts } from './types.js';
 
 const retryIntervals = 30;
@@ -63,7 +64,7 @@ export class Takeover {
       if (!replica.isLeader) throw new LogboomError('LEADERSHIP_LOST', 'this replica no longer leads');
     }
     try {
-      await this.#rewriter.replace(lost, await this.#fetch(rewritten, signal), signal);
+      await this.#rewriter.replace(lost, await fetchOldBatches(replica, rewritten, signal), signal);
     } catch (error) {
       // The round and an operator's request may have begun with the same segment.
       if (error instanceof InvariantViolation || !isGone()) throw error;
@@ -76,18 +77,6 @@ export class Takeover {
       facts,
     );
     return true;
-  }
-
-  /** The file stays in memory, because its id is an LSN of another log, and may be that of one of this replica's files. */
-  async #fetch(rewritten: SealedSegment, signal: AbortSignal): Promise<OldBatches> {
-    const { segments } = this.#parts.replica;
-    const bytes = await segments.fromRepository(rewritten, signal);
-    const file = { path: `${rewritten.id}-${rewritten.sha256}`, size: bytes.length, ranges: [{ offset: 0, bytes }] };
-    return {
-      isRemote: () => false,
-      table: () => segments.codec.table(file, signal),
-      payloads: (_, wanted) => segments.codec.payloads(file, wanted, signal),
-    };
   }
 }
 

@@ -3,6 +3,7 @@ import { createHash } from 'node:crypto';
 import { setImmediate as nextTurn } from 'node:timers/promises';
 import { onTestFinished } from 'vitest';
 import { SimulatedDisk } from '../../../../cluster-sim/simulated-disk.js';
+import type { PastStateRequest } from '../../../../src/core/partition/replica/replica-history.js';
 import { ReplicaSegments } from '../../../../src/core/partition/segments/replica-segments.js';
 import { SegmentFiles } from '../../../../src/core/partition/segments/segment-files.js';
 import { ColdCache, uncachedOptions } from '../../../../src/core/partition/segments/cold/cold-cache.js';
@@ -10,10 +11,11 @@ import { SegmentCache } from '../../../../src/core/partition/segments/segment-re
 import { Sealing } from '../../../../src/core/sealing/sealing.js';
 import type { SealedReplica, SealingOptions } from '../../../../src/core/sealing/types.js';
 import { LogboomError } from '../../../../src/lib/base/errors.js';
-import { asPartitionId, asReplicaId } from '../../../../src/lib/base/ids.js';
+import { asLsn, asPartitionId, asReplicaId } from '../../../../src/lib/base/ids.js';
 import type { Compressor } from '../../../../src/lib/base/ports/compressor.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
+import type { PastState } from '../../../../src/lib/base/state-machine.js';
 import { inProcessSegmentCodec } from '../../../../cluster-sim/nodes/in-process-codec.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { crc } from '../../streams/support/records.js';
@@ -49,6 +51,13 @@ const hastyClock = {
 export const never = (signal: AbortSignal): Promise<never> =>
   new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason as Error)));
 
+/** Unlike a generator, this can be read many times. */
+const again = <Item>(item: Item): AsyncIterable<Item> => ({
+  async *[Symbol.asyncIterator]() {
+    yield item;
+  },
+});
+
 export class SealingNode {
   readonly partition = new SealedPartition();
   readonly clock = new ManualClock();
@@ -73,6 +82,12 @@ export class SealingNode {
   /** The repository: the files by id, and the LSN of its snapshot. */
   readonly objects = new Map<number, Uint8Array>();
   archivedLsn = 0;
+  /** What reading a whole file from the repository throws, by id. */
+  readonly objectErrors = new Map<number, LogboomError>();
+  /** The kept snapshots, oldest first. The log is trimmed up to the first. */
+  readonly snapshots: Omit<PastState, 'commands'>[] = [];
+  /** What the histories before a fork have under any key. */
+  leftValues: Uint8Array[] = [];
   /** That of the snapshot which was last asked for. */
   wantedLsn = 0;
   /** How often the replica was told to free its space at once. */
@@ -111,7 +126,17 @@ export class SealingNode {
   }
 
   async archive(): Promise<void> {
-    this.archivedLsn = this.partition.log.length;
+    const { log, machine, store } = this.partition;
+    this.archivedLsn = log.length;
+    const view = await machine.logicalView(store);
+    const all = await store.scanIndex({ from: Uint8Array.of(0x10), to: Uint8Array.of(0xff), limit: Infinity });
+    const live = all.filter(({ key, value }) => view.isLive(key, value));
+    const records = new Map(store.records);
+    this.snapshots.push({
+      baseLsn: asLsn(this.archivedLsn),
+      index: again(live),
+      getRecords: async (lsn) => records.get(lsn),
+    });
     for (const segment of this.sealed) {
       const bytes = await this.segments.files.readChecked(segment);
       if (bytes !== undefined) this.objects.set(segment.id, bytes);
@@ -148,7 +173,8 @@ export class SealingNode {
       ask: (_partition, _to, _request, { signal }) => this.ask(signal),
       peers: () => this.voters.slice(1).map(asReplicaId),
       fromRepository: async ({ id }) => {
-        const bytes = this.objects.get(id);
+        const [bytes, error] = [this.objects.get(id), this.objectErrors.get(id)];
+        if (error !== undefined) throw error;
         if (bytes === undefined) throw new LogboomError('SNAPSHOT_NOT_FOUND', 'it has no copy');
         return bytes;
       },
@@ -161,6 +187,12 @@ export class SealingNode {
     onTestFinished(async () => void (await Promise.all([end(), this.sealing.stop(), this.tick(5)])));
   }
 
+  #pastState({ lsn, belowLsn }: PastStateRequest): PastState | undefined {
+    const base = this.snapshots.findLast(({ baseLsn }) => baseLsn < belowLsn);
+    const entries = this.partition.log.map((data, at) => ({ lsn: asLsn(at + 1), data }));
+    return base && { ...base, commands: again(entries.slice(base.baseLsn, lsn)) };
+  }
+
   #replica(): SealedReplica {
     const { partition, segments } = this;
     const replica = {
@@ -170,8 +202,9 @@ export class SealingNode {
       segments,
       propose: async (command: Uint8Array) => ({ result: partition.applyEntries([command])[0] }),
       awaitApplied: async () => {},
-      pastState: async () => undefined,
-      leftHistories: { valuesOf: async () => [] },
+      pastState: async (request: PastStateRequest) => this.#pastState(request),
+      leftHistories: { valuesOf: async () => this.leftValues },
+      requireOwnRepository: async () => {},
       askToPurge: (lsn: number) => (this.wantedLsn = lsn),
       watchLeadership: (watcher: () => void) => {
         this.#onLeadership = watcher;

@@ -1,0 +1,102 @@
+/** A rewritten segment loses its only file before a snapshot has it. */
+import { expect, test } from 'vitest';
+import { encodeSegmentValue, historyReader, readBatches } from '../../../src/core/streams/index.js';
+import { LogboomError } from '../../../src/lib/base/errors.js';
+import { decodeValues } from '../streams/support/records.js';
+import { SealingNode } from './support/sealing-node.js';
+
+const sent = ['first', 'secret'];
+
+/** One snapshot precedes the records, and the next names their segment of version 1, which is then reindexed. */
+async function reindexed() {
+  const node = await SealingNode.start();
+  const { partition, codec, segments } = node;
+  const draft = codec.draft.bind(codec);
+  codec.draft = (layout) => draft({ searchVersion: 1, ...layout });
+  const { id: streamId } = partition.create('app');
+  await node.archive();
+  for (const line of sent) await partition.mustAppend('app', [line]);
+  await node.tick(5);
+  await partition.release();
+  await node.archive();
+  const old = node.sealed[0]!;
+  node.featureLevel = partition.featureLevel = 4;
+  await node.tick(5);
+  expect(node.sealed).toMatchObject([{ generation: 1, search: { version: 2 } }]);
+  const trim = (): unknown => node.snapshots.shift();
+  const loseFile = (): Promise<void> => node.disk.removeFile(segments.files.pathOf(node.sealed[0]!));
+  const giveUp = async (): Promise<string | undefined> => {
+    const request = { segmentIds: [node.sealed[0]!.id], dryRun: false, force: false };
+    const [examined] = await Promise.all([node.sealing.giveUp(1, request, new AbortController().signal), node.tick(5)]);
+    return examined[0]?.outcome;
+  };
+  const read = async () => {
+    const reader = historyReader({ machine: partition.machine, reader: partition.store, segments });
+    const batches = await readBatches(partition.machine, reader, streamId, {
+      fromSeq: 0,
+      toSeq: 2,
+      storedBytesMax: 1e6,
+    });
+    return batches.flatMap(({ payload }) => decodeValues(payload));
+  };
+  const erase = async (): Promise<void> => {
+    partition.run({ type: 'erase-records', streamId, ranges: [1, 2] });
+    await node.tick(5);
+    expect(node.sealed).toMatchObject([{ generation: 2 }]);
+  };
+  const forgetMarks = (): unknown => partition.run({ type: 'forget-erased', streamId, lsn: partition.log.length });
+  return { node, old, trim, loseFile, giveUp, read, erase, forgetMarks };
+}
+
+test('the file is rebuilt from its earlier generation without an operator', async () => {
+  const { node, trim, loseFile, read } = await reindexed();
+  trim();
+  await loseFile();
+  await expect(read()).rejects.toThrow();
+  await node.tick(10);
+  expect([await read(), node.status.missing]).toEqual([sent, []]);
+});
+
+test('the log serves if the earlier object is gone too', async () => {
+  const { node, loseFile, giveUp, read } = await reindexed();
+  node.objects.clear();
+  await loseFile();
+  expect([await giveUp(), await read()]).toEqual(['recovered', sent]);
+});
+
+test('after a fork, the earlier generation is found in the history before it', async () => {
+  const { node, old, loseFile, giveUp, read } = await reindexed();
+  node.snapshots.length = 0;
+  node.leftValues = [encodeSegmentValue(old)];
+  await loseFile();
+  expect([await giveUp(), await read()]).toEqual(['recovered', sent]);
+});
+
+test('the segment is given up only when the repository has said that the earlier object is gone', async () => {
+  const { node, old, trim, loseFile, giveUp } = await reindexed();
+  trim();
+  node.objectErrors.set(old.id, new LogboomError('REPOSITORY_UNAVAILABLE', 'it does not answer'));
+  await loseFile();
+  expect(await giveUp()).toBe('in-doubt');
+  node.objectErrors.clear();
+  node.objects.clear();
+  expect(await giveUp()).toBe('given-up');
+});
+
+test('a file of an erasure is rebuilt without the erased record', async () => {
+  const { trim, loseFile, giveUp, read, erase, forgetMarks } = await reindexed();
+  trim();
+  await erase();
+  await loseFile();
+  expect(await giveUp()).toBe('recovered');
+  forgetMarks();
+  expect(await read()).toEqual(['first', '']);
+});
+
+test('an object and a log from before a finished erasure bring nothing back', async () => {
+  const { node, loseFile, giveUp, erase, forgetMarks } = await reindexed();
+  await erase();
+  forgetMarks();
+  await loseFile();
+  expect([await giveUp(), await node.fileNames()]).toEqual(['given-up', []]);
+});
