@@ -31,8 +31,11 @@ export class BlockRows {
   runs: readonly Run[];
   /** The state of each row of the group. Only the rows in `runs` are set. */
   readonly states = sharedStates;
-  /** Returns false only if the index shows that no row of the block meets the condition. */
-  readonly mayMeet: (condition: IndexCondition) => boolean;
+  /**
+   * Returns false only if the index shows that no row of the block meets the condition. This is undefined where it does
+   * not pay to read other parts in order to avoid the text.
+   */
+  readonly mayMeet: ((condition: IndexCondition) => boolean) | undefined;
   readonly #file: SegmentFile;
   readonly #firstRow: number;
   readonly #view = new RowView();

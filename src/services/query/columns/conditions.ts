@@ -1,7 +1,9 @@
 /** Label filters on columns. A comparison is made once for each entry of a dictionary, by the code that makes it for a record. */
 import type { LabelFilter } from '../common/syntax.js';
 import { comparisons, compileLabelFilter } from '../pipeline/label-filter.js';
+import type { LineBytes } from '../pipeline/needle.js';
 import type { MutableLine } from '../pipeline/parser.js';
+import { wholeTestOfBytes } from '../pipeline/regexp.js';
 import type { StagePosition } from '../pipeline/stage.js';
 import type { Run } from '../segment/group-reader.js';
 import { unknownCode, type ColumnValues } from '../segment/values.js';
@@ -77,6 +79,9 @@ function isSame({ bytes, start, end }: MutableLine, other: Buffer): boolean {
   return true;
 }
 
+/** An expression is compiled again for bytes once a column has more values than this. */
+const fewValuesMax = 256;
+
 export function compileComparison(
   filter: Comparison,
   verdictOf: (text: string) => Verdict,
@@ -86,10 +91,17 @@ export function compileComparison(
 ): ColumnStep {
   const known = new WeakMap<ColumnValues, Uint8Array>();
   const wanted = equalBytesOf(filter);
+  const expression =
+    filter.type === 'text' && (filter.operator === '=~' || filter.operator === '!~') ? filter : undefined;
+  let testBytes: ((value: LineBytes) => boolean | undefined) | undefined;
   const decide = (values: ColumnValues, code: number): Verdict => {
     if (code === unknownCode) return verdicts.unsure;
     if (wanted !== undefined && values.show?.(code, shown))
       return isSame(shown, wanted.bytes) === wanted.holds ? verdicts.holds : verdicts.fails;
+    if (expression !== undefined && values.size > fewValuesMax && values.show?.(code, shown)) {
+      const matches = (testBytes ??= wholeTestOfBytes(expression.value))(shown);
+      if (matches !== undefined) return matches === (expression.operator === '=~') ? verdicts.holds : verdicts.fails;
+    }
     const number = filter.type === 'number' ? values.plainNumber(code) : NaN;
     // Two numbers that round to the same float may still differ.
     if (filter.type !== 'number' || Number.isNaN(number) || number === filter.value)

@@ -11,6 +11,7 @@ import { conditionOfLiterals } from '../pipeline/requirements.js';
 import type { CompiledStage, StagePosition } from '../pipeline/stage.js';
 import type { GroupReader, Run } from '../segment/group-reader.js';
 import { rejected, type BlockRows } from './block-rows.js';
+import { rowsContaining } from './outline-search.js';
 
 /** The runs and shapes of a block whose labels or attributes may contain a literal. */
 interface FieldMarks {
@@ -33,6 +34,8 @@ export class BlockLineFilter {
   readonly #excluded: IndexCondition | undefined;
   readonly #shapeMarks = new WeakMap<GroupReader, Uint8Array>();
   #marks: FieldMarks | undefined;
+  /** A flag for each row whose line matches, of the groups whose columns could tell. */
+  readonly #matching = new WeakMap<GroupReader, Uint8Array | undefined>();
 
   constructor(filter: Stage & { readonly type: 'line-filter' }, place: StagePosition) {
     this.#isNegated = filter.isNegated;
@@ -57,6 +60,8 @@ export class BlockLineFilter {
     const { group, runs } = rows;
     const [finder] = this.#finders;
     this.#marks = undefined;
+    if (this.#exact !== undefined && rows.mayMeet !== undefined && !this.#matching.has(group))
+      this.#matching.set(group, rowsContaining(group, this.#stage.equivalent ?? [], this.#exact));
     if (finder === undefined || !this.#looksAtFields) return;
     rows.requireText(['shapes']);
     const shapes = this.#shapeMarks.get(group) ?? markShapes(finder, group);
@@ -67,9 +72,17 @@ export class BlockLineFilter {
 
   apply(rows: BlockRows): void {
     if (rows.runs.length === 0) return;
-    if (this.#excluded !== undefined && !rows.isTextRead && !rows.mayMeet(this.#excluded)) return;
+    const matching = this.#matching.get(rows.group);
+    if (matching !== undefined) return this.#applyFlags(rows, matching);
+    if (this.#excluded !== undefined && !rows.isTextRead && rows.mayMeet?.(this.#excluded) === false) return;
     if (this.#exact?.open(rows.text) === true) this.#applyExact(rows, this.#exact);
     else this.#applyToCandidates(rows);
+  }
+
+  #applyFlags({ states, runs }: BlockRows, matching: Uint8Array): void {
+    const failing = Number(this.#isNegated);
+    for (const { from, to } of runs)
+      for (let row = from; row < to; row += 1) if (matching[row] === failing) states[row] = rejected;
   }
 
   #applyExact({ states, runs, textStart, group: { bounds } }: BlockRows, finder: LiteralFinder): void {

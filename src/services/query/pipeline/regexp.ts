@@ -73,6 +73,16 @@ export function compileRegexp(
   return regexp;
 }
 
+/**
+ * Returns a test of whole values in bytes, which gives undefined where it cannot decide.
+ *
+ * @param source must have compiled before, and so has been counted against its query's limits
+ */
+export function wholeTestOfBytes(source: string): (value: LineBytes) => boolean | undefined {
+  const dfa = new Dfa(RE2JS.compile(source, RE2JS.DOTALL).re2().prog as Program, true, statesMax.small);
+  return (value) => dfa.testLine(value);
+}
+
 export class Regexp {
   /** The numbers of the named groups. */
   readonly groupNumbers: ReadonlyMap<string, number>;

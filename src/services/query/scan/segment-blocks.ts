@@ -2,7 +2,7 @@
 import type { RangesNeeded } from '../../../lib/base/ports/segment-codec.js';
 import { BlockRows, TextMissing } from '../columns/block-rows.js';
 import type { SegmentPeriod } from '../columns/period.js';
-import type { QueryPipeline, SeqRange } from '../common/records.js';
+import type { IndexCondition, QueryPipeline, SeqRange } from '../common/records.js';
 import { BlockFilters } from '../segment/block-filters.js';
 import type { Block, RowGroup } from '../segment/directory.js';
 import { catchMissing, readFailureOf, type ReadFailure } from '../segment/fetched-bytes.js';
@@ -88,12 +88,8 @@ export class SegmentBlocks {
    */
   rowsOf(number: number, asksIndex = false): BlockRows {
     const block = this.at(number);
-    return new BlockRows(
-      this.#file,
-      this.#readerOf(number),
-      block,
-      (condition) => !asksIndex || this.#filters.mayMeet(number, condition),
-    );
+    const mayMeet = (condition: IndexCondition): boolean => this.#filters.mayMeet(number, condition);
+    return new BlockRows(this.#file, this.#readerOf(number), block, asksIndex ? mayMeet : undefined);
   }
 
   /** No rows of the segment may be used afterwards. */

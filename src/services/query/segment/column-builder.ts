@@ -47,6 +47,10 @@ export class ColumnBuilder {
     this.#codes = new Uint16Array(rowCount);
   }
 
+  has(row: number): boolean {
+    return this.#codes[row] !== noCode;
+  }
+
   /**
    * Rows must be set in order. A row's first non-empty value wins, as in a query. Returns the number of the value's
    * entry, or -1 if it got none.

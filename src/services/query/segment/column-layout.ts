@@ -42,7 +42,7 @@ export function placeColumns(
     withFieldList(file, {
       blocks,
       parts: { ...parts, times: placeOf(parts.times), runs: placeOf(parts.runs) },
-      fields: Object.fromEntries(fieldKinds.map((kind) => [kind, moved(fields[kind])])) as unknown as FieldList,
+      fields: { ...fields, ...Object.fromEntries(fieldKinds.map((kind) => [kind, moved(fields[kind])])) },
     }),
   );
 }

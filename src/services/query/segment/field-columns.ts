@@ -15,6 +15,8 @@ import { Dictionary } from './dictionary.js';
 import { FieldKey, isCompound } from './field-key.js';
 import { otherFields, type FieldList, type ListedColumn } from './field-list.js';
 import { KeySpellings } from './key-spellings.js';
+import { OutlineWriter } from './outline.js';
+import type { Part, PartWriter } from './part.js';
 
 /** These limits apply per kind and group, and bound the memory and time that thousands of distinct keys take. */
 const columnsMax = 256;
@@ -41,11 +43,14 @@ export class FieldColumns {
   /** The offset of the next `=` in the block's text, or the text's length if there is none. */
   #equalsAt = -1;
   #text: Buffer | undefined;
+  /** The outline is given up at the first line that is not JSON. */
+  #outline: OutlineWriter | undefined;
 
   constructor(rowCount: number, isVersion2: boolean) {
     this.#attributes = new Columns(rowCount, isVersion2);
     this.#json = new Columns(rowCount, isVersion2, isVersion2 ? new KeySpellings() : undefined);
     this.#logfmt = new Columns(rowCount, isVersion2);
+    this.#outline = isVersion2 ? new OutlineWriter() : undefined;
     this.#level = this.#attributes.reserve(detectedLevelLabel);
     this.#jsonError = this.#json.reserve(errorLabel);
     this.#logfmtError = this.#logfmt.reserve(errorLabel);
@@ -64,14 +69,19 @@ export class FieldColumns {
 
     const failure = json.read(record);
     if (failure !== undefined) keys.traits |= blockTraits.invalidJson;
-    if (failure === undefined && !hasLongKeys(json, record)) this.#json.setParsed(row, json, keys.values);
-    else if (failure === notAnObject) this.#jsonError.set(row, notAnObjectError, 0, notAnObjectError.length);
+    const isParsed = failure === undefined && !hasLongKeys(json, record);
+    if (isParsed) {
+      this.#outline?.beginLine(record);
+      this.#json.setParsed(row, json, keys.values, this.#outline);
+      this.#outline?.endLine(record);
+    } else if (failure === notAnObject) this.#jsonError.set(row, notAnObjectError, 0, notAnObjectError.length);
     else {
       this.#jsonError.setUnknown(row);
       // A query sees the fields before a mistake too.
       if (failure === partlyRead && !hasLongKeys(json, record)) this.#json.addKeys(json, keys.values);
       else if (failure !== invalidJson) keys.traits |= blockTraits.unkeyedValues;
     }
+    if (!isParsed || this.#outline?.isTooLarge === true) this.#outline = undefined;
 
     // The pairs of a block that looks compressed or encrypted would be noise.
     if (keys.isRandom) return this.#logfmtError.setUnknown(row);
@@ -80,12 +90,15 @@ export class FieldColumns {
     this.#logfmt.setParsed(row, logfmt, keys.values);
   }
 
-  finish(store: ColumnStore): FieldList {
+  /** @param storeOutline writes a part to its final place */
+  finish(store: ColumnStore, storeOutline: (write: (out: PartWriter) => void) => Part): FieldList {
+    const outline = this.#outline;
     return {
       attributes: this.#attributes.finish(store),
       json: this.#json.finish(store),
       logfmt: this.#logfmt.finish(store),
       compoundKeys: this.#json.compoundKeys,
+      outline: outline && storeOutline((out) => outline.write(out, this.#json.byName)),
     };
   }
 
@@ -132,6 +145,10 @@ class Columns {
     this.#others = this.reserve(otherFields);
   }
 
+  get byName(): ReadonlyMap<string, ColumnBuilder> {
+    return this.#byName;
+  }
+
   reserve(name: string): ColumnBuilder {
     const column = new ColumnBuilder(this.#rowCount, this.#isVersion2);
     this.#byName.set(name, column);
@@ -143,14 +160,17 @@ class Columns {
     this.#set(this.#columnOf(name), row, bytes, start, end);
   }
 
-  setParsed(row: number, parser: BytesParser, values: ValueKeys | undefined): void {
+  setParsed(row: number, parser: BytesParser, values: ValueKeys | undefined, outline?: OutlineWriter): void {
     for (let index = 0, count = parser.count(); index < count; index += 1) {
       parser.showKey(index, field);
       const key = this.#keyOf(field);
       const depth = parser.depth?.(index) ?? 0;
       if (key.depth !== depth) this.#noteKey(key, field, depth);
       parser.showValue(index, field);
-      const entry = this.#set(key.column, row, field.bytes, field.start, field.end);
+      const { column } = key;
+      const isTaken = column !== undefined && column !== this.#others && field.start < field.end && !column.has(row);
+      const entry = this.#set(column, row, field.bytes, field.start, field.end);
+      if (isTaken) outline?.addValue(column, field, entry);
       if (values !== undefined) key.addValue(values, field, entry);
       if (!isCompound(field)) continue;
       this.#noteCompound(key.name);

@@ -23,7 +23,10 @@ export const spellingOf = (key: string, depth: number): string => `${depth} ${ke
 /** A column that is the same in all rows needs no part. */
 export type ListedColumn = string | Part | undefined;
 
-export type FieldList = Readonly<Record<FieldKind, ReadonlyMap<string, ListedColumn>>>;
+export type FieldList = Readonly<Record<FieldKind, ReadonlyMap<string, ListedColumn>>> & {
+  /** outline.ts describes this part. */
+  readonly outline?: Part | undefined;
+};
 
 export const listsAttribute = ({ attributes }: FieldList, name: string): boolean =>
   attributes.has(name) || attributes.get(otherFields) !== '';
@@ -45,6 +48,7 @@ export function writeFieldList(out: PartWriter, list: FieldList): void {
       }
     }
   }
+  if (list.outline !== undefined) out.part(list.outline);
 }
 
 /** @throws SegmentUnreadable */
@@ -64,5 +68,6 @@ export function readFieldList(input: PartReader): FieldList {
     if (!columns.has(otherFields)) throw unreadable('a group says nothing of its other fields');
     return columns;
   };
-  return { attributes: readColumns(), json: readColumns(), logfmt: readColumns(), compoundKeys: readColumns() };
+  const list = { attributes: readColumns(), json: readColumns(), logfmt: readColumns(), compoundKeys: readColumns() };
+  return input.left > 0 ? { ...list, outline: input.part() } : list;
 }

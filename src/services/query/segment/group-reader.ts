@@ -5,6 +5,7 @@ import { ColumnMemory } from './column-memory.js';
 import { nanosPerMs, type Block, type RowGroup, type GroupPart } from './directory.js';
 import { fieldListOf, listsAttribute, otherFields, type FieldKind, type FieldList } from './field-list.js';
 import { NumberColumn, type BlockDecoder } from './number-column.js';
+import { readOutline, type Outline } from './outline.js';
 import { PartReader, unreadable, type Part } from './part.js';
 import type { RowView } from './row-view.js';
 import { LabelTable, RunLabels } from './run-labels.js';
@@ -125,6 +126,11 @@ export class GroupReader {
       this.#values.set(listed, values);
     }
     return values;
+  }
+
+  get outline(): Outline | undefined {
+    const { outline } = this.#fieldList;
+    return outline && this.#file.decoded(outline, 8, readOutline);
   }
 
   mayHaveAttribute(name: string): boolean {

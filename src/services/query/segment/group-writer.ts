@@ -75,7 +75,7 @@ class GroupWriter {
       (sum, { text }) => sum + Math.min(optionalShares.ofSize * text.size, optionalShares.ofStored * text.length),
       0,
     );
-    const fields = this.#fields.finish({ store: staged.storeWithin, spareBytes });
+    const fields = this.#fields.finish({ store: staged.storeWithin, spareBytes }, file.store);
     for (const [name, column] of fields.attributes)
       if (name !== otherFields || column !== '') this.#draft.attributeNames.add(name);
     const recordsOfBlocks = places.map(({ from, to }) => records.subarray(from - first, to - first));

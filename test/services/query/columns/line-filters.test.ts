@@ -4,6 +4,9 @@ import { beforeEach, expect, it } from 'vitest';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { SearchStats } from '../../../../src/services/query/common/shard-search.js';
 import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
+import { SegmentUnreadable } from '../../../../src/lib/base/ports/segment-codec.js';
+import { readOutline } from '../../../../src/services/query/segment/outline.js';
+import { PartReader } from '../../../../src/services/query/segment/part.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
@@ -24,6 +27,12 @@ function segmentOf(values: readonly string[], blockBytes: number): SearchSegment
   return writeLines(folder, lines, { blockBytes }).segment;
 }
 
+const recordsOf = (values: readonly string[]): StoredRecord[] =>
+  values.map((value, seq): StoredRecord => ({
+    ...{ topic: 'web', shard: 0, seq, timeNanos: BigInt(seq + 1), timestampNanos: undefined },
+    ...{ value: Buffer.from(value), labels: [], attributes: [] },
+  }));
+
 async function passing(segment: SearchSegment, filters: string): Promise<{ seqs: number[]; work: SearchStats }> {
   const query = `sum by (n) (count_over_time({} ${filters} [10s]))`;
   const search = { type: 'samples', query, leaf: 0, steps } as const;
@@ -43,10 +52,7 @@ it('any needles, cut from the lines and across their ends', async () => {
     const own = random.below(3) === 0 ? [...pieces, 'a\u017f\u212a'] : pieces;
     const values = times(60, () => times(random.below(6), () => random.pick(own)).join(''));
     const segment = segmentOf(values, random.pick([64, 2 ** 20]));
-    const records = values.map((value, seq): StoredRecord => ({
-      ...{ topic: 'web', shard: 0, seq, timeNanos: BigInt(seq + 1), timestampNanos: undefined },
-      ...{ value: Buffer.from(value), labels: [], attributes: [] },
-    }));
+    const records = recordsOf(values);
     const all = values.join('');
     const cut = (from = random.below(all.length)): string => all.slice(from, from + random.pick([1, 2, 3, 4, 6, 34]));
     const escaped = (): string => cut().replaceAll(/[.[{]/g, '\\$&').replaceAll('\n', '\\n');
@@ -81,3 +87,82 @@ it.each(['!= "DEBUG" != "TRACE"', '!~ "(?i)debug|trace"', '!> "DEBUG <_>"'])(
     expect(work.blocksCounted).toBeGreaterThan(3);
   },
 );
+
+const keys = ['a', 'b', 'a_b', 'a.b', 'task', '', '__error__'];
+const words = ['timed out', 'Timed', 'refused', 'ask', 'ASK', 'true', 'é', '12', '1,2', ''];
+const oddWords = ['a\u017f\u212a', String.raw`\u0061sk`, String.raw`a\nsk`, `${'long '.repeat(60)}refused`, '\ufffd'];
+
+it('any needles in ragged JSON, which columns may decide', async () => {
+  let decided = 0;
+  const property = fc.asyncProperty(fc.noBias(fc.noShrink(fc.nat())), async (seed) => {
+    const random = new SeededRandom(seed);
+    const texts = [...times(4, () => random.pick(words)), ...times(random.below(2), () => random.pick(oddWords))];
+    const [ownKeys, space] = [times(4, () => random.pick(keys)), random.pick(['', '', ' '])];
+    const odd = random.pick(['125', 'true', 'null', '{}', '["ask"]']);
+    const value = (depth: number): string =>
+      random.pick([
+        ...times(4, () => () => `"${random.pick(texts)}"`),
+        () => odd,
+        () => (depth > 0 ? object(depth - 1) : '-2.5e1'),
+      ])();
+    const mayRepeat = random.below(4) === 0;
+    const object = (depth: number): string => {
+      const chosen = times(random.between(1, 3), () => random.pick(ownKeys));
+      return `{${(mayRepeat ? chosen : [...new Set(chosen)]).map((key) => `"${key}":${space}${value(depth)}`).join()}}`;
+    };
+    const values = times(random.pick([1, 3, 30]), () => object(1));
+    if (random.below(5) === 0) values.push(random.pick(['ask refused', '{"a":"ask', '{"a":1} ask']));
+    const segment = segmentOf(values, random.pick([64, 2 ** 20]));
+    const cut = (line = random.pick(values), from = random.below(line.length)): string =>
+      line.slice(from, from + random.between(1, 6));
+    for (let round = 0; round < 20; round += 1) {
+      const needles = times(random.between(1, 2), () => random.pick([cut(), random.pick(words) || 'sk']));
+      const [isNegated, ignoresCase] = [random.below(2) === 0, random.below(2) === 0];
+      const source = needles.map((needle) => needle.replaceAll(/[.[\]{}\\]/g, '\\$&')).join('|');
+      const step = stages.containsMatch([{ source, re2: source, ignoresCase }], isNegated);
+      const expected = stages.logQuery([], [step]).rows(recordsOf(values), `{} ${step.text}`);
+      const { seqs, work } = await passing(segment, step.text);
+      expect(seqs, `${step.text} in ${values.join('\n')}`).toEqual(expected.map(({ record }) => record.seq));
+      if (!isNegated && seqs.length > 0 && work.blocksScanned === 0) decided += 1;
+    }
+  });
+  await fc.assert(property, { numRuns: rounds(60, 3000), seed: testSeed() });
+  expect(decided).toBeGreaterThan(10);
+});
+
+it('reads the text for a word that may be in a field whose values are not kept', async () => {
+  const random = new SeededRandom(testSeed());
+  const lines = times(2000, (at) => ({
+    id: `${at === 7 ? 'decade' : ''}0${random.bytes(16).toString('hex').replaceAll('d', '0')}`,
+    msg: at % 500 === 0 ? 'the upstream Timed Out' : 'served',
+    path: `/invoices/${at % 700}${at % 700 === 10 ? 'é' : ''}`,
+  }));
+  const segment = segmentOf(
+    lines.map((line) => JSON.stringify(line)),
+    2 ** 20,
+  );
+  expect(await passing(segment, '|~ "(?i)timed out"')).toMatchObject({
+    seqs: [0, 500, 1000, 1500],
+    work: { blocksScanned: 0 },
+  });
+  expect(await passing(segment, '|= "decade"')).toMatchObject({ seqs: [7], work: { blocksScanned: 1 } });
+  for (const [operator, holds] of [
+    ['=~', true],
+    ['!~', false],
+  ] as const) {
+    const expected = [...lines.keys()].filter((at) => /\/1.{1,2}$/.test(lines[at]!.path) === holds);
+    expect((await passing(segment, `| json | path${operator}".*/1.{1,2}"`)).seqs).toEqual(expected);
+  }
+});
+
+it('reads any bytes as an outline, or refuses them as damage', () => {
+  const byte = fc.oneof(fc.nat(3), fc.nat(3), fc.nat(255));
+  const property = fc.property(fc.array(byte, { maxLength: 30 }), (bytes) => {
+    try {
+      return readOutline(new PartReader(Buffer.from(bytes))).gaps.length <= bytes.length;
+    } catch (error) {
+      return error instanceof SegmentUnreadable;
+    }
+  });
+  fc.assert(property, { numRuns: rounds(500, 50_000), seed: testSeed() });
+});
