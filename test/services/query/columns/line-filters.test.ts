@@ -22,7 +22,7 @@ beforeEach(async () => void (folder = await temporaryDirectory()));
 const steps = stepsOf(10);
 
 /** Each line has its number as an attribute, by which it is counted. */
-function segmentOf(values: readonly string[], blockBytes: number): SearchSegment {
+function segmentOf(values: readonly (string | Buffer)[], blockBytes: number): SearchSegment {
   const lines = values.map((value, at) => ({ value, timeNanos: BigInt(at + 1), attributes: { n: String(at) } }));
   return writeLines(folder, lines, { blockBytes }).segment;
 }
@@ -153,6 +153,33 @@ it('reads the text for a word that may be in a field whose values are not kept',
     const expected = [...lines.keys()].filter((at) => /\/1.{1,2}$/.test(lines[at]!.path) === holds);
     expect((await passing(segment, `| json | path${operator}".*/1.{1,2}"`)).seqs).toEqual(expected);
   }
+});
+
+const manyKeys = JSON.stringify(Object.fromEntries(times(300, (at) => [`k${at}`, at === 299 ? 'needle' : 'x'])));
+
+it.each<[string, (string | Buffer)[], number[]]>([
+  ['values that touch in a dictionary', ['{"a":"nee"}', '{"a":"dle"}', '{"a":"needle"}'], [2]],
+  ['a repeated key', ['{"a":"x","a":"needle"}', '{"a":"x"}'], [0]],
+  ['two keys of one name', ['{"a":{"b":"x"},"a_b":"needle"}', '{"a_b":"x"}'], [0]],
+  ['an escape that hides it', [String.raw`{"a":"n\u0065edle"}`, '{"a":"needle"}'], [1]],
+  ['an escape that spells it', [String.raw`{"a":"\needle"}`, '{"a":"x"}'], [0]],
+  ['a field beyond the last column', [manyKeys, '{"k0":"x"}'], [0]],
+  ['a field with the name of an error', ['{"__error__":"needle"}', '{"a":"x"}'], [0]],
+  ['a value that is too long', [`{"a":"${'x'.repeat(300)}needle"}`, '{"a":"x"}'], [0]],
+  ['a column that is one text', times(2, () => Buffer.from('{"a":"\xe2needle\xff"}', 'latin1')), [0, 1]],
+  ['too many gaps', times(900, (at) => `{"a":["${at === 899 ? 'needle' : at}"],"b":"x"}`), [899]],
+])('finds a word in JSON with %s', async (_, values, seqs) => {
+  const segment = segmentOf(values, 2 ** 20);
+  expect((await passing(segment, '|= "needle"')).seqs).toEqual(seqs);
+  expect((await passing(segment, '!~ "(?i)NEEDLE"')).seqs).toEqual(
+    [...values.keys()].filter((at) => !seqs.includes(at)),
+  );
+});
+
+it('keeps the text of a block whole when the columns decide only one of two filters', async () => {
+  const segment = segmentOf(['{"a":"one","b":"two"}', '{"a":"one","b":"x"}', '{"a":"x","b":"two"}'], 2 ** 20);
+  for (const filters of ['|= `:"one` |= "two"', '|= "two" |= `:"one`', '|= "two" | decolorize |= "one"'])
+    expect((await passing(segment, filters)).seqs, filters).toEqual([0]);
 });
 
 it('reads any bytes as an outline, or refuses them as damage', () => {

@@ -224,7 +224,7 @@ function rewritten(segment: SearchSegment, choice: number, change: (bytes: Buffe
         for (const [name, column] of columns)
           if (typeof column === 'object') columns.set(name, copy(file.bytesOf(column as Part)));
       const fields = new PartWriter(256);
-      writeFieldList(fields, list);
+      writeFieldList(fields, { ...list, outline: list.outline && copy(file.bytesOf(list.outline)) });
       const copies = Object.entries(parts).map(([name, part]) => [
         name,
         copy(name === 'fields' ? fields.written : file.bytesOf(part)),
