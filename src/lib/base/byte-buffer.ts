@@ -78,12 +78,13 @@ export class ByteBuffer {
   words(tag: number, low: number, high: number): void {
     const { bytes } = this;
     let at = this.length;
-    let lower = low >>> 0;
-    let upper = high >>> 0;
+    // V8 would compute with floats on unsigned words.
+    let lower = low | 0;
+    let upper = high | 0;
     bytes[at++] = tag;
-    while (upper !== 0 || lower >= 0x80) {
+    while ((upper | (lower >>> 7)) !== 0) {
       bytes[at++] = (lower & 0x7f) | 0x80;
-      lower = ((lower >>> 7) | (upper << 25)) >>> 0;
+      lower = (lower >>> 7) | (upper << 25);
       upper >>>= 7;
     }
     bytes[at++] = lower;

@@ -54,8 +54,10 @@ export class ColumnBuilder {
   /**
    * Rows must be set in order. A row's first non-empty value wins, as in a query. Returns the number of the value's
    * entry, or -1 if it got none.
+   *
+   * @param view as in `Dictionary.add`
    */
-  set(row: number, bytes: Uint8Array, start: number, end: number): number {
+  set(row: number, bytes: Uint8Array, start: number, end: number, view?: DataView): number {
     if (start === end || this.#codes[row] !== noCode) return -1;
     const dictionary = this.#dictionary;
     if (dictionary === undefined || end - start > valueBytesMax) {
@@ -65,7 +67,8 @@ export class ColumnBuilder {
     const { size } = dictionary;
     // A value that has just repeated mostly does so again, and a comparison costs less than a hash.
     const last = this.#lastEntry;
-    const entry = this.#repeats && dictionary.is(last, bytes, start, end) ? last : dictionary.add(bytes, start, end);
+    const entry =
+      this.#repeats && dictionary.is(last, bytes, start, end, view) ? last : dictionary.add(bytes, start, end, view);
     this.#repeats = entry === last;
     this.#lastEntry = entry;
     this.#codes[row] = firstCode + entry;

@@ -1,5 +1,5 @@
 /** Numbers distinct byte strings from 0 in insertion order, without allocating a string or an object per entry. */
-import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
+import { ByteBuffer, viewOf } from '../../../lib/base/byte-buffer.js';
 
 /**
  * The seed is random, so that senders cannot choose values whose hashes collide. The entries' numbers do not depend on
@@ -12,6 +12,23 @@ function mixed(hash: number, word: number): number {
   const first = Math.imul(hash ^ word, 0x9e3779b1 | 0);
   const second = Math.imul(first ^ (first >>> 15), 0x85ebca6b | 0);
   return second ^ (second >>> 13);
+}
+
+/** Keeps views of the last two buffers, because a parser shows its input and its copies in turn. */
+export class RecentViews {
+  #bytes: Uint8Array | undefined;
+  #view: DataView | undefined;
+  #olderBytes: Uint8Array | undefined;
+  #olderView: DataView | undefined;
+
+  of(bytes: Uint8Array): DataView | undefined {
+    if (bytes === this.#bytes) return this.#view;
+    if (bytes === this.#olderBytes) return this.#olderView;
+    this.#olderBytes = this.#bytes;
+    this.#olderView = this.#view;
+    this.#bytes = bytes;
+    return (this.#view = viewOf(bytes));
+  }
 }
 
 export class Dictionary {
@@ -72,15 +89,16 @@ export class Dictionary {
   /** Whether the entry has these bytes. */
   is(entry: number, bytes: Uint8Array, start: number, end: number, view?: DataView): boolean {
     const own = this.content.bytes;
-    let from = this.start(entry);
-    if (this.end(entry) - from !== end - start) return false;
-    let at = start;
-    if (view !== undefined) {
+    const shift = (this.start(entry) - start) | 0;
+    if (this.end(entry) !== end + shift) return false;
+    if (view !== undefined && end - start >= 4) {
       const ownView = this.content.view;
-      for (; at + 4 <= end; at += 4, from += 4)
-        if (ownView.getInt32(from, true) !== view.getInt32(at, true)) return false;
+      const last = end - 4;
+      for (let at = start; at < last; at += 4)
+        if (ownView.getInt32(at + shift, true) !== view.getInt32(at, true)) return false;
+      return ownView.getInt32(last + shift, true) === view.getInt32(last, true);
     }
-    for (; at < end; at += 1, from += 1) if (own[from] !== bytes[at]) return false;
+    for (let at = start; at < end; at += 1) if (own[at + shift] !== bytes[at]) return false;
     return true;
   }
 

@@ -11,7 +11,7 @@ import type { LineBytes } from '../pipeline/needle.js';
 import type { BytesParser, MutableLine } from '../pipeline/parser.js';
 import { errorLabel, isErrorLabel } from '../pipeline/stage.js';
 import { ColumnBuilder, type ColumnStore } from './column-builder.js';
-import { Dictionary } from './dictionary.js';
+import { Dictionary, RecentViews } from './dictionary.js';
 import { FieldKey, isCompound } from './field-key.js';
 import { otherFields, type FieldList, type ListedColumn } from './field-list.js';
 import { KeySpellings } from './key-spellings.js';
@@ -134,6 +134,7 @@ class Columns {
   readonly #others: ColumnBuilder;
   readonly #keys = new Dictionary();
   readonly #byKey: FieldKey[] = [];
+  readonly #views = new RecentViews();
   #lastKey: FieldKey | undefined;
   /** The spellings are given up once a key has gone unrecorded. */
   #spellings: KeySpellings | undefined;
@@ -157,7 +158,9 @@ class Columns {
 
   setText(row: number, name: string, value: string): void {
     const { bytes, start, end } = textOfField(value);
-    this.#set(this.#columnOf(name), row, bytes, start, end);
+    const column = this.#columnOf(name);
+    if (column === this.#others) column.setUnknown(row);
+    else column?.set(row, bytes, start, end);
   }
 
   setParsed(row: number, parser: BytesParser, values: ValueKeys | undefined, outline?: OutlineWriter): void {
@@ -168,9 +171,12 @@ class Columns {
       if (key.depth !== depth) this.#noteKey(key, field, depth);
       parser.showValue(index, field);
       const { column } = key;
-      const isTaken = column !== undefined && column !== this.#others && field.start < field.end && !column.has(row);
-      const entry = this.#set(column, row, field.bytes, field.start, field.end);
-      if (isTaken) outline?.addValue(column, field, entry);
+      let entry = -1;
+      if (column === this.#others) column.setUnknown(row);
+      else if (column !== undefined && field.start < field.end && !column.has(row)) {
+        entry = column.set(row, field.bytes, field.start, field.end, this.#views.of(field.bytes));
+        outline?.addValue((key.outlined ??= outline.notesOf(column)), field, entry);
+      }
       if (values !== undefined) key.addValue(values, field, entry);
       if (!isCompound(field)) continue;
       this.#noteCompound(key.name);
@@ -197,13 +203,6 @@ class Columns {
     return new Map(columns.map(([name, column]) => [name, column.finish(store)]));
   }
 
-  /** Returns as `ColumnBuilder.set` does. */
-  #set(column: ColumnBuilder | undefined, row: number, bytes: Buffer, start: number, end: number): number {
-    if (column !== this.#others) return column?.set(row, bytes, start, end) ?? -1;
-    column.setUnknown(row);
-    return -1;
-  }
-
   #noteKey(key: FieldKey, { bytes, start, end }: LineBytes, depth: number): void {
     if (key.depth < 0) key.column = this.#columnOfNewKey(key.name, bytes, start, end);
     key.depth = depth;
@@ -213,7 +212,10 @@ class Columns {
   #keyOf(key: LineBytes): FieldKey {
     const last = this.#lastKey;
     const expected = last?.next;
-    if (expected !== undefined && this.#keys.is(expected.number, key.bytes, key.start, key.end))
+    if (
+      expected !== undefined &&
+      this.#keys.is(expected.number, key.bytes, key.start, key.end, this.#views.of(key.bytes))
+    )
       return (this.#lastKey = expected);
     return this.#lookUp(key, last);
   }

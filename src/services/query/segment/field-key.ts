@@ -3,6 +3,7 @@ import { seedOf, seedsBeforeUnderscores, type ValueKeys } from '../filter/value-
 import type { LineBytes } from '../pipeline/needle.js';
 import { nameOfKey } from '../pipeline/parser.js';
 import type { ColumnBuilder } from './column-builder.js';
+import type { ColumnNotes } from './outline.js';
 
 /** An array or an empty object has no value, and is shown by where it begins. */
 export const isCompound = ({ bytes, start, end }: LineBytes): boolean =>
@@ -15,6 +16,8 @@ export class FieldKey {
   /** The depth at which the key was seen last. It is -1, without a column, until a line that is valid to its end has it. */
   depth = -1;
   column: ColumnBuilder | undefined;
+  /** What the group's outline knows of the column. */
+  outlined: ColumnNotes | undefined;
   /** The key that followed this one last. It mostly does so again, which saves a look-up. */
   next: FieldKey | undefined;
   readonly #seed: number;

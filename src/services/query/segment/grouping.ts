@@ -48,7 +48,7 @@ function rankSources({ labelSets }: SegmentRows): number[] {
   const keys = all.map((labels) =>
     [...labels]
       .sort(([a], [b]) => (ranks.get(a) ?? 0) - (ranks.get(b) ?? 0))
-      .flat()
+      .map(([name, value]) => `${name}\0${value}`)
       .join('\0'),
   );
   return sources.sort((a, b) => compare(keys[a] as string, keys[b] as string) || a - b);

@@ -3,6 +3,7 @@
  * that went into a column. So a text in a line lies within a gap, lies within such a value, or has the first or last
  * byte of a gap. With the distinct gaps and the alphabet of each column, a search can often do without the lines.
  */
+import { viewOf } from '../../../lib/base/byte-buffer.js';
 import type { LineBytes } from '../pipeline/needle.js';
 import type { ColumnBuilder } from './column-builder.js';
 import { Dictionary } from './dictionary.js';
@@ -27,9 +28,18 @@ export interface Outline {
   readonly columns: ReadonlyMap<string, OutlinedColumn>;
 }
 
+export interface ColumnNotes {
+  readonly hasByte: Uint8Array;
+  isVerbatim: boolean;
+  /** The bytes of this many entries of the column's dictionary are in `hasByte`. */
+  entries: number;
+  /** The number of the gap before the last value, or -1. The next value mostly has the same, which saves a hash. */
+  gap: number;
+}
+
 export class OutlineWriter {
   readonly #gaps = new Dictionary();
-  readonly #columns = new Map<ColumnBuilder, { readonly hasByte: Uint8Array; isVerbatim: boolean; entries: number }>();
+  readonly #columns = new Map<ColumnBuilder, ColumnNotes>();
   #bytes: Buffer = Buffer.alloc(0);
   #view: DataView | undefined;
   /** Where the current gap begins. */
@@ -40,9 +50,15 @@ export class OutlineWriter {
   }
 
   beginLine({ bytes, start }: LineBytes): void {
-    if (bytes !== this.#bytes) this.#view = new DataView(bytes.buffer, bytes.byteOffset, bytes.length);
+    if (bytes !== this.#bytes) this.#view = viewOf(bytes);
     this.#bytes = bytes;
     this.#at = start;
+  }
+
+  notesOf(column: ColumnBuilder): ColumnNotes {
+    const noted = this.#columns.get(column) ?? { hasByte: new Uint8Array(256), isVerbatim: true, entries: 0, gap: -1 };
+    this.#columns.set(column, noted);
+    return noted;
   }
 
   /**
@@ -50,16 +66,12 @@ export class OutlineWriter {
    *
    * @param entry the value's number in the column's dictionary, or -1
    */
-  addValue(column: ColumnBuilder, { bytes, start, end }: LineBytes, entry: number): void {
-    const isVerbatim = bytes === this.#bytes && start > this.#at;
-    if (isVerbatim) {
-      this.#gaps.add(bytes, this.#at, start, this.#view);
+  addValue(noted: ColumnNotes, { bytes, start, end }: LineBytes, entry: number): void {
+    if (bytes === this.#bytes && start > this.#at) {
+      if (noted.gap < 0 || !this.#gaps.is(noted.gap, bytes, this.#at, start, this.#view))
+        noted.gap = this.#gaps.add(bytes, this.#at, start, this.#view);
       this.#at = end;
-    }
-    let noted = this.#columns.get(column);
-    if (noted === undefined)
-      this.#columns.set(column, (noted = { hasByte: new Uint8Array(256), isVerbatim, entries: 0 }));
-    noted.isVerbatim &&= isVerbatim;
+    } else noted.isVerbatim = false;
     if (entry >= 0 && entry < noted.entries) return;
     noted.entries = Math.max(noted.entries, entry + 1);
     const { hasByte } = noted;
