@@ -13,6 +13,7 @@ import { rounds } from '../../../support/rounds.js';
 import { batchOfBytes } from '../records/batches.js';
 import { batchLists } from '../segment/any-batches.js';
 import { batchOf, contentOf, storedOf } from '../segment/support.js';
+import { fieldBatches } from './field-batches.js';
 import { codecOver, essenceOf, fleetBatches, readAll, sampleBatches, seal, sealedName } from './support.js';
 import { variedBatches } from './varied-batches.js';
 
@@ -97,13 +98,20 @@ it('holds records of every kind in columns, and reads them as version 3 wrote th
 });
 
 it.each([
-  ['columns-v3', sampleBatches, 256],
-  ['varied-v3', variedBatches, 1024],
-])('builds %s again byte for byte with derived version 1, as a lost file needs', async (name, stored, blockBytes) => {
-  const { bytes, search } = await seal(stored, blockBytes, codecOver(), 1);
-  expect(search?.version).toBe(1);
-  expect(Buffer.compare(bytes, golden(name))).toBe(0);
-});
+  ['columns-v3', 1, sampleBatches, 256],
+  ['varied-v3', 1, variedBatches, 1024],
+  ['columns-v3-derived-2', 2, sampleBatches, 256],
+  ['varied-v3-derived-2', 2, variedBatches, 1024],
+  ['fields-v3-derived-2', 2, fieldBatches, 4096],
+])(
+  'builds %s again byte for byte with derived version %i, as a lost file needs',
+  async (name, version, stored, blockBytes) => {
+    const { bytes, search } = await seal(stored, blockBytes, codecOver(), version);
+    expect(search?.version).toBe(version);
+    expect(Buffer.compare(bytes, golden(name))).toBe(0);
+    expect(essenceOf(await readAll(codecOver(golden(name))))).toEqual(essenceOf(stored));
+  },
+);
 
 it('gives its batches back whatever another version has derived from them', async () => {
   const { bytes } = await seal(sampleBatches, 256);

@@ -1,0 +1,42 @@
+/** Batches for the parts that derived version 2 has added. A golden file was made of them, so they must not change. */
+import { createHash } from 'node:crypto';
+import type { StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
+import { batchOf, storedOf, type Line } from '../segment/support.js';
+
+const digest = (at: number, encoding: 'hex' | 'base64'): string =>
+  createHash('md5').update(String(at)).digest(encoding);
+
+/** These lines fill a group, which so has an outline. `path` is an optional column that is kept, and `id` is not kept. */
+const json = (at: number): string =>
+  JSON.stringify({
+    time: new Date(1_800_000_000_000 + at).toISOString(),
+    level: at % 7 === 0 ? 'error' : 'info',
+    msg: ['served from the cache', 'Timed Out', 'Übergröße ΣΟΦΙΑ', 'said "no"'][at % 4],
+    id: digest(at, 'hex'),
+    http: { path: `/invoices/${at}`, status: 200 + (at % 3), seconds: (at % 50) / 8 },
+    roles: at % 5 === 0 ? ['admin'] : [],
+  });
+
+const other = (at: number): string =>
+  [
+    `level=warn user=u${at % 9} took=1.50 token=${digest(at, 'base64')}`,
+    `\x1b[31mERROR\x1b[0m 10.0.0.${at % 5} refused`,
+    '{"__error__":"own","a.b":1,"a":{"b":2}}',
+    '{"cut":"off","at":1',
+  ][at % 4]!;
+
+const lineAt = (at: number): Line => ({
+  value: at < 400 ? json(at) : other(at),
+  timeNanos: 1_800_000_000_000_000_000n + BigInt(1_000_003 * at),
+  labels: { app: at < 400 ? 'api' : 'web' },
+  attributes: { zone: `z${at >> 7}` },
+});
+
+export const fieldBatches: StoredBatch[] = Array.from({ length: 11 }, (_, batch) =>
+  storedOf(
+    batchOf(
+      40 * batch,
+      Array.from({ length: 40 }, (__, at) => lineAt(40 * batch + at)),
+    ),
+  ),
+);
