@@ -78,7 +78,14 @@ test('local segments are reindexed in the background, and remote ones by the com
   const unasked = await today.run(['reindex'], { env });
   expect(unasked).toMatchObject({ code: 1, stdout: expect.stringMatching(/This fetches \S+ KiB from/) as string });
   expect(unasked.stderr).toContain('give --yes');
-  expect((await today.run(['reindex', 'teired', '--yes'], { env })).code).toBe(1);
+  const mistyped = await today.run(['reindex', 'teired', '--yes'], { env });
+  expect([mistyped.code, mistyped.stderr]).toEqual([1, expect.stringContaining('tiered? See `logboom topic list`')]);
+  const unmatched = await today.run(['reindex', 'x*', '--yes'], { env });
+  expect([unmatched.code, unmatched.stderr]).toEqual([1, expect.stringContaining('no topic matches x*')]);
+  expect(await today.output(['reindex', 'local,ti*', '--dry-run'], { env })).toMatch(/^tiered +4 /m);
+  expect((await today.run(['search', 'tiered', 'nowhere', '--explain'], { env })).stderr).toMatch(
+    /^index +a line filter could use little or no index in 4 of the scanned blocks\.$[^]*until they are reindexed/m,
+  );
   expect(await today.output(['reindex', 'local', '--yes'], { env })).toBe('no segment has an outdated index\n');
   expect(await today.output(['reindex', '--yes'], { env })).toContain('reindexed 4 segments');
   await leaveDisk();

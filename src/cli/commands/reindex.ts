@@ -3,12 +3,14 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { Option } from 'commander';
 import type { Command } from 'commander';
 import type { LogboomClient, OutdatedSegments } from '../../client/index.js';
+import { isLogboomError } from '../../lib/base/errors.js';
 import { ask, canAsk } from '../common/ask.js';
 import { makeContext, toJsonLine, withClient, withCommonOptions } from '../common/context.js';
 import type { CommandContext, CommonOptions } from '../common/context.js';
-import { CommandError } from '../common/failure.js';
+import { CommandError, setHint } from '../common/failure.js';
 import { escapeControls, formatBytes, formatTable, plural } from '../common/format.js';
 import type { CommandIo } from '../common/io.js';
+import { suggestName } from '../common/stream-names.js';
 import { ProgressBar } from '../output/progress.js';
 
 interface ReindexOptions extends CommonOptions {
@@ -38,7 +40,7 @@ anew with the same records. If you interrupt it, run it again to continue.
 
 Examples:
   logboom reindex --dry-run
-  logboom reindex web api
+  logboom reindex web 'app-*'
   logboom reindex --yes
 `;
 
@@ -50,7 +52,7 @@ export function addReindexCommand(program: Command, io: CommandIo): void {
   const command = program
     .command('reindex')
     .description('give the history of an earlier release the newest search index')
-    .argument('[topics...]', 'only these topics')
+    .argument('[topics...]', 'only these topics: names or globs')
     .option('-y, --yes', 'do not ask')
     .addOption(new Option('--dry-run', 'only show what it would fetch and store').conflicts('yes'))
     .addHelpText('after', help)
@@ -67,7 +69,7 @@ async function reindex(
   { yes = false, dryRun = false }: ReindexOptions,
 ): Promise<void> {
   const { io, output } = context;
-  const plan = await planOf(context, client, topics);
+  const plan = await planOf(context, client, await topicsOf(context, client, topics));
   const { outdated } = plan;
   const isJson = context.format === 'json';
   if (!isJson) await output.write(planText(outdated, context.columns));
@@ -89,9 +91,21 @@ async function reindex(
   );
 }
 
+/** A mistyped name, or a glob without a match, must not pass for a topic that has nothing to do. */
+async function topicsOf(context: CommandContext, client: LogboomClient, given: readonly string[]): Promise<string[]> {
+  // The imports are lazy, because the help does not need them.
+  const { topicNames } = await import('../search/logql.js');
+  const { expandGlobs } = await import('../search/run-search.js');
+  try {
+    return await expandGlobs({ client, context, options: {} }, given.flatMap(topicNames));
+  } catch (error) {
+    if (isLogboomError(error, 'STREAM_NOT_FOUND'))
+      setHint(error, (await suggestName(client, error, 'topic')) ?? 'See `logboom topic list`.');
+    throw error;
+  }
+}
+
 async function planOf({ signal }: CommandContext, client: LogboomClient, topics: readonly string[]): Promise<Plan> {
-  // A mistyped name must not pass for a topic that has nothing to do.
-  for (const topic of topics) await client.topics.get(topic, { signal });
   const partitions: number[] = [];
   const all: OutdatedSegments[] = [];
   for (const { id } of await client.cluster.partitions({ signal })) {
