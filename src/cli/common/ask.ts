@@ -9,7 +9,11 @@ export const canAsk = ({ stdin, stderr }: CommandIo): boolean => stdin.isTTY ===
 export async function ask({ io, signal }: CommandContext, question: string): Promise<boolean> {
   io.stderr.write(`${question} [y/N] `);
   const lines = createInterface({ input: io.stdin, terminal: false, signal });
-  const answer = await new Promise<string>((resolve) => lines.once('line', resolve).once('close', () => resolve('')));
+  const answer = await new Promise<string | undefined>((resolve) =>
+    lines.once('line', resolve).once('close', () => resolve(undefined)),
+  );
   lines.close();
-  return /^y(es)?$/i.test(answer.trim());
+  // Nobody has pressed Enter, so the cursor is still behind the question.
+  if (answer === undefined) io.stderr.write('\n');
+  return /^y(es)?$/i.test(answer?.trim() ?? '');
 }

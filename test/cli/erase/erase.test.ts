@@ -10,8 +10,8 @@ const { run } = new ServedCommands(['--partitions=1', '--wal-segment-bytes=32MiB
 const query = '{} |= "hunter2"';
 const left = async (): Promise<string> => (await run(['query', '{}', '-o', 'raw'])).text;
 
-/** Answers when it is asked, after `meanwhile`. */
-function asked(answer: string, meanwhile?: () => Promise<unknown>): Promise<CommandResult> {
+/** Answers when it is asked, after `meanwhile`. Null ends the input, as Ctrl-D does. */
+function asked(answer: string | null, meanwhile?: () => Promise<unknown>): Promise<CommandResult> {
   const stdin = Object.assign(new Readable({ read() {} }), { isTTY: true });
   const reply = async (): Promise<void> => {
     await meanwhile?.();
@@ -33,6 +33,7 @@ test('it shows and asks, erases no more than it has shown, and waits', async () 
   expect(text).not.toContain('\u001b');
   expect((await run(['erase', query, '--dry-run', '--until', '1h'])).text).toBe('found 0 records\n');
   expect(await asked('\n')).toMatchObject({ code: 1, errors: expect.stringContaining('nothing was erased') as string });
+  expect((await asked(null)).errors).toMatch(/\[y\/N\] \n.*nothing was erased/);
   expect((await run(['erase', 'list'])).text).toBe('');
 
   const confirmed = await asked('y\n', () => run(['append', 'web'], { stdin: 'hunter2 later\n' }));
