@@ -90,7 +90,7 @@ export const slow = [
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer,index/sealed}',
   'services/query/{erasure/readers,in-repository,index/remote}',
   'services/query/{columns/against-rows,scan/anywhere,segment/round-trip,segment/segment-file}',
-  'services/query/{columns/all-stages,columns/many-values,filter/index,filter/index-mutants}',
+  'services/query/{columns/all-stages,columns/line-filters,columns/many-values,filter/index,filter/index-mutants}',
   'services/sql/{against-duckdb,archive,container-memory,garbage-collection,guard,limits,segments,tables}',
   'tooling/{build,layers,lint}',
   '{console,integration,kubernetes,released}/**',

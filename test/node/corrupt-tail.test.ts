@@ -2,7 +2,7 @@
 import { expect, onTestFinished, test } from 'vitest';
 import { LogboomClient } from '../../src/client/index.js';
 import { runHere, type CommandResult } from '../cli/command-runner.js';
-import { rot } from '../support/bit-rot.js';
+import { rot } from '../support/sealing/bit-rot.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { startTestNode } from '../support/test-node.js';
 

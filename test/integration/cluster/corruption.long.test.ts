@@ -3,7 +3,7 @@ import { rmSync } from 'node:fs';
 import { setTimeout as pause } from 'node:timers/promises';
 import { expect, test } from 'vitest';
 import type { LogboomClient } from '../../../src/client/index.js';
-import { filesBelow, rot } from '../../support/bit-rot.js';
+import { filesBelow, rot } from '../../support/sealing/bit-rot.js';
 import { patienceMs } from '../../support/patience.js';
 import { temporaryDirectory } from '../../support/temporary-directory.js';
 import { ClusterHosts } from '../support/cluster-hosts.js';

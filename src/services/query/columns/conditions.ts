@@ -3,7 +3,7 @@ import type { LabelFilter } from '../common/syntax.js';
 import { comparisons, compileLabelFilter } from '../pipeline/label-filter.js';
 import type { LineBytes } from '../pipeline/needle.js';
 import type { MutableLine } from '../pipeline/parser.js';
-import { wholeTestOfBytes } from '../pipeline/regexp.js';
+import { wholeTestOfBytes } from '../pipeline/regexp/regexp.js';
 import type { StagePosition } from '../pipeline/stage.js';
 import type { Run } from '../segment/group-reader.js';
 import { unknownCode, type ColumnValues } from '../segment/values.js';

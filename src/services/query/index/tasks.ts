@@ -9,7 +9,7 @@ import { decompressRecordSet } from '../../../lib/zstd/sync.js';
 import { segmentWeightOf } from '../common/segments.js';
 import { unpackStored, type BatchFacts, type StoredBatch, type WholeBatch } from '../segment/batch-facts.js';
 import { decodeAllBatches } from '../segment/decode.js';
-import { encodeSegment } from '../segment/encode.js';
+import { encodeSegment } from '../segment/write/encode.js';
 import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../segment/segment-file.js';
 import { finalShare } from './build-choice.js';

@@ -1,5 +1,5 @@
 import type { LabelReplace } from '../common/syntax.js';
-import { compileRegexp } from '../pipeline/regexp.js';
+import { compileRegexp } from '../pipeline/regexp/regexp.js';
 import type { Compilation } from '../pipeline/stage.js';
 import { memoized, valueOfLabel, withLabels } from './label-sets.js';
 import type { SeriesLabels } from './label-sets.js';

@@ -9,7 +9,7 @@ import { compileIp } from './ip.js';
 import type { LineBytes } from './needle.js';
 import { literalOf, Needle } from './needle.js';
 import { compilePatternFilter } from './pattern.js';
-import { compileRegexp } from './regexp.js';
+import { compileRegexp } from './regexp/regexp.js';
 import type { CompiledStage, StagePosition, View } from './stage.js';
 
 type LineFilter = Stage & { readonly type: 'line-filter' };

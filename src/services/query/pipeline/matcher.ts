@@ -1,6 +1,6 @@
 /** Compares the value of a label with a text or a regular expression. */
 import type { Matcher } from '../common/syntax.js';
-import { compileRegexp } from './regexp.js';
+import { compileRegexp } from './regexp/regexp.js';
 import type { Known, StagePosition, MatchVerdict } from './stage.js';
 
 /** Results are cached, because labels have few values and a lookup is much cheaper than a match. */

@@ -3,9 +3,9 @@ import { invalidQuery } from '../common/errors.js';
 import { labelName } from '../common/records.js';
 import { lineOf, Needle } from './needle.js';
 import { setLineRange, type StageParser } from './parser.js';
-import { CaptureFinder } from './regexp-captures.js';
-import type { CaptureGroups } from './regexp.js';
-import { compileRegexp } from './regexp.js';
+import { CaptureFinder } from './regexp/captures.js';
+import type { CaptureGroups } from './regexp/regexp.js';
+import { compileRegexp } from './regexp/regexp.js';
 import type { StagePosition } from './stage.js';
 
 export function regexpParser(expression: string, place: StagePosition): StageParser {

@@ -7,7 +7,7 @@ import { invalidQuery } from '../common/errors.js';
 import { effectsOf } from './effects.js';
 import { literalOf } from './needle.js';
 import { Origins, type LabelOrigin, type LineOrigin } from './origins.js';
-import { literalsOfRegexp, textsOfRegexp } from './regexp-literals.js';
+import { literalsOfRegexp, textsOfRegexp } from './regexp/literals.js';
 import { errorLabel, type Compilation } from './stage.js';
 
 /** Tracing a label takes a step for each stage before it, so later stages require nothing. */

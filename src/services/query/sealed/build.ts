@@ -12,7 +12,7 @@ import {
 import { ProtobufError } from '../../../lib/base/protobuf.js';
 import type { StoredBatch, WholeBatch } from '../segment/batch-facts.js';
 import { derivedVersion, isKnownDerivedVersion } from '../segment/directory.js';
-import { encodeSegment, looksMostlyRandom } from '../segment/encode.js';
+import { encodeSegment, looksMostlyRandom } from '../segment/write/encode.js';
 import { bytesInMemory, PartFile } from '../segment/part-file.js';
 import { unreadable } from '../segment/part.js';
 import { encodePlain, PlainDecoder } from './plain-file.js';

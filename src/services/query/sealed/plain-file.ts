@@ -5,7 +5,7 @@ import type { StoredBatch } from '../segment/batch-facts.js';
 import { looksRandom } from '../filter/looks-random.js';
 import { writeHeaders, writeSpans } from '../segment/batch-table.js';
 import type { Contents, Pack } from '../segment/directory.js';
-import { SegmentFileWriter } from '../segment/file-writer.js';
+import { SegmentFileWriter } from '../segment/write/file-writer.js';
 import type { PartFile } from '../segment/part-file.js';
 import { noPart, PartWriter, unreadable } from '../segment/part.js';
 

@@ -5,7 +5,7 @@
  */
 import { viewOf } from '../../../lib/base/byte-buffer.js';
 import type { LineBytes } from '../pipeline/needle.js';
-import type { ColumnBuilder } from './column-builder.js';
+import type { ColumnBuilder } from './write/column-builder.js';
 import { Dictionary } from './dictionary.js';
 import type { PartReader, PartWriter } from './part.js';
 

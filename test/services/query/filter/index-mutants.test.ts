@@ -12,7 +12,7 @@ const file = (name: string): string => `src/services/query/${name}.ts`;
 const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
   checkWords: {
     'the list forgets a block of a known word': remove(
-      file('segment/word-list-writer'),
+      file('segment/write/word-list-writer'),
       'else borders.push(block, block + 1);',
     ),
     'the filter of letters lacks the first three of a word': replace(
@@ -22,22 +22,22 @@ const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
     ),
     'a dot at the edge of a needle ends a word': remove(file('filter/words'), String.raw`.replaceAll(/^\.|\.$/g, '')`),
     'the text keeps its case beyond ASCII': remove(
-      file('segment/word-list-writer'),
+      file('segment/write/word-list-writer'),
       'end = foldBeyondAscii(bytes, start, end);',
     ),
     'the sketch lacks the first letter of each word': replace(
-      file('segment/word-list-writer'),
+      file('segment/write/word-list-writer'),
       'letters.addWord(bytes, words.start(word),',
       'letters.addWord(bytes, words.start(word) + 1,',
     ),
     'the words before a flood are lost': remove(
-      file('segment/word-list-writer'),
+      file('segment/write/word-list-writer'),
       'for (let word = 0; word < words.size; word += 1) this.#leaveOutEntry(words, word);',
     ),
   },
   checkValues: {
     'a line that is cut off has no keys': replace(
-      file('segment/field-columns'),
+      file('segment/write/field-columns'),
       'this.#json.addKeys(json, keys.values)',
       'void 0',
     ),
@@ -58,7 +58,11 @@ const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
       'false ?',
     ),
     'colours are overlooked': replace(file('filter/block-keys'), 'text.includes(0x1b)', 'false'),
-    'lines with long keys count as keyed': replace(file('segment/field-columns'), 'failure !== invalidJson', 'false'),
+    'lines with long keys count as keyed': replace(
+      file('segment/write/field-columns'),
+      'failure !== invalidJson',
+      'false',
+    ),
     'decoded forms have no words': remove(
       file('filter/block-keys'),
       'this.#words?.add(form.bytes, form.start, form.end);',

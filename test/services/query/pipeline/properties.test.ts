@@ -6,7 +6,7 @@ import type { IndexCondition, Literal, RecordView } from '../../../../src/servic
 import { Needle } from '../../../../src/services/query/pipeline/needle.js';
 import { impliedNamesOf } from '../../../../src/services/query/pipeline/implied.js';
 import { StoredView } from '../../../../src/services/query/pipeline/plain-entry.js';
-import { compileRegexp } from '../../../../src/services/query/pipeline/regexp.js';
+import { compileRegexp } from '../../../../src/services/query/pipeline/regexp/regexp.js';
 import { compilationOf } from '../../../../src/services/query/pipeline/stage.js';
 import { rounds } from '../../../support/rounds.js';
 import { lineOf, pipelineOf, recordOf, refusalOf, run } from './records.js';

@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, it } from 'vitest';
 import { lineOf } from '../../../../src/services/query/pipeline/needle.js';
 import { regexpParser } from '../../../../src/services/query/pipeline/regexp-parser.js';
-import { compileRegexp } from '../../../../src/services/query/pipeline/regexp.js';
+import { compileRegexp } from '../../../../src/services/query/pipeline/regexp/regexp.js';
 import { compilationOf } from '../../../../src/services/query/pipeline/stage.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { rounds } from '../../../support/rounds.js';

@@ -1,8 +1,8 @@
 import fc from 'fast-check';
 import { RE2JS } from 're2js';
 import { expect, it } from 'vitest';
-import { Dfa } from '../../../../src/services/query/pipeline/regexp-dfa.js';
-import { compileRegexp } from '../../../../src/services/query/pipeline/regexp.js';
+import { Dfa } from '../../../../src/services/query/pipeline/regexp/dfa.js';
+import { compileRegexp } from '../../../../src/services/query/pipeline/regexp/regexp.js';
 import { compilationOf } from '../../../../src/services/query/pipeline/stage.js';
 import { SeededRandom, testSeed } from '../../../integration/support/random.js';
 import { rounds } from '../../../support/rounds.js';

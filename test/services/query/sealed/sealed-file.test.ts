@@ -6,7 +6,7 @@ import { describe, expect, it } from 'vitest';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { SegmentUnreadable } from '../../../../src/lib/base/ports/segment-codec.js';
 import { derivedVersion, readContents, readDirectory } from '../../../../src/services/query/segment/directory.js';
-import { SegmentFileWriter } from '../../../../src/services/query/segment/file-writer.js';
+import { SegmentFileWriter } from '../../../../src/services/query/segment/write/file-writer.js';
 import { bytesInMemory, PartFile } from '../../../../src/services/query/segment/part-file.js';
 import type { Part } from '../../../../src/services/query/segment/part.js';
 import { rounds } from '../../../support/rounds.js';

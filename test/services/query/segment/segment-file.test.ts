@@ -13,7 +13,7 @@ import { searchSegments } from '../../../../src/services/query/scan/segment-sear
 import { decodeAllBatches } from '../../../../src/services/query/segment/decode.js';
 import { writeDirectory } from '../../../../src/services/query/segment/directory.js';
 import { fieldKinds, readFieldList, writeFieldList } from '../../../../src/services/query/segment/field-list.js';
-import { SegmentFileWriter } from '../../../../src/services/query/segment/file-writer.js';
+import { SegmentFileWriter } from '../../../../src/services/query/segment/write/file-writer.js';
 import { GroupReader } from '../../../../src/services/query/segment/group-reader.js';
 import { SegmentUnreadable } from '../../../../src/lib/base/ports/segment-codec.js';
 import { PartWriter, type Part } from '../../../../src/services/query/segment/part.js';

@@ -1,5 +1,5 @@
 /** The helpers with which template functions are declared. */
-import type { Regexp } from '../regexp.js';
+import type { Regexp } from '../regexp/regexp.js';
 import type { View } from '../stage.js';
 import type { Budget, TemplateValue } from './values.js';
 import { floatOf, integerOf, TemplateError, templateTextOf, Time } from './values.js';

@@ -1,8 +1,8 @@
 /** Compiles a Go template (text/template) into functions. */
 import { LogboomError } from '../../../../lib/base/errors.js';
 import { invalidQuery } from '../../common/errors.js';
-import type { Regexp } from '../regexp.js';
-import { compileRegexp } from '../regexp.js';
+import type { Regexp } from '../regexp/regexp.js';
+import { compileRegexp } from '../regexp/regexp.js';
 import type { StageFailure, StagePosition, View } from '../stage.js';
 import { compilationOf } from '../stage.js';
 import type { Context, Functions, TemplateFunction } from './function.js';

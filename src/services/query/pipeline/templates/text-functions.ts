@@ -1,5 +1,5 @@
 /** The functions of templates that work on text. */
-import type { CaptureGroups, RegexpMatch, Regexp } from '../regexp.js';
+import type { CaptureGroups, RegexpMatch, Regexp } from '../regexp/regexp.js';
 import type { Context, Functions } from './function.js';
 import { fixed, variadic } from './function.js';
 import { printf } from './printf.js';

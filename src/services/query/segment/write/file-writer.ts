@@ -1,8 +1,8 @@
 /** Writes a segment file, part by part. */
 import { crc32 } from '@node-rs/crc32';
-import { compressZstd } from '../../../lib/zstd/sync.js';
-import { formatVersion, magic, trailerBytes, writeDirectory, type Contents, type Directory } from './directory.js';
-import { PartWriter, type Part } from './part.js';
+import { compressZstd } from '../../../../lib/zstd/sync.js';
+import { formatVersion, magic, trailerBytes, writeDirectory, type Contents, type Directory } from '../directory.js';
+import { PartWriter, type Part } from '../part.js';
 
 export class SegmentFileWriter {
   readonly #file = new PartWriter(2 ** 16);

@@ -2,13 +2,13 @@
  * Gathers a segment's words, and the blocks that have each. Ids, base64 and random names would make the list as large
  * as the text, so it is bounded. The words that a block does not list go to its filter of letters.
  */
-import { buildFilter, noFilter, sizings, type BloomFilter } from '../filter/bloom.js';
-import { WordSplitter } from '../filter/word-splitter.js';
-import { alphabetOf, alphabetOfByte, alphabets, foldBeyondAscii, LetterGrams, wordBorder } from '../filter/words.js';
-import { Dictionary } from './dictionary.js';
-import { sketchBytesMax, type WordListParts } from './directory.js';
+import { buildFilter, noFilter, sizings, type BloomFilter } from '../../filter/bloom.js';
+import { WordSplitter } from '../../filter/word-splitter.js';
+import { alphabetOf, alphabetOfByte, alphabets, foldBeyondAscii, LetterGrams, wordBorder } from '../../filter/words.js';
+import { Dictionary } from '../dictionary.js';
+import { sketchBytesMax, type WordListParts } from '../directory.js';
 import type { SegmentFileWriter } from './file-writer.js';
-import { PartWriter } from './part.js';
+import { PartWriter } from '../part.js';
 
 /** A look-up reads the whole list, so this bounds its time. */
 const listBytesMax = 2 ** 17;

@@ -1,22 +1,22 @@
 /** Makes a segment file of batches. */
-import { weightOf } from '../../../lib/base/ports/segment-codec.js';
-import type { SearchSegment } from '../common/segments.js';
-import { stripeCounts, type FilterKind } from '../filter/bloom.js';
-import { looksRandom } from '../filter/looks-random.js';
-import type { WholeBatch } from './batch-facts.js';
-import { writeHeaders, writeSpans } from './batch-table.js';
+import { weightOf } from '../../../../lib/base/ports/segment-codec.js';
+import type { SearchSegment } from '../../common/segments.js';
+import { stripeCounts, type FilterKind } from '../../filter/bloom.js';
+import { looksRandom } from '../../filter/looks-random.js';
+import type { WholeBatch } from '../batch-facts.js';
+import { writeHeaders, writeSpans } from '../batch-table.js';
 import { placeColumns, withFieldList } from './column-layout.js';
-import { derivedVersion as newestVersion, nanosOf, spanOf } from './directory.js';
-import { writeErased } from './erased-list.js';
-import { otherFields } from './field-list.js';
+import { derivedVersion as newestVersion, nanosOf, spanOf } from '../directory.js';
+import { writeErased } from '../erased-list.js';
+import { otherFields } from '../field-list.js';
 import { SegmentFileWriter } from './file-writer.js';
-import { writeBatchFrame } from './frames.js';
+import { writeBatchFrame } from '../frames.js';
 import { writeGroup, type SegmentWriteState } from './group-writer.js';
 import { groupRows } from './grouping.js';
-import { noPart, PartWriter, type Part } from './part.js';
-import { SegmentRows } from './rows.js';
+import { noPart, PartWriter, type Part } from '../part.js';
+import { SegmentRows } from '../rows.js';
 import { WordListWriter } from './word-list-writer.js';
-import { writeSummary } from './summary.js';
+import { writeSummary } from '../summary.js';
 
 export type SegmentFacts = Omit<SearchSegment, 'path'>;
 

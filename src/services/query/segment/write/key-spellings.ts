@@ -2,8 +2,8 @@
  * Many JSON keys give the name `a_b`: `a_b`, `a-b`, `a.b`, and `b` within `a`. If a group has only one of them, and no
  * array or object there, the name's column is also what `| json x="a.b"` or `| json x="[\"a-b\"]"` extracts.
  */
-import { labelName } from '../common/records.js';
-import { spellingOf, type ListedColumn } from './field-list.js';
+import { labelName } from '../../common/records.js';
+import { spellingOf, type ListedColumn } from '../field-list.js';
 
 export class KeySpellings {
   /** A name that has several spellings, or is that of an array or object, has none here. */

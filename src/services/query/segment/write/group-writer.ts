@@ -1,21 +1,21 @@
 /** Writes the blocks and the columns of one group. */
-import type { Labels } from '../common/records.js';
-import { BlockKeys } from '../filter/block-keys.js';
-import { noFilter, type BloomFilter, type FilterKind } from '../filter/bloom.js';
-import { alphabets } from '../filter/words.js';
-import { readLabels } from '../records/fields.js';
+import type { Labels } from '../../common/records.js';
+import { BlockKeys } from '../../filter/block-keys.js';
+import { noFilter, type BloomFilter, type FilterKind } from '../../filter/bloom.js';
+import { alphabets } from '../../filter/words.js';
+import { readLabels } from '../../records/fields.js';
 import type { DraftGroup } from './column-layout.js';
-import { Dictionary } from './dictionary.js';
-import type { Block } from './directory.js';
+import { Dictionary } from '../dictionary.js';
+import type { Block } from '../directory.js';
 import { FieldColumns } from './field-columns.js';
-import { otherFields } from './field-list.js';
+import { otherFields } from '../field-list.js';
 import type { SegmentFileWriter } from './file-writer.js';
 import type { RowRange } from './grouping.js';
-import { writeNumberColumn } from './number-column.js';
-import { PartWriter, type Part } from './part.js';
-import { RowView } from './row-view.js';
-import { extremesOf, type SegmentRows } from './rows.js';
-import { firstCode, writeValues } from './values.js';
+import { writeNumberColumn } from '../number-column.js';
+import { PartWriter, type Part } from '../part.js';
+import { RowView } from '../row-view.js';
+import { extremesOf, type SegmentRows } from '../rows.js';
+import { firstCode, writeValues } from '../values.js';
 import type { WordListWriter } from './word-list-writer.js';
 
 /** The state that all groups of a segment share while it is written. */

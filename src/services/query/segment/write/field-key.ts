@@ -1,9 +1,9 @@
 /** A key as the lines of a group have it, with what the segment's writer has worked out for it. */
-import { seedOf, seedsBeforeUnderscores, type ValueKeys } from '../filter/value-keys.js';
-import type { LineBytes } from '../pipeline/needle.js';
-import { nameOfKey } from '../pipeline/parser.js';
+import { seedOf, seedsBeforeUnderscores, type ValueKeys } from '../../filter/value-keys.js';
+import type { LineBytes } from '../../pipeline/needle.js';
+import { nameOfKey } from '../../pipeline/parser.js';
 import type { ColumnBuilder } from './column-builder.js';
-import type { ColumnNotes } from './outline.js';
+import type { ColumnNotes } from '../outline.js';
 
 /** An array or an empty object has no value, and is shown by where it begins. */
 export const isCompound = ({ bytes, start, end }: LineBytes): boolean =>

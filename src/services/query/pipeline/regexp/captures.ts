@@ -2,9 +2,9 @@
  * Finds the groups of a regular expression's first match in bytes, without making a string. It backtracks over the
  * program of re2js, and takes each branch at most once at each position, so its time is linear as in RE2's BitState.
  */
-import { literalOf, Needle, type LineBytes } from './needle.js';
-import * as programs from './regexp-program.js';
-import type { Instruction, Program } from './regexp-program.js';
+import { literalOf, Needle, type LineBytes } from '../needle.js';
+import * as programs from './program.js';
+import type { Instruction, Program } from './program.js';
 
 // V8 folds a module's own constants into hot loops, but not imported ones.
 const { holdsBetween, instructionsMax, isAnchored, ops, outside, takes } = programs;

@@ -2,9 +2,9 @@
  * Tests ASCII text against a regular expression with one table look-up for each byte. The states of the DFA are made
  * when a text first reaches them. The DFA of re2js decodes and classifies each character, and is several times slower.
  */
-import type { LineBytes } from './needle.js';
-import { holdsBetween, instructionsMax, isAnchored, kindOfByte, ops, outside, takes } from './regexp-program.js';
-import type { Instruction, Program } from './regexp-program.js';
+import type { LineBytes } from '../needle.js';
+import { holdsBetween, instructionsMax, isAnchored, kindOfByte, ops, outside, takes } from './program.js';
+import type { Instruction, Program } from './program.js';
 
 /** The entries of the table that are no states. All are below `firstState`, so one comparison ends the loop. */
 const [unmade, matched, failed, undecided] = [0, 1, 2, 3];

@@ -2,10 +2,10 @@
  * Places the parts that a count or an aggregation reads of every group: fields, times and runs. The same part of all
  * groups lies together, so one request fetches it from the repository.
  */
-import type { RowGroup } from './directory.js';
-import { fieldKinds, writeFieldList, type FieldList, type ListedColumn } from './field-list.js';
+import type { RowGroup } from '../directory.js';
+import { fieldKinds, writeFieldList, type FieldList, type ListedColumn } from '../field-list.js';
 import type { SegmentFileWriter } from './file-writer.js';
-import type { Part } from './part.js';
+import type { Part } from '../part.js';
 
 /** A group whose list of fields is yet to be written. */
 export interface DraftGroup extends Pick<RowGroup, 'blocks'> {

@@ -1,15 +1,15 @@
 /** Regular expressions of RE2's syntax. A match takes time linear in the length of the text. */
 import { MatcherInput, RE2JS } from 're2js';
-import type { RegexpNode } from '../../../lib/parsers/regexp-tree.js';
-import { parseRegexp } from '../../../lib/parsers/regexp-tree.js';
-import { invalidQuery } from '../common/errors.js';
-import type { Literal } from '../common/records.js';
-import type { LineBytes } from './needle.js';
-import { bytesOfLine, Needle } from './needle.js';
-import { Dfa } from './regexp-dfa.js';
-import { literalsOfRegexp } from './regexp-literals.js';
-import type { Program } from './regexp-program.js';
-import type { StagePosition } from './stage.js';
+import type { RegexpNode } from '../../../../lib/parsers/regexp-tree.js';
+import { parseRegexp } from '../../../../lib/parsers/regexp-tree.js';
+import { invalidQuery } from '../../common/errors.js';
+import type { Literal } from '../../common/records.js';
+import type { LineBytes } from '../needle.js';
+import { bytesOfLine, Needle } from '../needle.js';
+import { Dfa } from './dfa.js';
+import { literalsOfRegexp } from './literals.js';
+import type { Program } from './program.js';
+import type { StagePosition } from '../stage.js';
 
 /**
  * The limit on the instructions of all regular expressions of a query, which is about 30 MB. One large allocation

@@ -1,9 +1,9 @@
 /** Gathers the values of one field in the rows of a group. */
-import { compressZstd } from '../../../lib/zstd/sync.js';
-import { Dictionary } from './dictionary.js';
-import type { ListedColumn } from './field-list.js';
-import type { Part, PartWriter } from './part.js';
-import { firstCode, noCode, unknownCode, writeValues } from './values.js';
+import { compressZstd } from '../../../../lib/zstd/sync.js';
+import { Dictionary } from '../dictionary.js';
+import type { ListedColumn } from '../field-list.js';
+import type { Part, PartWriter } from '../part.js';
+import { firstCode, noCode, unknownCode, writeValues } from '../values.js';
 
 /** Nobody groups by a longer value, and a filter on it gains little over parsing the line. */
 const valueBytesMax = 256;

@@ -1,8 +1,8 @@
 /** Sorts the records of a segment by source, with similar sources adjacent, and splits them into blocks and groups. */
-import type { Labels } from '../common/records.js';
-import { readLabels } from '../records/fields.js';
-import { groupRowsMax } from './directory.js';
-import { erasedSource, type SegmentRows } from './rows.js';
+import type { Labels } from '../../common/records.js';
+import { readLabels } from '../../records/fields.js';
+import { groupRowsMax } from '../directory.js';
+import { erasedSource, type SegmentRows } from '../rows.js';
 
 /** A range of positions in the sort order. `to` is exclusive. */
 export interface RowRange {

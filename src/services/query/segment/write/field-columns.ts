@@ -1,22 +1,22 @@
 /** Makes the columns of a group's attributes, level, and JSON and logfmt fields, with the parsers that queries use. */
-import type { RecordView } from '../common/records.js';
-import { textOfField } from '../common/searched-text.js';
-import type { BlockKeys } from '../filter/block-keys.js';
-import { blockTraits } from '../filter/traits.js';
-import type { ValueKeys } from '../filter/value-keys.js';
-import { detectedLevelLabel, detectLevel } from '../pipeline/detected-level.js';
-import { invalidJson, jsonParser, notAnObject, partlyRead } from '../pipeline/json.js';
-import { logfmtPairsParser } from '../pipeline/logfmt.js';
-import type { LineBytes } from '../pipeline/needle.js';
-import type { BytesParser, MutableLine } from '../pipeline/parser.js';
-import { errorLabel, isErrorLabel } from '../pipeline/stage.js';
+import type { RecordView } from '../../common/records.js';
+import { textOfField } from '../../common/searched-text.js';
+import type { BlockKeys } from '../../filter/block-keys.js';
+import { blockTraits } from '../../filter/traits.js';
+import type { ValueKeys } from '../../filter/value-keys.js';
+import { detectedLevelLabel, detectLevel } from '../../pipeline/detected-level.js';
+import { invalidJson, jsonParser, notAnObject, partlyRead } from '../../pipeline/json.js';
+import { logfmtPairsParser } from '../../pipeline/logfmt.js';
+import type { LineBytes } from '../../pipeline/needle.js';
+import type { BytesParser, MutableLine } from '../../pipeline/parser.js';
+import { errorLabel, isErrorLabel } from '../../pipeline/stage.js';
 import { ColumnBuilder, type ColumnStore } from './column-builder.js';
-import { Dictionary, RecentViews } from './dictionary.js';
+import { Dictionary, RecentViews } from '../dictionary.js';
 import { FieldKey, isCompound } from './field-key.js';
-import { otherFields, type FieldList, type ListedColumn } from './field-list.js';
+import { otherFields, type FieldList, type ListedColumn } from '../field-list.js';
 import { KeySpellings } from './key-spellings.js';
-import { OutlineWriter } from './outline.js';
-import type { Part, PartWriter } from './part.js';
+import { OutlineWriter } from '../outline.js';
+import type { Part, PartWriter } from '../part.js';
 
 /** These limits apply per kind and group, and bound the memory and time that thousands of distinct keys take. */
 const columnsMax = 256;
