@@ -62,13 +62,21 @@ describe.runIf(isSoak).each(releases.filter(({ version }) => version === '0.2.0'
       );
     expect(counts).toEqual([2, 1, 1]);
   });
+});
+
+describe.runIf(isSoak).each(releases.filter(hasServices))('release $version', ({ commit }) => {
+  let release: Build;
+  beforeAll(async () => {
+    release = await buildOf(commit);
+  }, buildTimeoutMs);
 
   test('samples pass from it and to it', async () => {
     const { cluster, stream, holder } = await ledBy(release, ['v=1', 'v=2', 'v=6']);
-    const query = 'quantile_over_time(0.5, {} | logfmt | unwrap v [1h]) by () + sum(count_over_time({} [1h]))';
+    const unwrapped = '{} | logfmt | unwrap v [1h]';
+    const query = `quantile_over_time(0.5, ${unwrapped}) by () + sum(count_over_time({} [1h])) + sum(sum_over_time(${unwrapped}))`;
     const answerOf = (id: number): Promise<unknown> => cluster.node(id).client().search.metrics(query);
-    expect(await answerOf(3 - holder)).toMatchObject({ series: [{ values: [5] }] });
+    expect(await answerOf(3 - holder)).toMatchObject({ series: [{ values: [14] }] });
     await cluster.client().cluster.transferLeadership(stream.partition, { node: holder });
-    expect(await answerOf(3)).toMatchObject({ series: [{ values: [5] }] });
+    expect(await answerOf(3)).toMatchObject({ series: [{ values: [14] }] });
   });
 });
