@@ -156,7 +156,8 @@ export class Comparison {
 
   /** The share of the records that no usable segment has, as a query tells that must read them all. */
   async unindexedShare(): Promise<number> {
-    const { stats } = await this.#ask({ query: '{} | pattern "<nobody>" | nobody="has this"' });
+    // The expression matches no line and has no literal, so no index can spare a record.
+    const { stats } = await this.#ask({ query: '{} |~ "[0-9]{900}"' });
     expect(Number(stats.recordsScanned)).toBe(this.#records.length);
     return Number(stats.recordsUnindexed) / this.#records.length;
   }
