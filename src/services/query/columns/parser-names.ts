@@ -103,7 +103,7 @@ export function namesAfterParser(fields: Fields, before: Names, implied: Implied
     const own = fieldWhere(false, name);
     if (!name.endsWith(extractedSuffix)) return own;
     const displaced = fieldWhere(true, name.slice(0, -extractedSuffix.length));
-    // Of two fields that get the same name the first in the line wins, and columns do not know the order.
+    // The earlier field wins if two get the same name. Columns do not know the order, so the record decides then.
     const both = computed([own, displaced], ([one, other]) => (one === '' ? other : other === '' ? one : undefined));
     return (rows, run) => (own(rows, run) === '' ? displaced : both)(rows, run);
   }

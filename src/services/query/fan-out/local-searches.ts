@@ -34,7 +34,7 @@ export interface AdmittedSearch extends Pick<
   'signal' | 'onProgress' | 'gapReasons' | 'untilNanos'
 > {
   readonly permit: QueryPermit;
-  /** As in `ShardTurn`. A search without this may be large. */
+  /** The search awaits this before it takes much memory. Without it, the search does not wait. */
   readonly awaitSlot?: () => Promise<void>;
 }
 

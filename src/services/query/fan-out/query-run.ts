@@ -20,7 +20,7 @@ export interface ShardJob {
   readonly shard: PinnedShard;
   /** The run calls this when the job starts. */
   search(): ShardSearch;
-  /** As in `ShardSearchOptions`. */
+  /** Returns the time beyond which hits are no longer needed, since other shards have filled the page. */
   readonly untilNanos?: () => bigint | undefined;
   /** The run does not call this if the shard becomes a gap. */
   take(result: ShardResult): void | Promise<void>;

@@ -43,7 +43,7 @@ export class GroupReader {
   readonly #firstRows = [0];
   #focus: number | undefined;
   #runBytes: Buffer | undefined;
-  /** For each block that was reached: where its runs begin in `labelBytes`, and the first time of the run before. */
+  /** An entry says where a block's runs begin in `labelBytes`, and has the first time of the run before. It is added when the block is reached. */
   readonly #runStarts = [{ position: 0, minMs: 0 }];
   #labels: LabelTable | undefined;
   readonly #runs = new Map<Block, Run[]>();

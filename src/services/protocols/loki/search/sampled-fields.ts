@@ -154,7 +154,7 @@ export class SampledFields {
     return fields;
   }
 
-  /** As in a query, the first value of a name wins that is not empty. */
+  /** If a line repeats a name, its first value that is not empty counts, as it does in a query. */
   #parse(parserName: ParserName, taken: ReadonlySet<string>): void {
     const parser = parsers[parserName];
     const piece = this.#piece;

@@ -31,7 +31,7 @@ interface UnlistedWords {
 
 export class WordListWriter {
   readonly #words = new Dictionary();
-  /** For each word, the first block and the end of each range of blocks that have it. */
+  /** Each word has a list of the block ranges in which it occurs, as pairs of a first block and an end. */
   readonly #ranges: number[][] = [];
   #block = 0;
   /** The distinct words of the current block by kind, or undefined for a kind with too many. */
