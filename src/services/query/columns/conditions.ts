@@ -1,7 +1,7 @@
 /** Label filters on columns. A comparison is made once for each entry of a dictionary, by the code that makes it for a record. */
 import type { LabelFilter } from '../common/syntax.js';
 import { comparisons, compileLabelFilter } from '../pipeline/label-filter.js';
-import type { LineBytes } from '../pipeline/needle.js';
+import { hasBytes, type LineBytes } from '../pipeline/needle.js';
 import type { MutableLine } from '../pipeline/parser.js';
 import { wholeTestOfBytes } from '../pipeline/regexp/regexp.js';
 import type { StagePosition } from '../pipeline/stage.js';
@@ -73,12 +73,6 @@ function equalBytesOf(filter: Comparison): { readonly bytes: Buffer; readonly ho
   return bytes.includes('\ufffd') ? undefined : { bytes, holds: filter.operator === '=' };
 }
 
-function isSame({ bytes, start, end }: MutableLine, other: Buffer): boolean {
-  if (end - start !== other.length) return false;
-  for (let at = start; at < end; at += 1) if (bytes[at] !== other[at - start]) return false;
-  return true;
-}
-
 /** An expression is compiled again for bytes once a column has more values than this. */
 const fewValuesMax = 256;
 
@@ -97,7 +91,7 @@ export function compileComparison(
   const decide = (values: ColumnValues, code: number): Verdict => {
     if (code === unknownCode) return verdicts.unsure;
     if (wanted !== undefined && values.show?.(code, shown))
-      return isSame(shown, wanted.bytes) === wanted.holds ? verdicts.holds : verdicts.fails;
+      return hasBytes(shown, wanted.bytes) === wanted.holds ? verdicts.holds : verdicts.fails;
     if (expression !== undefined && values.size > fewValuesMax && values.show?.(code, shown)) {
       const matches = (testBytes ??= wholeTestOfBytes(expression.value))(shown);
       if (matches !== undefined) return matches === (expression.operator === '=~') ? verdicts.holds : verdicts.fails;

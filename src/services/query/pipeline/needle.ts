@@ -1,4 +1,5 @@
 /** Finds a literal in a range of bytes. */
+import { hasAt } from '../../../lib/parsers/common/fields.js';
 import type { Literal } from '../common/records.js';
 
 /** The range `bytes[start, end)`. */
@@ -11,6 +12,11 @@ export interface LineBytes {
 export function lineOf(text: string): LineBytes {
   const bytes = Buffer.from(text);
   return { bytes, start: 0, end: bytes.length };
+}
+
+/** Whether the range is exactly these bytes. */
+export function hasBytes({ bytes, start, end }: LineBytes, other: Buffer): boolean {
+  return end - start === other.length && hasAt(bytes, start, end, other);
 }
 
 /** Returns a plain view, which is cheaper than `Buffer.subarray`. */

@@ -10,6 +10,7 @@ import { labelName } from '../../../query/common/records.js';
 import { detectedLevelLabel } from '../../../query/pipeline/detected-level.js';
 import { jsonParser } from '../../../query/pipeline/json.js';
 import { logfmtPairsParser } from '../../../query/pipeline/logfmt.js';
+import { hasBytes } from '../../../query/pipeline/needle.js';
 import { nameOfKey, textStart, type MutableLine } from '../../../query/pipeline/parser.js';
 import { extractedSuffix } from '../../../query/pipeline/stage.js';
 import { Dictionary } from '../../../query/segment/dictionary.js';
@@ -46,7 +47,7 @@ export class Field {
 
 /** A key as the lines have it. */
 interface Key {
-  readonly bytes: Uint8Array;
+  readonly bytes: Buffer;
   readonly plainName: string;
   /** The key that has followed this one last. Lines mostly repeat their keys, and comparing is quicker than a look-up. */
   next: Key | undefined;
@@ -195,7 +196,7 @@ export class SampledFields {
   }
 
   #keyOf(piece: MutableLine, guess: Key | undefined, taken: ReadonlySet<string>): Key {
-    const key = guess !== undefined && isSame(guess.bytes, piece) ? guess : this.#findKey(piece);
+    const key = guess !== undefined && hasBytes(piece, guess.bytes) ? guess : this.#findKey(piece);
     if (key.taken === taken) return key;
     const { plainName } = key;
     const name = taken.has(plainName) || plainName === detectedLevelLabel ? plainName + extractedSuffix : plainName;
@@ -268,12 +269,6 @@ export class SampledFields {
       if (!(error instanceof JsonError)) throw error;
     }
   }
-}
-
-function isSame(key: Uint8Array, { bytes, start, end }: MutableLine): boolean {
-  if (key.length !== end - start) return false;
-  for (let at = 0; at < key.length; at += 1) if (key[at] !== bytes[start + at]) return false;
-  return true;
 }
 
 function beginsAsObject({ bytes, start, end }: MutableLine): boolean {
