@@ -2,6 +2,7 @@
 
 const basics = ['base', 'async'];
 const storage = [
+  'disk-space',
   'raft',
   'streams',
   'metadata',
@@ -41,16 +42,17 @@ const areas = {
     client: [...basics, 'records', 'zstd/client-zstd.ts', 'zstd/frame.ts', 'proto'],
   },
   core: {
+    'disk-space': ['base'],
     raft: ['base'],
     streams: [...basics, 'records', 'zstd/frame.ts'],
     metadata: ['base'],
-    wal: [...basics, 'raft/types.ts'],
-    'state-store': basics,
+    wal: [...basics, 'disk-space', 'raft/types.ts'],
+    'state-store': [...basics, 'disk-space'],
     'object-store': basics,
-    snapshot: [...basics, 'raft/types.ts', 'object-store', 'state-store'],
-    partition: [...basics, 'raft', 'wal', 'state-store', 'object-store', 'snapshot'],
+    snapshot: [...basics, 'disk-space', 'raft/types.ts', 'object-store', 'state-store'],
+    partition: [...basics, 'disk-space', 'raft', 'wal', 'state-store', 'object-store', 'snapshot'],
     retention: [...basics, 'streams', 'state-store', 'partition'],
-    sealing: [...basics, 'raft', 'streams', 'partition'],
+    sealing: [...basics, 'disk-space', 'raft', 'streams', 'partition'],
     transport: [...basics, 'raft'],
   },
   server: {
@@ -89,6 +91,7 @@ const areas = {
     groups: [...basics, 'streams', 'proto', 'config', 'auth', 'cluster', 'api'],
     query: [
       ...basics,
+      'disk-space',
       'records',
       'zstd',
       'streams',

@@ -223,7 +223,8 @@ export class NodeServer {
     this.#freeSpace = freeSpace;
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
-    const shared = { environment, configuration, services, dataDirectory, drain: this.#drain.signal };
+    const { space } = this.#storage;
+    const shared = { environment, configuration, services, dataDirectory, space, drain: this.#drain.signal };
     this.#nodeServices = this.#startNodeServices({ ...shared, cluster: cluster.access, api: this.#api });
     return encodedApi;
   }

@@ -25,6 +25,8 @@ import { StopSequence } from './stop-sequence.js';
 import type { Environment } from '../lib/base/ports/environment.js';
 import type { PurgeProgress } from '../lib/base/ports/purge.js';
 import type { SegmentCodec } from '../lib/base/ports/segment-codec.js';
+import { DiskSpace } from '../core/disk-space/disk-space.js';
+import { floorsOf } from '../core/disk-space/rule.js';
 import type { ReplayProgress } from '../core/partition/index.js';
 import type { OrderedStoreProvider } from '../core/state-store/index.js';
 import type { MakeLinks } from '../core/transport/index.js';
@@ -68,6 +70,7 @@ export interface NodeStorageParts {
 const reclaimEveryMs = 2000;
 
 export class NodeStorage {
+  readonly space: DiskSpace;
   readonly sealing: Sealing;
   readonly #parts: NodeStorageParts;
   readonly #stops: StopSequence;
@@ -86,6 +89,8 @@ export class NodeStorage {
     this.#retention = new RetentionSchedule(parts.environment.clock, parts.configuration.retention.checkIntervalMs);
     const { environment, configuration, dataDirectory } = parts;
     this.#purge = new NodePurge(environment);
+    const floors = floorsOf(configuration.disk.lowWaterMarkBytes, configuration.wal.segmentBytes);
+    this.space = new DiskSpace(environment, dataDirectory, floors);
     const options = sealingOptionsOf(configuration);
     this.sealing = new Sealing({
       environment,

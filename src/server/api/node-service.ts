@@ -3,6 +3,7 @@ import * as z from 'zod';
 import { ifInTime } from '../../lib/async/if-in-time.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { SystemStream } from '../../lib/base/shards.js';
+import type { DiskSpace } from '../../core/disk-space/disk-space.js';
 import type { Configuration } from '../config/index.js';
 import type { Api } from './api.js';
 import type { CallContext } from './common/context.js';
@@ -19,6 +20,7 @@ export interface NodeServiceParts {
   readonly cluster: ClusterAccess;
   readonly api: Api;
   readonly dataDirectory: string;
+  readonly space: DiskSpace;
   /** Aborts when the node drains. */
   readonly drain: AbortSignal;
 }
