@@ -178,7 +178,7 @@ export class Operator extends Actor {
       const acknowledged = records.length;
       const found = await this.read(stream).catch((error: unknown) => this.#unreadable(stream, error));
       // A restore or a command may have named only those that it gave up itself.
-      if (found.some(({ lost }) => lost)) await this.status();
+      if (found.some(({ lost }) => lost)) await this.#listLosses();
       book.readBack(cluster.name, stream, found, acknowledged);
       cluster.count('lost records read', found.filter(({ lost }) => lost).length);
     }
@@ -227,6 +227,15 @@ export class Operator extends Actor {
         `operator: gives up segments of partition ${partitionId}: ${ids.join(' ') || 'all without a copy'}`,
       );
       await this.giveUp(partitionId, ids);
+    }
+  }
+
+  /** Reads the status, and runs the command that it suggests where it does not name every loss. */
+  async #listLosses(): Promise<void> {
+    const shortened = (await this.status()).filter(({ code, action }) => code === 'RECORDS_LOST' && action !== '');
+    for (const partitionId of shortened.flatMap(({ partitions }) => partitions)) {
+      const { givenUpBefore } = await this.client.cluster.giveUpSegments(partitionId, { dryRun: true, deadlineMs });
+      for (const range of givenUpBefore) this.book.mark(range, 'isNamed');
     }
   }
 

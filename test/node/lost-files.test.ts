@@ -121,6 +121,33 @@ test('a file that the log no longer has is given up, and snapshots, trimming and
   expect(await linesOf(node)).toEqual(lines.filter((_, seq) => seq !== 25 && (seq < 10 || seq >= 20)));
 });
 
+test('all segments that were given up can be listed later, also those that the status only counts', async () => {
+  const options = {
+    flags: flags.map((flag) => flag.replace('batches=10', 'batches=2')),
+    directory: await temporaryDirectory(),
+  };
+  const before = await startTestNode(options);
+  await before.call('createStream', { name: 's' });
+  for (const line of lines) await before.append('s', [line]);
+  const files = await sealedFiles(before);
+  expect(await command(before, 'trim', '1')).toMatchObject({ code: 0 });
+  await before.call('createStream', { name: 'other' });
+  await before.stop();
+  const node = await startTestNode(options);
+  const loseAll = async () => {
+    await Promise.all(files.map((file) => rm(file, { force: true })));
+    await command(node, 'partition', 'give-up', '1', '--yes');
+    return (await command(node, 'status')).text;
+  };
+  await expect
+    .poll(loseAll, patience)
+    .toMatch(/like 5 further segments[^]*`logboom partition give-up 1` lists them all/);
+
+  const { code, text } = await command(node, 'partition', 'give-up', '1');
+  const listed = [...text.matchAll(/^given up before: segment \d+, seqs (\d+) to (\d+) of s,/gm)];
+  expect([code, listed.flatMap((match) => match.slice(1).map(Number))]).toEqual([0, [...lines.keys()]]);
+});
+
 test('HTTP, Kafka and a group get lost records marked, and an export reports them as a gap', async () => {
   const [root, directory] = [await temporaryDirectory(), await temporaryDirectory()];
   const before = await startTestNode({ flags, directory });

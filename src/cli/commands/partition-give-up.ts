@@ -19,9 +19,10 @@ Asks every replica and the repository for the segments that the leader knows to
 be missing or damaged. A segment that one of them has, or can rebuild, is
 recovered. The others are listed with their records, and given up with --yes.
 The same goes for corrupt batches that are not sealed, which the log, another
-replica or a snapshot may still have.
+replica or a snapshot may still have. Without --yes, it also lists all that was
+given up before.
 
-That cannot be undone. Readers then get a gap, and snapshots, trimming and
+Giving up cannot be undone. Readers then get a gap, and snapshots, trimming and
 erasure go on. A segment stays if a node or the repository does not answer, and
 the exit code is then 1.
 
@@ -67,7 +68,8 @@ async function giveUp(io: CommandIo, partition: number, options: GiveUpOptions):
   });
 }
 
-function resultText(partition: number, { givenUp, recovered, inDoubt }: GivenUpSegments, dryRun: boolean): string {
+function resultText(partition: number, result: GivenUpSegments, dryRun: boolean): string {
+  const { givenUp, recovered, inDoubt, givenUpBefore } = result;
   const linesOf = (verdict: string, segments: GivenUpSegments['givenUp']): string[] =>
     segments.flatMap(({ id, stream, fromSeq, toSeq, firstAppendUnixMs, lastAppendUnixMs, problem }) => [
       `${verdict}: ${id === 0 ? 'unsealed batches' : `segment ${id}`}, seqs ${fromSeq} to ${toSeq - 1} of ${stream}, ` +
@@ -83,5 +85,7 @@ function resultText(partition: number, { givenUp, recovered, inDoubt }: GivenUpS
     lines.push(
       `partition ${partition}: no segment is known to be missing or damaged; \`logboom snapshot create ${partition}\` looks for missing objects`,
     );
-  return `${lines.map(escapeControls).join('\n')}\n`;
+  // The result of --yes shows only what that run did.
+  const earlier = dryRun ? linesOf('given up before', givenUpBefore) : [];
+  return `${[...lines, ...earlier].map(escapeControls).join('\n')}\n`;
 }

@@ -5,7 +5,7 @@ import { asPartitionId } from '../../../lib/base/ids.js';
 import type * as messages from '../../../lib/proto/generated/logboom/v1/cluster.js';
 import type { Partitions } from '../../cluster/common/partitions.js';
 import type { CallContext } from '../common/context.js';
-import { segmentMessage } from './sealing-message.js';
+import { givenUpSegmentsOf, segmentMessage } from './sealing-message.js';
 
 export interface GiveUpParts {
   readonly partitions: Pick<Partitions, 'replicaOf'>;
@@ -30,9 +30,11 @@ export class GiveUpMethod {
       });
     }
     await replica.awaitLinearizable(signal);
+    // The answer to an earlier call may have been lost, and the status names only the first few segments.
+    const givenUpBefore = givenUpSegmentsOf(replica.machine).map((each) => segmentMessage(each, replica.machine));
     const examined = await this.#parts.sealing.giveUp(partition, { segmentIds, dryRun, force }, signal);
     const having = (outcome: (typeof examined)[number]['outcome']): messages.MissingSegment[] =>
       examined.filter((each) => each.outcome === outcome).map((each) => segmentMessage(each, replica.machine));
-    return { givenUp: having('given-up'), recovered: having('recovered'), inDoubt: having('in-doubt') };
+    return { givenUp: having('given-up'), recovered: having('recovered'), inDoubt: having('in-doubt'), givenUpBefore };
   }
 }

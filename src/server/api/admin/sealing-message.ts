@@ -15,7 +15,7 @@ export function sealingMessage(
   const failed = missing.filter(({ segment, failures }) => failures > 1 && !lostIds.has(segment.id));
   const named = (all: SealingStatus['lost']): messages.MissingSegment[] =>
     all.slice(0, namedMax).map((each) => segmentMessage(each, machine));
-  const givenUp = [...machine.segments.streamIds()].flatMap((id) => machine.segments.lostOf(id));
+  const givenUp = givenUpSegmentsOf(machine);
   return {
     ...same,
     missingCount: failed.length,
@@ -23,9 +23,13 @@ export function sealingMessage(
     lostCount: lost.length,
     lost: named(lost.toSorted((left, right) => left.segment.id - right.segment.id)),
     givenUpCount: givenUp.length,
-    givenUp: named(givenUp.map((segment) => ({ segment, problem: '' }))),
+    givenUp: named(givenUp),
     tieredStreams: [...machine.streams()].filter(({ config }) => isTiered(config)).length,
   };
+}
+
+export function givenUpSegmentsOf({ segments }: StreamsReplica['machine']): SealingStatus['lost'] {
+  return [...segments.streamIds()].flatMap((id) => segments.lostOf(id)).map((segment) => ({ segment, problem: '' }));
 }
 
 export function segmentMessage(

@@ -68,6 +68,7 @@ function givenUpFindings(partition: Partition): Finding[] {
       code: 'RECORDS_LOST',
       severity: 'note',
       what: `${recordsText(segment)}, appended from ${first} to ${last}, were given up${more}`,
+      action: moreCount > 0 ? `\`logboom partition give-up ${partition.id}\` lists them all.` : '',
       partitions: [partition.id],
       details: segmentDetails(segment, givenUpCount),
     });

@@ -550,6 +550,8 @@ export interface GiveUpSegmentsResponse {
   readonly recovered: readonly MissingSegment[];
   /** No copy was found, but a replica or the repository has not said that it has none. */
   readonly inDoubt: readonly MissingSegment[];
+  /** All of the partition's segments that were given up before this call, and that retention has not deleted yet. */
+  readonly givenUpBefore: readonly MissingSegment[];
 }
 
 export interface ReindexSegmentRequest {
@@ -5767,7 +5769,7 @@ export const GiveUpSegmentsRequest: MessageFns<GiveUpSegmentsRequest> = {
 };
 
 function createBaseGiveUpSegmentsResponse(): GiveUpSegmentsResponse {
-  return { givenUp: [], recovered: [], inDoubt: [] };
+  return { givenUp: [], recovered: [], inDoubt: [], givenUpBefore: [] };
 }
 
 export const GiveUpSegmentsResponse: MessageFns<GiveUpSegmentsResponse> = {
@@ -5780,6 +5782,9 @@ export const GiveUpSegmentsResponse: MessageFns<GiveUpSegmentsResponse> = {
     }
     for (const v of message.inDoubt) {
       MissingSegment.encode(v!, writer.uint32(26).fork()).join();
+    }
+    for (const v of message.givenUpBefore) {
+      MissingSegment.encode(v!, writer.uint32(34).fork()).join();
     }
     return writer;
   },
@@ -5821,6 +5826,14 @@ export const GiveUpSegmentsResponse: MessageFns<GiveUpSegmentsResponse> = {
             message.inDoubt.push(MissingSegment.decode(reader, reader.uint32()));
             continue;
           }
+          case 4: {
+            if (tag !== 34) {
+              break;
+            }
+
+            message.givenUpBefore.push(MissingSegment.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -5841,6 +5854,7 @@ export const GiveUpSegmentsResponse: MessageFns<GiveUpSegmentsResponse> = {
     message.givenUp = object.givenUp?.map((e) => MissingSegment.fromPartial(e)) || [];
     message.recovered = object.recovered?.map((e) => MissingSegment.fromPartial(e)) || [];
     message.inDoubt = object.inDoubt?.map((e) => MissingSegment.fromPartial(e)) || [];
+    message.givenUpBefore = object.givenUpBefore?.map((e) => MissingSegment.fromPartial(e)) || [];
     return message;
   },
 };
