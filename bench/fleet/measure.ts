@@ -31,9 +31,9 @@ interface Contents {
   readonly tally: readonly [string, number][];
 }
 
-const ingestBounds: Bounds = [2, 0.8];
+const ingestBoundsOf = ({ linesPerRequest }: Plan): Bounds => [linesPerRequest < 1000 ? 1.1 : 1.3, 0.7];
 const diskBounds: Bounds = [1.6, 0.8];
-const memoryBounds: Bounds = [2.5, 1.2];
+const memoryBounds: Bounds = [1.6, 1];
 const pauseBetweenQuestionsMs = 200;
 /** The lines that agents read get their times from the clock, and no run is longer than this. */
 const agentRunMsMax = 3_600_000;
@@ -92,7 +92,7 @@ async function ingest(system: System, directory: string, run: Run, figures: Figu
     { name: 'ingest, s', value: seconds },
     run.asksDuringIngest
       ? { name: 'ingest and queries, CPU s', value: cpuSeconds }
-      : { name: 'ingest, CPU s', value: cpuSeconds, bounds: ingestBounds },
+      : { name: 'ingest, CPU s', value: cpuSeconds, bounds: ingestBoundsOf(run.plan) },
     ...ofSending,
     ...ofAsking,
   );

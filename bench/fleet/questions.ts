@@ -21,6 +21,8 @@ export interface Question {
 export interface Scope extends Subjects {
   readonly startMs: number;
   readonly endMs: number;
+  /** The step of graphs, if it is not the fleet's. */
+  readonly stepMs?: number;
   /** The agents give each line the time at which they read it, and no label `container`. */
   readonly isFromAgents: boolean;
 }
@@ -32,7 +34,7 @@ export const total =
   (tally: Tally): Answer =>
     new Map(tally.has(name) ? [['', Math.min(max, tally.get(name) ?? 0)]] : []);
 
-const each =
+export const each =
   (prefix: string) =>
   (tally: Tally): Answer =>
     new Map(

@@ -104,7 +104,7 @@ export function logboomOf(node: NodeProcess): System {
     pushUrl: `${loki}/push`,
     findsAtOnce: true,
     flush: () => sealedAndReleased(node),
-    ask: (question, scope) => askLoki((route) => call(`${loki}/${route}`), question, { ...scope, stepMs }),
+    ask: (question, scope) => askLoki((route) => call(`${loki}/${route}`), question, { stepMs, ...scope }),
     stop: () => node.kill('SIGTERM'),
   };
 }

@@ -3,7 +3,7 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { mkdtemp, rm } from 'node:fs/promises';
 import path from 'node:path';
 import { setTimeout as delay } from 'node:timers/promises';
-import { freeDevPorts } from '../../test/integration/support/free-ports.js';
+import { freeDevPorts, freePorts } from '../../test/integration/support/free-ports.js';
 import { anonymousBytesOf, cpuSecondsOf, writtenBytesOf } from './proc.js';
 
 const root = path.resolve(import.meta.dirname, '../..');
@@ -34,17 +34,20 @@ export interface NodeProcessOptions {
   readonly dataDirectory?: string;
   /** The built checkout to run in place of this one. */
   readonly root?: string;
+  /** With more than one, the process is that of `cluster local`, and the address is its first node's. */
+  readonly nodes?: number;
 }
 
 export async function startNodeProcess(options: NodeProcessOptions): Promise<NodeProcess> {
   const dataDirectory = options.dataDirectory ?? (await mkdtemp(path.join(options.parentDirectory, 'logboom-bench-')));
-  const port = await freeDevPorts();
+  const { nodes = 1 } = options;
+  const port = await (nodes === 1 ? freeDevPorts() : freePorts(10 * nodes));
   const child = spawn(
     process.execPath,
     [
       ...(options.nodeFlags ?? []),
       path.join(options.root ?? root, 'bin/logboom.cjs'),
-      'dev',
+      ...(nodes === 1 ? ['dev'] : ['cluster', 'local', `--nodes=${nodes}`]),
       `--data-dir=${dataDirectory}`,
       `--port=${port}`,
       '--log-level=warn',

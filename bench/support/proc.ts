@@ -40,13 +40,25 @@ export interface TreeUsage {
   readonly anonymousBytes: number;
 }
 
-/** What a process and all its descendants take now. */
-export function usageOfTree(root: number): TreeUsage {
+function treeOf(root: number): { pid: number; fields: number[] }[] {
   const processes = readdirSync('/proc')
     .filter((name) => /^\d+$/.test(name))
     .flatMap((name) => unlessEnded(() => ({ pid: Number(name), fields: statFieldsIn(`/proc/${name}/stat`) })));
   const tree = processes.filter(({ pid }) => pid === root);
   for (const parent of tree) tree.push(...processes.filter(({ fields }) => fields[1] === parent.pid));
+  return tree;
+}
+
+/** The proportional set size of a process and all its descendants, in which a shared page is divided among its users. */
+export function proportionalBytesOfTree(root: number): number {
+  return treeOf(root)
+    .flatMap(({ pid }) => unlessEnded(() => readFileSync(`/proc/${pid}/smaps_rollup`, 'utf8')))
+    .reduce((sum, text) => sum + 1024 * Number(/^Pss:\s+(\d+)/m.exec(text)?.[1] ?? 0), 0);
+}
+
+/** What a process and all its descendants take now. */
+export function usageOfTree(root: number): TreeUsage {
+  const tree = treeOf(root);
   const statuses = tree.flatMap(({ pid }) => unlessEnded(() => readFileSync(`/proc/${pid}/status`, 'utf8')));
   const bytes = (line: RegExp): number[] => statuses.map((text) => 1024 * Number(line.exec(text)?.[1] ?? 0));
   const total = (line: RegExp): number => bytes(line).reduce((sum, each) => sum + each, 0);
