@@ -21,7 +21,7 @@ export const projects = {
   long: 'integration/**/*.long',
   integration: '{integration,released}/**',
   console: 'console/*',
-  unit: '{bench,lib/{async,base,parsers,patterns,proto,records},core/{metadata,partition,raft,retention,sealing,snapshot,state-store,streams,wal},server/{config,pipelines}}/**',
+  unit: '{bench,lib/{async,base,parsers,patterns,proto,records},core/{disk-space,metadata,partition,raft,retention,sealing,snapshot,state-store,streams,wal},server/{config,pipelines}}/**',
   component: '**',
 };
 

@@ -11,6 +11,7 @@ import { FileObjectStore } from '../../src/core/object-store/file.js';
 import { nodeDisk } from '../../src/lib/platform/node-disk.js';
 import { nodeEnvironmentParts } from '../../src/lib/platform/node-environment.js';
 import { ServerZstd } from '../../src/lib/zstd/server-zstd.js';
+import { noReservations } from '../../src/core/disk-space/disk-space.js';
 import {
   type PartitionArchive,
   restoreSnapshot,
@@ -173,6 +174,7 @@ async function snapshots({ node, payloads, seconds }: WorkloadContext): Promise<
         manifest: second.manifest,
         directory: path.join(directory, 'target'),
         disk: nodeDisk,
+        space: noReservations,
         storeProvider: new LevelDbProvider(nodeEnvironmentParts),
         crc32,
         logicalView: (state) => new StreamsStateMachine({ producersCachedMax: 1 }).logicalView(state),

@@ -25,7 +25,6 @@ export function sizedOptions({ lazySyncMs }: Plan, settings: NodeSettings): Size
       maxPendingBytes: segmentBytes / 4,
       recentEntriesCacheBytes: cacheBytes,
       loadedEntriesCacheBytes: cacheBytes / 4,
-      minFreeBytes: segmentBytes,
       lazySyncDelayMs: lazySyncMs,
       zeroFillBytesPerSecond: 64 * segmentBytes,
       zeroedGroupBytes: segmentBytes / 64,

@@ -5,6 +5,7 @@
 import { InvariantViolation } from '../../src/lib/base/assert.js';
 import { isLogboomError } from '../../src/lib/base/errors.js';
 import { asNodeId, asPartitionId, asReplicaId } from '../../src/lib/base/ids.js';
+import { DiskSpace } from '../../src/core/disk-space/disk-space.js';
 import {
   defaultReplicaOptions,
   PartitionManager,
@@ -69,6 +70,7 @@ export class WiredProgram implements ServerProgram {
           askPeer(this.#cluster, this.#node, { partitionId, to, request, ...askOptions }),
       },
       clusterId: wiredClusterId,
+      space: new DiskSpace(environment, dataDirectory, { wal: settings.segmentBytes }),
       recordedRepository: (partitionId: number, replicaId: number) =>
         this.#cluster.nodeOfReplica(partitionId, replicaId)?.repository?.recordedId ?? '',
       ...(snapshots === undefined ? {} : { snapshotSizes: sizesOf(snapshots) }),

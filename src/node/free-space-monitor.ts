@@ -1,17 +1,15 @@
-/** Watches the free space of the data directory: below the low-water mark appends are refused, until there is space. */
+/** Checks the free space at an interval, and reports it to the admission of appends, the metrics and the log. */
 import type { Environment } from '../lib/base/ports/environment.js';
 import { PeriodicTask } from '../lib/async/periodic-task.js';
+import type { DiskSpace } from '../core/disk-space/disk-space.js';
 import type { DiskForecast } from '../server/api/admin/cluster-service.js';
 import type { AppendAdmission } from '../server/api/common/admission.js';
-import { resumeMarkBytes } from '../server/cluster/common/partition-options.js';
 import { DiskTrend } from './disk-trend.js';
 
 export interface FreeSpaceMonitorOptions {
   readonly directory: string;
-  /** With 0 the free space is only reported. */
-  readonly lowWaterMarkBytes: number;
+  readonly space: DiskSpace;
   readonly checkIntervalMs: number;
-  readonly onChecked?: (space: { readonly freeBytes: number; readonly lowWaterMarkBytes: number }) => void;
 }
 
 export class FreeSpaceMonitor {
@@ -21,8 +19,6 @@ export class FreeSpaceMonitor {
   readonly #rounds: PeriodicTask;
   readonly #trend = new DiskTrend();
   #forecast: DiskForecast | undefined;
-  #freeBytes = 0;
-  #full = false;
 
   constructor(
     environment: Environment,
@@ -35,17 +31,9 @@ export class FreeSpaceMonitor {
     this.#rounds = new PeriodicTask(environment.clock, options.checkIntervalMs, () => this.check());
   }
 
-  get freeBytes(): number {
-    return this.#freeBytes;
-  }
-
   /** The forecast is undefined while the disk is not filling. */
   get forecast(): DiskForecast | undefined {
     return this.#forecast;
-  }
-
-  get isFull(): boolean {
-    return this.#full;
   }
 
   /** Resolves after the first check, and keeps checking until `stop`. */
@@ -59,40 +47,34 @@ export class FreeSpaceMonitor {
   }
 
   async check(): Promise<void> {
-    const { disk, logger, metrics } = this.#environment;
-    const { directory, lowWaterMarkBytes } = this.#options;
+    const { logger, metrics } = this.#environment;
+    const { directory, space } = this.#options;
+    const wasFull = space.isFull;
+    let freeBytes: number;
     try {
-      this.#freeBytes = await disk.freeBytes(directory);
+      freeBytes = await space.check();
     } catch (error) {
       logger.warn('the free space of the disk is unknown', { directory, error });
       return;
     }
-    metrics
-      .gauge('logboom_disk_free_bytes', 'Free bytes of the file system of the data directory.')
-      .set(this.#freeBytes);
-    this.#followTrend();
-    this.#options.onChecked?.({ freeBytes: this.#freeBytes, lowWaterMarkBytes });
-    const wasFull = this.#full;
-    if (this.#freeBytes < lowWaterMarkBytes) this.#full = true;
-    else if (this.#freeBytes >= resumeMarkBytes(lowWaterMarkBytes)) this.#full = false;
-    if (this.#full) this.#admission.setDiskFull({ freeBytes: this.#freeBytes, lowWaterMarkBytes });
+    metrics.gauge('logboom_disk_free_bytes', 'Free bytes of the file system of the data directory.').set(freeBytes);
+    this.#followTrend(freeBytes);
+    const state = { freeBytes, lowWaterMarkBytes: space.floors.appends };
+    this.#admission.setDiskFull(space.isFull ? state : undefined);
     metrics
       .gauge('logboom_disk_full', '1 while appends are rejected because free space is below the low-water mark.')
-      .set(this.#full ? 1 : 0);
-    if (this.#full === wasFull) return;
-    const fields = { directory, freeBytes: this.#freeBytes, lowWaterMarkBytes };
-    if (this.#full) {
+      .set(space.isFull ? 1 : 0);
+    if (space.isFull === wasFull) return;
+    const fields = { directory, ...state };
+    if (space.isFull)
       logger.warn('the disk has reached its low-water mark: appends are refused until there is space', fields);
-    } else {
-      this.#admission.setDiskFull(undefined);
-      logger.info('the disk has space again: appends are accepted', fields);
-    }
+    else logger.info('the disk has space again: appends are accepted', fields);
   }
 
-  #followTrend(): void {
+  #followTrend(freeBytes: number): void {
     const { clock, metrics } = this.#environment;
-    this.#trend.add(clock.monotonicMs(), this.#freeBytes);
-    this.#forecast = this.#trend.forecast(this.#options.lowWaterMarkBytes);
+    this.#trend.add(clock.monotonicMs(), freeBytes);
+    this.#forecast = this.#trend.forecast(this.#options.space.floors.appends);
     metrics
       .gauge(
         'logboom_disk_full_in_seconds',

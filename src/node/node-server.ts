@@ -26,7 +26,6 @@ import { opened } from './opened.js';
 import { StopSequence } from './stop-sequence.js';
 import type { MakeGrpcClient } from '../client/common/channels.js';
 import type { Api } from '../server/api/api.js';
-import type { AppendAdmission } from '../server/api/common/admission.js';
 import type { CallContext } from '../server/api/common/context.js';
 import type { Finding } from '../server/api/diagnosis/finding.js';
 import type { ClusterMember } from '../server/cluster/cluster-member.js';
@@ -211,19 +210,12 @@ export class NodeServer {
     this.#api = new LocalApi(encodedApi, clock);
     const { walHealth } = this.#openedManager();
     walHealth.onSpaceChanged = () => member.leadership.gossip.changed();
-    const setDiskFull: AppendAdmission['setDiskFull'] = (state) => {
-      services.admission.setDiskFull(state);
-      walHealth.isShortOfSpace = state !== undefined;
-    };
-    const freeSpace = new FreeSpaceMonitor(
-      environment,
-      { setDiskFull },
-      { directory: dataDirectory, ...configuration.disk, onChecked: (disk) => (walHealth.disk = disk) },
-    );
+    const { space } = this.#storage;
+    const monitoring = { space, directory: dataDirectory, checkIntervalMs: configuration.disk.checkIntervalMs };
+    const freeSpace = new FreeSpaceMonitor(environment, services.admission, monitoring);
     this.#freeSpace = freeSpace;
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());
-    const { space } = this.#storage;
     const shared = { environment, configuration, services, dataDirectory, space, drain: this.#drain.signal };
     this.#nodeServices = this.#startNodeServices({ ...shared, cluster: cluster.access, api: this.#api });
     return encodedApi;
@@ -357,7 +349,7 @@ export class NodeServer {
 
   #problem(): NodeFacts['problem'] {
     if (this.#drain.signal.aborted) return { code: 'SHUTTING_DOWN', message: 'draining' };
-    if (this.#freeSpace?.isFull) {
+    if (this.#storage.space.isFull) {
       return {
         code: 'DISK_FULL',
         message: 'disk full: free space fell below disk.lowWaterMarkBytes, appends are refused',
@@ -379,7 +371,7 @@ export class NodeServer {
       retentionPausedMs: Math.ceil(this.#storage.retentionPausedMs),
       dataDirectory,
       advertisedAddresses: this.#advertised,
-      diskFreeBytes: this.#freeSpace?.freeBytes ?? 0,
+      diskFreeBytes: this.#storage.space.freeBytes ?? 0,
       diskForecast: this.#freeSpace?.forecast,
       walStats: this.#openedManager().walStats,
       memoryRssBytes: memoryRssBytes(),

@@ -96,7 +96,7 @@ export class NodeStorage {
       environment,
       options: { ...options, isEnabled: options.isEnabled && parts.segmentCodec !== undefined },
       featureLevel: () => this.#featureLevel,
-      dataDirectory,
+      space: this.space,
     });
   }
 
@@ -234,7 +234,8 @@ export class NodeStorage {
     const { environment, configuration, connectRepository, storeProvider, version, dataDirectory, onReplay } =
       this.#parts;
     const { adjust = (options) => options } = this.#parts;
-    const options = partitionManagerOptions(configuration, identity.nodeId, storeProvider, onReplay, membership);
+    const storage = { storeProvider, space: this.space };
+    const options = partitionManagerOptions(configuration, identity.nodeId, storage, onReplay, membership);
     const repository = connectRepository(membership.clusterId, () => opened(this.#member).view.repository);
     this.#repository = repository;
     this.#stops.push(() => repository?.stop());

@@ -8,7 +8,7 @@ import { TestGroup, type TestNode } from '../core/partition/support/nodes.js';
 
 function groupOf(flags: readonly string[]): TestGroup {
   const { configuration } = loadConfiguration({ flags });
-  const { replica } = partitionManagerOptions(configuration, asNodeId(1), undefined as never, () => {}, {} as never);
+  const { replica } = partitionManagerOptions(configuration, asNodeId(1), {} as never, () => {}, {} as never);
   const { reads, electionTicks, heartbeatTicks } = { ...defaultReplicaOptions, ...replica };
   return new TestGroup(7, 3, {
     manager: { replica: { ...defaultReplicaOptions, reads, electionTicks, heartbeatTicks } },

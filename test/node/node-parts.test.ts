@@ -12,8 +12,9 @@ import { ApplyProgress, Health } from '../../src/node/health.js';
 import type { ObservedReplica } from '../../src/node/health.js';
 import { monitoringServer } from '../../src/node/monitoring-server.js';
 import { formatAddress } from '../../src/lib/platform/listen.js';
+import { DiskSpace } from '../../src/core/disk-space/disk-space.js';
+import { resumeMarkBytes } from '../../src/core/disk-space/rule.js';
 import { ManualClock } from '../support/manual-clock.js';
-import { resumeMarkBytes } from '../../src/server/cluster/common/partition-options.js';
 
 const replica = (over: Partial<ObservedReplica> = {}): ObservedReplica => ({
   partitionId: asPartitionId(1),
@@ -122,6 +123,7 @@ test('a full disk asked for a restart that the node could not survive, and took 
 
 describe('disk watch', () => {
   function make(freeBytes: () => number | Error): {
+    space: DiskSpace;
     watch: FreeSpaceMonitor;
     admission: AppendAdmission;
     clock: ManualClock;
@@ -136,16 +138,17 @@ describe('disk watch', () => {
       },
     };
     const environment = { clock, disk, logger: noLogger, metrics: noMetrics } as unknown as Environment;
-    const options = { directory: '/data', lowWaterMarkBytes: 1000, checkIntervalMs: 100 };
-    return { watch: new FreeSpaceMonitor(environment, admission, options), admission, clock };
+    const space = new DiskSpace(environment, '/data', { appends: 1000 });
+    const options = { directory: '/data', space, checkIntervalMs: 100 };
+    return { space, watch: new FreeSpaceMonitor(environment, admission, options), admission, clock };
   }
 
   test('refuses below the mark, and recovers by itself a quarter above it', async () => {
     expect(resumeMarkBytes(1000)).toBe(1250);
     let free: number | Error = 1000;
-    const { watch, admission, clock } = make(() => free);
+    const { space, watch, admission, clock } = make(() => free);
     await watch.run();
-    expect(watch.isFull).toBe(false);
+    expect(space.isFull).toBe(false);
     const steps: [number | Error, boolean][] = [
       [999, true],
       [1001, true],
@@ -159,7 +162,7 @@ describe('disk watch', () => {
     for (const [value, full] of steps) {
       free = value;
       await clock.advance(100);
-      expect([value, watch.isFull]).toEqual([value, full]);
+      expect([value, space.isFull]).toEqual([value, full]);
       if (full) expect(() => admission.admit(1)).toThrow('disk.lowWaterMarkBytes');
       else admission.admit(1)();
     }

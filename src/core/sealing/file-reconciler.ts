@@ -249,11 +249,10 @@ export class FileReconciler {
     if (files.has(segment)) return;
     const release = await permits.acquire(1, waiting);
     try {
-      await space.require(segment.fileBytes);
       const check = async (path: string): Promise<void> =>
         requireOwnBatches(this.#parts, segment, await codec.table(path, signal));
       const isRepair = files.problemOf(segment) !== undefined;
-      await files.store(segment, { bytes: bytesOf, check });
+      await space.reserve('sealing', segment.fileBytes, () => files.store(segment, { bytes: bytesOf, check }));
       this.#tiers.noteStored(segment);
       metrics.count('copies');
       if (isRepair) metrics.count('repairs');

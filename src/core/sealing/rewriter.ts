@@ -164,7 +164,7 @@ export class Rewriter {
   ): Promise<SealedSegment> {
     const parts = this.#parts;
     const { replica, builds, space } = parts;
-    await space.require(old.fileBytes);
+    await space.require('sealing', old.fileBytes);
     // Try the repository before taking a build permit, so that a repository that hangs does not block sealing.
     if (source.isRemote(old)) await source.payloads(old, { indexes: [0], isCompact: true }, signal);
     return builds.run(async () => {

@@ -58,8 +58,9 @@ export async function buildSegment(
   assert(bytes.length > 0, () => `segment ${id} has an empty file for its ${facts.batchCount} batches`);
   const sha256 = await parts.environment.sha256(bytes);
   const segment = { ...facts, id, sha256, fileBytes: bytes.length, search, sealLsn: 0, generation };
-  await parts.space.require(bytes.length);
-  await parts.replica.segments.files.store(segment, { bytes: () => Promise.resolve(bytes) });
+  await parts.space.reserve('sealing', bytes.length, () =>
+    parts.replica.segments.files.store(segment, { bytes: () => Promise.resolve(bytes) }),
+  );
   return segment;
 }
 

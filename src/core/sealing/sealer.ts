@@ -299,7 +299,7 @@ export class Sealer {
     const stream = replica.machine.streamById(due.tail.streamId);
     const tail = stream && this.#tailOf(stream);
     if (stream === undefined || tail === undefined) return undefined;
-    await this.#parts.space.require(0);
+    await this.#parts.space.require('sealing', 0);
     const { retentionAgeMs, indexDisabled } = stream.config;
     const isPlain = indexDisabled === true || due.size.gainsLittle;
     const draft = replica.segments.codec.draft({

@@ -21,7 +21,7 @@ import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
-import { SealingSpace } from './disk-space.js';
+import type { DiskSpace } from '../disk-space/disk-space.js';
 import { FileReconciler, type MissingSegment } from './file-reconciler.js';
 import { giveUpSegments } from './give-up.js';
 import { SealingMetrics } from './metrics.js';
@@ -70,8 +70,7 @@ export interface NodeSealingParts {
   readonly environment: Environment;
   readonly options: SealingOptions;
   readonly featureLevel: () => number;
-  /** A directory on the file system that holds the segments. */
-  readonly dataDirectory: string;
+  readonly space: DiskSpace;
 }
 
 const fetchesMax = 4;
@@ -92,7 +91,6 @@ export class Sealing {
       builds: new Semaphore(options.builds),
       fetches: new Semaphore(fetchesMax),
       remoteReads: new Semaphore(remoteReadsMax),
-      space: new SealingSpace(environment.disk, parts.dataDirectory, options),
       throttle: new SealingThrottle(environment.clock),
     };
     this.#rounds = new PeriodicTask(environment.clock, options.intervalMs, () => {

@@ -1,13 +1,13 @@
 /** The options and dependencies that the tasks of sealing share. */
 import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
+import type { DiskSpace } from '../disk-space/disk-space.js';
 import type { Replica } from '../partition/index.js';
 import type { SealedSegment, StreamsResult, StreamsStateMachine } from '../streams/index.js';
-import type { SealingSpace, SpaceOptions } from './disk-space.js';
 import type { SealingMetrics } from './metrics.js';
 import type { SealingThrottle } from './throttle.js';
 
-export interface SealingOptions extends SpaceOptions {
+export interface SealingOptions {
   /**
    * If false, the node seals nothing as a leader, except for erasures. It still copies, reads and repairs the segments
    * that other nodes seal.
@@ -69,7 +69,7 @@ export interface SealingParts {
    * sealing.
    */
   readonly remoteReads: Semaphore;
-  readonly space: SealingSpace;
+  readonly space: DiskSpace;
   readonly throttle: SealingThrottle;
 }
 

@@ -49,8 +49,10 @@ export class StorePurge {
   }
 
   async #purgeIndex(): Promise<void> {
-    const { index } = this.#parts;
-    const steps = await this.#whileFlushed(async () => index.planPurge?.([{ from: startOfKeys, to: endOfKeys }]));
+    const { index, records } = this.#parts;
+    const steps = await this.#whileFlushed(async () =>
+      index.planPurge?.([{ from: startOfKeys, to: endOfKeys }], records.space),
+    );
     for (const step of steps ?? []) await this.#whileFlushed(step);
   }
 

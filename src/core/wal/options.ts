@@ -22,8 +22,6 @@ export interface WalOptions {
   readonly positionBytesMax: number;
   /** The number of dropped segment files kept for reuse; more are deleted. */
   readonly spareSegments: number;
-  /** A new segment file is made only if this much stays free on the file system. */
-  readonly minFreeBytes: number;
   /** The interval between attempts to create a segment on a full disk. */
   readonly spaceRetryMs: number;
   /**
@@ -55,7 +53,6 @@ export const defaultWalOptions: WalOptions = {
   loadedEntriesCacheBytes: 32 * mebibyte,
   positionBytesMax: 32 * mebibyte,
   spareSegments: 2,
-  minFreeBytes: 128 * mebibyte,
   spaceRetryMs: 1000,
   lazySyncDelayMs: 50,
   zeroFillBytesPerSecond: 16 * mebibyte,

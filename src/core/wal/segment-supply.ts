@@ -4,10 +4,12 @@
  * Directory changes are made one at a time, each synced before the next. So after a crash the segments present are
  * always a gapless range of sequence numbers, and every file that bears a segment's name has an intact header.
  */
-import { DiskError, isDiskError, type DiskFile } from '../../lib/base/ports/disk.js';
+import { isLogboomError } from '../../lib/base/errors.js';
+import { isDiskError, type DiskFile } from '../../lib/base/ports/disk.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { sleep } from '../../lib/base/ports/clock.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
+import type { DiskSpace, OnWritten } from '../disk-space/disk-space.js';
 import type { WalMetrics } from './metrics.js';
 import type { WalOptions } from './options.js';
 import { fileNames, newSegmentId, WalSegment, writeSegmentHeader, type OpenSegments } from './segment.js';
@@ -16,6 +18,7 @@ export interface SupplyHost {
   readonly environment: Environment;
   readonly options: WalOptions;
   readonly directory: string;
+  readonly diskSpace: DiskSpace;
   readonly metrics: WalMetrics;
   readonly openSegments: OpenSegments;
   /** Returns the used fraction of the current segment, from 0 to 1. It determines how fast the next segment is filled. */
@@ -203,7 +206,7 @@ export class SegmentSupply {
         this.give(segment);
         return;
       } catch (error) {
-        if (!isDiskError(error, 'ENOSPC')) throw error;
+        if (!isDiskError(error, 'ENOSPC') && !isLogboomError(error, 'DISK_FULL')) throw error;
         this.setSpace('low');
         await this.retryLater();
       }
@@ -212,14 +215,17 @@ export class SegmentSupply {
 
   /** Returns undefined if the supply was stopped meanwhile. */
   private async make(sequence: number): Promise<WalSegment | undefined> {
-    const { environment, directory, metrics, openSegments } = this.host;
+    const { environment, directory, diskSpace, metrics, openSegments } = this.host;
     const path = `${directory}/${fileNames.segment(sequence)}`;
     const spare = this.spares.pop();
     const staging = spare ?? fileNames.filling(sequence);
     const segment = new WalSegment(path, sequence, newSegmentId(environment), this.host.options.segmentBytes);
     if (spare !== undefined) this.moving.add(spare);
     try {
-      if (!(await this.fill(staging, spare !== undefined, segment))) return undefined;
+      const isFilled = await (spare === undefined
+        ? diskSpace.reserve('wal', segment.sizeBytes, (wrote) => this.fill(staging, false, segment, wrote))
+        : this.fill(staging, true, segment));
+      if (!isFilled) return undefined;
     } catch (error) {
       this.moving.delete(staging);
       if (spare !== undefined) this.spares.push(spare);
@@ -245,15 +251,14 @@ export class SegmentSupply {
   }
 
   /** Prepares a segment under its staging name: allocates its space, unless it is a spare, and syncs its header. */
-  private async fill(name: string, isSpare: boolean, segment: WalSegment): Promise<boolean> {
+  private async fill(name: string, isSpare: boolean, segment: WalSegment, wrote?: OnWritten): Promise<boolean> {
     const { environment, directory } = this.host;
     const path = `${directory}/${name}`;
     const { sizeBytes: segmentBytes, sequence, id } = segment;
-    if (!isSpare) await this.checkFreeBytes();
     const file = await environment.disk.open(path, isSpare ? 'read-write' : 'create');
     let isWhole = isSpare;
     try {
-      const writtenBytes = isSpare && !this.old.has(name) ? segmentBytes : await this.allocate(file, !isSpare);
+      const writtenBytes = isSpare && !this.old.has(name) ? segmentBytes : await this.allocate(file, !isSpare, wrote);
       if (writtenBytes === undefined) return false;
       segment.reservedFrom = writtenBytes;
       // The header's sync also makes a space reservation durable.
@@ -271,20 +276,13 @@ export class SegmentSupply {
     }
   }
 
-  private async checkFreeBytes(): Promise<void> {
-    const { environment, options, directory } = this.host;
-    const free = await environment.disk.freeBytes(directory);
-    const needed = options.segmentBytes + options.minFreeBytes;
-    if (free < needed) throw new DiskError('ENOSPC', directory, `${free} bytes are free, a segment needs ${needed}`);
-  }
-
   /**
    * Allocates a new segment's space. Returns the number of zero-filled bytes, or undefined if stopped meanwhile.
    *
    * Zeros make small groups faster (`zeroedGroupBytes`), but take as much of the disk's bandwidth as the WAL does. So
    * once groups are large, the rest is only reserved, where the disk can do that. A used file is always overwritten.
    */
-  private async allocate(file: DiskFile, isNew: boolean): Promise<number | undefined> {
+  private async allocate(file: DiskFile, isNew: boolean, wrote?: OnWritten): Promise<number | undefined> {
     const { clock } = this.host.environment;
     const { segmentBytes, zeroFillBytesPerSecond, zeroedGroupBytes } = this.host.options;
     const zeros = Buffer.alloc(Math.min(fillChunkBytes, segmentBytes));
@@ -305,6 +303,7 @@ export class SegmentSupply {
       // from finding their pages cached.
       await file.write([chunk], at, { uncached: isHurried });
       this.stepped();
+      wrote?.(chunk.length);
       at += chunk.length;
       unsynced += chunk.length;
       if (unsynced >= fillSyncBytes[isHurried ? 'hurried' : 'calm'] || at === segmentBytes) {

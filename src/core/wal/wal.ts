@@ -4,6 +4,7 @@ import { LogboomError } from '../../lib/base/errors.js';
 import type { Lsn, PartitionId, ReplicaId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { Semaphore } from '../../lib/async/semaphore.js';
+import { DiskSpace } from '../disk-space/disk-space.js';
 import type { ConfState } from '../raft/types.js';
 import { EntryCache } from './entry-cache.js';
 import { EntryIndex } from './entry-index.js';
@@ -67,15 +68,20 @@ export class Wal implements WriteAheadLog {
    *
    * @throws LogboomError WAL_CORRUPT naming file and offset, DATA_DIRECTORY_MISMATCH, CONFIGURATION_INVALID, DISK_FULL
    */
-  static async open(environment: Environment, options: Partial<WalOptions>, directory: string): Promise<Wal> {
+  static async open(
+    environment: Environment,
+    options: Partial<WalOptions>,
+    directory: string,
+    diskSpace = new DiskSpace(environment, directory),
+  ): Promise<Wal> {
     const complete = { ...defaultWalOptions, ...options };
     checkWalOptions(complete);
     const openSegments = new OpenSegments(environment.disk, complete.openFilesMax);
     const positions = new PositionMemory(complete.positionBytesMax);
     try {
       const recovered = await recoverWal(environment, { openSegments, positions }, directory, complete.segmentBytes);
-      const wal = new Wal(environment, complete, { directory, openSegments, positions, recovered });
-      await wal.begin();
+      const wal = new Wal(environment, complete, { directory, diskSpace, openSegments, positions, recovered });
+      await wal.begin(diskSpace.floors.wal);
       return wal;
     } catch (error) {
       await openSegments.end();
@@ -88,6 +94,7 @@ export class Wal implements WriteAheadLog {
     options: WalOptions,
     start: {
       readonly directory: string;
+      readonly diskSpace: DiskSpace;
       readonly openSegments: OpenSegments;
       readonly positions: PositionMemory;
       readonly recovered: RecoveredWal;
@@ -114,6 +121,7 @@ export class Wal implements WriteAheadLog {
       {
         ...shared,
         directory,
+        diskSpace: start.diskSpace,
         usedFraction: () => this.usedFraction(),
         meanGroupBytes: () => this.meanGroupBytes(),
         onSpace: (space) => this.onSpace(space),
@@ -290,7 +298,7 @@ export class Wal implements WriteAheadLog {
     };
   }
 
-  private async begin(): Promise<void> {
+  private async begin(minFreeBytes: number): Promise<void> {
     const first = (this.segments.at(-1)?.sequence ?? 0) + 1;
     this.supply.prepare(first);
     if (this.segments.length > 0) {
@@ -301,7 +309,7 @@ export class Wal implements WriteAheadLog {
     if (this.failure !== undefined) throw this.failure;
     this.isOpening = false;
     if (this.groupCommit.current !== undefined) return;
-    const { segmentBytes, minFreeBytes } = this.options;
+    const { segmentBytes } = this.options;
     throw new LogboomError(
       'DISK_FULL',
       `there is no space for the first segment of the write-ahead log: it takes ${segmentBytes} bytes, and ${minFreeBytes} more must stay free`,

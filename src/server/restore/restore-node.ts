@@ -39,6 +39,8 @@ import { lockForRestore, restoredFile, writeIdentity } from '../cluster/common/d
 import type { DataDirectoryOptions } from '../cluster/common/data-directory.js';
 import { partitionManagerOptions, type ManagerOptions } from '../cluster/common/partition-options.js';
 import { damaged, readChecksummedJson, writeChecksummedJson } from '../../lib/platform/checksummed-json.js';
+import { DiskSpace } from '../../core/disk-space/disk-space.js';
+import { floorsOf } from '../../core/disk-space/rule.js';
 import type { LostRecords } from './lost-segments.js';
 import { makePlan, configuredNodes, type PlanOptions } from './make-plan.js';
 import { claimName, encodePlan, parsePlan, planSchema, formationRecordOf } from './plan.js';
@@ -232,10 +234,7 @@ class NodeRestore {
   readonly #options: RestoreOptions;
   readonly #directory: string;
   readonly #held: Held;
-  readonly #sizing: Pick<
-    ReturnType<typeof partitionManagerOptions>,
-    'storeProvider' | 'storeSizes' | 'wal' | 'importReserveBytes'
-  >;
+  readonly #sizing: Pick<ReturnType<typeof partitionManagerOptions>, 'storeProvider' | 'storeSizes' | 'wal' | 'space'>;
 
   constructor(parts: {
     readonly environment: Environment;
@@ -253,7 +252,15 @@ class NodeRestore {
     const storeProvider = new LevelDbProvider(parts.environment);
     const transport = { send: () => {}, ask: () => Promise.reject(new Error('a restore asks no other node')) };
     const nobody = { replicas: [], transport, nodesKnown: () => 1, clusterId: this.#held.plan.clusterId };
-    const sizing = partitionManagerOptions(parts.configuration, parts.held.nodeId, storeProvider, () => {}, nobody);
+    const { disk, wal } = parts.configuration;
+    const space = new DiskSpace(parts.environment, parts.directory, floorsOf(disk.lowWaterMarkBytes, wal.segmentBytes));
+    const sizing = partitionManagerOptions(
+      parts.configuration,
+      parts.held.nodeId,
+      { storeProvider, space },
+      () => {},
+      nobody,
+    );
     this.#sizing = parts.options.adjust?.(sizing) ?? sizing;
   }
 

@@ -23,10 +23,7 @@ export interface PartitionRestoreParts {
   readonly snapshot: PlannedSnapshot;
   /** The absolute path of the state store. */
   readonly directory: string;
-  readonly sizing: Pick<
-    ReturnType<typeof partitionManagerOptions>,
-    'storeProvider' | 'storeSizes' | 'importReserveBytes'
-  >;
+  readonly sizing: Pick<ReturnType<typeof partitionManagerOptions>, 'storeProvider' | 'storeSizes' | 'space'>;
   /** Whether segments without an intact object are given up. */
   readonly allowMissing: boolean;
   readonly signal: AbortSignal;
@@ -148,7 +145,8 @@ class PartitionRestore {
           else await this.#files.store(segment, { bytes: () => Promise.resolve(bytes) });
         },
       },
-      reserveBytes: sizing.importReserveBytes?.(this.#manifest.partitionId) ?? 0,
+      space: sizing.space,
+      isNewReplica: true,
       logicalView: (state) => new StreamsStateMachine().logicalView(state),
       keepsProgress: true,
       signal,

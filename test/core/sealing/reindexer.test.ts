@@ -5,7 +5,7 @@ import type { SealingOptions } from '../../../src/core/sealing/types.js';
 import { historyReader, isRewritten, readBatches } from '../../../src/core/streams/index.js';
 import type { SegmentLayout } from '../../../src/lib/base/ports/segment-codec.js';
 import { decodeValues } from '../streams/support/records.js';
-import { SealingNode } from './support/sealing-node.js';
+import { SealingNode, shortBelowBytes } from './support/sealing-node.js';
 
 const unchanged = { fencingToken: undefined, expectedFencingToken: undefined };
 
@@ -158,7 +158,8 @@ test('an erasure that arrives during a build is not undone', async () => {
 });
 
 test('a disk that is short of space does not wait for the next flush to drop a replaced file', async () => {
-  const { node, versions, step } = await upgraded(2, { shortBelowBytes: Infinity });
+  const { node, versions, step } = await upgraded(2);
+  node.disk.freeBytes = async () => shortBelowBytes - 1;
   await node.tick(5);
   expect([versions(), node.status.reindexProblem]).toEqual([[1, 1], 'the disk is nearly full']);
   const { releases } = node;

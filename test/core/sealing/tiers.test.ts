@@ -116,8 +116,7 @@ test('fetches the files again when the limit is raised or removed, also after a 
 });
 
 test('files that return do not fill the disk, and one that cannot be fetched is reported', async () => {
-  const options = { shortBelowBytes: 0 };
-  const node = await archived(2, options);
+  const node = await archived(2);
   await limit(node, { localBytes: 1 });
   const freeBytes = node.disk.freeBytes.bind(node.disk);
   node.disk.freeBytes = async () => -1;

@@ -360,10 +360,10 @@ describe('a restore', () => {
     const { manifest } = await stored.write(archive);
     const host = new TestHost(6);
     const reserveBytes = 1_000_000;
-    const parts = { ...restoreParts(host, archive, manifest), reserveBytes };
+    const parts = { ...restoreParts(host, archive, manifest), ...host.leaving(reserveBytes) };
     host.simulatedDisk.capacityBytes = reserveBytes;
     await expect(restoreSnapshot(parts)).rejects.toThrow(
-      /takes \d+ bytes in addition to the 1000000 that are reserved for appends \(disk\.lowWaterMarkBytes\), but only 1000000 are free/,
+      /takes \d+ bytes and must leave 1000000 to more urgent ones \(disk\.lowWaterMarkBytes\), but only 1000000 are free/,
     );
     expect(await host.disk.list('/target')).toEqual([]);
 

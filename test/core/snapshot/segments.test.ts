@@ -23,7 +23,11 @@ async function restore(archive: PartitionArchive, manifest: Manifest, host = new
   if (!(await host.disk.exists('/data'))) await host.disk.makeDirectory('/data');
   await host.disk.syncDirectory('/');
   const segments = segmentTarget(files, (segment, signal) => archive.readSegment(segment, signal));
-  await restoreSnapshot({ ...restoreParts(host, archive, manifest, '/data/target'), segments, reserveBytes });
+  await restoreSnapshot({
+    ...restoreParts(host, archive, manifest, '/data/target'),
+    segments,
+    ...host.leaving(reserveBytes),
+  });
   for (const segment of manifest.segments) expect(await files.readChecked(segment)).toEqual(fileOf(segment.id));
   return StoredPartition.on(await host.openState('/data/target'));
 }

@@ -23,6 +23,7 @@ import {
   type WrittenSnapshot,
 } from '../../../src/core/snapshot/index.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
+import { DiskSpace } from '../../../src/core/disk-space/disk-space.js';
 import {
   ApplyTransaction,
   openStateStore,
@@ -74,6 +75,10 @@ export class TestHost {
     this.databases = new SimulatedStoreProvider({ clock: realClock, random, faults });
     this.disk = this.simulatedDisk.mount();
     this.stores = new NodeStores({ provider: this.databases, disk: this.disk, mutant: undefined });
+  }
+
+  leaving(replica: number): Pick<RestoreSnapshotParts, 'space' | 'isNewReplica'> {
+    return { space: new DiskSpace({ disk: this.disk, clock: realClock }, '/', { replica }), isNewReplica: true };
   }
 
   /** Power loss, and the next process. */
@@ -267,6 +272,7 @@ export function restoreParts(
     manifest,
     directory,
     disk: host.disk,
+    ...host.leaving(0),
     storeProvider: host.stores,
     sizes: smallSizes,
     crc32,

@@ -5,6 +5,8 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 
 import { asLsn, type Lsn } from '../../../src/lib/base/ids.js';
 import { nodeDisk } from '../../../src/lib/platform/node-disk.js';
+import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
+import { DiskSpace } from '../../../src/core/disk-space/disk-space.js';
 import { initialStateHash, type StateStore } from '../../../src/core/state-store/index.js';
 import { RecordsStore } from '../../../src/core/state-store/records/records-store.js';
 import { eventually } from '../../support/patience.js';
@@ -31,7 +33,7 @@ async function write(store: StateStore, to: number): Promise<void> {
 /** Three tables of records. */
 async function filled(make: () => Promise<Fixture> = onLevelDb) {
   const fixture = await make();
-  const store = await opened(fixture, { sizes });
+  const store = await opened(fixture, { sizes, space: new DiskSpace(nodeEnvironmentParts, '.') });
   for (const to of [30, 60, 90]) {
     await write(store, to);
     await store.flush();
@@ -152,7 +154,7 @@ test('without room to rewrite, the store goes on, and a later purge does all of 
   await removeSecrets(store);
   const freeBytes = vi.spyOn(nodeDisk, 'freeBytes').mockResolvedValue(100);
   onTestFinished(() => freeBytes.mockRestore());
-  await expect(store.purge()).rejects.toMatchObject({ code: 'ENOSPC' });
+  await expect(store.purge()).rejects.toMatchObject({ reason: 'DISK_FULL' });
   await write(store, 100);
   freeBytes.mockRestore();
   await store.purge();

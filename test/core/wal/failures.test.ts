@@ -3,6 +3,7 @@ import { settleLater } from '../../../cluster-sim/simulated-clock.js';
 import type { DiskFault, DiskOperation } from '../../../cluster-sim/simulated-disk.js';
 import { isLogboomError } from '../../../src/lib/base/errors.js';
 import { sleep } from '../../../src/lib/base/ports/clock.js';
+import { DiskSpace } from '../../../src/core/disk-space/disk-space.js';
 import type { PartitionLog } from '../../../src/core/wal/types.js';
 import { Wal } from '../../../src/core/wal/wal.js';
 import {
@@ -23,8 +24,12 @@ import {
 
 const one = partitionId(1);
 
-async function openWithOne(sim: Simulation, options = smallOptions): Promise<{ wal: Wal; log: PartitionLog }> {
-  const wal = await Wal.open(sim.environment(), options, directory);
+async function openWithOne(
+  sim: Simulation,
+  options = smallOptions,
+  space?: DiskSpace,
+): Promise<{ wal: Wal; log: PartitionLog }> {
+  const wal = await Wal.open(sim.environment(), options, directory, space);
   const log = wal.partition(one) ?? (await wal.createPartition(one, replicaId(1), confState(1)));
   return { wal, log };
 }
@@ -290,10 +295,11 @@ describe('a full disk', () => {
       await wal.stop();
     }));
 
-  test('minFreeBytes stay free', () =>
+  test('the floor stays free', () =>
     run(async (sim) => {
       sim.disk.capacityBytes = 6.5 * segmentBytes;
-      const { wal, log } = await openWithOne(sim, { ...smallOptions, minFreeBytes: 3 * segmentBytes });
+      const space = new DiskSpace(sim.environment(), directory, { wal: 3 * segmentBytes });
+      const { wal, log } = await openWithOne(sim, smallOptions, space);
       await fill(wal, log);
       expect(sim.disk.capacityBytes - sim.disk.usedBytes).toBeGreaterThanOrEqual(3 * segmentBytes);
       await wal.stop();

@@ -7,6 +7,7 @@ import { Wal } from '../../../src/core/wal/index.js';
 import type { PartitionLog } from '../../../src/core/wal/types.js';
 import { sleep, type Clock } from '../../../src/lib/base/ports/clock.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
+import { DiskSpace } from '../../../src/core/disk-space/disk-space.js';
 import {
   appended,
   confState,
@@ -116,7 +117,8 @@ test('ends on a disk that has no room for a new file', () => {
     const before = await Wal.open(sim.environment(), options, directory);
     await soil(before);
     await before.stop();
-    const wal = await Wal.open(sim.environment(), { ...options, minFreeBytes: Number.MAX_SAFE_INTEGER }, directory);
+    const space = new DiskSpace(sim.environment(), directory, { wal: Number.MAX_SAFE_INTEGER });
+    const wal = await Wal.open(sim.environment(), options, directory, space);
     await purge(wal, sim.clock);
     expect(marked(sim)).toEqual([]);
     expect(wal.canAccept).toBe(true);

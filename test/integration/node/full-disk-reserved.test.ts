@@ -14,7 +14,7 @@ import { fillUp, mountSmallFileSystem } from '../support/small-file-system.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 
 const mib = 2 ** 20;
-const options = { segmentBytes: 4 * mib, maxPendingBytes: mib, minFreeBytes: 0, spaceRetryMs: 20 };
+const options = { segmentBytes: 4 * mib, maxPendingBytes: mib, spaceRetryMs: 20 };
 
 test('reserved segments take large and small groups on a full file system', async (context) => {
   const directory = path.join(temporaryDirectory(), 'small');

@@ -6,6 +6,7 @@ import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
+import type { DiskSpace } from '../../disk-space/disk-space.js';
 import { EntryKind, type ConfState, type RaftEntry } from '../../raft/types.js';
 import { ApplyTransaction, type StateStore, type StateStoreStats } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
@@ -100,7 +101,7 @@ export class ApplyProcessor<Result> {
   readonly #metrics: PartitionMetrics;
   readonly #events: ProcessorEvents<Result>;
   readonly #openStore: () => Promise<StateStore>;
-  readonly #freeBytes: () => Promise<number>;
+  readonly #space: DiskSpace;
   #store: StateStore;
   #reopening = false;
   /** The store is being closed, or is not open yet. */
@@ -133,7 +134,7 @@ export class ApplyProcessor<Result> {
     store: StateStore;
     openStore: () => Promise<StateStore>;
     /** Free space on the store's file system. */
-    freeBytes: () => Promise<number>;
+    space: DiskSpace;
     watermarks: Watermarks;
     metrics: PartitionMetrics;
     events: ProcessorEvents<Result>;
@@ -144,7 +145,7 @@ export class ApplyProcessor<Result> {
     this.#machine = parts.machine;
     this.#store = parts.store;
     this.#openStore = parts.openStore;
-    this.#freeBytes = parts.freeBytes;
+    this.#space = parts.space;
     this.#watermarks = parts.watermarks;
     this.#metrics = parts.metrics;
     this.#events = parts.events;
@@ -462,10 +463,11 @@ export class ApplyProcessor<Result> {
   async #awaitSpace(): Promise<void> {
     const { reopenFreeBytesMin, spaceRetryMs } = this.#options;
     while (!this.#reopeningEnds.signal.aborted) {
-      // If the free space is unknown, try to reopen anyway.
-      const free = await this.#freeBytes().catch(() => Number.POSITIVE_INFINITY);
       const needed = reopenFreeBytesMin + this.#store.stats.dirtyBytes;
-      if (free >= needed) return;
+      const refusal = await this.#space.require('recovery', needed).catch((error: unknown) => error);
+      // If the free space is unknown, try to reopen anyway.
+      if (!isLogboomError(refusal, 'DISK_FULL')) return;
+      const free = Number(refusal.facts['free_bytes']);
       this.#holdUp(
         new LogboomError(
           'DISK_FULL',

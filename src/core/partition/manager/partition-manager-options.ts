@@ -2,6 +2,7 @@
 import type { NodeId, PartitionId, ReplicaId } from '../../../lib/base/ids.js';
 import type { SegmentCodec } from '../../../lib/base/ports/segment-codec.js';
 import type { StateMachine } from '../../../lib/base/state-machine.js';
+import type { DiskSpace } from '../../disk-space/disk-space.js';
 import type { ConfState } from '../../raft/types.js';
 import type { SnapshotSizes } from '../../snapshot/index.js';
 import type { FlushSchedulerOptions, OrderedStoreProvider, StateStoreSizes } from '../../state-store/index.js';
@@ -56,10 +57,9 @@ export interface PartitionManagerOptions<Result, Machine extends StateMachine<Re
   readonly offersMax?: number;
   /** The maximum number of concurrent imports on this node. */
   readonly importsMax?: number;
-  /** Whether a partition's imports are exempt from `importsMax`. */
-  readonly importsAtOnce?: (partitionId: PartitionId) => boolean;
-  /** Disk space that the import of a new replica of the partition must leave free for the rest of the node. */
-  readonly importReserveBytes?: (partitionId: PartitionId) => number;
+  /** An urgent partition waits neither for `importsMax` nor for the disk space that appends need. */
+  readonly isUrgent?: (partitionId: PartitionId) => boolean;
+  readonly space: DiskSpace;
   readonly softwareVersion?: string;
   /** Called for every replica as it starts; only the simulator sets it. */
   readonly observe?: (start: ReplicaStart) => ReplicaObserver;

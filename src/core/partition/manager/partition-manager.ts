@@ -69,7 +69,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     this.#factory = new ReplicaFactory(environment, options, storage, tickMs);
     const { replicaOptions } = this.#factory;
     // A write counts as hung after one election timeout.
-    this.walHealth = new WalHealth(wal, replicaOptions.electionTicks * tickMs, environment.logger);
+    this.walHealth = new WalHealth(wal, options.space, replicaOptions.electionTicks * tickMs, environment.logger);
     this.#trimWarnings = new TrimWarnings(environment.clock, environment.logger);
     const place = { disk: environment.disk, directory: storage.directory };
     this.#logPurge = new LogPurge({ ...place, wal, replicas: this.#replicas, flushScheduler });
@@ -95,7 +95,7 @@ export class PartitionManager<Result, Machine extends StateMachine<Result>> {
     options: PartitionManagerOptions<Result, Machine>,
     directory: string,
   ): Promise<PartitionManager<Result, Machine>> {
-    const wal = await Wal.open(environment, options.wal ?? {}, `${directory}/wal`);
+    const wal = await Wal.open(environment, options.wal ?? {}, `${directory}/wal`, options.space);
     const flushScheduler = new FlushScheduler(environment, options.flush ?? {});
     const storage = await ReplicaStorage.load(environment, wal, directory);
     const manager = new PartitionManager(environment, options, wal, flushScheduler, storage);

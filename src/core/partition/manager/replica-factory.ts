@@ -47,7 +47,12 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
     this.#importPermits = new ImportPermits(options.importsMax ?? 1);
     this.#throttle = new SnapshotThrottle(environment.clock, this.replicaOptions.archiving);
     this.#segmentCache = options.segmentCodec && new SegmentCache(environment.clock, options.segmentCodec);
-    this.coldCache = new ColdCache(environment, options.cold ?? uncachedOptions, `${storage.directory}/cold-cache`);
+    this.coldCache = new ColdCache(
+      environment,
+      options.space,
+      options.cold ?? uncachedOptions,
+      `${storage.directory}/cold-cache`,
+    );
   }
 
   open(log: PartitionLog, host: ReplicaHost): Promise<Replica<Result, Machine>> {
@@ -70,7 +75,7 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
       clusterId: options.clusterId,
       snapshotSizes: { ...defaultSnapshotSizes, ...options.snapshotSizes },
       offerSlots: this.#offerSlots,
-      importPermits: options.importsAtOnce?.(id) === true ? new ImportPermits(1) : this.#importPermits,
+      importPermits: options.isUrgent?.(id) === true ? new ImportPermits(1) : this.#importPermits,
       throttle: this.#throttle,
       segmentCache: this.#segmentCache,
       coldCache: this.coldCache,
@@ -80,7 +85,8 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
           keepsProgress: true,
           // A replica that already has a log pins shared WAL segments until its import finishes, so waiting for space
           // could last forever.
-          reserveBytes: log.lastLsn === 0 ? (options.importReserveBytes?.(id) ?? 0) : 0,
+          isNewReplica: log.lastLsn === 0 && options.isUrgent?.(id) !== true,
+          space: options.space,
           source,
           manifest,
           disk: environment.disk,
@@ -88,11 +94,11 @@ export class ReplicaFactory<Result, Machine extends StateMachine<Result>> {
           crc32: environment.crc32,
           ...(options.storeSizes === undefined ? {} : { sizes: options.storeSizes }),
         }),
-      // Query the parent, because the store's own directory does not exist before the first open.
-      freeBytes: () => environment.disk.freeBytes(this.#storage.directory),
+      space: options.space,
       openStore: (events) =>
         openStateStore({
           directory,
+          space: options.space,
           provider: options.storeProvider,
           clock: environment.clock,
           crc32: environment.crc32,

@@ -1,6 +1,7 @@
 /** Whether the node's WAL can accept appends: its disk may be full or hung, or its write queue may be full. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
+import type { DiskSpace } from '../../disk-space/disk-space.js';
 import type { RaftEntry, StorageFault } from '../../raft/types.js';
 import type { WriteAheadLog } from '../../wal/types.js';
 import { WalStallDetector } from '../consensus/wal-stall-detector.js';
@@ -9,25 +10,21 @@ import { WalStallDetector } from '../consensus/wal-stall-detector.js';
 const entryOverheadBytes = 64;
 
 export class WalHealth {
-  /** The node sets this while its disk is below the low-water mark. */
-  isShortOfSpace = false;
-  /** The node sets this to the free bytes of the disk, and the amount below which it rejects appends. */
-  disk: { readonly freeBytes: number; readonly lowWaterMarkBytes: number } | undefined;
+  readonly space: DiskSpace;
   /** The node sets this callback, which runs at the first tick after `isOutOfSpace` has changed. */
   onSpaceChanged: (() => void) | undefined;
   readonly #wal: WriteAheadLog;
   readonly #stalls: WalStallDetector;
   #wasOutOfSpace = false;
-  /** `disk` at the last call of `checkReserveTaken`. */
-  #formerDisk: WalHealth['disk'];
   /** The size of the entries accepted since the last tick, which may not have reached the WAL yet. */
   #takenBytes = 0;
   /** A leader has sent entries that are too large for the last segment. */
   #isOutgrown = false;
 
   /** @param hangMs a write that takes longer counts as hanging */
-  constructor(wal: WriteAheadLog, hangMs: number, logger: Logger) {
+  constructor(wal: WriteAheadLog, space: DiskSpace, hangMs: number, logger: Logger) {
     this.#wal = wal;
+    this.space = space;
     this.#stalls = new WalStallDetector({ wal, hangMs, isFull: () => this.#isFull, logger });
   }
 
@@ -43,30 +40,7 @@ export class WalHealth {
 
   /** Whether appends are rejected for lack of space. The node's leaders then transfer their leadership. */
   get isOutOfSpace(): boolean {
-    return this.isShortOfSpace || this.#wal.space === 'low';
-  }
-
-  /**
-   * Whether appends are rejected for lack of space, or soon may be: the space that is left for them is smaller than the
-   * WAL, or than the low-water mark.
-   */
-  isRunningOut(walBytes: number): boolean {
-    if (this.isOutOfSpace) return true;
-    if (this.disk === undefined) return false;
-    const { freeBytes, lowWaterMarkBytes } = this.disk;
-    return freeBytes - lowWaterMarkBytes < Math.max(walBytes, lowWaterMarkBytes);
-  }
-
-  /**
-   * Returns whether free space is below a quarter of the low-water mark, and a new measurement shows that it has not
-   * fallen since the last call.
-   */
-  checkReserveTaken(): boolean {
-    const { disk } = this;
-    const former = this.#formerDisk;
-    this.#formerDisk = disk;
-    if (disk === undefined || former === undefined || disk === former) return false;
-    return disk.freeBytes < disk.lowWaterMarkBytes / 4 && disk.freeBytes >= former.freeBytes;
+    return this.space.isFull || this.#wal.space === 'low';
   }
 
   /**

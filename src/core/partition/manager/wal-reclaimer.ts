@@ -34,11 +34,11 @@ export function reclaimWal<Result, Machine extends StateMachine<Result>>(
   // Something else has used up the disk's reserve. Delete the spare WAL segments, because the state stores need a
   // little space to carry out a deletion. This waits until free space stops falling, because a program that is still
   // filling the disk would take that space too.
-  if (walHealth.checkReserveTaken()) wal.deleteSpares();
+  if (walHealth.space.isExhausted) wal.deleteSpares();
   if (oldestSegmentHeldBy === undefined) return;
   const replica = replicas.get(oldestSegmentHeldBy);
   replica?.trimPersisted();
-  if (walHealth.isRunningOut(bytes)) return reclaimAll(parts);
+  if (walHealth.isOutOfSpace || walHealth.space.isRunningOut(bytes)) return reclaimAll(parts);
   if (!isLong || replica === undefined) return;
   const { status } = replica;
   const isLittleUsed = replica.unarchivedBytes * littleUsedShare < bytes / replicas.size;

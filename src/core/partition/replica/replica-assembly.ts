@@ -101,7 +101,7 @@ export class ReplicaAssembly<Result, Machine extends StateMachine<Result>> imple
       machine: parts.machine,
       store,
       openStore: () => stores.open(),
-      freeBytes: parts.freeBytes,
+      space: parts.space,
       watermarks: this.watermarks,
       metrics: this.metrics,
       events: {

@@ -3,6 +3,7 @@ import type { NodeId, ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { Semaphore } from '../../../lib/async/semaphore.js';
 import type { LogicalView, StateMachine, StateScan } from '../../../lib/base/state-machine.js';
+import type { DiskSpace } from '../../disk-space/disk-space.js';
 import type { ChunkSource, Manifest, SegmentTarget, SnapshotProgress, SnapshotSizes } from '../../snapshot/index.js';
 import type { StateStore, StateStoreOptions } from '../../state-store/index.js';
 import type { PartitionLog } from '../../wal/types.js';
@@ -83,8 +84,7 @@ export interface ReplicaParts<Result, Machine extends StateMachine<Result>> {
   readonly segmentCache: SegmentCache | undefined;
   readonly coldCache: ColdCache;
   readonly softwareVersion: string;
-  /** Free space on the store's file system. */
-  readonly freeBytes: () => Promise<number>;
+  readonly space: DiskSpace;
   /** Called once, before the replica does anything. */
   readonly observe?: (start: ReplicaStart) => ReplicaObserver;
 }

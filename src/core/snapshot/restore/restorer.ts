@@ -7,6 +7,7 @@ import type { Disk } from '../../../lib/base/ports/disk.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
 import type { IndexEntry, LogicalView, StateScan } from '../../../lib/base/state-machine.js';
+import type { OnWritten, Reservations } from '../../disk-space/disk-space.js';
 import {
   defaultStateStoreSizes,
   type OrderedStoreProvider,
@@ -71,8 +72,9 @@ export interface RestoreSnapshotParts {
   readonly signal?: AbortSignal;
   readonly onProgress?: (progress: SnapshotProgress) => void;
   readonly bytesPerSecondMax?: number;
-  /** Disk space that must stay free for other uses. The restore does not start unless it fits in the rest. */
-  readonly reserveBytes?: number;
+  readonly space: Reservations;
+  /** A new replica can wait for space, so it leaves what appends need. */
+  readonly isNewReplica?: boolean;
   /**
    * Keeps the progress file after success, so that a repeated call fetches nothing again if the installation fails. The
    * caller must call `removeProgress` before it moves the store into place.
@@ -128,6 +130,7 @@ class Restore {
   readonly #bandwidth: Bandwidth;
   readonly #object: string;
   readonly #bytesTotal: number;
+  #wrote: OnWritten | undefined;
   #bytesDone = 0;
   #bytesSinceCheckpoint = 0;
   #progress: RestoreProgress;
@@ -157,12 +160,21 @@ class Restore {
   }
 
   async run(): Promise<void> {
-    const { manifest, directory, disk } = this.#parts;
+    const { manifest, space, isNewReplica } = this.#parts;
     const isResumed = await this.#prepareDirectory();
     const local = localSegmentsOf(manifest);
     const missing = local.filter((segment) => this.#parts.segments?.has(segment) !== true);
     this.#bytesDone += fileBytesOf(local) - fileBytesOf(missing);
-    await this.#requireSpace(isResumed);
+    // A resumed restore has respected its floor when it began. If others have used that space since, only finishing
+    // frees space: that of the store which it replaces, and of the WAL that is retained meanwhile.
+    await space.reserve(isNewReplica === true && !isResumed ? 'replica' : 'recovery', this.#neededBytes, (wrote) => {
+      this.#wrote = wrote;
+      return this.#write(missing);
+    });
+  }
+
+  async #write(missing: readonly ManifestSegment[]): Promise<void> {
+    const { manifest, directory, disk } = this.#parts;
     // Write the progress first. The files may be most of the snapshot, and a retry must know that the space check has
     // passed.
     if (missing.length > 0) await writeProgress(disk, directory, this.#progress, this.#parts.crc32);
@@ -225,32 +237,17 @@ class Restore {
     return [...this.#indexChunks.slice(0, indexChunksDone), ...this.#recordsChunks.slice(0, recordsChunksDone)];
   }
 
-  /** Requires space for the remaining content, a second copy of the index for compaction, and the write buffers. */
-  async #requireSpace(isResumed: boolean): Promise<void> {
-    const { directory, disk, manifest } = this.#parts;
+  /** The restore needs space for the remaining content, a second copy of the index for compaction, and the write buffers. */
+  get #neededBytes(): number {
+    const { manifest } = this.#parts;
     const indexBytes = this.#indexChunks.reduce((sum, { bytes }) => sum + bytes, 0);
     const chunkBytes = this.#bytesTotal - fileBytesOf(localSegmentsOf(manifest));
     const buffers = this.#sizes.records.writeBufferBytes + this.#sizes.index.writeBufferBytes;
-    const neededBytes = this.#bytesTotal - this.#bytesDone + indexBytes + Math.min(2 * buffers, 2 * chunkBytes);
-    // A resumed restore ignores the reserve, which it respected when it began. If others have used that space since,
-    // only finishing frees space: that of the store which it replaces, and of the WAL that is retained meanwhile.
-    const reserveBytes = isResumed ? 0 : (this.#parts.reserveBytes ?? 0);
-    const freeBytes = await disk.freeBytes(directory);
-    if (freeBytes >= neededBytes + reserveBytes) return;
-    const kept =
-      reserveBytes === 0
-        ? ''
-        : ` in addition to the ${reserveBytes} that are reserved for appends (disk.lowWaterMarkBytes)`;
-    throw new LogboomError(
-      'DISK_FULL',
-      `restoring the snapshot of LSN ${manifest.lsn} into ${directory} takes ${neededBytes} bytes${kept}, but ` +
-        `only ${freeBytes} are free`,
-      { facts: { directory, needed_bytes: neededBytes, free_bytes: freeBytes, reserve_bytes: reserveBytes } },
-    );
+    return this.#bytesTotal - this.#bytesDone + indexBytes + Math.min(2 * buffers, 2 * chunkBytes);
   }
 
   async #fetchSegments(missing: readonly ManifestSegment[]): Promise<void> {
-    const { segments, source, onProgress } = this.#parts;
+    const { segments, source } = this.#parts;
     const { signal } = this.#abort;
     const fetch = async (segment: ManifestSegment): Promise<void> => {
       assert(segments !== undefined, () => 'a snapshot with segments is restored without a place for them');
@@ -260,9 +257,14 @@ class Restore {
     };
     const abandon = (): void => this.#abort.abort();
     for await (const { item } of readAhead(missing, ({ fileBytes }) => fileBytes, source.tools.sizes, fetch, abandon)) {
-      this.#bytesDone += item.fileBytes;
-      onProgress?.({ bytesDone: this.#bytesDone, bytesTotal: this.#bytesTotal });
+      this.#advance(item.fileBytes);
     }
+  }
+
+  #advance(bytes: number): void {
+    this.#bytesDone += bytes;
+    this.#wrote?.(bytes);
+    this.#parts.onProgress?.({ bytesDone: this.#bytesDone, bytesTotal: this.#bytesTotal });
   }
 
   async #importIndex(target: StateImport): Promise<void> {
@@ -340,8 +342,7 @@ class Restore {
 
   async #imported(target: StateImport, { bytes }: ManifestChunk): Promise<void> {
     this.#abort.signal.throwIfAborted();
-    this.#bytesDone += bytes;
-    this.#parts.onProgress?.({ bytesDone: this.#bytesDone, bytesTotal: this.#bytesTotal });
+    this.#advance(bytes);
     this.#bytesSinceCheckpoint += bytes;
     if (this.#bytesSinceCheckpoint < this.#parts.source.tools.sizes.checkpointBytes) return;
     await this.#checkpoint(target);

@@ -3,6 +3,7 @@ import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { Logger } from '../../../lib/base/ports/logger.js';
 import type { MetricLabels, Metrics } from '../../../lib/base/ports/metrics.js';
+import type { Reservations } from '../../disk-space/disk-space.js';
 import type { OrderedStoreOptions, OrderedStoreProvider } from './ordered-store.js';
 
 /**
@@ -54,6 +55,7 @@ export interface StateStoreOptions {
   /** Labels of the metrics, such as the partition. */
   readonly labels?: MetricLabels;
   readonly sizes?: StateStoreSizes;
+  readonly space?: Reservations;
   /** Receives every new persisted LSN, including those of flushes that the store starts by itself. */
   readonly onPersisted?: (lsn: Lsn) => void;
   /** This is called once, when a failed write or flush has ended the instance, even if no caller awaits that operation. */

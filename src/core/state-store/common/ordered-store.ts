@@ -1,4 +1,5 @@
 import type { Disk } from '../../../lib/base/ports/disk.js';
+import type { Reservations } from '../../disk-space/disk-space.js';
 
 /**
  * One ordered key-value database: LevelDB, or a simulated one with disk faults. Every implementation passes
@@ -44,7 +45,7 @@ export interface OrderedStore {
    * then. The call and each step also persist earlier writes. Only a StoreFailure makes the database unusable. A
    * database without files needs no purge.
    */
-  planPurge?(ranges: readonly InclusiveKeyRange[]): Promise<PurgeStep[]>;
+  planPurge?(ranges: readonly InclusiveKeyRange[], space: Reservations): Promise<PurgeStep[]>;
   /** Estimates the bytes that a range takes on disk. Unflushed writes do not count. */
   approximateBytes(from: Uint8Array, to: Uint8Array): Promise<number>;
   /** Closes without a flush, so unflushed writes are lost as in a crash. Closing twice is harmless. */

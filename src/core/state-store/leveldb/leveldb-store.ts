@@ -4,6 +4,7 @@ import { ClassicLevel } from 'classic-level';
 import { assert } from '../../../lib/base/assert.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { Disk } from '../../../lib/base/ports/disk.js';
+import type { Reservations } from '../../disk-space/disk-space.js';
 import {
   type InclusiveKeyRange,
   type OrderedStore,
@@ -350,8 +351,9 @@ class LevelDbStore implements OrderedStore {
     }
   }
 
-  planPurge(ranges: readonly InclusiveKeyRange[]): Promise<PurgeStep[]> {
+  planPurge(ranges: readonly InclusiveKeyRange[], space: Reservations): Promise<PurgeStep[]> {
     const database = {
+      space,
       disk: this.#disk,
       path: this.#path,
       flush: () => this.flush(),

@@ -6,12 +6,14 @@
  * when it was written. So a key of each table is written again first, unchanged, which makes the compaction rewrite
  * that table.
  */
-import { type Disk, DiskError } from '../../../lib/base/ports/disk.js';
+import type { Disk } from '../../../lib/base/ports/disk.js';
+import type { Reservations } from '../../disk-space/disk-space.js';
 import type { InclusiveKeyRange, OrderedStore, PurgeStep } from '../common/ordered-store.js';
 import { fileNumber } from './table-sync.js';
 
 export interface PurgedDatabase extends Pick<OrderedStore, 'flush' | 'compactRange'> {
   readonly disk: Disk;
+  readonly space: Reservations;
   readonly path: string;
   /** Returns levelDB's property `leveldb.sstables`. */
   listTables(): string;
@@ -33,8 +35,6 @@ interface Table extends InclusiveKeyRange {
  */
 const stepMax = { bytes: 64 << 20, tables: 64 };
 const attemptsMax = 10;
-/** A failed compaction would fail the store, so a step begins only with this multiple of its size in free space. */
-const freeSpaceFactor = 2;
 
 /** See {@link OrderedStore.planPurge}. */
 export async function planTablePurge(
@@ -70,10 +70,11 @@ async function rewrite(database: PurgedDatabase, group: readonly Table[]): Promi
   };
   for (let attempt = 0; attempt < attemptsMax; attempt += 1) {
     const { bytes, lastLevel, old } = inspect();
-    if ((await database.disk.freeBytes(database.path)) < freeSpaceFactor * bytes)
-      throw new DiskError('ENOSPC', database.path, `rewriting its tables needs ${freeSpaceFactor * bytes} free bytes`);
-    if (old.length > 0) await database.writeAgain(old.flatMap(({ from, to }) => [from, to]));
-    await database.compactRange(range.from, range.to);
+    // A failed compaction would fail the store, so the reservation has a wide margin.
+    await database.space.reserve('recovery', 2 * bytes, async () => {
+      if (old.length > 0) await database.writeAgain(old.flatMap(({ from, to }) => [from, to]));
+      await database.compactRange(range.from, range.to);
+    });
     const after = inspect();
     // LevelDB may have moved a table below the level at which this compaction ended.
     if (after.old.length === 0 && after.lastLevel <= lastLevel) return;

@@ -3,6 +3,7 @@ import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { type Disk, DiskError, type DiskFile } from '../../../lib/base/ports/disk.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { Semaphore } from '../../../lib/async/semaphore.js';
+import type { Reservations } from '../../disk-space/disk-space.js';
 import type { BlobSizes } from '../common/options.js';
 import { bytesOfAll } from '../common/buffers.js';
 import type { RecordsWrite } from '../common/types.js';
@@ -32,6 +33,7 @@ export interface BlobFile {
 
 interface Parts {
   readonly disk: Disk;
+  readonly space: Reservations;
   readonly crc32: Crc32;
   readonly directory: string;
   readonly sizes: BlobSizes;
@@ -40,11 +42,6 @@ interface Parts {
 /** The same threshold as in the WAL; see docs/internals/performance.md. */
 const uncachedBytesMin = 256 * 1024;
 const copyStepBytes = 1 << 20;
-/**
- * Free bytes required per byte copied. The last free space is needed by the flushes that allow whole files to be
- * deleted, and other partitions may be copying too.
- */
-const copySpaceFactor = 4;
 
 /**
  * The blob files of one records database. Each is named after its first LSN. A value is in the last file that begins at
@@ -56,7 +53,7 @@ const copySpaceFactor = 4;
  * Only one store instance ever writes to a file, and no block is written twice. A torn write or a failed sync therefore
  * cannot corrupt data that was synced earlier.
  *
- * All methods reject with DiskError.
+ * All methods reject with DiskError, and `compact` also with LogboomError DISK_FULL.
  */
 export class BlobFiles {
   readonly #parts: Parts;
@@ -255,13 +252,12 @@ export class BlobFiles {
   async compact(file: BlobFile, live: readonly Extent[]): Promise<void> {
     const { disk, directory } = this.#parts;
     const [path, staging] = [this.#pathOf(file, 'blob'), this.#pathOf(file, 'compacting')];
-    if ((await disk.freeBytes(directory)) < copySpaceFactor * compactedBytes(live))
-      throw new DiskError('ENOSPC', staging, 'there is not enough free space to compact the blob file');
     try {
       const isDone = await BlobReader.with(this.#parts, path, async (reader) => {
         // Pointers above the persisted LSN may have survived a crash that their values have not.
         const kept = joinExtents(reader.present(live, file.bytes));
-        await this.#copy(reader, kept, staging);
+        // The margin is for the flushes that allow whole files to be deleted.
+        await this.#parts.space.reserve('recovery', 2 * compactedBytes(kept), () => this.#copy(reader, kept, staging));
         await this.#gate.run(async () => {
           if (!this.#files.includes(file)) return;
           await disk.rename(staging, path);

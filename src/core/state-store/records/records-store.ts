@@ -2,6 +2,7 @@ import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import { type Logger, noLogger } from '../../../lib/base/ports/logger.js';
+import { noReservations, type Reservations } from '../../disk-space/disk-space.js';
 import { defaultBlobSizes, defaultStateStoreSizes, type StateStoreOptions } from '../common/options.js';
 import {
   type OrderedStore,
@@ -53,6 +54,7 @@ const unpurgedRunsMax = 256;
  * after a failure. All methods reject with StoreFailure.
  */
 export class RecordsStore {
+  readonly space: Reservations;
   readonly #database: OrderedStore;
   readonly #crc32: Crc32;
   readonly #blobs: { readonly files: BlobFiles; readonly collector: BlobCollector } | undefined;
@@ -68,12 +70,14 @@ export class RecordsStore {
 
   private constructor(parts: {
     database: OrderedStore;
+    space: Reservations;
     files: BlobFiles | undefined;
     blobBytesMin: number;
     crc32: Crc32;
     logger: Logger;
   }) {
     const { files, logger } = parts;
+    this.space = parts.space;
     this.#database = parts.database;
     this.#crc32 = parts.crc32;
     this.#blobBytesMin = parts.blobBytesMin;
@@ -83,16 +87,16 @@ export class RecordsStore {
 
   /** @param options the options of the enclosing state store */
   static async open(
-    options: Pick<StateStoreOptions, 'directory' | 'provider' | 'crc32' | 'sizes' | 'logger'>,
+    options: Pick<StateStoreOptions, 'directory' | 'provider' | 'crc32' | 'sizes' | 'logger' | 'space'>,
   ): Promise<RecordsStore> {
-    const { provider, crc32, logger = noLogger } = options;
+    const { provider, crc32, logger = noLogger, space = noReservations } = options;
     const { records, blobs: sizes = defaultBlobSizes } = options.sizes ?? defaultStateStoreSizes;
     const disk = provider.fileSystem;
     const directory = `${options.directory}/records`;
     const database = await provider.open(directory, records);
     try {
-      const files = disk && (await onDisk(BlobFiles.open({ disk, crc32, directory, sizes })));
-      return new RecordsStore({ database, files, blobBytesMin: sizes.valueBytesMin, crc32, logger });
+      const files = disk && (await onDisk(BlobFiles.open({ disk, space, crc32, directory, sizes })));
+      return new RecordsStore({ database, space, files, blobBytesMin: sizes.valueBytesMin, crc32, logger });
     } catch (error) {
       await database.close();
       throw error;
@@ -285,7 +289,7 @@ export class RecordsStore {
       await this.readersEnded();
       onStage('rewriting');
       const ranges = runs.map(({ from, to }) => ({ from: recordsKey(asLsn(from)), to: recordsKey(asLsn(to)) }));
-      const steps = ranges.length === 0 ? [] : await this.#database.planPurge?.(ranges);
+      const steps = ranges.length === 0 ? [] : await this.#database.planPurge?.(ranges, this.space);
       for (const step of steps ?? []) await step();
     } catch (error) {
       this.#noteUnpurged(runs);

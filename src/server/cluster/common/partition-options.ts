@@ -7,10 +7,10 @@ import { defaultWalOptions } from '../../../core/wal/index.js';
 import { entryOverheadBytes, hoursKeptOf, trimModeOf } from '../../config/validation.js';
 import { createMachine } from './replicas.js';
 import type { NodeId } from '../../../lib/base/ids.js';
+import { floorsOf } from '../../../core/disk-space/rule.js';
 import type { MetadataMachine, MetadataResult } from '../../../core/metadata/index.js';
 import type { ArchivingOptions, PartitionManagerOptions } from '../../../core/partition/index.js';
 import type { SealingOptions } from '../../../core/sealing/types.js';
-import type { OrderedStoreProvider } from '../../../core/state-store/index.js';
 import type { StreamsLimits, StreamsResult, StreamsStateMachine } from '../../../core/streams/index.js';
 import type { Configuration } from '../../config/index.js';
 
@@ -33,18 +33,9 @@ export function streamsLimitsOf({ limits, producers }: Configuration): StreamsLi
   };
 }
 
-export function sealingOptionsOf({ sealing, query, disk }: Configuration): SealingOptions {
+export function sealingOptionsOf({ sealing, query }: Configuration): SealingOptions {
   const { enabled: isEnabled, ...sizes } = sealing;
-  // Sealing eventually frees space, so its reserve is below the mark at which appends are refused.
-  return {
-    ...sizes,
-    isEnabled,
-    blockBytes: query.blockBytes,
-    builds: query.threads,
-    reserveBytes: Math.ceil(disk.lowWaterMarkBytes / 4),
-    // The margin covers the data that is sealed during the half minute that a normal release of local files takes.
-    shortBelowBytes: 2 * resumeMarkBytes(disk.lowWaterMarkBytes),
-  };
+  return { ...sizes, isEnabled, blockBytes: query.blockBytes, builds: query.threads };
 }
 
 export type ManagerOptions = PartitionManagerOptions<
@@ -88,7 +79,7 @@ const ticksPerHeartbeat = 2;
 export function partitionManagerOptions(
   configuration: Configuration,
   nodeId: NodeId,
-  storeProvider: OrderedStoreProvider,
+  { storeProvider, space }: Pick<ManagerOptions, 'storeProvider' | 'space'>,
   onReplay: NonNullable<ManagerOptions['onReplay']>,
   member: MemberOptions,
 ): ManagerOptions {
@@ -99,14 +90,10 @@ export function partitionManagerOptions(
     ...member,
     offersMax: configuration.snapshots.concurrent,
     importsMax: configuration.snapshots.concurrent,
-    // The metadata is small, and the node needs it to know the cluster.
-    importsAtOnce: (partitionId) => partitionId === metadataPartitionId,
-    // Reserve the free space at which a full node accepts appends again. The metadata is exempt, because it may remove
-    // replicas from this node and so free space.
-    importReserveBytes: (partitionId) =>
-      partitionId === metadataPartitionId ? 0 : resumeMarkBytes(configuration.disk.lowWaterMarkBytes),
-    // The cache shrinks well before a full disk refuses appends.
-    cold: { ...configuration.coldReads, freeBytesMin: 2 * appendsNeedBytes(configuration) },
+    // The metadata is small, and the node needs it to know the cluster. It may also remove replicas from a full disk.
+    isUrgent: (partitionId) => partitionId === metadataPartitionId,
+    cold: configuration.coldReads,
+    space,
     tickMs: cluster.heartbeatMs / ticksPerHeartbeat,
     storeProvider,
     createMachine,
@@ -152,14 +139,6 @@ export function partitionManagerOptions(
   };
 }
 
-/**
- * Returns the free space at which a full node accepts appends again. It is a quarter above the low-water mark, so that
- * the node does not flap with every file that a compaction writes and deletes.
- */
-export function resumeMarkBytes(lowWaterMarkBytes: number): number {
-  return Math.ceil(lowWaterMarkBytes * 1.25);
-}
-
 export interface SpaceSettings {
   readonly disk: Pick<Configuration['disk'], 'lowWaterMarkBytes'>;
   readonly wal: Pick<Configuration['wal'], 'segmentBytes'>;
@@ -170,5 +149,5 @@ export interface SpaceSettings {
  * segment needs more than the mark.
  */
 export function appendsNeedBytes({ disk, wal }: SpaceSettings): number {
-  return Math.max(resumeMarkBytes(disk.lowWaterMarkBytes), wal.segmentBytes + defaultWalOptions.minFreeBytes);
+  return floorsOf(disk.lowWaterMarkBytes, wal.segmentBytes).replica;
 }

@@ -340,8 +340,8 @@ describe('a leader whose disk is full', () => {
     withGroup(9, 3, async (group, leader) => {
       const ids = [leader.id, (leader.id % 3) + 1, ((leader.id + 1) % 3) + 1];
       const [, second, third] = ids.map((id) => group.node(id));
-      leader.running.walHealth.isShortOfSpace = true;
-      second!.running.walHealth.isShortOfSpace = true;
+      leader.running.walHealth.space.isFull = true;
+      second!.running.walHealth.space.isFull = true;
       await group.until(() => third!.replica.isLeader, 1000);
       for (let at = 0; at < 20; at += 1) await group.propose(third!, `x${at}`);
       for (const { replica } of group.nodes) {
@@ -354,7 +354,7 @@ describe('a leader whose disk is full', () => {
     withGroup(13, 3, async (group, leader) => {
       const deaf = (leader.id % 3) + 1;
       group.travel = ({ type }, _from, to) => (type === 'timeout-now' && to === deaf ? undefined : 1);
-      leader.running.walHealth.isShortOfSpace = true;
+      leader.running.walHealth.space.isFull = true;
       const others = othersOf(group, leader).filter(({ id }) => id !== deaf);
       await served(group, others, 10 * electionMs);
     }));
@@ -367,7 +367,7 @@ describe('a leader whose disk is full', () => {
         if (asked.at(-1) !== to) asked.push(to);
         return undefined;
       };
-      leader.running.walHealth.isShortOfSpace = true;
+      leader.running.walHealth.space.isFull = true;
       await group.world.sleep(100 * electionMs);
       const round = [(leader.id % 3) + 1, ((leader.id + 1) % 3) + 1];
       expect(asked).toEqual(round);
@@ -379,9 +379,9 @@ describe('a leader whose disk is full', () => {
   it('and goes on again when that node is short of space once more, after it had some', () =>
     withGroup(12, 3, async (group, leader) => {
       for (let time = 1; time <= 3; time += 1) {
-        leader.running.walHealth.isShortOfSpace = true;
+        leader.running.walHealth.space.isFull = true;
         const successor = await served(group, othersOf(group, leader), 1000);
-        leader.running.walHealth.isShortOfSpace = false;
+        leader.running.walHealth.space.isFull = false;
         await group.world.sleep(electionMs);
         await group.until(() => leader.replica.status.appliedLsn === successor.replica.status.appliedLsn, 1000);
         successor.replica.transferLeader(leader.replica.status.replicaId);
@@ -392,7 +392,7 @@ describe('a leader whose disk is full', () => {
 
   it('stays with one of those that are all short of space', () =>
     withGroup(10, 3, async (group) => {
-      for (const node of group.nodes) node.running.walHealth.isShortOfSpace = true;
+      for (const node of group.nodes) node.running.walHealth.space.isFull = true;
       await group.world.sleep(1000);
       const settled = await group.leader();
       const { term } = settled.replica.status;
@@ -404,7 +404,7 @@ describe('a leader whose disk is full', () => {
 
   it.each([1, 2])('and short of space, stays where it is in a group of %i', (nodes) =>
     withGroup(11, nodes, async (group, leader) => {
-      for (const node of group.nodes) node.running.walHealth.isShortOfSpace = true;
+      for (const node of group.nodes) node.running.walHealth.space.isFull = true;
       const { term } = leader.replica.status;
       await group.world.sleep(4 * electionMs);
       expect(leader.replica.status).toMatchObject({ role: 'leader', term });

@@ -21,11 +21,11 @@ function returning(
   seed: number,
   objects: Objects,
   body: (group: TestGroup, away: TestNode) => Promise<void>,
-  importsAtOnce?: NonNullable<NodeOptions['manager']>['importsAtOnce'],
+  isUrgent?: NonNullable<NodeOptions['manager']>['isUrgent'],
   over: Partial<ArchivingOptions> = {},
 ): Promise<void> {
   const options = archived(objects, { bytesPerSecondMax: 20_000, ...over });
-  const manager = { ...options.manager, ...(importsAtOnce === undefined ? {} : { importsAtOnce }) };
+  const manager = { ...options.manager, ...(isUrgent === undefined ? {} : { isUrgent }) };
   const group = new TestGroup(seed, 3, { ...options, manager, partitions: partitions.length });
   const away = group.node(3);
   return group.run(async () => {

@@ -14,7 +14,7 @@ import { sharedObjects, type TestNode } from '../support/nodes.js';
 function reserveEverything(node: TestNode): void {
   const { options } = node;
   node.disk.capacityBytes = 2 ** 40;
-  node.options = { ...options, manager: { ...options.manager, importReserveBytes: () => 2 ** 50 } };
+  node.options = { ...options, floors: { replica: 2 ** 50 } };
 }
 
 test('a new replica leaves the reserve of the disk, and begins when there is room besides', () =>

@@ -315,7 +315,7 @@ describe('what is streamed', () => {
       away.disk.capacityBytes = away.disk.usedBytes + 20_000;
       await changeMembers(group, [['add-learner', 4]]);
       const problem = await problemOf(group, away);
-      expect(problem).toMatch(/^restoring the snapshot of LSN \d+ into .* takes \d+ bytes, but only \d+ are free$/);
+      expect(problem).toMatch(/^a write takes \d+ bytes, but only \d+ are free; enlarge the disk/);
       expect(away.replica.status.bootstrap?.problemCode).toBe('DISK_FULL');
       await group.world.sleep(20_000);
       expect(away.replica.status.appliedLsn).toBe(0);

@@ -17,6 +17,7 @@ import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
 import type { PlacedSegment } from '../../../../src/lib/base/ports/segment-codec.js';
 import { nodeDisk } from '../../../../src/lib/platform/node-disk.js';
+import { DiskSpace } from '../../../../src/core/disk-space/disk-space.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 
@@ -32,6 +33,7 @@ export class ColdBench {
   readonly directory: string;
   readonly cache: ColdCache;
   readonly cold: ColdReads;
+  readonly space: DiskSpace;
   inFlight = 0;
   inFlightMax = 0;
   /** What the gauge says. */
@@ -49,7 +51,8 @@ export class ColdBench {
     this.directory = `${parent}/cold-cache`;
     const metrics = { ...noMetrics, gauge: () => ({ set: (bytes: number) => void (this.countedBytes = bytes) }) };
     const environment = { clock: this.clock, disk: this.disk, logger: noLogger, metrics };
-    this.cache = new ColdCache(environment, { ...uncachedOptions, ...options }, this.directory);
+    this.space = new DiskSpace(environment, parent, { cache: 200 * 4096, index: 100 * 4096 });
+    this.cache = new ColdCache(environment, this.space, { ...uncachedOptions, ...options }, this.directory);
     const remote: RemoteSegments = {
       holds: () => true,
       readRange: async ({ id }, offset, length) => this.garble(await this.#get(id, offset, length)),

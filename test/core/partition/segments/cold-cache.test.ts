@@ -140,7 +140,7 @@ test('files that somebody deletes, cuts or adds cost speed only, and the account
 });
 
 test('a full disk costs speed only, and the cache gives way to one that fills', async () => {
-  const bench = await ColdBench.open({ cacheBytes: 8 * block, freeBytesMin: 100 * block });
+  const bench = await ColdBench.open({ cacheBytes: 8 * block });
   const [first, second, third] = upTo(3).map((id) => bench.put(id, 2 * block));
   bench.disk.open = (path) => Promise.reject(new DiskError('ENOSPC', path, 'no space'));
   await bench.read(first!, 0, 2 * block);
@@ -149,7 +149,8 @@ test('a full disk costs speed only, and the cache gives way to one that fills', 
   await stored(bench, second!);
   bench.disk.freeBytes = async () => 99 * block;
   await bench.read(third!, 0, 2 * block);
-  await bench.clock.advance(30_000);
+  await expect.poll(() => bench.countedBytes, patience).toBe(2 * block);
+  await bench.space.check();
   await expect.poll(() => [bench.countedBytes, bench.bytesOnDisk], patience).toEqual([0, 0]);
 });
 

@@ -16,6 +16,8 @@ import type { Disk, DiskFile } from '../../../../src/lib/base/ports/disk.js';
 import type { Environment } from '../../../../src/lib/base/ports/environment.js';
 import type { Logger } from '../../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
+import { DiskSpace } from '../../../../src/core/disk-space/disk-space.js';
+import type { Floors } from '../../../../src/core/disk-space/rule.js';
 import {
   defaultReplicaOptions,
   PartitionManager,
@@ -44,6 +46,7 @@ export interface NodeOptions {
   /** Replica ids of the group's voters at its beginning; those of the nodes when not given. */
   readonly voters?: readonly number[];
   readonly nodesKnown?: () => number;
+  readonly floors?: Partial<Floors>;
   readonly partitions?: number;
   readonly manager?: Partial<PartitionManagerOptions<Added, ListMachine>>;
   /** Stands between the node and its databases. */
@@ -111,6 +114,7 @@ export class TestNode {
       environment,
       {
         nodeId: asNodeId(this.id),
+        space: new DiskSpace(environment, dataDirectory, options.floors),
         replicas: Array.from({ length: options.partitions ?? 1 }, (_, at) => this.#placement(at + 1)),
         clusterId: 'c'.repeat(14),
         snapshotSizes: { recordsChunkBytes: 4 * kibibyte, indexChunkBytes: kibibyte, checkpointBytes: 8 * kibibyte },
@@ -125,7 +129,7 @@ export class TestNode {
           options.prepareMachine?.(machine);
           return machine;
         },
-        wal: { segmentBytes: 64 * kibibyte, maxPendingBytes: 32 * kibibyte, minFreeBytes: 0, spaceRetryMs: 100 },
+        wal: { segmentBytes: 64 * kibibyte, maxPendingBytes: 32 * kibibyte, spaceRetryMs: 100 },
         storeSizes: {
           ...defaultStateStoreSizes,
           records: { ...defaultStateStoreSizes.records, writeBufferBytes: 256 * kibibyte },

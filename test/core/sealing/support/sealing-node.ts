@@ -16,10 +16,13 @@ import type { Compressor } from '../../../../src/lib/base/ports/compressor.js';
 import { noLogger } from '../../../../src/lib/base/ports/logger.js';
 import { noMetrics } from '../../../../src/lib/base/ports/metrics.js';
 import type { PastState } from '../../../../src/lib/base/state-machine.js';
+import { DiskSpace } from '../../../../src/core/disk-space/disk-space.js';
 import { inProcessSegmentCodec } from '../../../../cluster-sim/nodes/in-process-codec.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { crc } from '../../streams/support/records.js';
 import { SealedPartition } from '../../streams/support/sealed-partition.js';
+
+export const shortBelowBytes = 2 ** 30;
 
 const defaults: SealingOptions = {
   isEnabled: true,
@@ -31,8 +34,6 @@ const defaults: SealingOptions = {
   builds: 2,
   intervalMs: 1000,
   scrubIntervalMs: 3_600_000,
-  reserveBytes: 0,
-  shortBelowBytes: 0,
   backlogGrowthBytes: 0,
 };
 
@@ -163,13 +164,14 @@ export class SealingNode {
   async #start(options: SealingOptions): Promise<void> {
     const { environment } = this;
     await this.disk.makeDirectory('/data');
+    const space = new DiskSpace(environment, '/data', { index: shortBelowBytes });
     this.segments = new ReplicaSegments({
       partitionId: asPartitionId(1),
       replicaId: asReplicaId(1),
       files: await SegmentFiles.open(environment, '/data/1.segments'),
       batchTools: environment,
       cache: new SegmentCache(this.clock, this.codec),
-      coldCache: new ColdCache(environment, uncachedOptions, '/data/cold-cache'),
+      coldCache: new ColdCache(environment, space, uncachedOptions, '/data/cold-cache'),
       ask: (_partition, _to, _request, { signal }) => this.ask(signal),
       peers: () => this.voters.slice(1).map(asReplicaId),
       fromRepository: async ({ id }) => {
@@ -180,7 +182,7 @@ export class SealingNode {
       },
       remote: () => this.remote as never,
     });
-    this.sealing = new Sealing({ environment, options, featureLevel: () => this.featureLevel, dataDirectory: '/data' });
+    this.sealing = new Sealing({ environment, options, featureLevel: () => this.featureLevel, space });
     const end = this.sealing.add(this.#replica(), async () => void (this.releases += 1));
     this.sealing.run();
     // A build may be waiting for the clock.

@@ -5,6 +5,7 @@ import { NodeStores } from '../../../../cluster-sim/nodes/node-stores.js';
 import { SimulatedDisk } from '../../../../cluster-sim/simulated-disk.js';
 import { noStoreFaults, SimulatedStoreProvider } from '../../../../cluster-sim/simulated-ordered-store.js';
 import { asLsn, type Lsn } from '../../../../src/lib/base/ids.js';
+import { DiskSpace } from '../../../../src/core/disk-space/disk-space.js';
 import { StoreFailure } from '../../../../src/core/state-store/index.js';
 import { blobLsnsMax, parseBlobName } from '../../../../src/core/state-store/records/blob-format.js';
 import { RecordsStore } from '../../../../src/core/state-store/records/records-store.js';
@@ -30,9 +31,11 @@ class Machine {
 
   /** Files take ten LSNs. */
   open(valueBytesMin = 100): Promise<RecordsStore> {
-    const provider = new NodeStores({ provider: this.databases, disk: this.disk.mount(), mutant: undefined });
+    const disk = this.disk.mount();
+    const space = new DiskSpace({ disk, clock: this.clock }, '/');
+    const provider = new NodeStores({ provider: this.databases, disk, mutant: undefined });
     const sizes = { ...smallSizes, blobs: { valueBytesMin, fileBytes: 8192, blockBytes: 512 } };
-    return RecordsStore.open({ directory: '/p', provider, crc32, sizes });
+    return RecordsStore.open({ directory: '/p', provider, crc32, sizes, space });
   }
 
   /** Until nothing is left to do, also in the background. */

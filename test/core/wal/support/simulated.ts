@@ -24,7 +24,6 @@ export const smallOptions: Partial<WalOptions> = {
   loadedEntriesCacheBytes: 8 * 1024,
   positionBytesMax: 400,
   spareSegments: 1,
-  minFreeBytes: 0,
   lazySyncDelayMs: 5,
   spaceRetryMs: 100,
   openFilesMax: 4,

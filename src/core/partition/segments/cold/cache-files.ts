@@ -7,15 +7,16 @@
  * log's writes however busy it is.
  */
 import { Semaphore } from '../../../../lib/async/semaphore.js';
+import { isLogboomError } from '../../../../lib/base/errors.js';
 import { isDiskError, syncIfThere } from '../../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
 import type { ByteRange } from '../../../../lib/base/ports/segment-codec.js';
+import type { Reservations } from '../../../disk-space/disk-space.js';
 
 export interface CacheFilesOptions {
   readonly directory: string;
   readonly bytesMax: number;
-  /** The number of bytes that the cache leaves free on the disk. */
-  readonly freeBytesMin: number;
+  readonly space: Reservations;
 }
 
 const blockBytes = 4096;
@@ -56,10 +57,9 @@ export class CacheFiles {
   /** Returns whether the file was written. @param isWanted is called when the write reaches the front of the queue */
   async write(name: string, bytes: Uint8Array, isWanted: () => boolean): Promise<boolean> {
     const size = diskBytesOf(bytes.length);
-    const isWritten = await this.#change(async () => {
-      if (!isWanted() || this.bytes + size > this.#options.bytesMax || (await this.#spareBytes()) < size) return false;
-      // A purge that came meanwhile could not know of this file.
-      if (!isWanted()) return false;
+    const write = async (): Promise<boolean> => {
+      // This is checked last, because a purge that came earlier could not know of this file.
+      if (!isWanted() || this.bytes + size > this.#options.bytesMax) return false;
       this.#sizes.set(name, size);
       this.bytes += size;
       try {
@@ -69,8 +69,8 @@ export class CacheFiles {
         throw error;
       }
       return true;
-    });
-    return isWritten ?? false;
+    };
+    return (await this.#change(() => this.#options.space.reserve('cache', size, write))) ?? false;
   }
 
   /** Returns undefined if the file is missing, too short or unreadable. */
@@ -117,11 +117,8 @@ export class CacheFiles {
     return false;
   }
 
-  /**
-   * Deletes the unwanted files. Returns the names of the files that were deleted from outside, and the number of bytes
-   * by which the free space is below its minimum.
-   */
-  async check(isWanted: (name: string) => boolean): Promise<{ gone: string[]; shortfallBytes: number }> {
+  /** Deletes the unwanted files. Returns the names of the files that were deleted from outside. */
+  async check(isWanted: (name: string) => boolean): Promise<string[]> {
     const { disk } = this.#environment;
     const { directory } = this.#options;
     const found = await this.#change(async () => {
@@ -129,13 +126,9 @@ export class CacheFiles {
       const gone = [...this.#sizes.keys()].filter((name) => !listed.has(name));
       for (const name of gone) this.#forget(name);
       for (const name of listed) if (!isWanted(name)) this.remove(name);
-      return { gone, shortfallBytes: Math.max(0, -(await this.#spareBytes())) };
+      return gone;
     });
-    return found ?? { gone: [], shortfallBytes: 0 };
-  }
-
-  async #spareBytes(): Promise<number> {
-    return (await this.#environment.disk.freeBytes(this.#parent)) - this.#options.freeBytesMin;
+    return found ?? [];
   }
 
   async #write(name: string, bytes: Uint8Array): Promise<void> {
@@ -193,6 +186,7 @@ export class CacheFiles {
     try {
       return await permits.run(work);
     } catch (error) {
+      if (isLogboomError(error, 'DISK_FULL')) return undefined;
       if (!isDiskError(error)) throw error;
       if (!this.#hasWarned) {
         const facts = { error: error.message };

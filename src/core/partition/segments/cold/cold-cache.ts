@@ -8,6 +8,7 @@ import type { Timer } from '../../../../lib/base/ports/clock.js';
 import type { Environment } from '../../../../lib/base/ports/environment.js';
 import type { Counter, Gauge } from '../../../../lib/base/ports/metrics.js';
 import type { ByteRange } from '../../../../lib/base/ports/segment-codec.js';
+import type { DiskSpace } from '../../../disk-space/disk-space.js';
 import { CacheFiles, diskBytesOf } from './cache-files.js';
 import { ColdBudget } from './cold-budget.js';
 import { ColdEntry, ColdEntries, type ColdEntryKind } from './cold-entries.js';
@@ -17,12 +18,10 @@ export interface ColdOptions {
   readonly cacheBytes: number;
   readonly memoryBytes: number;
   readonly requests: number;
-  /** The number of bytes that the cache leaves free on the disk. */
-  readonly freeBytesMin: number;
 }
 
 /** The options that apply when none are configured. */
-export const uncachedOptions: ColdOptions = { cacheBytes: 0, memoryBytes: 2 ** 27, requests: 64, freeBytesMin: 0 };
+export const uncachedOptions: ColdOptions = { cacheBytes: 0, memoryBytes: 2 ** 27, requests: 64 };
 
 /** A lease protects its entry from eviction. The holder must call `release` exactly once. */
 export interface ColdLease {
@@ -71,17 +70,19 @@ export class ColdCache {
 
   constructor(
     environment: Pick<Environment, 'clock' | 'disk' | 'logger' | 'metrics'>,
+    space: DiskSpace,
     options: ColdOptions,
     directory: string,
   ) {
-    const { cacheBytes, memoryBytes, freeBytesMin } = options;
+    const { cacheBytes, memoryBytes } = options;
     const { metrics } = environment;
     this.budget = new ColdBudget(environment, options.requests);
     this.prefetchBytes = memoryBytes / 4;
     this.keptRanges = new Semaphore(memoryBytes);
     this.#clock = environment.clock;
     this.#options = options;
-    this.#files = new CacheFiles(environment, { directory, bytesMax: cacheBytes, freeBytesMin });
+    this.#files = new CacheFiles(environment, { directory, bytesMax: cacheBytes, space });
+    space.onShortage('cache', (bytes) => this.#evict(bytes));
     this.#memory = new Semaphore(memoryBytes);
     this.#hits = metrics.counter(
       'logboom_cold_cache_hits_total',
@@ -246,6 +247,15 @@ export class ColdCache {
     this.#report();
   }
 
+  #evict(bytes: number): void {
+    for (let left = bytes; left > 0;) {
+      const victim = this.#lists.victim();
+      if (victim === undefined) break;
+      left -= victim.diskBytes;
+      this.drop(victim);
+    }
+  }
+
   #freeSpace({ name }: ColdEntry): void {
     if (!this.#isStopped) this.#files.remove(name);
     this.#report();
@@ -273,16 +283,10 @@ export class ColdCache {
       ({ leases, usedMs, hasSpace }) =>
         leases === 0 && nowMs - usedMs >= (hasSpace ? idleMsMax.onDisk : idleMsMax.inMemory),
     );
-    const { gone, shortfallBytes } = await this.#files.check(
+    const gone = await this.#files.check(
       (name) => this.#entries.named(name)?.hasSpace === true || this.#lingering.has(name),
     );
     for (const entry of gone.flatMap((name) => this.#entries.named(name) ?? [])) this.drop(entry);
-    for (let left = shortfallBytes; left > 0;) {
-      const victim = this.#lists.victim();
-      if (victim === undefined) break;
-      left -= victim.diskBytes;
-      this.drop(victim);
-    }
     this.#sweep = undefined;
     if (this.#entries.size > 0 || this.#files.bytes > 0) this.#planSweep();
   }
