@@ -1,5 +1,6 @@
 // Part of `npm run generate`: writes the pages of docs/ that are made from the code, the tables that are made from
 // bench/peers/results.json, and the copies of the version. Tests in test/tooling fail while they are out of date.
+import { existsSync } from 'node:fs';
 import { readFile, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
@@ -24,8 +25,10 @@ export async function generatedPages(): Promise<ReadonlyMap<string, string>> {
   ]);
   const read = (file: string): Promise<string> => readFile(path.join(root, file), 'utf8');
   const results = JSON.parse(await read('bench/peers/results.json')) as Results;
+  const rerunFile = 'bench/peers/rerun.json';
+  const rerun = existsSync(path.join(root, rerunFile)) ? (JSON.parse(await read(rerunFile)) as Results) : undefined;
   for (const file of ['README.md', 'docs/overview/benchmarks.md'])
-    pages.set(file, withTables(await read(file), results));
+    pages.set(file, withTables(await read(file), results, rerun));
   for (const [file, text] of pages) {
     const options = await resolveConfig(path.join(root, file));
     pages.set(file, await format(text, { ...options, filepath: file }));

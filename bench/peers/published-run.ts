@@ -17,6 +17,8 @@ export const publishedWorkloads: readonly string[] = [
 /** Each system with its workloads. etcd is the best peer after a kill, and far behind in the rest. */
 export const publishedRun: ReadonlyMap<SystemName, readonly string[]> = new Map([
   ['logboom', publishedWorkloads],
+  // Kafka builds no index, so this system does the same work as Kafka.
+  ['logboom-no-index', ['append-1k-text', 'append-4k-text']],
   ['logboom-release', publishedWorkloads],
   ['jetstream-batch-sync', publishedWorkloads],
   ['etcd', outages],

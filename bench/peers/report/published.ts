@@ -26,10 +26,11 @@ const costs = [
   ['restart', 'filledMb', 'MB stored'],
 ] as const;
 
-const blocks: Readonly<Record<string, (results: Results) => string>> = {
-  run,
+const blocks: Readonly<Record<string, (results: Results, runs: readonly Results[]) => string>> = {
+  run: (_, runs) => runs.map(run).join('\n\nA later run replaces the figures of its workloads:\n\n'),
   headlines: (results) => ratios(results, headlines, ['kafka']),
   ratios: (results) => ratios(results, publishedWorkloads, ['kafka', 'logboom-release']),
+  index: indexTable,
   systems: everySystem,
   costs: costTable,
 };
@@ -37,22 +38,35 @@ const blocks: Readonly<Record<string, (results: Results) => string>> = {
 /**
  * Fills each `<!-- peers:NAME -->` … `<!-- /peers -->` of a page.
  *
+ * @param rerun a later run of some workloads, which replaces all their figures, so that no ratio compares two runs
  * @throws Error for an unknown name, and for results that are incomplete
  */
-export function withTables(page: string, results: Results): string {
+export function withTables(page: string, whole: Results, rerun?: Results): string {
+  const results = rerun ? withRerun(whole, rerun) : whole;
   requireComplete(results);
   return page.replaceAll(/<!-- peers:(\w+) -->.*?<!-- \/peers -->/gs, (_, name: string) => {
     const block = blocks[name];
     if (block === undefined)
       throw new Error(`there is no table "${name}"; there are ${Object.keys(blocks).join(', ')}`);
-    return `<!-- peers:${name} -->\n\n${block(results)}\n\n<!-- /peers -->`;
+    return `<!-- peers:${name} -->\n\n${block(results, rerun ? [whole, rerun] : [whole])}\n\n<!-- /peers -->`;
   });
+}
+
+function withRerun(whole: Results, { rows, failures }: Results): Results {
+  const replaced = new Set([...rows, ...failures].map(({ workload }) => workload));
+  const isKept = ({ workload }: { readonly workload: string }): boolean => !replaced.has(workload);
+  return {
+    ...whole,
+    rows: [...whole.rows.filter(isKept), ...rows],
+    failures: [...whole.failures.filter(isKept), ...failures],
+  };
 }
 
 /** A peer that is left out could be the best one. */
 function requireComplete({ rows, failures }: Results): void {
   const tried = [...rows, ...failures];
   for (const [name, own] of publishedRun) {
+    if (name !== 'logboom' && !systemOf(name).isPeer) continue;
     const missing = own.find((workload) => !tried.some((each) => each.system === name && each.workload === workload));
     if (missing !== undefined) throw new Error(`${name} has not run ${missing}; publish a run of --published`);
   }
@@ -79,6 +93,19 @@ function ratios(results: Results, shown: readonly string[], others: readonly Sys
   });
   const head = ['workload', 'Logboom', 'ratio to the best peer that syncs'];
   return table([...head, ...others.map((name) => `to ${titleOf(name)}`)], lines);
+}
+
+function indexTable(results: Results): string {
+  const compared: readonly SystemName[] = ['logboom', 'logboom-no-index'];
+  const lines = (publishedRun.get('logboom-no-index') ?? []).map(workloadOf).map((workload) => {
+    const kafka = best(results, 'kafka-sync', workload);
+    const cells = compared.flatMap((name) => {
+      const own = best(results, name, workload);
+      return [cell(results, name, workload), own && kafka ? ratioText(own.median / kafka.median) : '-'];
+    });
+    return [label(workload), cell(results, 'kafka-sync', workload), ...cells];
+  });
+  return table(['workload', titleOf('kafka-sync'), ...compared.flatMap((name) => [titleOf(name), 'ratio'])], lines);
 }
 
 function cell(results: Results, system: SystemName, workload: Workload): string {

@@ -27,6 +27,7 @@ test('the published run has nine workloads of a minute, the last release and the
   const options = parseOptions(['--published']);
   expect(names(options.systems)).toEqual([
     'logboom',
+    'logboom-no-index',
     'logboom-release',
     'jetstream-batch-sync',
     'etcd',
@@ -34,7 +35,7 @@ test('the published run has nine workloads of a minute, the last release and the
     'kafka',
   ]);
   expect(options.workloads).toHaveLength(9);
-  expect(options.systems[3]?.only).toEqual(['failover', 'restart']);
+  expect(options.systems[4]?.only).toEqual(['failover', 'restart']);
   expect(options).toMatchObject({ rounds: 1, together: true, everyCodec: false, sizes: { seconds: 60 } });
 });
 

@@ -60,3 +60,15 @@ test('a failed round is shown, and a missing measurement is refused', () => {
   expect(text).toContain('| 79.5 (79..80); 1 failed |');
   expect(text).toContain('- Kafka failed `failover`: timeout');
 });
+
+test('a rerun replaces all figures of its workloads, and needs every peer', () => {
+  const again = rows
+    .filter(({ workload }) => workload === 'append-4k-text')
+    .map((row) => ({ ...row, figures: { mbPerSecond: row.system === 'logboom-no-index' ? 9 : 3 } }));
+  const rerun = { ...complete, commit: 'def', rows: again };
+  const text = withTables(page('index') + page('run'), complete, rerun);
+  expect(text).toMatch(/append-1k-text.*\*2\.0\*.*\*0\.50\*.*\n.*append-4k-text.*\*1\.0\*.*\*3\.0\*/);
+  expect(text).toMatch(/Commit abc.*Commit def/s);
+  const partial = { ...rerun, rows: again.filter(({ system }) => system !== 'kafka') };
+  expect(() => withTables('', complete, partial)).toThrow('kafka has not run append-4k-text');
+});
