@@ -4,7 +4,8 @@ import { streamsLimitsOf } from '../server/cluster/common/partition-options.js';
 import { sleep } from '../lib/base/ports/clock.js';
 import { LogboomError } from '../lib/base/errors.js';
 import { exposureViolations } from '../server/config/index.js';
-import { Sink } from '../services/ingest/sink.js';
+import { InlineDecoder } from '../services/ingest/inline-decoder.js';
+import { Sink, type SinkParts } from '../services/ingest/sink.js';
 import { WorkerPool } from '../lib/platform/worker-pool.js';
 import { nodeReceiver } from '../services/protocols/common/node-receiver.js';
 import type { ListenerName } from '../server/config/index.js';
@@ -42,7 +43,8 @@ const workerModule = programFile('ingest-worker');
 
 const wording = { section: 'workers', advice: 'send less at a time' };
 
-export interface ListenersParts extends Omit<ListenerParts, 'sink' | 'workers'>, KafkaNode {}
+export interface ListenersParts
+  extends Omit<ListenerParts, 'sink' | 'workers'>, KafkaNode, Pick<SinkParts, 'ingestApi'> {}
 
 export class Listeners {
   /** The addresses of the listeners that run. */
@@ -54,11 +56,17 @@ export class Listeners {
   constructor(parts: ListenersParts) {
     const { ingest, workers } = parts.configuration;
     this.#workers = new WorkerPool({ module: workerModule, wording, logger: parts.environment.logger, ...workers });
+    const limits = {
+      bodyBytes: ingest.bodyBytes,
+      nesting: ingest.nesting,
+      records: streamsLimitsOf(parts.configuration),
+    };
     const sink = new Sink({
       ...parts,
       workers: this.#workers,
       workerThreads: workers.threads,
-      limits: { bodyBytes: ingest.bodyBytes, nesting: ingest.nesting, records: streamsLimitsOf(parts.configuration) },
+      limits,
+      inlineDecoder: new InlineDecoder(parts.environment.clock, limits),
       inFlightBytes: ingest.inFlightBytes,
       waitMs: ingest.waitMs,
     });

@@ -336,6 +336,7 @@ class NodeProcess implements RunningNode {
       environment: this.#environment,
       configuration: this.#configuration,
       api: server.api,
+      ingestApi: server.ingestApi,
       groups: server.groups.external,
       sql: server.sql,
       queryWorkers: this.#queryWorkers,

@@ -19,6 +19,7 @@ import { formatAddress, reachableAddress } from '../lib/platform/listen.js';
 import { NodeStorage } from './node-storage.js';
 import { noArchives } from '../server/api/common/archive-methods.js';
 import { EncodedApi } from '../server/api/encoded-api.js';
+import { IngestApi } from '../server/api/ingest-api.js';
 import { LocalApi } from '../server/api/local-api.js';
 import { makeServices, type Services, type ServicesParts } from '../server/api/services.js';
 import { grpcHandlers, type GrpcHandler } from '../services/protocols/grpc/handlers.js';
@@ -81,6 +82,7 @@ export class NodeServer {
   readonly #startedUnixMs: number;
   #freeSpace: FreeSpaceMonitor | undefined;
   #services: Services | undefined;
+  #ingestApi: IngestApi | undefined;
   #api: Api | undefined;
   #nodeServices: NodeServices | undefined;
   #groups: GroupService | undefined;
@@ -123,6 +125,10 @@ export class NodeServer {
   /** `api`, `groups` and `sql` are available once `onApi` is called. */
   get api(): Api {
     return opened(this.#api);
+  }
+
+  get ingestApi(): IngestApi {
+    return opened(this.#ingestApi);
   }
 
   get groups(): GroupService {
@@ -208,6 +214,8 @@ export class NodeServer {
     security.authenticator.watchLimits?.((...entries) => services.audit.tokenLimits(this.#parts.name, ...entries));
     const encodedApi = new EncodedApi(services);
     this.#api = new LocalApi(encodedApi, clock);
+    const { authenticator } = security;
+    this.#ingestApi = new IngestApi({ ...cluster.access, environment, api: this.#api, services, authenticator });
     const { walHealth } = this.#openedManager();
     walHealth.onSpaceChanged = () => member.leadership.gossip.changed();
     const { space } = this.#storage;

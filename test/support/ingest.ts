@@ -1,7 +1,9 @@
 // Runs a format as the workers do, without a thread, and gives what it wrote as plain records.
+import type { SinkParts } from '../../src/services/ingest/sink.js';
 import { ProtobufReader } from '../../src/lib/base/protobuf.js';
 import { LogboomError } from '../../src/lib/base/errors.js';
-import { decodeTask, type DecodedGroup } from '../../src/services/ingest/decode-task.js';
+import { decodeTask } from '../../src/services/ingest/decode-task.js';
+import type { DecodedGroup } from '../../src/services/ingest/group-decoder.js';
 import type { Format } from '../../src/services/ingest/format.js';
 import type { IngestLimits } from '../../src/services/ingest/limits.js';
 import type { Timing } from '../../src/services/ingest/record-times.js';
@@ -106,4 +108,13 @@ function pairOf(reader: ProtobufReader): [string, string] {
   const pair: [string, string] = ['', ''];
   while (reader.next()) pair[reader.field - 1] = Buffer.from(reader.bytes()).toString();
   return pair;
+}
+
+/** Returns the parts of a sink that makes every call through `api`, and has its workers decode every body. */
+export function throughApi(api: SinkParts['api']): Pick<SinkParts, 'api' | 'ingestApi' | 'inlineDecoder'> {
+  return {
+    api,
+    ingestApi: { append: (request, context) => api.call('Append', request, context), recentStream: () => undefined },
+    inlineDecoder: { decode: () => undefined },
+  };
 }

@@ -45,3 +45,18 @@ export async function withAnySignal<Value>(
     for (const unlink of unlinks) unlink();
   }
 }
+
+const watchersBySignal = new WeakMap<AbortSignal, Set<() => void>>();
+
+/**
+ * Returns the set of callbacks that the signal calls when it aborts. Use it for a signal that outlives many short waits:
+ * adding to the set and deleting from it cost a fraction of what an event listener does.
+ */
+export function abortWatchers(signal: AbortSignal): Set<() => void> {
+  const known = watchersBySignal.get(signal);
+  if (known !== undefined) return known;
+  const watchers = new Set<() => void>();
+  watchersBySignal.set(signal, watchers);
+  signal.addEventListener('abort', () => watchers.forEach((onAbort) => onAbort()), { once: true });
+  return watchers;
+}

@@ -31,6 +31,9 @@ const savedShareMin = 1 / 32;
 
 const native = await loadNative();
 
+/** Compresses small input without waiting. Only the main thread may call this (see bindings.ts). */
+export const compressOnMainThread = (bytes: Buffer): Buffer => native.compress(bytes, level);
+
 /**
  * Only the main thread may use this class (see bindings.ts). Callers bound the inputs: each was admitted with its
  * bytes.

@@ -2,7 +2,6 @@
 import { crc32 } from '@node-rs/crc32';
 import { checkLabelledRecordSet, checkRecordSet } from '../../lib/records/check.js';
 import { RecordSetWriter } from '../../lib/records/writer.js';
-import { compressZstd } from '../../lib/zstd/sync.js';
 import type { StreamsLimits } from '../../core/streams/index.js';
 
 export interface EncodedBatch {
@@ -24,8 +23,10 @@ export class BatchMaker {
   readonly #limits: StreamsLimits;
   readonly #bytesMax: number;
   readonly #check: (recordSet: Uint8Array, limits: StreamsLimits) => number;
+  readonly #compress: (bytes: Buffer) => Uint8Array;
 
-  constructor(limits: StreamsLimits, hasLabelCodec: boolean) {
+  constructor(limits: StreamsLimits, hasLabelCodec: boolean, compress: (bytes: Buffer) => Uint8Array) {
+    this.#compress = compress;
     this.#limits = limits;
     this.#bytesMax = Math.min(batchBytesTarget, limits.batchBytesMax);
     this.#check = hasLabelCodec ? checkLabelledRecordSet : checkRecordSet;
@@ -50,7 +51,7 @@ export class BatchMaker {
   cut(writer: RecordSetWriter): EncodedBatch {
     const { payload } = writer;
     const recordCount = this.#check(payload, this.#limits);
-    const compressed = compressZstd(payload);
+    const compressed = this.#compress(payload);
     const batch = { recordCount, uncompressedBytes: payload.length, contentCrc: crc32(payload), compressed };
     writer.reset();
     return batch;

@@ -1,20 +1,22 @@
 /** Decompresses request bodies. The codecs have their names from HTTP's Content-Encoding. */
-import { gunzipSync, inflateRawSync, inflateSync } from 'node:zlib';
+import { constants, gunzipSync, inflateRawSync, inflateSync } from 'node:zlib';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { LogboomError } from '../../lib/base/errors.js';
-import { decompressZstd } from '../../lib/zstd/sync.js';
 import { loadCodec, unlz4Checked, unsnappy } from './block-codecs.js';
 import { bodyTooLarge } from './errors.js';
 
 /** Returns undefined when the content exceeds `bytesMax`, and never holds much more than that. */
-type Decompress = (bytes: Uint8Array, bytesMax: number) => Uint8Array | undefined;
+export type Decompress = (bytes: Uint8Array, bytesMax: number) => Uint8Array | undefined;
 
 const chunkBytesMin = 256 * 1024;
 
 function withZlib(inflate: typeof gunzipSync, chunkSize = chunkBytesMin): Decompress {
   return (bytes, maxOutputLength) => {
     try {
-      return inflate(bytes, { maxOutputLength, chunkSize });
+      return inflate(bytes, {
+        maxOutputLength,
+        chunkSize: Math.min(chunkSize, maxOutputLength + constants.Z_MIN_CHUNK),
+      });
     } catch (error) {
       if ((error as NodeJS.ErrnoException).code === 'ERR_BUFFER_TOO_LARGE') return undefined;
       throw error;
@@ -44,7 +46,6 @@ const decompressors = new Map<string, Decompress>([
   ['x-gzip', gunzip],
   ['deflate', deflate],
   ['zlib', deflate],
-  ['zstd', decompressZstd],
   ['snappy', snappy],
   ['x-snappy-framed', snappy],
   ['lz4', (bytes, bytesMax) => unlz4Checked(asBuffer(bytes), bytesMax)],
@@ -55,23 +56,29 @@ const encodingsMax = 3;
 
 /**
  * @param encodings in the order in which the sender applied them
+ * @param zstd is a parameter, so that the main thread need not load the workers' build of it
  * @throws LogboomError CODEC_NOT_SUPPORTED, INVALID_ARGUMENT, REQUEST_TOO_LARGE
  */
-export function decompressBody(body: Uint8Array, encodings: readonly string[], bytesMax: number): Buffer {
+export function decompressBody(
+  body: Uint8Array,
+  encodings: readonly string[],
+  bytesMax: number,
+  zstd: Decompress,
+): Buffer {
   if (encodings.length > encodingsMax) {
     throw new LogboomError(
       'CODEC_NOT_SUPPORTED',
       `the body has ${encodings.length} encodings, the limit is ${encodingsMax}`,
     );
   }
-  const content = encodings.reduceRight((bytes, name) => decompress(bytes, name, bytesMax), body);
-  return Buffer.from(content.buffer, content.byteOffset, content.length);
+  const content = encodings.reduceRight((bytes, name) => decompress(bytes, name, bytesMax, zstd), body);
+  return Buffer.isBuffer(content) ? content : asBuffer(content);
 }
 
-function decompress(bytes: Uint8Array, name: string, bytesMax: number): Uint8Array {
-  const decompressor = decompressors.get(name.toLowerCase());
+function decompress(bytes: Uint8Array, name: string, bytesMax: number, zstd: Decompress): Uint8Array {
+  const decompressor = name.toLowerCase() === 'zstd' ? zstd : decompressors.get(name.toLowerCase());
   if (decompressor === undefined) {
-    const known = [...decompressors.keys()].join(', ');
+    const known = [...decompressors.keys(), 'zstd'].join(', ');
     throw new LogboomError(
       'CODEC_NOT_SUPPORTED',
       `the encoding ${JSON.stringify(name.slice(0, 40))} is none of ${known}`,

@@ -5,8 +5,8 @@ import type { RecordWriter } from './record-writer.js';
 export interface Format<Options = undefined, Output = RecordWriter, Report = void> {
   readonly name: string;
   /**
-   * Runs in a worker thread, on a body that is decompressed already. Unreadable parts are stored and flagged with
-   * `out.mark`.
+   * Runs on a body that is decompressed already. Unreadable parts are stored and flagged with `out.mark`. A small body
+   * is decoded on the main thread, so the work must be bounded by the body's size and by `out.limits.bodyBytes`.
    *
    * @param options plain data, which is copied between threads
    * @returns plain data for the caller of the sink

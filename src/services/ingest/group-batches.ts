@@ -48,23 +48,30 @@ export class GroupBatches {
       return maker.release(writer);
     }
     this.#cut(shard);
-    for (const batch of full) shard.batches.push({ ...batch, requests: [request] });
+    for (const batch of full) shard.batches.push(groupBatch(batch, [request]));
     shard.open = { writer, requests: [request] };
     if (full.length > 0) this.#cut(shard);
   }
 
   finish(): BatchesOfShard[] {
-    return Array.from(this.#shards.values(), (shard) => {
+    const shards: BatchesOfShard[] = [];
+    for (const shard of this.#shards.values()) {
       this.#cut(shard);
-      return { shard: shard.shard, batches: shard.batches };
-    });
+      shards.push({ shard: shard.shard, batches: shard.batches });
+    }
+    return shards;
   }
 
   #cut(shard: Shard): void {
     if (shard.open === undefined) return;
     const { writer, requests } = shard.open;
-    shard.batches.push({ ...this.#maker.cut(writer), requests });
+    shard.batches.push(groupBatch(this.#maker.cut(writer), requests));
     this.#maker.release(writer);
     shard.open = undefined;
   }
+}
+
+function groupBatch(batch: EncodedBatch, requests: readonly number[]): GroupBatch {
+  const { recordCount, uncompressedBytes, contentCrc, compressed } = batch;
+  return { recordCount, uncompressedBytes, contentCrc, compressed, requests };
 }

@@ -1,4 +1,4 @@
-/** The label sets of a group of requests: equal ones are one object, and so are written once in a batch. */
+/** A cache of label sets. Equal ones are one object, and so are written once in a batch. */
 import { shardOfKey } from '../../lib/base/shards.js';
 import { ByteBuffer } from '../../lib/base/byte-buffer.js';
 import { writeLabels } from '../../lib/records/writer.js';
@@ -11,8 +11,8 @@ export interface EncodedLabelSet {
   readonly count: number;
   /** The total size of the keys and values. */
   readonly textBytes: number;
-  /** The shard to which records with these labels are routed. */
-  readonly shard: number;
+  /** `shardOfLabels` keeps its last result here. */
+  route: { readonly shardCount: number; readonly shard: number } | undefined;
 }
 
 /** The cache is cleared at these limits, because a request may have a different set for each record. */
@@ -20,13 +20,20 @@ const cachedSetsMax = 4096;
 const cachedBytesMax = 4 * 2 ** 20;
 
 export class LabelSets {
-  readonly #shardCount: number;
+  readonly #byText = new Map<string, EncodedLabelSet>();
   readonly #byEncoding = new Map<string, EncodedLabelSet>();
   readonly #scratch = new ByteBuffer(1024);
   #cachedBytes = 0;
 
-  constructor(shardCount: number) {
-    this.#shardCount = shardCount;
+  /** Returns the set that `remember` was given for this text, if it is still cached. */
+  recall(text: string): EncodedLabelSet | undefined {
+    return this.#byText.get(text);
+  }
+
+  /** @param text the labels as their sender wrote them, behind a prefix that names their syntax */
+  remember(text: string, set: EncodedLabelSet): void {
+    this.#reserve(text.length);
+    this.#byText.set(text, set);
   }
 
   of(pairs: Iterable<LabelPair>): EncodedLabelSet {
@@ -37,14 +44,25 @@ export class LabelSets {
     const identity = scratch.bytes.toString('latin1', 0, scratch.length);
     const known = this.#byEncoding.get(identity);
     if (known !== undefined) return known;
-    if (this.#byEncoding.size >= cachedSetsMax || this.#cachedBytes >= cachedBytesMax) {
-      this.#byEncoding.clear();
-      this.#cachedBytes = 0;
-    }
-    const encoded = Buffer.from(scratch.written);
-    const set = { encoded, count: list.length, textBytes, shard: shardOfKey(encoded, this.#shardCount) };
+    this.#reserve(scratch.length);
+    // A Buffer would keep a whole slab of Node's pool alive.
+    const set = { encoded: new Uint8Array(scratch.written), count: list.length, textBytes, route: undefined };
     this.#byEncoding.set(identity, set);
-    this.#cachedBytes += encoded.length;
     return set;
   }
+
+  #reserve(bytes: number): void {
+    if (Math.max(this.#byEncoding.size, this.#byText.size) >= cachedSetsMax || this.#cachedBytes >= cachedBytesMax) {
+      this.#byEncoding.clear();
+      this.#byText.clear();
+      this.#cachedBytes = 0;
+    }
+    this.#cachedBytes += bytes;
+  }
+}
+
+/** Returns the shard to which records with these labels are routed. */
+export function shardOfLabels(set: EncodedLabelSet, shardCount: number): number {
+  if (set.route?.shardCount !== shardCount) set.route = { shardCount, shard: shardOfKey(set.encoded, shardCount) };
+  return set.route.shard;
 }

@@ -22,7 +22,7 @@ import { batchBytesOf, ShardBatches } from './shard-batches.js';
 import type { Reason } from '../../lib/base/errors.js';
 import type { IngestLimits } from './limits.js';
 import type { BatchMaker } from './batch-maker.js';
-import type { LabelPair, EncodedLabelSet, LabelSets } from './label-sets.js';
+import { shardOfLabels, type LabelPair, type EncodedLabelSet, type LabelSets } from './label-sets.js';
 
 export interface Routing {
   readonly shardCount: number;
@@ -87,8 +87,8 @@ export class RecordWriter {
   /** The line of the body that is being read, from 1, for formats that have lines. Problems name it. */
   line = 0;
   readonly times: RecordTimes;
+  readonly labelSets: LabelSets;
   readonly #routing: Routing;
-  readonly #labelSets: LabelSets;
   readonly #maker: BatchMaker;
   readonly #shards: ShardBatches[] = [];
   readonly #rejected = new Map<Reason, number>();
@@ -119,7 +119,7 @@ export class RecordWriter {
     this.times = new RecordTimes(timing);
     this.limits = limits;
     this.#routing = routing;
-    this.#labelSets = workspace.labelSets;
+    this.labelSets = workspace.labelSets;
     this.#maker = workspace.maker;
     this.#fields = workspace.fields;
     this.begin();
@@ -137,7 +137,7 @@ export class RecordWriter {
    * @throws LogboomError REQUEST_TOO_LARGE
    */
   labels(pairs: Iterable<LabelPair>): EncodedLabelSet {
-    const labels = this.#labelSets.of(pairs);
+    const labels = this.labelSets.of(pairs);
     this.#count(labels.encoded.length);
     return labels;
   }
@@ -437,7 +437,8 @@ export class RecordWriter {
   #shardOf(source: EncodedLabelSet | undefined, key: string | Uint8Array | undefined): number {
     const { shardCount, defaultShard, isPinned } = this.#routing;
     if (isPinned || shardCount === 1) return defaultShard;
-    return key === undefined ? (source?.shard ?? defaultShard) : shardOfKey(key, shardCount);
+    if (key !== undefined) return shardOfKey(key, shardCount);
+    return source === undefined ? defaultShard : shardOfLabels(source, shardCount);
   }
 }
 

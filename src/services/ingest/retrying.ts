@@ -26,10 +26,11 @@ export async function retrying<Result>(
   call: (attempt: RequestContext) => Promise<Result>,
   hasGivenUp = (): boolean => false,
 ): Promise<Result> {
+  const { authorization, signal, ownBatch } = context;
   const deadlineUnixMs = Math.min(context.deadlineUnixMs ?? Infinity, clock.wallMs() + waitMs);
   for (let failures = 1; ; failures += 1) {
     try {
-      return await call({ ...context, deadlineUnixMs });
+      return await call({ authorization, signal, deadlineUnixMs, ownBatch });
     } catch (error) {
       if (stop.aborted) throw shuttingDown();
       if (!isLogboomError(error) || !error.retryable || error.reason === 'DISK_FULL') throw error;
@@ -37,7 +38,7 @@ export async function retrying<Result>(
       const delayMs = jitteredBackoffMs(retryBackoff, failures, random);
       if (clock.wallMs() + delayMs >= deadlineUnixMs)
         throw error.reason === 'DEADLINE_EXCEEDED' ? writeNotConfirmed(error) : error;
-      await sleep(clock, delayMs, context.signal);
+      await sleep(clock, delayMs, signal);
     }
   }
 }

@@ -4,7 +4,7 @@
  */
 import { setMaxListeners } from 'node:events';
 import { shuttingDown } from '../../server/api/common/admission.js';
-import { withAnySignal } from '../../lib/async/abort.js';
+import { abortWatchers, withAnySignal } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { secondFeatureLevel } from '../../lib/base/feature-level.js';
 import { sleep } from '../../lib/base/ports/clock.js';
@@ -21,7 +21,9 @@ import type { Api, RequestContext } from '../../server/api/api.js';
 import type { Authenticator, Caller } from '../../server/auth/authenticator.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
-import type { DecodedRequest } from './decode-task.js';
+import type { DecodedRequest } from './group-decoder.js';
+import type { IngestApi } from '../../server/api/ingest-api.js';
+import type { InlineDecoder } from './inline-decoder.js';
 import type { Format } from './format.js';
 import type { StoredRequest } from './ingest-metrics.js';
 import type { IngestLimits } from './limits.js';
@@ -32,6 +34,8 @@ import type { WriteBody, IngestProducer, Write } from './write.js';
 export interface SinkParts {
   readonly environment: Pick<Environment, 'clock' | 'logger' | 'metrics' | 'random'>;
   readonly api: Api;
+  readonly ingestApi: Pick<IngestApi, 'append' | 'recentStream'>;
+  readonly inlineDecoder: Pick<InlineDecoder, 'decode'>;
   readonly authenticator: Authenticator;
   readonly workers: Workers;
   readonly workerThreads: number;
@@ -109,7 +113,7 @@ export class Sink {
   constructor(parts: SinkParts) {
     this.#parts = parts;
     this.limits = parts.limits;
-    this.#topics = new TopicDirectory(parts.api, parts.environment.clock);
+    this.#topics = new TopicDirectory(parts.api, parts.ingestApi, parts.environment.clock);
     this.#metrics = new IngestMetrics(parts.environment);
     // The queue needs no limit, because the listeners' limits on connections bound the number of waiters.
     this.#budget = new Semaphore(parts.inFlightBytes);
@@ -128,7 +132,7 @@ export class Sink {
   authorize(topic: string, { authorization }: RequestContext): Pick<Caller, 'name' | 'rateLimit'> {
     const caller = this.#parts.authenticator.enter('Append', authorization, () => {});
     try {
-      validateStreamName(topic);
+      if (!this.#topics.has(topic)) validateStreamName(topic);
       caller.require({ on: 'stream', anyOf: ['append'] }, topic);
       return caller;
     } finally {
@@ -309,15 +313,16 @@ export class Sink {
     return new Promise((resolve, reject) => {
       signal?.throwIfAborted();
       const onAbort = (): void => write.onLeft?.();
+      const watchers = signal && abortWatchers(signal).add(onAbort);
       const finish = <Value>(settle: (value: Value) => void, value: Value): void => {
-        signal?.removeEventListener('abort', onAbort);
+        watchers?.delete(onAbort);
         write.onSettled?.();
         write.onSettled = undefined;
         settle(value);
       };
       const write: Write = {
         topic,
-        format: format.name,
+        format,
         options,
         body,
         encodings: encodings?.length === 0 ? undefined : encodings,
@@ -337,7 +342,6 @@ export class Sink {
         resolve: (decoded, repeated) => finish(resolve, { decoded, repeated }),
         reject: (error) => finish(reject, error),
       };
-      signal?.addEventListener('abort', onAbort);
       this.#queues.add(write);
     });
   }

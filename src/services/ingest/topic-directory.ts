@@ -3,7 +3,9 @@ import { isLogboomError } from '../../lib/base/errors.js';
 import { shardName, shardOfKey } from '../../lib/base/shards.js';
 import { timeModes } from '../../lib/parsers/event-time/finder.js';
 import type { Api, RequestContext } from '../../server/api/api.js';
+import type { IngestApi } from '../../server/api/ingest-api.js';
 import type { Clock } from '../../lib/base/ports/clock.js';
+import type { StreamConfig } from '../../core/streams/index.js';
 import type { TimeSetting } from './record-times.js';
 
 export interface Topic {
@@ -26,18 +28,27 @@ const knownMax = 10_000;
 
 export class TopicDirectory {
   readonly #api: Api;
+  readonly #local: Pick<IngestApi, 'recentStream'>;
   readonly #clock: Clock;
   readonly #known = new Map<string, Known>();
 
-  constructor(api: Api, clock: Clock) {
+  constructor(api: Api, local: Pick<IngestApi, 'recentStream'>, clock: Clock) {
+    this.#local = local;
     this.#api = api;
     this.#clock = clock;
   }
 
-  /** Returns the cached topic, or undefined if `describe` would have to call the API or to wait. */
+  /** Whether the topic was found before, which shows that its name is valid. */
+  has(topic: string): boolean {
+    return this.#known.has(topic);
+  }
+
+  /** Returns the topic from this node's replica or the cache, or undefined if `describe` would have to call the API or to wait. */
   known(topic: string): Topic | undefined {
     const known = this.#known.get(topic);
     if (known === undefined || known.checked !== undefined) return undefined;
+    const stream = this.#local.recentStream(topic);
+    if (stream !== undefined) return topicOf(stream.sharding?.shardCount, stream.config);
     return this.#clock.monotonicMs() - known.checkedMs < freshMs ? known : undefined;
   }
 
@@ -108,11 +119,14 @@ export class TopicDirectory {
 
   async #find(topic: string, context: RequestContext): Promise<Topic> {
     const { stream } = await this.#api.call('GetStream', { name: topic }, context);
-    const shardCount = Math.max(1, stream?.shardCount ?? 1);
     if (this.#known.size >= knownMax) this.#known.clear();
-    const time = { mode: timeModes.find((mode) => mode === stream?.config?.time), zone: stream?.config?.timeZone };
-    const known = { shardCount, time, rateLimit: stream?.config?.rateLimit, checkedMs: this.#clock.monotonicMs() };
+    const known = { ...topicOf(stream?.shardCount, stream?.config), checkedMs: this.#clock.monotonicMs() };
     this.#known.set(topic, known);
     return known;
   }
+}
+
+function topicOf(shardCount = 1, config: Pick<StreamConfig, 'time' | 'timeZone' | 'rateLimit'> = {}): Topic {
+  const time = { mode: timeModes.find((mode) => mode === config.time), zone: config.timeZone || undefined };
+  return { shardCount: Math.max(1, shardCount), time, rateLimit: config.rateLimit || undefined };
 }

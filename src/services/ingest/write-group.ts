@@ -3,7 +3,7 @@
  * result.
  */
 import { setMaxListeners } from 'node:events';
-import { linkAbort } from '../../lib/async/abort.js';
+import { abortWatchers } from '../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { Codec } from '../../lib/base/ports/compressor.js';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
@@ -11,16 +11,19 @@ import { shardName } from '../../lib/base/shards.js';
 import { freeBytes } from '../../lib/platform/free-bytes.js';
 import { isRateLimited, isTransient } from './errors.js';
 import { retrying, type RetryParts } from './retrying.js';
-import type { Api, RequestContext } from '../../server/api/api.js';
+import type { RequestContext } from '../../server/api/api.js';
+import type { IngestApi } from '../../server/api/ingest-api.js';
+import type { InlineDecoder } from './inline-decoder.js';
 import type { Semaphore } from '../../lib/async/semaphore.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
-import type { DecodedGroup, DecodedRequest, DecodeJob, RequestJob } from './decode-task.js';
+import type { DecodedGroup, DecodedRequest, DecodeJob, RequestJob } from './group-decoder.js';
 import type { BatchesOfShard, GroupBatch } from './group-batches.js';
 import type { IngestLimits } from './limits.js';
 import type { IngestProducer, Write } from './write.js';
 
 export interface WriteGroupParts extends RetryParts {
-  readonly api: Api;
+  readonly ingestApi: Pick<IngestApi, 'append'>;
+  readonly inlineDecoder: Pick<InlineDecoder, 'decode'>;
   readonly workers: Workers;
   readonly limits: IngestLimits;
   /** The memory for batches that are larger than their bodies. */
@@ -49,6 +52,17 @@ interface Member {
  */
 const decodeTimeoutMs = 3000;
 
+/** Controllers that have not aborted are used again, because a new signal costs a tenth of a small push. */
+const spareControllers: AbortController[] = [];
+const spareControllersMax = 256;
+
+function newController(): AbortController {
+  const controller = new AbortController();
+  // The appends to all shards of a topic listen to this signal.
+  setMaxListeners(0, controller.signal);
+  return controller;
+}
+
 export class WriteGroup {
   readonly #parts: WriteGroupParts;
   /**
@@ -57,7 +71,7 @@ export class WriteGroup {
    */
   readonly #writes = new Set<Write>();
   /** This controller aborts when the sink stops, or when all senders have left. */
-  readonly #ended = new AbortController();
+  readonly #ended = spareControllers.pop() ?? newController();
   readonly #members: (Member | undefined)[] = [];
   /** The number of appends that are stored, or may be. */
   #appendCount = 0;
@@ -74,8 +88,6 @@ export class WriteGroup {
       else this.#writes.add(write);
       write.onLeft = onLeft;
     }
-    // The appends to all shards of a topic listen to this signal.
-    setMaxListeners(0, this.#ended.signal);
   }
 
   /**
@@ -86,37 +98,56 @@ export class WriteGroup {
   async run(releasePermit: () => void): Promise<void> {
     const [first] = this.#writes;
     if (first === undefined) return releasePermit();
-    const unlink = linkAbort(this.#ended, this.#parts.stop);
+    const { stop, growth } = this.#parts;
+    const onStop = (): void => this.#ended.abort(stop.reason);
+    const stopWatchers = abortWatchers(stop).add(onStop);
+    if (stop.aborted) onStop();
     let release: (() => void) | undefined;
     try {
       let shards: readonly BatchesOfShard[];
       try {
-        shards = await this.#decode(first);
-        release = await this.#reserveGrowth(shards);
+        // A small group awaits nothing before its append, so the groups of one moment share a write of the WAL.
+        const decoding = this.#decode(first);
+        shards = decoding instanceof Promise ? await decoding : decoding;
+        const bytes = this.#growthOf(shards);
+        if (bytes > 0) release = growth.tryAcquire(bytes) ?? (await growth.acquire(bytes, this.#ended.signal));
       } finally {
         releasePermit();
       }
-      await Promise.all(shards.map((shard) => this.#appendAll(first, shard)));
+      const appends = shards.map((shard) => this.#appendAll(first, shard));
+      await (appends.length === 1 ? appends[0] : Promise.all(appends));
+      if (!this.#ended.signal.aborted && spareControllers.length < spareControllersMax)
+        spareControllers.push(this.#ended);
     } catch (error) {
       for (const write of this.#writes) write.reject(error);
     } finally {
       release?.();
-      unlink();
+      stopWatchers.delete(onStop);
     }
   }
 
-  /** Settles the writes that need no append, passes on those that were not decoded, and makes members of the others. */
-  async #decode(first: Write): Promise<readonly BatchesOfShard[]> {
+  #decode(first: Write): readonly BatchesOfShard[] | Promise<readonly BatchesOfShard[]> {
+    const { environment, inlineDecoder } = this.#parts;
     const writes = [...this.#writes];
-    let decoded: DecodedGroup;
-    try {
-      decoded = await this.#runTask(first, writes);
-    } catch (error) {
-      if (writes.length === 1 || this.#ended.signal.aborted) throw error;
-      // Each write is retried alone, so that only the one that killed or stalled the worker fails.
-      for (const write of writes) this.#passOn([write]);
-      return [];
-    }
+    // The shard is random, because a counter shared by all topics would give alternating senders the same shards every
+    // time.
+    const drawnShard = environment.random.nextUint32() % first.routing.shardCount;
+    const requests = writes.map((write) => jobOf(write, (write.defaultShard ??= drawnShard)));
+    const small = inlineDecoder.decode(writes, requests);
+    if (small !== undefined) return this.#enroll(first, writes, small);
+    return this.#runTask(first, writes, requests).then(
+      (decoded) => this.#enroll(first, writes, decoded),
+      (error: unknown) => {
+        if (writes.length === 1 || this.#ended.signal.aborted) throw error;
+        // Each write is retried alone, so that only the one that killed or stalled the worker fails.
+        for (const write of writes) this.#passOn([write]);
+        return [];
+      },
+    );
+  }
+
+  /** Settles the writes that need no append, passes on those that were not decoded, and makes members of the others. */
+  #enroll(first: Write, writes: readonly Write[], decoded: DecodedGroup): readonly BatchesOfShard[] {
     const { outcomes } = decoded;
     if (outcomes.length < writes.length) this.#passOn(writes.slice(outcomes.length));
     const shards = decoded.shards.filter(({ shard }) => first.onlyShards?.has(shard) ?? true);
@@ -139,13 +170,9 @@ export class WriteGroup {
    * The task is awaited even when the senders have left: a body counts against its reservation until a worker has taken
    * it.
    */
-  async #runTask(first: Write, writes: readonly Write[]): Promise<DecodedGroup> {
+  async #runTask(first: Write, writes: readonly Write[], requests: readonly RequestJob[]): Promise<DecodedGroup> {
     const { workers, limits, environment } = this.#parts;
     const { routing } = first;
-    // The shard is random, because a counter shared by all topics would give alternating senders the same shards every
-    // time.
-    const drawnShard = environment.random.nextUint32() % routing.shardCount;
-    const requests = writes.map((write) => jobOf(write, (write.defaultShard ??= drawnShard)));
     const isMoved = writes.length === 1 && first.body.isOwned;
     const body = isMoved ? first.body.bytes : joined(writes);
     const late = writes.length > 1 ? new AbortController() : undefined;
@@ -163,11 +190,11 @@ export class WriteGroup {
    * Bodies that were compressed better than their batches are need more memory than they have reserved. The group keeps
    * its worker permit until it has that memory, so that no further bodies are decoded meanwhile.
    */
-  #reserveGrowth(shards: readonly BatchesOfShard[]): Promise<() => void> | undefined {
+  #growthOf(shards: readonly BatchesOfShard[]): number {
     let bytes = 0;
     for (const { batches } of shards) for (const { compressed } of batches) bytes += compressed.length;
     for (const member of this.#members) bytes -= member?.batchesLeft ? member.write.body.bytes.length : 0;
-    return bytes > 0 ? this.#parts.growth.acquire(bytes, this.#ended.signal) : undefined;
+    return bytes;
   }
 
   /** Appends one batch at a time, so that a retry cannot reorder the batches. */
@@ -204,7 +231,12 @@ export class WriteGroup {
     producer: IngestProducer | undefined,
   ): Promise<boolean> {
     const codec = routing.hasLabelCodec ? Codec.zstdLabels : Codec.zstd;
-    const batch = { codec, recordCount, uncompressedBytes, compressed: asBuffer(compressed) };
+    const batch = {
+      codec,
+      recordCount,
+      uncompressedBytes,
+      compressed: Buffer.isBuffer(compressed) ? compressed : asBuffer(compressed),
+    };
     const request = { stream: shardName(topic, shard), batch, producer, paced: true };
     let deadlineUnixMs = 0;
     for (const write of this.#writes)
@@ -215,10 +247,10 @@ export class WriteGroup {
       deadlineUnixMs,
       ownBatch: { contentCrc },
     };
-    const send = async (attempt: RequestContext): Promise<{ repeated: boolean; throttleMs?: number | undefined }> => {
+    const send = (attempt: RequestContext): Promise<{ repeated: boolean; throttleMs?: number | undefined }> => {
       if (this.#refusal !== undefined) throw this.#refusal;
       this.#appendCount += 1;
-      return this.#parts.api.call('Append', request, attempt).catch((error: unknown) => {
+      return this.#parts.ingestApi.append(request, attempt).catch((error: unknown) => {
         if (!isRateLimited(error)) throw error;
         // The debt is beyond the leader's credit. Later requests then wait, or are refused, before they take memory.
         onThrottled(error.retryAfterMs ?? 0);
@@ -271,7 +303,7 @@ function mayBlameOne(error: unknown): boolean {
 
 function jobOf({ format, options, body, encodings, timing }: Write, defaultShard: number): RequestJob {
   const { mode, zone, nowMs } = timing;
-  return { format, options, bodyBytes: body.bytes.length, encodings, defaultShard, mode, zone, nowMs };
+  return { format: format.name, options, bodyBytes: body.bytes.length, encodings, defaultShard, mode, zone, nowMs };
 }
 
 /** The writes keep their bodies, which they need again if the worker fails. */

@@ -26,6 +26,8 @@ interface Queue {
   /** The queue stops waiting for more writes once it has this many. */
   expected: number;
   wake: (() => void) | undefined;
+  /** Starts the timer of the current wait. It is put off until a write arrives, which in a quiet topic none does. */
+  startTimer: (() => void) | undefined;
 }
 
 /** Bodies of this total size usually fit into one batch. A larger body gains nothing from grouping. */
@@ -66,7 +68,15 @@ export class WriteQueues {
     // the append.
     const key = `${topic} ${routing.shardCount} ${routing.hasLabelCodec} ${context.authorization ?? ''}`;
     const known = this.#queues.get(key);
-    const queue = known ?? { writes: [], bytes: 0, open: 0, openMax: 0, expected: groupWritesMax, wake: undefined };
+    const queue = known ?? {
+      writes: [],
+      bytes: 0,
+      open: 0,
+      openMax: 0,
+      expected: groupWritesMax,
+      wake: undefined,
+      startTimer: undefined,
+    };
     queue.writes.push(write);
     queue.bytes += body.bytes.length;
     queue.open += 1;
@@ -79,16 +89,25 @@ export class WriteQueues {
     };
     if (known === undefined) void this.#serve(key, queue);
     else if (isReady(queue)) queue.wake?.();
+    else queue.startTimer?.();
   }
 
   async #serve(key: string, queue: Queue): Promise<void> {
     const { stop } = this.#parts;
+    const { clock } = this.#parts.environment;
     this.#queues.set(key, queue);
     try {
       while (queue.writes.length > 0) {
         stop.throwIfAborted();
         const releasePermit = this.#workerPermits.tryAcquire(1) ?? (await this.#workerPermits.acquire(1, stop));
-        await this.#gather(queue, new WriteGroup(this.#parts, takeGroup(queue)).run(releasePermit));
+        const sentMs = clock.monotonicMs();
+        const ended = new WriteGroup(this.#parts, takeGroup(queue)).run(releasePermit);
+        queue.openMax = queue.open;
+        queue.expected = groupWritesMax;
+        await this.#wait(queue, sentMs + gatherMsMax, ended);
+        // A lone sender never waits, because no other writes are expected.
+        queue.expected = Math.min(groupWritesMax, queue.openMax);
+        if (queue.expected > 1) await this.#wait(queue, sentMs + groupEveryMs);
       }
     } catch (error) {
       for (const write of queue.writes) write.reject(error);
@@ -97,27 +116,27 @@ export class WriteQueues {
     }
   }
 
-  /** Waits from the sending of one group until the next group is due. */
-  async #gather(queue: Queue, ended: Promise<void>): Promise<void> {
+  /** Waits until the queue is ready, the time has come, or `ended` resolves. */
+  #wait(queue: Queue, untilMs: number, ended?: Promise<void>): Promise<void> | undefined {
+    if (isReady(queue) || this.#parts.stop.aborted) return undefined;
     const { clock } = this.#parts.environment;
-    const nextMs = clock.monotonicMs() + groupEveryMs;
-    queue.openMax = queue.open;
-    queue.expected = groupWritesMax;
-    await this.#wait(queue, gatherMsMax, ended);
-    // A lone sender never waits, because no other writes are expected.
-    queue.expected = Math.min(groupWritesMax, queue.openMax);
-    if (queue.expected > 1) await this.#wait(queue, nextMs - clock.monotonicMs());
-  }
-
-  async #wait(queue: Queue, ms: number, ended?: Promise<void>): Promise<void> {
-    if (ms <= 0 || isReady(queue) || this.#parts.stop.aborted) return;
-    let timer: Timer | undefined;
-    await new Promise<void>((resolve) => {
-      queue.wake = resolve;
-      timer = this.#parts.environment.clock.setTimer(ms, resolve);
-      void ended?.then(resolve);
+    return new Promise((resolve) => {
+      let timer: Timer | undefined;
+      const wake = (): void => {
+        if (queue.wake === wake) queue.startTimer = undefined;
+        timer?.cancel();
+        resolve();
+      };
+      queue.wake = wake;
+      queue.startTimer = () => {
+        queue.startTimer = undefined;
+        const leftMs = untilMs - clock.monotonicMs();
+        if (leftMs > 0) timer = clock.setTimer(leftMs, wake);
+        else wake();
+      };
+      void ended?.then(wake);
+      if (ended === undefined || queue.writes.length > 0) queue.startTimer();
     });
-    timer?.cancel();
   }
 
   /** Sends these writes as a group that no others join. */

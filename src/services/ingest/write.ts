@@ -1,8 +1,9 @@
 /** One request on its way from the sink to the log. */
 import type { RequestContext } from '../../server/api/api.js';
-import type { DecodedRequest } from './decode-task.js';
+import type { DecodedRequest } from './group-decoder.js';
 import type { Timing } from './record-times.js';
-import type { Routing } from './record-writer.js';
+import type { Format } from './format.js';
+import type { RecordWriter, Routing } from './record-writer.js';
 
 export interface IngestProducer {
   readonly id: string;
@@ -20,7 +21,7 @@ export interface WriteBody {
 
 export interface Write {
   readonly topic: string;
-  readonly format: string;
+  readonly format: Format<never, RecordWriter, unknown>;
   readonly options: unknown;
   readonly body: WriteBody;
   readonly encodings: readonly string[] | undefined;

@@ -2,6 +2,7 @@ import { crc32c } from '@node-rs/crc32';
 import { compressFrameSync } from 'lz4-napi';
 import { compressSync } from 'snappy';
 import { expect, test } from 'vitest';
+import { decompressZstd } from '../../../src/lib/zstd/sync.js';
 import { decompressBody } from '../../../src/services/ingest/content-encoding.js';
 import { startTestNode } from '../../support/test-node.js';
 
@@ -41,23 +42,25 @@ const bodies = [
 ] as const;
 
 test.each(bodies)('%s gives the content up to the limit, and refuses a body that is cut short', (name, body) => {
-  expect(decompressBody(body, [name], text.length).equals(text)).toBe(true);
-  expect(() => decompressBody(body, [name], text.length - 1)).toThrow('ingest.bodyBytes');
-  expect(() => decompressBody(body.subarray(0, -5), [name], text.length)).toThrow('cannot be decompressed');
+  expect(decompressBody(body, [name], text.length, decompressZstd).equals(text)).toBe(true);
+  expect(() => decompressBody(body, [name], text.length - 1, decompressZstd)).toThrow('ingest.bodyBytes');
+  expect(() => decompressBody(body.subarray(0, -5), [name], text.length, decompressZstd)).toThrow(
+    'cannot be decompressed',
+  );
 });
 
 test.each(Object.keys(checksums))('LZ4 with a changed byte is refused by its %s', (name) => {
   const changed = compressFrameSync(text, { [name]: true });
   changed.write('A', changed.indexOf('sent'));
-  expect(() => decompressBody(changed, ['lz4'], text.length)).toThrow('cannot be decompressed');
+  expect(() => decompressBody(changed, ['lz4'], text.length, decompressZstd)).toThrow('cannot be decompressed');
 });
 
 test('framed snappy with a changed byte, or a chunk that may not be skipped, is refused', () => {
   const changed = Buffer.from(framed);
   changed.write('A', 30_000);
-  expect(() => decompressBody(changed, ['snappy'], text.length)).toThrow('checksum');
+  expect(() => decompressBody(changed, ['snappy'], text.length, decompressZstd)).toThrow('checksum');
   const reserved = Buffer.concat([framed, chunk(2, Buffer.alloc(8))]);
-  expect(() => decompressBody(reserved, ['snappy'], text.length)).toThrow('type 2');
+  expect(() => decompressBody(reserved, ['snappy'], text.length, decompressZstd)).toThrow('type 2');
 });
 
 test("a node takes OTLP in each of the Collector's compressions", async () => {

@@ -16,9 +16,10 @@ import { WorkerPool } from '../../../src/lib/platform/worker-pool.js';
 import { ServerZstd } from '../../../src/lib/zstd/server-zstd.js';
 import { decompressZstd } from '../../../src/lib/zstd/sync.js';
 import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
-import { decodeTask, type DecodedGroup, type DecodeJob } from '../../../src/services/ingest/decode-task.js';
+import { decodeTask } from '../../../src/services/ingest/decode-task.js';
+import type { DecodedGroup, DecodeJob } from '../../../src/services/ingest/group-decoder.js';
 import { Sink, type IngestRequest, type SinkParts } from '../../../src/services/ingest/sink.js';
-import { decodeRecords, recordsOf, testLimits } from '../../support/ingest.js';
+import { decodeRecords, recordsOf, testLimits, throughApi } from '../../support/ingest.js';
 import { ManualClock } from '../../support/manual-clock.js';
 import { rounds } from '../../support/rounds.js';
 import type { Api, RequestContext } from '../../../src/server/api/api.js';
@@ -69,7 +70,7 @@ function world(more: Partial<SinkParts> = {}, shardCount = 1) {
   };
   const sink = new Sink({
     environment: { ...nodeEnvironmentParts, clock, logger: noLogger, metrics },
-    api: { call } as unknown as Api,
+    ...throughApi({ call } as unknown as Api),
     authenticator: openAuthenticator,
     workers: { run } as SinkParts['workers'],
     workerThreads: 2,

@@ -12,14 +12,14 @@ import { noMetrics } from '../../../src/lib/base/ports/metrics.js';
 import { shardName } from '../../../src/lib/base/shards.js';
 import { LogboomClient } from '../../../src/client/index.js';
 import { decodeTask } from '../../../src/services/ingest/decode-task.js';
-import type { DecodeJob } from '../../../src/services/ingest/decode-task.js';
+import type { DecodeJob } from '../../../src/services/ingest/group-decoder.js';
 import { isTransient } from '../../../src/services/ingest/errors.js';
 import type { Format } from '../../../src/services/ingest/format.js';
 import { Sink } from '../../../src/services/ingest/sink.js';
 import type { SinkParts } from '../../../src/services/ingest/sink.js';
 import type { IngestProducer } from '../../../src/services/ingest/write.js';
 import { nodeEnvironmentParts } from '../../../src/lib/platform/node-environment.js';
-import { testLimits } from '../../support/ingest.js';
+import { testLimits, throughApi } from '../../support/ingest.js';
 import { startTestNode } from '../../support/test-node.js';
 
 const words: Format = {
@@ -45,7 +45,7 @@ function sinkOn(api: Api, faults: Fault[] = [], more: Partial<SinkParts> = {}) {
   const task = decodeTask([words]);
   const sink = new Sink({
     environment: { ...nodeEnvironmentParts, logger: noLogger, metrics: noMetrics },
-    api: { call } as Api,
+    ...throughApi({ call } as Api),
     authenticator: openAuthenticator,
     // Buffers move as they do between threads.
     workers: {

@@ -31,7 +31,7 @@ export class MessageRecords implements MessageOutput {
   readonly hasLabelCodec = false;
   readonly limits: MessageOutput['limits'];
   readonly #ownLabels: Labels;
-  readonly #sets = new LabelSets(1);
+  readonly #sets = new LabelSets();
   readonly #labels = new WeakMap<EncodedLabelSet, Labels>();
   #records: MessageRecord[] = [];
   #open: MessageRecord;

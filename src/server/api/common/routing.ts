@@ -1,14 +1,19 @@
 /** Maps a stream's name to the replica that serves it. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { isSystemStream } from '../../../lib/base/shards.js';
+import { streamNameBytesMax } from '../../../lib/base/stream-name.js';
 import { slotOf } from '../../../core/streams/index.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { Crc32 } from '../../../lib/base/ports/environment.js';
 import type { StreamsReplica, Partitions } from '../../cluster/common/partitions.js';
 
+const cachedSlotsMax = 16_384;
+
 export class Router {
   readonly #partitions: Partitions;
   readonly #crc32: Crc32;
+  /** An append asks for its stream's partition several times. The number of slots never changes. */
+  readonly #slots = new Map<string, number>();
 
   constructor(partitions: Partitions, crc32: Crc32) {
     this.#partitions = partitions;
@@ -17,9 +22,16 @@ export class Router {
 
   partitionOf(stream: string): PartitionId {
     const { slotPartitions } = this.#partitions;
-    const partitionId = slotPartitions[slotOf(stream, slotPartitions.length, this.#crc32)];
+    const partitionId = slotPartitions[this.#slots.get(stream) ?? this.#slotOf(stream, slotPartitions.length)];
     if (partitionId === undefined) throw new LogboomError('INTERNAL', 'the table of hash slots is empty');
     return partitionId;
+  }
+
+  #slotOf(stream: string, slotCount: number): number {
+    const slot = slotOf(stream, slotCount, this.#crc32);
+    if (this.#slots.size >= cachedSlotsMax) this.#slots.clear();
+    if (slotCount > 0 && stream.length <= streamNameBytesMax) this.#slots.set(stream, slot);
+    return slot;
   }
 
   /**

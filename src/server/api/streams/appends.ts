@@ -72,6 +72,14 @@ export interface AppendOrigin {
   readonly ownBatch?: OwnBatch | undefined;
 }
 
+/** An append of a batch that this node has made. It has the fields of an AppendRequest, and needs no decoding. */
+export interface OwnAppend extends Pick<AppendRequest, 'stream' | 'producer' | 'paced'> {
+  readonly batch: Omit<RecordBatch, 'payload'> & { readonly compressed: Buffer };
+}
+
+/** A request apart from its batch. */
+type AppendOptions = Pick<AppendRequest, 'stream' | 'paced'> & Partial<Omit<AppendRequest, 'batch'>>;
+
 type ProducerCommand = AppendCommand | UpdateProducerCommand;
 
 /** The bytes of checkpoint changes that one turn of the event loop verifies. They take a few milliseconds if all keys are short. */
@@ -125,23 +133,21 @@ export class AppendHandler {
   }
 
   /**
-   * Carries out an encoded AppendRequest. Resolves when the batch is durable on a quorum and applied here; a caller
+   * Carries out an AppendRequest. Resolves when the batch is durable on a quorum and applied here; a caller
    * that gives up before the proposal keeps it from being made.
    *
-   * @param bytes must not change as long as the append is in flight
+   * @param message must not change as long as the append is in flight
    * @throws LogboomError
    */
-  async append(bytes: Uint8Array, signal: AbortSignal, origin: AppendOrigin = {}): Promise<AppendAnswer> {
+  async append(message: Uint8Array | OwnAppend, signal: AbortSignal, origin: AppendOrigin = {}): Promise<AppendAnswer> {
     const { clock } = this.#environment;
     const startedMs = clock.monotonicMs();
     let release: (() => void) | undefined;
     let charge: Charge | undefined;
     try {
-      release = this.#admission.admit(bytes.length);
-      const request = decodeAppendRequest(bytes);
-      if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#featureLevel());
-      else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
-      const batch = request.batch && parseRecordBatch(request.batch);
+      const isEncoded = message instanceof Uint8Array;
+      release = this.#admission.admit(isEncoded ? message.length : message.batch.compressed.length);
+      const { request, batch } = isEncoded ? this.#decode(message) : { request: message, batch: batchOf(message) };
       charge = batch && this.#charge(request, batch, origin.caller);
       const { recordCount, payloadBytes, result } = await this.#append(request, batch, signal, origin);
       this.#records.add(result.repeated ? 0 : recordCount);
@@ -181,11 +187,18 @@ export class AppendHandler {
     return { streamEpoch };
   }
 
+  #decode(bytes: Uint8Array): { request: AppendOptions; batch: RecordBatch | undefined } {
+    const request = decodeAppendRequest(bytes);
+    if (request.checkpoint !== undefined) requireCheckpointsLevel(this.#featureLevel());
+    else if (request.batch === undefined) throw new LogboomError('BATCH_EMPTY', 'the append has no batch');
+    return { request, batch: request.batch && parseRecordBatch(request.batch) };
+  }
+
   /**
    * Charges the rate limits before the batch is verified, so that a refusal costs little. Verifying refuses a batch
    * whose declared size is wrong.
    */
-  #charge(request: AppendRequest, batch: RecordBatch, sender: RateLimitedSender | undefined): Charge | undefined {
+  #charge(request: AppendOptions, batch: RecordBatch, sender: RateLimitedSender | undefined): Charge | undefined {
     const replica = this.#router.replicaOfStream(request.stream);
     const stream = replica.machine.streamByName(request.stream);
     const limits = stream && this.#rateLimits?.limitsOf(stream, sender);
@@ -206,7 +219,7 @@ export class AppendHandler {
   }
 
   async #append(
-    request: AppendRequest,
+    request: AppendOptions,
     parsed: RecordBatch | undefined,
     signal: AbortSignal,
     { queuePosition, ownBatch }: AppendOrigin,
@@ -325,6 +338,10 @@ export class AppendHandler {
     const featureLevel = Math.max(this.#featureLevel(), isSealed ? thirdFeatureLevel : 0);
     return encodeCommand(command, { timeMs: this.#environment.clock.wallMs(), featureLevel });
   }
+}
+
+function batchOf({ batch: { codec, recordCount, uncompressedBytes, compressed } }: OwnAppend): RecordBatch {
+  return { codec, recordCount, uncompressedBytes, payload: compressed };
 }
 
 function withoutRecords(result: StreamsResult): AppendedResult {

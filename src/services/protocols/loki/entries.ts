@@ -23,9 +23,28 @@ export function unparsedSource(text: string, why: string, out: RecordWriter): Pu
   return { labels: out.labels([['unparsed_labels', text]]), problem: `the labels of its stream are malformed: ${why}` };
 }
 
-/** Gives the source a problem if its labels, which were read from this range, are not UTF-8. */
-export function checkedSource(source: PushSource, bytes: Buffer, start: number, end: number): PushSource {
-  return isUtf8(bytes, start, end) ? source : { problem: replacedTextMark, ...source };
+/** Longer labels are rare, and would push many others out of the cache. */
+const cachedLabelBytesMax = 4096;
+
+/**
+ * Returns the source whose labels are written in this range. A sender repeats them in every push, and parsing them
+ * costs as much as several lines do, so sound labels are cached by their text.
+ */
+export function sourceAt(
+  bytes: Buffer,
+  start: number,
+  end: number,
+  out: RecordWriter,
+  syntax: 'json' | 'selector',
+  parse: () => PushSource,
+): PushSource {
+  const text = end - start > cachedLabelBytesMax ? undefined : syntax + bytes.toString('latin1', start, end);
+  const labels = text === undefined ? undefined : out.labelSets.recall(text);
+  if (labels !== undefined) return { labels };
+  const source = parse();
+  if (!isUtf8(bytes, start, end)) return { problem: replacedTextMark, ...source };
+  if (text !== undefined && source.problem === undefined) out.labelSets.remember(text, source.labels);
+  return source;
 }
 
 export function writeLine(bytes: Buffer, start: number, end: number, out: RecordWriter, content: EntryContent): void {

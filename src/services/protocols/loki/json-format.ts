@@ -6,9 +6,9 @@ import { JsonFields } from '../../../lib/parsers/json-fields.js';
 import { JsonError, JsonScanner, skippedNestingMax } from '../../../lib/parsers/common/json-scanner.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
 import {
-  checkedSource,
   endEntry,
   keepOversize,
+  sourceAt,
   sourceOfSelector,
   unparsedSource,
   writeLine,
@@ -126,8 +126,13 @@ class PushDecoder {
   }
 
   #source(): PushSource {
-    const { position } = this.#scanner;
-    return checkedSource(this.#readSource(), this.#body, position, this.#scanner.position);
+    const scanner = this.#scanner;
+    const { position } = scanner;
+    scanner.readValue();
+    return sourceAt(this.#body, position, scanner.position, this.#out, 'json', () => {
+      scanner.position = position;
+      return this.#readSource();
+    });
   }
 
   #readSource(): PushSource {

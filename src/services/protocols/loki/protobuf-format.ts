@@ -11,9 +11,9 @@ import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
 import { countMalformed, keepUnread } from '../common/malformed.js';
 import {
-  checkedSource,
   endEntry,
   keepOversize,
+  sourceAt,
   sourceOfSelector,
   writeLine,
   writeTime,
@@ -60,7 +60,9 @@ function decodeStream(bytes: Buffer, start: number, end: number, out: RecordWrit
     if (reader.field === 1) selector = bytes.subarray(reader.range(), reader.position);
     else reader.skip();
   }
-  const source = checkedSource(sourceOfSelector(selector.toString(), out), selector, 0, selector.length);
+  const source = sourceAt(selector, 0, selector.length, out, 'selector', () =>
+    sourceOfSelector(selector.toString(), out),
+  );
   for (const reader = new ProtobufReader(bytes, start, end); reader.next();) {
     if (reader.field === 2) decodeEntry(bytes, reader.range(), reader.position, source, out);
     else reader.skip();

@@ -84,7 +84,7 @@ export class BodyReader {
     asked.onReady();
     // A small body mostly comes with its headers, and then needs no listeners, no timer and no copy.
     if (!isChunked && expected > 0 && expected <= unreservedBytes) {
-      await (this.#turnEnded ??= nextTurn().then(() => (this.#turnEnded = undefined)));
+      await (this.#turnEnded ??= new Promise((resolve) => setImmediate(() => resolve((this.#turnEnded = undefined)))));
       signal.throwIfAborted();
       if (request.complete && request.readableLength === expected) {
         const body = request.read(expected) as Buffer;
