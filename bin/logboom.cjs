@@ -5,6 +5,7 @@
 // loading an ES module already is, and an outdated Node must get as far as the message about its version.
 
 var isAgent = process.argv[2] === 'agent';
+var isNode = /^(server|dev)$/.test(process.argv[2]) || process.argv[4] === 'run-node';
 
 // The pool's size is read once, at its first use. LevelDB's pending flushes and compactions each occupy a thread of it,
 // and the write-ahead log's fdatasync waits in the same queue: with the default of 4 threads it was seen to take ten
@@ -14,11 +15,15 @@ if (!isAgent && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE 
 // Record bytes live outside V8's heap but count towards its limits: with a live heap of about 25 MB, V8 runs a full
 // collection for every 20 MB of them, ten a second at 50 MB/s, which took a third of the main thread. At four times the
 // live heap it takes 64 MB (docs/internals/performance.md).
+// A node sizes its heap by the load, once it has started (src/lib/platform/heap-sizing.ts).
 // An agent is to stay small instead: it reuses its buffers, and keeps the young generation, which would grow to 32 MB, as it starts.
 var v8 = require('node:v8');
 if (isAgent) v8.setFlagsFromString('--semi-space-growth-factor=1');
 // The flag waits for a second, because after any change of flags Node must compile its own modules instead of using their cache.
-else setTimeout(v8.setFlagsFromString, 1000, '--heap-growing-percent=300').unref();
+else if (!isNode)
+  setTimeout(function () {
+    v8.setFlagsFromString('--heap-growing-percent=300');
+  }, 1000).unref();
 
 var version = process.versions.node.split('.').map(Number);
 if (version[0] < 20 || (version[0] === 20 && version[1] < 15)) {
@@ -29,7 +34,7 @@ if (version[0] < 20 || (version[0] === 20 && version[1] < 15)) {
 }
 
 // The loaders of native packages know Alpine by this file. For it they pick glibc's builds of zstd (x64) and LevelDB (arm64).
-if (/^(server|dev)$/.test(process.argv[2]) && require('node:fs').existsSync('/etc/alpine-release'))
+if (isNode && require('node:fs').existsSync('/etc/alpine-release'))
   console.error(
     'logboom: warning: Alpine is not supported, because some native packages are built for glibc. Use a system with glibc, such as Debian.',
   );

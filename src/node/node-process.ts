@@ -163,7 +163,7 @@ class NodeProcess implements RunningNode {
       heapBytes,
       timeoutMs,
       // A new process takes longer to load and to warm up than most queries take, and a person waits for it.
-      idleMs: 12 * 60 * 60_000,
+      idleMs: 30 * 60_000,
     });
     this.#indexWorkers = new WorkerPool({
       module: programFile('index-worker'),
@@ -173,8 +173,8 @@ class NodeProcess implements RunningNode {
       // A build is no query: limits that are set low to tame queries must not stop it.
       heapBytes: Math.max(heapBytes, indexHeapBytesMin),
       timeoutMs: Math.max(timeoutMs, indexTimeoutMsMin),
-      // Each thread that ended would leave about 60 MB with the allocator.
-      idleMs: Infinity,
+      // Nobody waits for a build, so only a backlog is worth the memory of another.
+      burstMs: 5000,
     });
     this.#sealedWorkers = new WorkerPool({
       module: programFile('sealed-worker'),
@@ -182,7 +182,6 @@ class NodeProcess implements RunningNode {
       logger: this.#environment.logger,
       // The single thread caches decoded data for the next read.
       threads: 1,
-      idleMs: Infinity,
       heapBytes: indexHeapBytesMin,
       timeoutMs: indexTimeoutMsMin,
     });

@@ -1,6 +1,8 @@
 /** Runs a node as the main job of a process, with signal handling and an exit code. */
 import { StopRequests } from '../lib/async/stop-requests.js';
 import { OwnLog } from '../lib/own-logs/own-log.js';
+import { sizeHeapByLoad } from '../lib/platform/heap-sizing.js';
+import { returnFreedMemory } from '../lib/platform/malloc.js';
 import { nodeNameOf, startNode } from './node-process.js';
 import type { Logger } from '../lib/base/ports/logger.js';
 import type { Configuration } from '../server/config/index.js';
@@ -30,6 +32,11 @@ const stopSignals = ['SIGTERM', 'SIGINT'] as const;
 export async function runNode(configuration: Configuration, options: RunNodeOptions = {}): Promise<number> {
   const log = options.log ?? new OwnLog(configuration.log, nodeNameOf(configuration));
   const logger = options.logger ?? log.logger;
+  const error = returnFreedMemory();
+  if (error && process.platform === 'linux')
+    logger.info('freed memory stays with the node; giving it back needs glibc and the optional package koffi', {
+      cause: error.message.split('\n')[0],
+    });
   let node: RunningNode | undefined;
   let finish: (code: Promise<number>) => void = () => {};
   const finished = new Promise<number>((resolve) => (finish = resolve));
@@ -62,6 +69,8 @@ export async function runNode(configuration: Configuration, options: RunNodeOpti
   try {
     const { makeLinks } = options;
     node = await startNode(configuration, { logger, log, ...(makeLinks === undefined ? {} : { makeLinks }) });
+    // This waits for the start, because after a change of flags Node compiles its own modules instead of using their cache.
+    sizeHeapByLoad();
     options.onStarted?.(node);
     return await finished;
   } catch (error) {

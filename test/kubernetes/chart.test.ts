@@ -346,11 +346,11 @@ describe.runIf(shouldRunWith('helm'))('the chart', () => {
 
   const limitedTo = (memory: string | number): object => ({ ...ownTls, server: { resources: { limits: { memory } } } });
 
-  test.each(['1023Mi', '0.5Gi', '1G', '2048m', 2 ** 29])('a memory limit of %s is refused', async (memory) => {
-    await expect(renderChart(limitedTo(memory))).rejects.toThrow('at least 1Gi');
+  test.each(['479Mi', '0.4Gi', '500M', '2048m', 2 ** 28])('a memory limit of %s is refused', async (memory) => {
+    await expect(renderChart(limitedTo(memory))).rejects.toThrow('at least 480Mi');
   });
 
-  test.each(['1Gi', '1024Mi', '1.1G', '1Ti', 2 ** 30])('a memory limit of %s is enough', async (memory) => {
+  test.each(['0.5Gi', '480Mi', '512M', '1Ti', 2 ** 29])('a memory limit of %s is enough', async (memory) => {
     expect(namesOf(await renderChart(limitedTo(memory)), 'StatefulSet')).toEqual(['logboom']);
   });
 

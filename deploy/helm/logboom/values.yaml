@@ -82,7 +82,7 @@ server:
     requests:
       cpu: 500m
       memory: 2Gi
-    # The server's memory budgets follow this limit. At least 1Gi.
+    # The server's memory budgets follow this limit. At least 480Mi.
     limits:
       memory: 2Gi
   zones:

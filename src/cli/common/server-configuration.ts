@@ -1,6 +1,7 @@
 /** Reads a node's configuration, for `server` and for the commands that work on a node's files. */
 import { readFile } from 'node:fs/promises';
 import { decodeTextFile } from '../../lib/base/text-file.js';
+import { thisMachine } from '../../lib/platform/container.js';
 import { describeFileProblem, UsageError } from './failure.js';
 import { expandHome } from './home-paths.js';
 import type { CommandIo } from './io.js';
@@ -20,7 +21,7 @@ export async function readServerConfiguration(
   const file = path === undefined ? undefined : { path, text: await readConfiguration(path) };
   // The import is lazy, so that client commands start without loading the server.
   const { loadConfiguration } = await import('../../node/index.js');
-  return loadConfiguration({ file, environment: io.env, flags, expandPath }).configuration;
+  return loadConfiguration({ file, environment: io.env, flags, expandPath, machine: thisMachine() }).configuration;
 }
 
 async function readConfiguration(path: string): Promise<string> {

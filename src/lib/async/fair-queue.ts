@@ -59,6 +59,22 @@ export class FairQueue {
     return this.#lanes.size > 0;
   }
 
+  get waiting(): number {
+    return [...this.#lanes.values()].reduce((sum, lane) => sum + lane.size, 0);
+  }
+
+  addPermit(): void {
+    this.#free += 1;
+    this.#serveNext();
+  }
+
+  /** Returns false, and removes none, if all permits are in use. */
+  removePermit(): boolean {
+    if (this.#free === 0) return false;
+    this.#free -= 1;
+    return true;
+  }
+
   /** Returns undefined if `acquire` would wait. */
   tryAcquire(share = new FairShare()): Release | undefined {
     return this.#free > 0 ? this.#take(share, 0) : undefined;

@@ -4,8 +4,10 @@ import { Socket, type OnReadOpts, type SocketConstructorOpts } from 'node:net';
 import type { Duplex } from 'node:stream';
 import { fileURLToPath } from 'node:url';
 import { parentPort, Worker } from 'node:worker_threads';
-import { groupKilledTogether } from './container-memory.js';
+import { limitingGroup } from './container.js';
 import { freeBytes, isTransferable } from './free-bytes.js';
+import { withSteadyHeap } from './heap-sizing.js';
+import { returnFreedMemory } from './malloc.js';
 import { MessageReader, sendMessage } from './message-channel.js';
 import { containerMemoryMarker, memoryMarker, offerToKernel, watchThisProcess } from './watched-child.js';
 import type { WatchOptions } from './watched-child.js';
@@ -40,7 +42,7 @@ interface PoolPort {
 
 const mib = 2 ** 20;
 /** V8's default is 48 MiB per thread. A task's allocations for one record are garbage long before this is full. */
-const youngGenerationMib = 16;
+const youngGenerationMib = 12;
 /** The channel avoids standard output, to which a native library may print. */
 const channelDescriptor = 3;
 const keptErrorLength = 16_384;
@@ -55,13 +57,16 @@ function free(buffers: readonly ArrayBuffer[]): void {
 }
 
 export function startThread({ module, heapBytes, onMessage }: HostOptions): Host {
-  const worker = new Worker(module, {
-    execArgv: profileFlags(),
-    resourceLimits: {
-      maxOldGenerationSizeMb: Math.ceil(heapBytes / mib),
-      maxYoungGenerationSizeMb: youngGenerationMib,
-    },
-  });
+  const worker = withSteadyHeap(
+    () =>
+      new Worker(module, {
+        execArgv: profileFlags(),
+        resourceLimits: {
+          maxOldGenerationSizeMb: Math.ceil(heapBytes / mib),
+          maxYoungGenerationSizeMb: youngGenerationMib,
+        },
+      }),
+  );
   let error: NodeJS.ErrnoException | undefined;
   worker.on('message', onMessage).on('error', (thrown: Error) => (error = thrown));
   return {
@@ -79,17 +84,21 @@ export function startProcess({ module, heapBytes, onMessage }: HostOptions): Hos
   const flags = [
     ...profileFlags(),
     `--max-old-space-size=${Math.ceil(heapBytes / mib)}`,
-    `--max-semi-space-size=${youngGenerationMib / 2}`,
-    // The heap grows as in bin/logboom.cjs, and the stack is about as large as a thread's.
-    '--heap-growing-percent=300',
+    `--max-semi-space-size=${youngGenerationMib / 3}`,
+    // Buffers count towards the heap's growth, so V8's own choice would collect too often.
+    '--heap-growing-percent=150',
+    // The stack is about as large as a thread's.
     '--stack-size=3900',
     '--no-deprecation',
   ];
   // Typed arrays, code and Node itself are outside the heap.
   const memoryBytes = 2 * heapBytes + 512 * mib;
-  const watch: WatchOptions = { memoryBytes, parentPid: process.pid, group: groupKilledTogether() };
+  const watch: WatchOptions = { memoryBytes, parentPid: process.pid, group: limitingGroup() };
   const child = spawn(process.execPath, [...flags, fileURLToPath(module), JSON.stringify(watch)], {
-    env: Object.fromEntries(Object.entries(process.env).filter(([name]) => passedVariables.test(name))),
+    env: {
+      MALLOC_ARENA_MAX: '1',
+      ...Object.fromEntries(Object.entries(process.env).filter(([name]) => passedVariables.test(name))),
+    },
     stdio: ['ignore', 'ignore', 'pipe', 'pipe'],
   });
   let output = '';
@@ -141,6 +150,7 @@ export function connectToPool(onMessage: (message: unknown) => void): PoolPort {
     return { send: (message, moved) => port.postMessage(message(undefined), moved.filter(isTransferable)) };
   }
   const { setIdle } = watchThisProcess(JSON.parse(process.argv[2] ?? '') as WatchOptions);
+  returnFreedMemory();
   // A service manager may send SIGTERM to all processes of the node, which still has queries to drain.
   process.on('SIGTERM', () => {});
   let before = process.cpuUsage();

@@ -3,7 +3,8 @@ import { orAborted } from '../async/abort.js';
 import { LogboomError } from '../base/errors.js';
 import type { ErrorFacts, Reason } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
-import { FairQueue, type FairShare } from '../async/fair-queue.js';
+import { FairQueue, type FairShare, type Release } from '../async/fair-queue.js';
+import { surplusMs, WorkerDemand } from './worker-demand.js';
 import { connectToPool, startProcess, startThread, type Ending, type Host } from './worker-hosts.js';
 
 /** Work for a worker. Input and output are copied, so they are plain data; a Buffer arrives as a Uint8Array. */
@@ -42,7 +43,7 @@ interface Job {
 }
 
 /** A refusal is sent as plain data, because an error would lose its class and fields. */
-type Outcome = { readonly cpuMs?: number | undefined } & (
+type Outcome = { readonly cpuMs?: number | undefined; readonly busyMs?: number } & (
   | { readonly output: unknown }
   | { readonly refusal: { readonly reason: Reason; readonly message: string; readonly facts: ErrorFacts } }
 );
@@ -53,9 +54,11 @@ type Outcome = { readonly cpuMs?: number | undefined } & (
  */
 export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
   const byName = new Map(tasks.map((task) => [task.name, task]));
+  let startMs = 0;
   const send = (outcome: Outcome, moved: ArrayBuffer[] = []): void =>
-    pool.send((cpuMs) => ({ ...outcome, cpuMs }), moved);
+    pool.send((cpuMs) => ({ ...outcome, cpuMs, busyMs: performance.now() - startMs }), moved);
   const serve = async ({ name, input }: Job): Promise<void> => {
+    startMs = performance.now();
     const task = byName.get(name);
     if (task === undefined) throw new Error(`the workers have no task ${name}`);
     try {
@@ -78,24 +81,27 @@ export interface WorkerPoolOptions {
    * when one allocation overshoots a thread's heap, so tasks that run what users wrote need it.
    */
   readonly inProcesses?: boolean;
+  /** The maximum number of workers. */
   readonly threads: number;
   readonly heapBytes: number;
   /** The time that one task may take. After it the task's worker is ended. */
   readonly timeoutMs: number;
-  /**
-   * A worker ends after so long without work; a minute when it is not set. Threads that use many buffers need Infinity: glibc keeps
-   * the memory in the arena of a thread that has ended, and gives the next thread another arena.
-   */
+  /** Even the last worker ends after so long without work; a minute when it is not set. */
   readonly idleMs?: number;
+  /** One worker is enough for tasks that keep it busy for this long. */
+  readonly burstMs?: number;
   /** The words for error messages: the section of the settings that these limits are from, and what helps against them. */
   readonly wording: { readonly section: string; readonly advice: string };
   readonly logger: Logger;
 }
 
 const idleMsDefault = 60_000;
+/** A shorter burst ends before another worker could have started. */
+const burstMsDefault = 400;
 /** A task that nobody waits for may run this much longer: most end sooner than a new worker would be ready. */
 const abandonedMs = 500;
 const graceMsMax = 20;
+const growthCheckMs = 50;
 
 interface Failure {
   readonly cause: Ending['cause'] | 'late' | 'abandoned';
@@ -111,22 +117,29 @@ interface PoolWorker {
 }
 
 /**
- * A worker runs one task at a time, in the order of a `FairQueue`. Workers start when there is work, and end when there has been none
- * for a while. (Piscina 5 reorders tasks that have a timeout, and leaves them waiting when its last thread has died.)
+ * A worker runs one task at a time, in the order of a `FairQueue`. The first worker starts with the first task. Others
+ * start while tasks wait, and end again, as `WorkerDemand` says.
+ * (Piscina 5 reorders tasks that have a timeout, and leaves them waiting when its last thread has died.)
  */
 export class WorkerPool implements Workers {
   readonly #options: WorkerPoolOptions;
   readonly #workers = new Set<PoolWorker>();
   /** The most recently used worker is taken first: its code is optimized, and the others can end. */
   readonly #idle: PoolWorker[] = [];
-  readonly #queue: FairQueue;
+  readonly #queue = new FairQueue(1);
+  readonly #demand: WorkerDemand;
+  /** The queue's permits, and the workers that will add one when they have loaded. */
+  #size = 1;
+  #loading = 0;
+  #growthTimer: NodeJS.Timeout | undefined;
+  #shrinkTimer: NodeJS.Timeout | undefined;
   /** The moving average of recent task durations. */
   #usualMs = 0;
   #isStopped = false;
 
   constructor(options: WorkerPoolOptions) {
     this.#options = options;
-    this.#queue = new FairQueue(options.threads);
+    this.#demand = new WorkerDemand(options.burstMs ?? burstMsDefault);
   }
 
   async run<Input, Output>(
@@ -137,7 +150,7 @@ export class WorkerPool implements Workers {
     share?: FairShare,
   ): Promise<Output> {
     signal?.throwIfAborted();
-    const release = this.#queue.tryAcquire(share) ?? (await this.#queue.acquire(share, signal));
+    const release = this.#queue.tryAcquire(share) ?? (await this.#wait(share, signal));
     const startMs = performance.now();
     const running = this.#runNow({ name, input }, moved, signal);
     const end = (cpuMs = Infinity): void => {
@@ -165,7 +178,52 @@ export class WorkerPool implements Workers {
   /** Tasks in progress are rejected. */
   async stop(): Promise<void> {
     this.#isStopped = true;
+    clearTimeout(this.#growthTimer);
+    clearTimeout(this.#shrinkTimer);
     await Promise.all([...this.#workers].map((worker) => this.#end(worker)));
+  }
+
+  #wait(share: FairShare | undefined, signal: AbortSignal | undefined): Promise<Release> {
+    this.#growLater();
+    return this.#queue.acquire(share, signal);
+  }
+
+  #growLater(): void {
+    if (this.#isStopped || this.#size === this.#options.threads) return;
+    this.#growthTimer ??= setTimeout(() => {
+      this.#growthTimer = undefined;
+      const size = Math.min(this.#options.threads, this.#demand.needed(performance.now(), this.#queue.waiting));
+      while (this.#size < size) void this.#grow();
+      if (this.#queue.isAwaited) this.#growLater();
+    }, growthCheckMs).unref();
+  }
+
+  /** No task waits for the new worker in particular, because a running one may be free sooner. */
+  async #grow(): Promise<void> {
+    this.#size += 1;
+    this.#loading += 1;
+    try {
+      const worker = this.#start();
+      await new Promise((resolve, reject) => ([worker.onOutcome, worker.onEnded] = [resolve, reject]));
+      this.#endWhenIdle(worker);
+      this.#idle.unshift(worker);
+    } catch {
+      // The task that gets the permit starts a worker again, and reports the failure.
+    }
+    this.#loading -= 1;
+    this.#queue.addPermit();
+    this.#shrinkLater();
+  }
+
+  #shrinkLater(): void {
+    if (this.#isStopped || this.#size === 1) return;
+    this.#shrinkTimer ??= setTimeout(() => {
+      this.#shrinkTimer = undefined;
+      const size = this.#demand.neededRecently(performance.now());
+      while (this.#size - this.#loading > size && this.#queue.removePermit()) this.#size -= 1;
+      for (const worker of this.#idle.slice(0, Math.max(0, this.#workers.size - this.#size))) void this.#end(worker);
+      this.#shrinkLater();
+    }, surplusMs / 10).unref();
   }
 
   async #runNow(job: Job, moved: ArrayBuffer[], signal: AbortSignal | undefined): Promise<Outcome> {
@@ -189,12 +247,16 @@ export class WorkerPool implements Workers {
     if (result === undefined || !('cause' in result)) {
       isLoaded = true;
       if (signal?.aborted) onAbort();
+      const sentMs = performance.now();
+      this.#demand.begin(sentMs);
       try {
         worker.host.send(job, moved);
         result = await next();
       } catch (error) {
         result = { cause: 'other', error };
       }
+      const nowMs = performance.now();
+      this.#demand.end(nowMs, 'busyMs' in result ? Math.max(0, nowMs - sentMs - result.busyMs) : 0);
     }
     clearTimeout(timer);
     signal?.removeEventListener('abort', onAbort);
@@ -204,10 +266,14 @@ export class WorkerPool implements Workers {
       await this.#end(worker);
       throw failure;
     }
-    const { idleMs = idleMsDefault } = this.#options;
-    if (idleMs !== Infinity) worker.idleTimer = setTimeout(() => void this.#end(worker), idleMs).unref();
+    this.#endWhenIdle(worker);
     this.#idle.push(worker);
     return result;
+  }
+
+  #endWhenIdle(worker: PoolWorker): void {
+    const { idleMs = idleMsDefault } = this.#options;
+    if (idleMs !== Infinity) worker.idleTimer = setTimeout(() => void this.#end(worker), idleMs).unref();
   }
 
   #start(): PoolWorker {

@@ -56,7 +56,10 @@ interface Thread {
   readonly gate: ThreadGate;
   /** A thread replies in the order of its jobs. */
   readonly jobs: { resolve(bytes: Uint8Array): void; reject(error: Error): void }[];
+  idleTimer?: NodeJS.Timeout;
 }
+
+const idleMs = 60_000;
 
 /** Threads start when they are needed, and keep the process alive only while they have jobs. */
 export class ZstdThreads<Of extends ZstdBuild> {
@@ -129,17 +132,28 @@ export class ZstdThreads<Of extends ZstdBuild> {
     return thread;
   }
 
-  #receive({ worker, jobs }: Thread, reply: Reply): void {
+  #receive(thread: Thread, reply: Reply): void {
+    const { worker, jobs } = thread;
     this.hasLoaded = true;
     if (reply === 'loaded') return;
     const job = jobs.shift();
     if (job === undefined) return;
     if (jobs.length === 0) worker.unref();
+    // WebAssembly's memory never shrinks.
+    if (this.#build === 'wasm')
+      thread.idleTimer = thread.idleTimer?.refresh() ?? setTimeout(() => this.#endIfIdle(thread), idleMs).unref();
     if (reply.result) job.resolve(reply.result);
     else job.reject(new CompressionError(`zstd: ${reply.problem}`));
   }
 
+  #endIfIdle(thread: Thread): void {
+    if (thread.jobs.length > 0) return;
+    this.#threads.delete(thread);
+    void thread.worker.terminate();
+  }
+
   #lose(thread: Thread, error: Error): void {
+    clearTimeout(thread.idleTimer);
     this.#threads.delete(thread);
     thread.gate.forget();
     for (const job of thread.jobs.splice(0)) job.reject(error);

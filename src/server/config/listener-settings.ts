@@ -172,7 +172,8 @@ export const listenerSettings = {
       default: 2,
       min: 1,
       max: 256,
-      description: 'Maximum number of worker threads that parse and render records. They start on demand.',
+      description:
+        'Maximum number of worker threads that parse and render records. They start on demand. The default grows with the cores, up to 8.',
     }),
     heapBytes: bytes({
       default: 512 * mib,

@@ -2,10 +2,11 @@
 import { parseDocument } from 'yaml';
 import { LogboomError } from '../../lib/base/errors.js';
 import { findViolations } from './validation.js';
-import { memoryBudgets } from './memory-budgets.js';
+import { sizedDefaults } from './sizing.js';
 import { isServiceLink } from './service-links.js';
 import { settingEntries } from './setting-entries.js';
 import { nearestName } from '../../lib/base/suggest.js';
+import type { Machine } from '../../lib/platform/container.js';
 import type { SettingEntry } from './setting-entries.js';
 import type { Configuration } from './settings.js';
 
@@ -16,6 +17,8 @@ export interface ConfigurationSources {
   readonly environment?: Readonly<Record<string, string | undefined>> | undefined;
   /** The command-line arguments, such as `--port=1` or `--port 1`. */
   readonly flags?: readonly string[] | undefined;
+  /** The machine that defaults are fitted to. Without it, they are those for two cores. */
+  readonly machine?: Machine | undefined;
   /** Expands `~` in each path. */
   readonly expandPath?: ((path: string) => string) | undefined;
 }
@@ -70,9 +73,10 @@ export function loadConfiguration(sources: ConfigurationSources = {}): LoadedCon
     values.set(entry.key, isPath && sources.expandPath ? sources.expandPath(value) : value);
   }
   refuse(problems);
-  const memoryBytes = values.get('memoryBytes') as number | undefined;
-  for (const [key, most] of memoryBytes === undefined ? [] : memoryBudgets(memoryBytes))
-    if (!given.has(key)) values.set(key, Math.min(values.get(key) as number, most));
+  const { machine = { cores: 2, installedBytes: Infinity } } = sources;
+  const limitBytes = (values.get('memoryBytes') as number | undefined) ?? machine.limitBytes;
+  for (const [key, value] of sizedDefaults({ ...machine, limitBytes }, (each) => values.get(each) as number))
+    if (!given.has(key)) values.set(key, value);
   const configuration = withoutListOfItself(nest(values));
   refuse(
     findViolations(configuration).map(({ keys, message }) => {

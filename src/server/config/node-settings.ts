@@ -1,5 +1,5 @@
 /** The settings of the node itself: its identity, addresses, resources, gRPC connections and shutdown. */
-import { memoryBytesMin } from './memory-budgets.js';
+import { memoryBytesMin } from './sizing.js';
 import { addresses, bytes, durationMs, integer, optionalBytes, optionalInteger, text } from './setting-kinds.js';
 import { dayMs, mib, minuteMs, secondMs, tib } from './setting-units.js';
 
@@ -64,9 +64,9 @@ export const nodeSettings = {
     default: undefined,
     min: memoryBytesMin,
     max: 64 * tib,
-    defaultText: 'no limit',
+    defaultText: "the container's limit",
     description:
-      "Memory that the node may use, such as its container's limit. It lowers the defaults of the memory budgets to fit (docs/operate/operations.md). Settings that you give are not changed.",
+      'Memory that the node may use. It lowers the defaults of the memory budgets to fit (docs/operate/operations.md). Settings that you give are not changed.',
   }),
 } as const;
 

@@ -9,7 +9,7 @@ export const querySettings = {
       min: 1,
       max: 256,
       description:
-        'Maximum number of worker processes that run searches, each on one core, and of threads that build the search index. They start on demand.',
+        'Maximum number of worker processes that run searches, each on one core, and of threads that build the search index. They start on demand. The default grows with the cores, up to 16.',
     }),
     heapBytes: bytes({
       default: 512 * mib,
@@ -29,7 +29,7 @@ export const querySettings = {
       min: 1,
       max: 1024,
       description:
-        'Maximum number of concurrent queries on the node, and as many again that read the snapshot repository. Further queries are queued, and run ahead while they hold little memory.',
+        'Maximum number of concurrent queries on the node, and as many again that read the snapshot repository. Further queries are queued, and run ahead while they hold little memory. The default grows with the cores, up to 16.',
     }),
     waiting: integer({
       default: 256,

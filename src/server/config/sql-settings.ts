@@ -18,7 +18,12 @@ export const sqlSettings = {
       description:
         'Resident memory limit of the child process that runs a SQL statement. Above it, that process is killed.',
     }),
-    threads: integer({ default: 2, min: 1, max: 256, description: 'Number of DuckDB threads per SQL statement.' }),
+    threads: integer({
+      default: 2,
+      min: 1,
+      max: 256,
+      description: 'Number of DuckDB threads per SQL statement. The default grows with the cores, up to 4.',
+    }),
     concurrent: integer({
       default: 4,
       min: 1,

@@ -6,7 +6,7 @@ import { fileURLToPath } from 'node:url';
 import { deserialize } from 'node:v8';
 import { LogboomError } from '../../lib/base/errors.js';
 import type { Logger } from '../../lib/base/ports/logger.js';
-import { groupKilledTogether } from '../../lib/platform/container-memory.js';
+import { limitingGroup } from '../../lib/platform/container.js';
 import { containerMemoryMarker, memoryMarker, offerToKernel } from '../../lib/platform/watched-child.js';
 import { programFile } from '../../lib/platform/package-files.js';
 import { outOfMemory } from './common/errors.js';
@@ -32,10 +32,7 @@ export class EngineProcess {
   #failure: LogboomError | undefined;
   #wake: () => void = () => {};
 
-  constructor(
-    { memoryBytes, threads, group = groupKilledTogether() }: Omit<ChildOptions, 'parentPid'>,
-    logger: Logger,
-  ) {
+  constructor({ memoryBytes, threads, group = limitingGroup() }: Omit<ChildOptions, 'parentPid'>, logger: Logger) {
     const options: ChildOptions = { memoryBytes, threads, group, parentPid: process.pid };
     const flags = [`--max-old-space-size=${Math.ceil(memoryBytes / 2 ** 20)}`, '--max-semi-space-size=4'];
     // The library assigns the fields of a struct to a plain object, where one named __proto__ would be lost.

@@ -35,13 +35,19 @@ serveTasks([
 ]);
 `;
 
-async function poolOf(inProcesses: boolean, timeoutMs: number, module = source, idleMs = 60_000): Promise<WorkerPool> {
+async function poolOf(
+  inProcesses: boolean,
+  timeoutMs: number,
+  module = source,
+  idleMs = 60_000,
+  threads = 1,
+): Promise<WorkerPool> {
   const file = path.join(await temporaryDirectory(), 'worker.mjs');
   writeFileSync(file, module);
   const pool = new WorkerPool({
     module: pathToFileURL(file),
     inProcesses,
-    threads: 1,
+    threads,
     heapBytes: 32 * 2 ** 20,
     timeoutMs,
     idleMs,
@@ -145,6 +151,33 @@ test.each([
   ]);
 });
 
+test('a second worker starts only when tasks keep waiting, and ends although short bursts go on', async (context) => {
+  needsLinux(context, 'the state of a process in /proc');
+  const pool = await poolOf(true, 600_000, source, Infinity, 2);
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const pid = (): Promise<number> => pool.run({ name: 'pid' }, 0);
+  const burst = async (): Promise<number[]> => [...new Set(await Promise.all([pid(), pid(), pid()]))];
+  const [first, ...others] = await burst();
+  expect(others).toEqual([]);
+
+  process.kill(first!, 'SIGSTOP');
+  const [stuck, waiting] = [pid(), pid()];
+  await vi.advanceTimersByTimeAsync(1000);
+  const second = await waiting;
+  process.kill(first!, 'SIGCONT');
+  expect(await stuck).not.toBe(second);
+
+  const sizes: number[] = [];
+  for (let round = 0; round < 3; round += 1) {
+    await vi.advanceTimersByTimeAsync(20_000);
+    sizes.push((await burst()).length);
+  }
+  expect(sizes).toEqual([2, 2, 1]);
+  vi.useRealTimers();
+  await expect.poll(() => [first!, second].filter(isRunning)).toHaveLength(1);
+});
+
 test("a process gets none of the node's credentials", async () => {
   onTestFinished(() => void vi.unstubAllEnvs());
   vi.stubEnv('AWS_SECRET_ACCESS_KEY', 'a secret').stubEnv('LOGBOOM_TOKEN', 'a secret').stubEnv('TZ', 'Asia/Kolkata');
@@ -181,9 +214,9 @@ test('busy and idle processes end with a parent that is killed', async (context)
     import { WorkerPool } from ${built('lib/platform/worker-pool.js')};
     const module = new URL(${JSON.stringify(pathToFileURL(file).href)});
     const pool = new WorkerPool({ module, inProcesses: true, threads: 2, heapBytes: 2 ** 25, timeoutMs: 600000 });
-    const pids = await Promise.all([pool.run({ name: 'pid' }), pool.run({ name: 'pid' })]);
+    const pids = [await pool.run({ name: 'pid' })];
     void pool.run({ name: 'hang' });
-    await pool.run({ name: 'pid' });
+    pids.push(await pool.run({ name: 'pid' }));
     console.log(JSON.stringify(pids));`;
   const parent = spawn(process.execPath, ['--input-type=module', '-e', program]);
   onTestFinished(() => void parent.kill('SIGKILL'));

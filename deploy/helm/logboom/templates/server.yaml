@@ -6,8 +6,8 @@
 {{- with dig "limits" "memory" "" $server.resources }}
 {{- $unit := regexFind "[A-Za-z]*$" (toString .) }}
 {{- $factor := get (dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824) $unit }}
-{{- if and $factor (lt (mulf (trimSuffix $unit (toString .)) $factor) 1073741824.0) }}
-{{- fail (printf "server.resources.limits.memory must be at least 1Gi, not %v" .) }}
+{{- if and $factor (lt (mulf (trimSuffix $unit (toString .)) $factor) 503316480.0) }}
+{{- fail (printf "server.resources.limits.memory must be at least 480Mi, not %v" .) }}
 {{- end }}
 {{- end }}
 {{- /* At most 7 nodes form the cluster, because all of them vote in the metadata's group. Further ones join. */}}

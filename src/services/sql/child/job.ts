@@ -35,7 +35,7 @@ export async function runJob(database: Database, job: Job, { memoryBytes }: Chil
     // against the next statement.
     if (run.isStreaming) return { isReusable: false };
     database.close();
-    return { isReusable: process.memoryUsage.rss() < 256 * 2 ** 20 + memoryBytes / 8 };
+    return { isReusable: process.memoryUsage.rss() < Math.min(256 * 2 ** 20 + memoryBytes / 8, 0.75 * memoryBytes) };
   };
   try {
     await run.plan();

@@ -34,5 +34,25 @@ test('a budget that is given stays as it is', () => {
 });
 
 test('too little memory is refused, with the least that works', () => {
-  expect(() => load('--memory-bytes=512MiB')).toThrow(/memoryBytes.*1 ?GiB/);
+  expect(() => load('--memory-bytes=256MiB')).toThrow(/memoryBytes.*480 ?MiB/);
+});
+
+test.each([
+  [1, 64, undefined, [2, 2, 2, 8]],
+  [16, 64, undefined, [16, 8, 4, 16]],
+  [128, 512, undefined, [16, 8, 4, 16]],
+  [16, 6, undefined, [6, 3, 2, 8]],
+  [16, 64, gib, [2, 2, 2, 2]],
+])('the workers of %i cores with %i GiB and a limit of %s', (cores, installed, limitBytes, expected) => {
+  const machine = { cores, installedBytes: installed * gib, limitBytes };
+  const { query, workers, sql } = loadConfiguration({ machine }).configuration;
+  expect([query.threads, workers.threads, sql.threads, query.concurrent]).toEqual(expected);
+});
+
+test("a container's limit makes no configuration invalid, and yields to memoryBytes", () => {
+  const machine = { cores: 2, installedBytes: 64 * gib, limitBytes: 200 * mib };
+  const within = (...flags: string[]): Configuration => loadConfiguration({ flags, machine }).configuration;
+  const { append, stateStore } = within('--append-session-in-flight-bytes=48MiB', '--state-store-flush-bytes=40MiB');
+  expect([append.inFlightBytes, stateStore.dirtyBudgetBytes]).toEqual([48 * mib, 40 * mib]);
+  expect(within('--memory-bytes=2GiB')).toEqual(load('--memory-bytes=2GiB'));
 });
