@@ -73,6 +73,11 @@ export class DiskSpace {
     return this.#measure((unreservedBytes) => unreservedBytes < this.floors.index);
   }
 
+  /** Whether the last check found less than the floor of this use. */
+  isBelow(use: SpaceUse): boolean {
+    return (this.freeBytes ?? Infinity) < this.floors[use];
+  }
+
   /** Whether the last check found the disk short, or found less space for appends than the WAL takes. */
   isRunningOut(walBytes: number): boolean {
     return (this.freeBytes ?? Infinity) < Math.max(this.floors.index, this.floors.appends + walBytes);

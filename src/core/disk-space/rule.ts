@@ -10,6 +10,8 @@ export interface Floors {
   readonly sealing: number;
   /** The WAL grows on after appends are refused, because it also carries deletions and votes. */
   readonly wal: number;
+  /** A follower stores what the others accept, so it goes below the mark. A recycled WAL alone would never stop it. */
+  readonly follower: number;
   readonly appends: number;
   /** A new replica leaves what appends need to resume. */
   readonly replica: number;
@@ -19,7 +21,16 @@ export interface Floors {
 
 export type SpaceUse = keyof Floors;
 
-export const noFloors: Floors = { recovery: 0, sealing: 0, wal: 0, appends: 0, replica: 0, index: 0, cache: 0 };
+export const noFloors: Floors = {
+  recovery: 0,
+  sealing: 0,
+  wal: 0,
+  follower: 0,
+  appends: 0,
+  replica: 0,
+  index: 0,
+  cache: 0,
+};
 
 /** A disposable use deletes files only at the next lower floor, so that it does not rebuild what it has just deleted. */
 export const evictedAt = { cache: 'index', index: 'replica' } as const;
@@ -31,7 +42,8 @@ export const resumeMarkBytes = (lowWaterMarkBytes: number): number => Math.ceil(
 export function floorsOf(lowWaterMarkBytes: number, walSegmentBytes: number): Floors {
   const wal = 128 * 2 ** 20;
   const sealing = Math.ceil(Math.min(lowWaterMarkBytes / 4, wal / 2));
+  const follower = Math.ceil(Math.min(lowWaterMarkBytes / 2, 2 * wal));
   const replica = Math.max(resumeMarkBytes(lowWaterMarkBytes), wal + walSegmentBytes);
   const [index, cache] = [Math.ceil(1.5 * replica), 2 * replica];
-  return { recovery: 0, sealing, wal, appends: lowWaterMarkBytes, replica, index, cache };
+  return { recovery: 0, sealing, wal, follower, appends: lowWaterMarkBytes, replica, index, cache };
 }

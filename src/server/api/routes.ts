@@ -78,7 +78,7 @@ export const checkingDeletion =
 
 /** Routes an append to the stream's leader. It counts against this node's limits while it is forwarded. */
 export const appendLeader: Route<Buffer> = ({ forwarding, admission }, name, local) =>
-  forwarding.bytes({ name, isIdempotent: false, reserve: (bytes) => admission.admit(bytes.length) }, local);
+  forwarding.bytes({ name, isIdempotent: false, reserve: (bytes) => admission.admitForwarded(bytes.length) }, local);
 
 /** Routes a read to the stream's leader, within this node's read budget. With a bound, the local replica serves it if it can. */
 export const pageSource =

@@ -22,11 +22,11 @@ function make(free: number) {
 }
 
 test.each([
-  [512, 64, { sealing: 64, wal: 128, appends: 512, replica: 640, index: 960, cache: 1280 }],
-  [4096, 64, { sealing: 64, wal: 128, appends: 4096, replica: 5120, index: 7680, cache: 10240 }],
-  [512, 1024, { sealing: 64, wal: 128, appends: 512, replica: 1152, index: 1728, cache: 2304 }],
-  [16, 64, { sealing: 4, wal: 128, appends: 16, replica: 192, index: 288, cache: 384 }],
-  [0, 4, { sealing: 0, wal: 128, appends: 0, replica: 132, index: 198, cache: 264 }],
+  [512, 64, { sealing: 64, wal: 128, follower: 256, appends: 512, replica: 640, index: 960, cache: 1280 }],
+  [4096, 64, { sealing: 64, wal: 128, follower: 256, appends: 4096, replica: 5120, index: 7680, cache: 10240 }],
+  [512, 1024, { sealing: 64, wal: 128, follower: 256, appends: 512, replica: 1152, index: 1728, cache: 2304 }],
+  [16, 64, { sealing: 4, wal: 128, follower: 8, appends: 16, replica: 192, index: 288, cache: 384 }],
+  [0, 4, { sealing: 0, wal: 128, follower: 0, appends: 0, replica: 132, index: 198, cache: 264 }],
 ])('the floors for a mark of %i MiB and WAL segments of %i MiB', (mark, segment, expected) => {
   const floors = Object.entries({ ...floorsOf(mark * mib, segment * mib) }).map(([use, bytes]) => [use, bytes / mib]);
   expect(Object.fromEntries(floors)).toEqual({ recovery: 0, ...expected });

@@ -4,6 +4,7 @@ import type { RaftStatus } from '../../raft/types.js';
 import type { BootstrapHold } from './trim.js';
 
 interface Fetching {
+  /** This is in the future while the hold is suspended. */
   readonly sinceMs: number;
   readonly holdMs: number;
   /** The replica's match LSN when the leader told it to fetch a snapshot. */
@@ -12,6 +13,8 @@ interface Fetching {
 
 /** With a limit of 30 minutes for the first snapshot, the longest hold is 32 hours. */
 const growthMax = 64;
+/** A replica without room says so every second, so a few lost messages do not bring its hold back. */
+const suspendedMs = 5000;
 
 /**
  * A hold on trimming has a time limit, so that a hung replica cannot retain the log forever. But if an import takes
@@ -39,6 +42,12 @@ export class BootstrapHolds {
     }
   }
 
+  /** The replica has no room for the snapshot. Until it has, its hold would only fill the disks of the others. */
+  suspend(replica: ReplicaId, nowMs: number): void {
+    const known = this.#fetching.get(replica);
+    if (known !== undefined) this.#fetching.set(replica, { ...known, sinceMs: nowMs + suspendedMs });
+  }
+
   /** Call when leadership changes: follower progress from an earlier term is no longer valid. */
   clear(): void {
     this.#fetching.clear();
@@ -49,7 +58,9 @@ export class BootstrapHolds {
   }
 
   at(nowMs: number): readonly BootstrapHold[] {
-    return [...this.#fetching].map(([replica, { sinceMs, holdMs }]) => ({ replica, forMs: nowMs - sinceMs, holdMs }));
+    return [...this.#fetching]
+      .map(([replica, { sinceMs, holdMs }]) => ({ replica, forMs: nowMs - sinceMs, holdMs }))
+      .filter(({ forMs }) => forMs >= 0);
   }
 
   #longer(holdMs: number | undefined): number {

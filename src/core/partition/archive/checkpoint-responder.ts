@@ -5,11 +5,13 @@ import { equalStateHashes } from '../../state-store/index.js';
 import { decodeCheckpointMessage, type CheckpointRequest } from '../checkpoint/checkpoint-messages.js';
 import { diverged, noMajority } from '../common/state-errors.js';
 import type { ArchivingContext } from './archiving-context.js';
+import type { BootstrapHolds } from './bootstrap-holds.js';
 import { RepositoryProbe } from './repository-probe.js';
 import type { SpacePressure } from './space-pressure.js';
 import { isTrimmedToMargin } from './trim.js';
 
 export interface CheckpointResponderParts extends ArchivingContext {
+  readonly bootstrapHolds: Pick<BootstrapHolds, 'suspend'>;
   readonly pressure: Pick<SpacePressure, 'onAsked'>;
 }
 
@@ -37,7 +39,9 @@ export class CheckpointResponder {
     } else if (message?.type === 'short-of-space' || message?.type === 'purging') {
       if (membersOf(replica.confState).includes(from))
         this.#parts.pressure.onAsked(message.lsn, message.type === 'purging');
-    } else if (message !== undefined) {
+    } else if (message?.type === 'no-room') {
+      this.#parts.bootstrapHolds.suspend(from, environment.clock.monotonicMs());
+    } else if (message?.type === 'request' || message?.type === 'compare') {
       this.#respond(from, message);
     }
   }

@@ -65,6 +65,12 @@ export class SpacePressure {
     else agreement.send(leader, { type: 'purging', lsn: this.#purgedLsn });
   }
 
+  /** Notifies the leader that this replica has no room for the snapshot that it needs. Call every second while it has none. */
+  reportNoRoom(): void {
+    const { leader, applied } = this.#parts.replica.raftStatus;
+    if (leader !== noReplica) this.#parts.agreement.send(leader, { type: 'no-room', lsn: applied });
+  }
+
   onAsked(appliedLsn: Lsn, isDemand = false): void {
     const { environment, replica, signal } = this.#parts;
     if (!replica.isLeader || signal.aborted) return;

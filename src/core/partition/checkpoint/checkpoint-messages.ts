@@ -7,6 +7,7 @@
  * disputed u8 version = 1 | u8 3 | u64 lsn
  * short    u8 version = 1 | u8 5 | u64 lsn
  * purging  u8 version = 1 | u8 6 | u64 lsn
+ * no-room  u8 version = 1 | u8 7 | u64 lsn
  * report   u8 version = 1 | u8 2 | u64 lsn | u8 known | known: u32 low, u32 high | u64 applied | u64 persisted | text repository id
  * ```
  */
@@ -16,7 +17,15 @@ import { asLsn, type Lsn } from '../../../lib/base/ids.js';
 import type { StateHash } from '../../state-store/common/types.js';
 
 const version = 1;
-const kinds = { request: 1, report: 2, disputed: 3, compare: 4, 'short-of-space': 5, purging: 6 } as const;
+const kinds = {
+  request: 1,
+  report: 2,
+  disputed: 3,
+  compare: 4,
+  'short-of-space': 5,
+  purging: 6,
+  'no-room': 7,
+} as const;
 
 /** The leader asks for a replica's state hash at a checkpoint. */
 export interface CheckpointRequest {
@@ -44,9 +53,12 @@ export interface CheckpointDispute {
   readonly lsn: Lsn;
 }
 
-/** A replica notifies the leader that its node is running out of disk space that the log holds. */
+/**
+ * A replica notifies the leader that its node is running out of disk space that the log holds, or has no room for the
+ * snapshot that it must install.
+ */
 interface ShortOfSpace {
-  readonly type: 'short-of-space';
+  readonly type: 'short-of-space' | 'no-room';
   /** The sender's applied LSN. */
   readonly lsn: Lsn;
 }
@@ -60,7 +72,7 @@ interface Purging {
 export type CheckpointMessage = CheckpointRequest | CheckpointReport | CheckpointDispute | ShortOfSpace | Purging;
 
 export function encodeCheckpointMessage(message: CheckpointMessage): Uint8Array {
-  if (message.type === 'disputed' || message.type === 'short-of-space' || message.type === 'purging')
+  if (message.type !== 'request' && message.type !== 'compare' && message.type !== 'report')
     return new LayoutWriter(version, 10).uint8(kinds[message.type]).uint64(message.lsn).finish();
   const hash = message.type === 'report' ? message.hashBefore : message.agreed;
   const id = encodeUtf8(message.type === 'report' ? message.repositoryId : '');
@@ -83,7 +95,7 @@ export function decodeCheckpointMessage(bytes: Uint8Array): CheckpointMessage | 
     const reader = new LayoutReader('checkpoint message', bytes, version);
     const kind = reader.uint8();
     const lsn = asLsn(reader.uint64());
-    const type = (['disputed', 'short-of-space', 'purging'] as const).find((each) => kinds[each] === kind);
+    const type = (['disputed', 'short-of-space', 'purging', 'no-room'] as const).find((each) => kinds[each] === kind);
     if (type !== undefined) {
       reader.end();
       return { type, lsn };

@@ -1,6 +1,7 @@
 /** Starts the Raft core of a replica from its log and its state store. */
 import type { ReplicaId } from '../../../lib/base/ids.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
+import type { DiskSpace } from '../../disk-space/disk-space.js';
 import { RaftCore } from '../../raft/index.js';
 import type { ConfState, HardState, QuietOptions, RaftLimits, RaftOptions } from '../../raft/types.js';
 import type { StateStore } from '../../state-store/index.js';
@@ -30,6 +31,7 @@ export interface CoreDependencies {
   readonly environment: Environment;
   readonly host: ReplicaHost;
   readonly log: PartitionLog;
+  readonly space: DiskSpace;
   readonly options: CoreOptions;
 }
 

@@ -19,6 +19,7 @@ import { GracefulTransfer, type TransferOptions } from './leadership-transfer.js
 import { LoadingLog } from './loading-log.js';
 import type { PartitionMetrics } from '../common/metrics.js';
 import { partitionStopped, refused, shuttingDown } from '../common/errors.js';
+import { FollowerSpace } from './follower-space.js';
 import { StorageFaults } from './storage-faults.js';
 import type { StateAgreement } from '../checkpoint/state-agreement.js';
 import { Watchers } from '../common/watchers.js';
@@ -54,6 +55,7 @@ export class ReplicaGroup {
   readonly #partitionId: PartitionId;
   readonly #core: RaftCore;
   readonly #driver: CoreDriver;
+  readonly #followerSpace: FollowerSpace;
   readonly #storageFaults: StorageFaults;
   readonly #transfer: GracefulTransfer;
   readonly #confDurability = new ConfDurability(() => this.#core);
@@ -76,6 +78,7 @@ export class ReplicaGroup {
       onFailed: (error) => this.#hasBegun && parts.onFault(error),
     });
     this.#core = makeCore(dependencies, { ...start, log, applied: watermarks.applied }, parts.isIdle);
+    this.#followerSpace = new FollowerSpace(dependencies);
     this.#storageFaults = new StorageFaults({
       core: this.#core,
       host,
@@ -187,17 +190,8 @@ export class ReplicaGroup {
   }
 
   deliver(message: RaftMessage): void {
-    // Drop an append for which the WAL has no space. The leader sends the entries again, as it does after any lost
-    // message.
-    if (message.type === 'append' && !this.#hasSpaceFor(message.entries)) return;
+    if (message.type === 'append' && !this.#followerSpace.accepts(message)) return;
     this.#driver.report(() => this.#core.step(message));
-  }
-
-  /** Entries that the log already holds need no space. */
-  #hasSpaceFor(entries: readonly RaftEntry[]): boolean {
-    const { host, log } = this.#parts.dependencies;
-    if (!host.isShortOfSpace()) return true;
-    return host.takeSpaceFor(entries.filter(({ lsn, term }) => lsn >= log.firstLsn && log.termAt(lsn) !== term));
   }
 
   peerUnreachable(replicaId: ReplicaId): void {

@@ -81,7 +81,11 @@ export class ReplicaArchiving<Result, Machine extends StateMachine<Result>> {
       pressure: this.pressure,
       collection: this.#collection,
     });
-    this.responder = new CheckpointResponder({ ...context, pressure: this.pressure });
+    this.responder = new CheckpointResponder({
+      ...context,
+      pressure: this.pressure,
+      bootstrapHolds: this.#bootstrapHolds,
+    });
     this.archivedSegments = new ArchivedSegments({ ...context, segments });
     const voters = new VoterAccess({ ...context, recordedRepository: parts.recordedRepository });
     const proof = new EvictionProof({ ...context, voters, history });

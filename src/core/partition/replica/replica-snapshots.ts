@@ -156,6 +156,8 @@ export class ReplicaSnapshots<Result, Machine extends StateMachine<Result>> {
     this.#comparison.tick();
     this.#offers.sender.tick();
     this.#import.tick();
+    const { status } = this.#import.bootstrap;
+    if (status?.problemCode === 'DISK_FULL' && status.progress === undefined) this.#archiving.pressure.reportNoRoom();
   }
 
   /** Responds to another replica's snapshot request. @throws LogboomError as `SnapshotSender.answer` does */

@@ -39,8 +39,13 @@ export class AppendAdmission {
    * @throws LogboomError SHUTTING_DOWN, DISK_FULL, QUEUE_FULL
    */
   admit(bytes: number): () => void {
+    if (!this.#closed) this.requireDiskSpace();
+    return this.admitForwarded(bytes);
+  }
+
+  /** An append that goes on to another node needs no space on this one. @throws LogboomError SHUTTING_DOWN, QUEUE_FULL */
+  admitForwarded(bytes: number): () => void {
     if (this.#closed) throw shuttingDown();
-    this.requireDiskSpace();
     if (this.#items >= this.#itemsMax) throw this.#full('append.inFlightItems', this.#items, this.#itemsMax);
     if (this.#bytes + bytes > this.#bytesMax) throw this.#full('append.inFlightBytes', this.#bytes, this.#bytesMax);
     this.#bytes += bytes;

@@ -16,7 +16,8 @@ export function replicaFindings(nodes: readonly Node[], partitions: readonly Par
   return partitions.flatMap((partition) =>
     partition.replicas.flatMap((replica) => {
       const node = nodeNameOf(nodes, replica.nodeId);
-      const trouble = isSilent(replica) ? undefined : troubleOf(replica, partition, node);
+      const isFull = nodes.some(({ id, problem }) => id === replica.nodeId && problem?.code === 'DISK_FULL');
+      const trouble = isSilent(replica) ? undefined : troubleOf(replica, partition, node, isFull);
       if (trouble === undefined) return [];
       const what = `${partitionsText([partition], partitions)} on ${node}${trouble.what}`;
       return [finding({ ...trouble, what, nodes: [replica.nodeId], partitions: [partition.id] })];
@@ -24,7 +25,7 @@ export function replicaFindings(nodes: readonly Node[], partitions: readonly Par
   );
 }
 
-function troubleOf(replica: Replica, partition: Partition, node: string): Trouble | undefined {
+function troubleOf(replica: Replica, partition: Partition, node: string, isFull: boolean): Trouble | undefined {
   const leader = leaderOf(partition);
   const { fault, bootstrap, appliedLsn } = replica;
   if (fault !== '') {
@@ -64,8 +65,9 @@ function troubleOf(replica: Replica, partition: Partition, node: string): Troubl
     code: 'REPLICA_LAGGING',
     severity: 'degraded',
     what: ` is ${formatCount(lag)} entries behind`,
-    action:
-      'A replica catches up automatically after an outage. If the lag grows, its disk or its network is too slow.',
+    action: isFull
+      ? 'Its disk is full. Free space on it or enlarge it, and the replica catches up automatically. A deletion reaches it only after the next trim.'
+      : 'A replica catches up automatically after an outage. If the lag grows, its disk or its network is too slow.',
     details: { lag_entries: `${lag}` },
   };
 }
@@ -90,7 +92,8 @@ function bootstrapTrouble(bootstrap: Bootstrap, partition: number, isNew: boolea
 }
 
 const bootstrapActions = (partition: number): Record<BootstrapProblemCode, string> => ({
-  DISK_FULL: 'Free space on that node’s disk. The install is retried automatically.',
+  DISK_FULL:
+    'Free space on that node’s disk, or enlarge it. The install is retried automatically. A deletion helps only if the next snapshot then fits beside the replica’s old data.',
   LEADER_DAMAGED:
     'The leader’s data is corrupt. Stop its node, so that another replica becomes leader and sends its state.',
   NO_MAJORITY: 'Bring back nodes until that partition has a quorum. Its leader then sends its state.',

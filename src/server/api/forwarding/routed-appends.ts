@@ -57,7 +57,7 @@ export class RoutedAppends implements SessionAppends {
       await queuePosition.previous;
       const route = await leaders.await(partitionId, signal, untilMs);
       if (route.type === 'local') return await local.answer(request, signal, queuePosition);
-      release = admission.admit(request.message.length);
+      release = admission.admitForwarded(request.message.length);
       const answer = this.#upstreamTo(route, partitionId).send(partitionId, request);
       queuePosition.done();
       return await answer;

@@ -31,6 +31,20 @@ describe('BootstrapHolds', () => {
     expect(holds.at(1100)).toEqual([{ replica: 4, forMs: 1000, holdMs: 1000 }]);
   });
 
+  it('does not hold for a replica without room, and gives it the whole time once it has room', () => {
+    const holds = new BootstrapHolds(1000);
+    holds.note([follower('snapshot', 0)], 0);
+    holds.suspend(asReplicaId(3), 500);
+    holds.note([follower('snapshot', 0)], 600);
+    expect([600, 5499, 5500, 6499, 6500].map((nowMs) => heldAt(holds, nowMs))).toEqual([
+      false,
+      false,
+      true,
+      true,
+      false,
+    ]);
+  });
+
   it('ends when the replica follows the log, and starts short the next time', () => {
     const holds = new BootstrapHolds(1000);
     for (const [nowMs, match] of [
