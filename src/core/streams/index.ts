@@ -54,6 +54,7 @@ export { clockToleranceMs } from './common/time-reset.js';
 export { slotOf } from '../../lib/base/hash-slot.js';
 export { validateStreamName, validateTopicName } from '../../lib/base/stream-name.js';
 
+export { readShortRanges, type ShortRange } from './read/short-ranges.js';
 export { readBatches, readBatchesBackward } from './read/batch-loader.js';
 export { PageReader } from './read/read-page.js';
 export type { PageReaderOptions, ReadPageRequest } from './read/read-page.js';

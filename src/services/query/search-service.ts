@@ -3,7 +3,6 @@ import { thirdFeatureLevel } from '../../lib/base/feature-level.js';
 import type { PurgeProgress } from '../../lib/base/ports/purge.js';
 import type { Workers } from '../../lib/platform/worker-pool.js';
 import type { ServiceMethods } from '../../server/api/common/service-methods.js';
-import { sealingOptionsOf } from '../../server/cluster/common/partition-options.js';
 import type { SearchIndex } from './common/segments.js';
 import type { QueryParts } from './common/parts.js';
 import { fanOutMethods } from './fan-out/fan-out.js';
@@ -24,9 +23,8 @@ export interface SearchService {
 /** @param indexWorkers the pool of src/node/index-worker.ts */
 export function startSearch(parts: QueryParts, indexWorkers: Workers): SearchService {
   const { router, featureLevel } = parts.services;
-  const options = sealingOptionsOf(parts.configuration);
-  const sealing = { options, isOn: () => options.isEnabled && featureLevel() >= thirdFeatureLevel };
-  const index = new Indexer({ ...parts, workers: indexWorkers, router, sealing });
+  const isSealing = (): boolean => parts.configuration.sealing.enabled && featureLevel() >= thirdFeatureLevel;
+  const index = new Indexer({ ...parts, workers: indexWorkers, router, isSealing });
   index.run();
   const searcher = new Searcher({ ...parts, index, clock: parts.environment.clock });
   const { runs, ...fanOut } = fanOutMethods(parts, searcher);

@@ -1,5 +1,5 @@
 /** The search index in real processes: on followers, through kills and a snapshot's installation, and beside the released build. */
-import { readdirSync, rmSync } from 'node:fs';
+import { rmSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import type { PartitionInfo } from '../../../src/client/index.js';
@@ -10,6 +10,7 @@ import { testSeed } from '../support/random.js';
 import type { ServerHost } from '../support/server-process.js';
 import { temporaryDirectory } from '../support/temporary-directory.js';
 import { settingsWith, streams, until, WrittenCluster } from '../support/written-cluster.js';
+import { derivedFilesIn } from '../../services/query/index/derived-files.js';
 
 const query = { blockBytes: '8KiB', indexIntervalMs: 50 };
 const rootOf = (host: ServerHost): string => path.join(host.dataDirectory, 'search-index');
@@ -41,7 +42,8 @@ test('every replica that is searched has an index, also one that was killed and 
     // SQL reads the replicas of the node that is asked.
     for (const stream of streams) await host.client().sql.query(`SELECT max(line) FROM ${stream}`);
     expect(await caughtUp(host)).toBeGreaterThan(streams.length);
-    expect(readdirSync(rootOf(host))).toHaveLength(streams.length);
+    const stamps = derivedFilesIn(host.dataDirectory).flatMap(({ slices }) => slices.map(({ stamp }) => stamp));
+    expect(new Set(stamps).size).toBe(streams.length);
     // Less than a quarter of a block of each stream, whose records have about a kilobyte.
     expect((await host.metrics()).sum('logboom_index_unindexed_records')).toBeLessThan(80);
   }

@@ -2,7 +2,7 @@
 import { cp, readFile, readdir, rm, truncate, writeFile } from 'node:fs/promises';
 import path from 'node:path';
 import { expect, test } from 'vitest';
-import { parseDerivedFileName } from '../../../src/services/query/index/segment-name.js';
+import { derivedFilesIn } from '../../services/query/index/derived-files.js';
 import {
   Comparison,
   appendRandomRecords,
@@ -141,7 +141,7 @@ test('after retention has cut into segments', async () => {
   const { node: first, records } = await indexed(new SeededRandom(testSeed() + 3));
   await first.stop();
   let node = await start('off', first.directory);
-  const files = await indexFiles(node);
+  const slices = derivedFilesIn(node.directory).flatMap((table) => table.slices);
   let kept = records;
   let segmentsCut = 0;
   for (const retentionBytes of [30_000, 25_000, 20_000]) {
@@ -153,9 +153,7 @@ test('after retention has cut into segments', async () => {
         const { epoch, firstSeq: seqText } = await stream();
         const firstSeq = Number(seqText);
         kept = kept.filter((each) => each.topic !== topic || each.shard !== shard || each.seq >= firstSeq);
-        const segments = files
-          .filter((file) => path.dirname(file).endsWith(`-${epoch}`))
-          .flatMap((file) => parseDerivedFileName('', path.basename(file)) ?? []);
+        const segments = slices.filter(({ stamp }) => stamp.startsWith(`${streamOf(topic, shard)} ${epoch} `));
         if (segments.some(({ fromSeq, toSeq }) => fromSeq < firstSeq && firstSeq < toSeq)) segmentsCut++;
       }
     }

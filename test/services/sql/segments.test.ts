@@ -5,7 +5,6 @@ import { expect, test } from 'vitest';
 import { shardName } from '../../../src/lib/base/shards.js';
 import { allTime } from '../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../src/services/query/common/segments.js';
-import { parseDerivedFileName } from '../../../src/services/query/index/segment-name.js';
 import { readSegmentRows } from '../../../src/services/query/scan/segment-rows.js';
 import type { Part } from '../../../src/services/query/segment/part.js';
 import { withSegmentFile } from '../../../src/services/query/segment/segment-file.js';
@@ -14,6 +13,7 @@ import { rounds, sampled } from '../../support/rounds.js';
 import { startTestNode, type TestNode } from '../../support/test-node.js';
 import { indexCaughtUp } from '../query/naive/comparison.js';
 import { ask, clientOf, failureOf, metricOf, rowsIn, rowsOf } from './support.js';
+import { derivedFilesIn } from '../query/index/derived-files.js';
 
 const second = 1_000_000_000n;
 const [batches, batchRecords] = [120, 25];
@@ -81,9 +81,7 @@ const ofWholeAttributes = [
 ].map((start) => `${start} WHERE (attributes->>'missing') IS NULL AND seq < 30`);
 
 function segmentsOf({ directory }: TestNode): SearchSegment[] {
-  return readdirSync(directory, { recursive: true, encoding: 'utf8' }).flatMap(
-    (file) => parseDerivedFileName(path.join(directory, path.dirname(file)), path.basename(file)) ?? [],
-  );
+  return derivedFilesIn(directory).map(({ segment }) => segment);
 }
 
 const textsOf = (segment: SearchSegment): Part[] =>

@@ -7,7 +7,6 @@ import { defaultWalOptions } from '../../../core/wal/index.js';
 import { entryOverheadBytes, hoursKeptOf, trimModeOf } from '../../config/validation.js';
 import { createMachine } from './replicas.js';
 import type { NodeId } from '../../../lib/base/ids.js';
-import { floorsOf } from '../../../core/disk-space/rule.js';
 import type { MetadataMachine, MetadataResult } from '../../../core/metadata/index.js';
 import type { ArchivingOptions, PartitionManagerOptions } from '../../../core/partition/index.js';
 import type { SealingOptions } from '../../../core/sealing/types.js';
@@ -137,17 +136,4 @@ export function partitionManagerOptions(
       },
     },
   };
-}
-
-export interface SpaceSettings {
-  readonly disk: Pick<Configuration['disk'], 'lowWaterMarkBytes'>;
-  readonly wal: Pick<Configuration['wal'], 'segmentBytes'>;
-}
-
-/**
- * Returns the free space that indexes and caches must leave for appends. If the low-water mark is small, a new WAL
- * segment needs more than the mark.
- */
-export function appendsNeedBytes({ disk, wal }: SpaceSettings): number {
-  return floorsOf(disk.lowWaterMarkBytes, wal.segmentBytes).replica;
 }

@@ -1,5 +1,5 @@
 /** The rows of one block, each with its state in the search. A thread searches one block at a time. */
-import type { IndexCondition, RecordView, SeqRange } from '../common/records.js';
+import type { IndexCondition, Labels, RecordView } from '../common/records.js';
 import { probeBuffer } from '../filter/byte-probe.js';
 import type { StageParser } from '../pipeline/parser.js';
 import { errorLabel } from '../pipeline/stage.js';
@@ -12,6 +12,7 @@ import type { SegmentFile } from '../segment/segment-file.js';
 import type { Column } from '../segment/values.js';
 import { LineColumns } from './line-columns.js';
 import type { SegmentPeriod } from './period.js';
+import type { WantedRecords } from '../segment/wanted-records.js';
 
 export const rejected = 0;
 /** The row has passed all column filters so far. */
@@ -27,6 +28,7 @@ const sharedStates = new Int32Array(groupRowsMax);
 export class BlockRows {
   readonly group: GroupReader;
   readonly block: Block;
+  readonly wanted: WantedRecords;
   /** The runs that may still have a row which is not rejected. */
   runs: readonly Run[];
   /** The state of each row of the group. Only the rows in `runs` are set. */
@@ -37,6 +39,7 @@ export class BlockRows {
    */
   readonly mayMeet: ((condition: IndexCondition) => boolean) | undefined;
   readonly #file: SegmentFile;
+  readonly #isAllWanted: boolean;
   readonly #firstRow: number;
   readonly #view = new RowView();
   #text: Buffer | undefined;
@@ -44,11 +47,19 @@ export class BlockRows {
   /** The runs as they were before `joinRuns`. */
   #unjoined: readonly Run[] | undefined;
 
-  constructor(file: SegmentFile, group: GroupReader, block: Block, mayMeet: BlockRows['mayMeet']) {
+  constructor(
+    file: SegmentFile,
+    group: GroupReader,
+    block: Block,
+    wanted: WantedRecords,
+    mayMeet: BlockRows['mayMeet'],
+  ) {
     this.#file = file;
     this.mayMeet = mayMeet;
     this.group = group;
     this.block = block;
+    this.wanted = wanted;
+    this.#isAllWanted = wanted.hasAll(block);
     group.focusOn(block);
     this.runs = group.runsOf(block);
     this.#firstRow = this.runs[0]?.from ?? 0;
@@ -152,16 +163,14 @@ export class BlockRows {
     this.runs = joined;
   }
 
-  /** Marks the run's rows within the range and the period as passed, and rejects the others. */
-  begin(run: Run, range: SeqRange, period: SegmentPeriod): void {
-    const { states, group, block } = this;
-    states.fill(passed, run.from, run.to);
-    if (block.fromSeq < range.fromSeq || block.toSeq > range.toSeq) {
+  /** Marks the run's wanted rows within the period as passed, and rejects the others. */
+  begin(run: Run, period: SegmentPeriod): void {
+    const { states, group, wanted } = this;
+    if (this.#isAllWanted) for (let row = run.from; row < run.to; row += 1) states[row] = passed;
+    else {
       const { seqs } = group;
-      for (let row = run.from; row < run.to; row += 1) {
-        const seq = seqs[row] as number;
-        if (seq < range.fromSeq || seq >= range.toSeq) states[row] = rejected;
-      }
+      for (let row = run.from; row < run.to; row += 1)
+        states[row] = wanted.has(seqs[row] as number) ? passed : rejected;
     }
     if (period.holds(run.minMs, run.maxMs)) return;
     const { times } = group;
@@ -173,12 +182,12 @@ export class BlockRows {
     }
   }
 
-  /** Counts the block's rows in the range, whatever their state. */
-  countIn({ fromSeq, toSeq }: SeqRange): number {
-    const { block } = this;
-    if (block.fromSeq >= fromSeq && block.toSeq <= toSeq) return block.rowCount;
+  /** Counts the block's wanted rows, whatever their state. */
+  countWanted(): number {
+    const { block, wanted } = this;
+    if (this.#isAllWanted) return block.rowCount;
     const seqs = this.group.seqs.subarray(this.#firstRow, this.#firstRow + block.rowCount);
-    return seqs.reduce((count, seq) => count + Number(seq >= fromSeq && seq < toSeq), 0);
+    return seqs.reduce((count, seq) => count + Number(wanted.has(seq)), 0);
   }
 
   /** Moves the run's rows from state `before` to state `after`. */
@@ -208,8 +217,29 @@ export class BlockRows {
 
   /** The view is valid until the next call of `recordAt` or `lineAt`. */
   recordAt(run: Run, row: number): RecordView {
-    this.group.show(this.#view, this.#unjoined === undefined ? run : runOf(this.#unjoined, row), row);
+    this.group.show(this.#view, this.#ownRun(run, row), row);
+    this.#view.seq = this.wanted.shardSeqOf(this.#view.seq);
     return this.lineAt(row);
+  }
+
+  labelsAt(run: Run, row: number): Labels {
+    return this.#ownRun(run, row).labels;
+  }
+
+  shardSeqAt(row: number): number {
+    return this.wanted.shardSeqOf(this.group.seqs[row] as number);
+  }
+
+  shardIndexAt(row: number): number {
+    return this.wanted.shardIndexOf(this.group.seqs[row] as number);
+  }
+
+  jointSeqAt(row: number): number {
+    return this.wanted.jointSeqOf(this.group.seqs[row] as number);
+  }
+
+  #ownRun(run: Run, row: number): Run {
+    return this.#unjoined === undefined ? run : runOf(this.#unjoined, row);
   }
 
   /** Returns a view with only the value set, which avoids decoding the other columns. */

@@ -3,7 +3,7 @@
  * query's own pipeline. So results are unchanged, and any query works.
  */
 import { isErasureMode } from '../common/erasure-mode.js';
-import type { RequiredValue, SeqRange } from '../common/records.js';
+import type { RequiredValue } from '../common/records.js';
 import type { Stage } from '../common/syntax.js';
 import { escapeByte, withoutSequences } from '../pipeline/decolorize.js';
 import { effectsOf, theLine } from '../pipeline/effects.js';
@@ -100,11 +100,11 @@ export class ColumnPipeline {
   }
 
   /** Applies what the stored columns can decide, without reading text. */
-  select(rows: BlockRows, range: SeqRange, period: SegmentPeriod): void {
+  select(rows: BlockRows, period: SegmentPeriod): void {
     rows.runs = rows.runs.filter(
       (run) => period.touches(run.minMs, run.maxMs) && !this.#rulesOut.some((rulesOut) => rulesOut(run)),
     );
-    for (const run of rows.runs) rows.begin(run, range, period);
+    for (const run of rows.runs) rows.begin(run, period);
     this.#apply(rows, rows.runs);
   }
 

@@ -70,7 +70,7 @@ export class ColumnSamples {
     numbers: Float64Array | undefined,
   ): void {
     if (key === undefined) return;
-    const { table, countsBytes, shard } = this.#collector;
+    const { table, countsBytes } = this.#collector;
     const { accumulator } = table;
     const classes = this.#classes;
     const { ids } = classes;
@@ -78,7 +78,11 @@ export class ColumnSamples {
     if (numbers !== undefined && accumulator.ofAll === undefined && accumulator.edge === undefined) {
       for (let row = from; row < to; row += 1) {
         if (states[row] !== passed) continue;
-        table.add(classes.seriesOf(row), key, accumulator.of(numbers[row] as number, placeOf(rows, run, row), shard));
+        table.add(
+          classes.seriesOf(row),
+          key,
+          accumulator.of(numbers[row] as number, placeOf(rows, run, row), rows.shardIndexAt(row)),
+        );
       }
       return;
     }
@@ -97,16 +101,21 @@ export class ColumnSamples {
       const series = classes.seriesOf(row);
       if (numbers === undefined) table.add(series, key, countsBytes ? sum : records);
       else if (accumulator.edge === undefined) table.addAll(series, key, gathered, sum - records, sum);
-      else table.add(series, key, accumulator.of(numbers[sum - 1] as number, placeOf(rows, run, sum - 1), shard));
+      else
+        table.add(
+          series,
+          key,
+          accumulator.of(numbers[sum - 1] as number, placeOf(rows, run, sum - 1), rows.shardIndexAt(sum - 1)),
+        );
     }
     isDirty = false;
   }
 }
 
-const placeOf = ({ group }: BlockRows, { labels }: Run, row: number): SamplePlace => ({
-  seq: group.seqs[row] as number,
-  labels,
-  timeNanos: () => nanosOf(group.times[row] as number, group.nanosAt(row)),
+const placeOf = (rows: BlockRows, run: Run, row: number): SamplePlace => ({
+  seq: rows.shardSeqAt(row),
+  labels: rows.labelsAt(run, row),
+  timeNanos: () => nanosOf(rows.group.times[row] as number, rows.group.nanosAt(row)),
 });
 
 /** A record with an error may fail the query, with a message that only the record itself can give. */

@@ -1,6 +1,6 @@
 /** The metadata of segments that the main thread holds. */
 import type { StreamView } from '../../../core/streams/index.js';
-import type { SeqRange } from './records.js';
+import type { SeqRange, TimeRange } from './records.js';
 
 /** A range of records, with the least and the greatest of their event times. */
 export interface RecordSpan extends SeqRange {
@@ -25,6 +25,41 @@ export interface SearchSegment extends RecordSpan {
    * have none.
    */
   readonly ordinal?: number;
+  /**
+   * A derived file is shared by many shards, and numbers its `records` from 0. Adding `shift` to a seq of this segment gives
+   * that number. The times, the weight and the blocks are those of the whole file.
+   */
+  readonly shared?: { readonly shift: number; readonly records: number };
+}
+
+/**
+ * The records that a search wants of a file, as ascending ranges. Each has three numbers: its first seq in the file, its
+ * end there, and its first joint seq.
+ */
+export type WantedRanges = Float64Array;
+
+export function jointRangesOf(wanted: WantedRanges): SeqRange[] {
+  const ranges: SeqRange[] = [];
+  for (let at = 0; at < wanted.length; at += 3) {
+    const fromSeq = wanted[at + 2] as number;
+    ranges.push({ fromSeq, toSeq: fromSeq + (wanted[at + 1] as number) - (wanted[at] as number) });
+  }
+  return ranges;
+}
+
+/** A range of a stream that is searched together with others. Adding `start` to its seqs gives joint seqs. */
+export interface JointRange {
+  readonly stream: StreamView;
+  readonly partition: number;
+  readonly range: SeqRange;
+  readonly start: number;
+}
+
+export interface JointSegments {
+  /** Each stream's sealed segments, and the ranges that derived files have where those have none. */
+  readonly streams: readonly { readonly sealed: readonly SearchSegment[]; readonly derived: readonly SeqRange[] }[];
+  /** The derived files that have some of those ranges, and may have records of the time. */
+  readonly files: readonly { readonly segment: SearchSegment; readonly wanted: WantedRanges }[];
 }
 
 export const usedRangeOf = (segment: SearchSegment): SeqRange => segment.used ?? segment;
@@ -39,6 +74,8 @@ export interface SearchIndex {
    * its batches are scanned.
    */
   segmentsOf(stream: StreamView): Promise<readonly SearchSegment[]>;
+  /** Returns the same for sorted shards together, with each derived file once. */
+  jointSegmentsOf(ranges: readonly JointRange[], time: TimeRange | undefined): Promise<JointSegments>;
   /** Reports an unreadable segment, so that it is rebuilt or, if it is sealed, repaired. */
   discard(segment: SearchSegment): void;
 }

@@ -1,9 +1,11 @@
-/** The contract for searching one shard, between the node that received a query and the node that has the replica. */
+/** The contract for searching shards, between the node that received a query and the node that has the replica. */
 import type { ByteRange, ColdReadOptions, ColdUsage } from '../../../lib/base/ports/segment-codec.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryStats } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Direction, StreamView } from '../../../core/streams/index.js';
 import type { QueryBatch, EncodedHit, SeqRange, TimeRange } from './records.js';
+import type { JointSeqs } from './joint-seqs.js';
+import type { JointRange } from './segments.js';
 
 /** A sealed segment that the repository has. The methods are those of `ColdSegments`. */
 export interface ArchivedFile extends SeqRange {
@@ -39,6 +41,21 @@ export interface LocalShard {
   rangeOfSealed(id: number): SeqRange | undefined;
   /** Returns the first lost records in the range. `load` gives erased records in their place. */
   lostIn(range: SeqRange): SeqRange | undefined;
+}
+
+/** One of the shards of a search. */
+export interface ShardMember extends JointRange {
+  readonly topic: string;
+}
+
+/** Sorted shards on this node that are searched as one, by their joint seqs. */
+export interface LocalShards {
+  readonly members: readonly ShardMember[];
+  readonly joint: JointSeqs;
+  /** Opens the member at this position. Most members of a large search are never opened. */
+  open(at: number): LocalShard;
+  /** Loads short ranges, each within the member at its position and in that one's seqs, as `readShortRanges` does. */
+  loadShort(ranges: readonly (SeqRange & { readonly at: number })[]): Promise<(QueryBatch[] | undefined)[]>;
 }
 
 export const lostGap = ({ fromSeq, toSeq }: SeqRange): ShardGap => ({
@@ -143,13 +160,14 @@ export interface ShardGap extends SeqRange {
   readonly message: string;
 }
 
+/** The result of several shards has joint seqs. */
 export interface ShardResult {
   /** The hits are ordered in the search's direction. */
   readonly hits: readonly EncodedHit[];
   /** The hits reached `limit` or `bytesMax`, and there may be further ones. */
   readonly hasMore: boolean;
-  /** No omitted hit has a lower seq. The value is the end of the range if certainly no hit was omitted. */
-  readonly restFromSeq: number;
+  /** No omitted hit of a shard has a lower seq than its item here, which is the end of its range if certainly none was omitted. */
+  readonly restFromSeqs: readonly number[];
   /**
    * A partial result of metrics/ for samples, a ListSourcesResponse for sources, or masked pages for shapes. Only
    * workers decode it.
@@ -169,6 +187,8 @@ export interface ShardSearchOptions {
   readonly onProgress: (work: SearchStats) => void;
   /** Returns the newest value for `HitsSearch.untilNanos`, which the hits of other shards bring nearer. */
   readonly untilNanos?: (() => bigint | undefined) | undefined;
+  /** The time range that a search for samples needs. Without it, the search learns the range from its first task. */
+  readonly time?: TimeRange | undefined;
   /** The search calls this before each wait for the repository. */
   readonly onRemote?: () => void;
   /** A sealed segment that cannot be read for one of these reasons is a gap. Any other reason fails the search. */
@@ -177,5 +197,5 @@ export interface ShardSearchOptions {
 
 export interface ShardSearcher {
   /** @throws LogboomError QUERY_INVALID, QUERY_LIMIT_EXCEEDED, as `LocalShard`; the signal's reason */
-  search(shard: LocalShard, range: SeqRange, search: ShardSearch, options: ShardSearchOptions): Promise<ShardResult>;
+  search(shards: LocalShards, search: ShardSearch, options: ShardSearchOptions): Promise<ShardResult>;
 }

@@ -41,3 +41,24 @@ export function joinSeqRanges(ranges: readonly SeqRange[], gapMin = 1): SeqRange
   }
   return joined;
 }
+
+export const shifted = ({ fromSeq, toSeq }: SeqRange, by: number): SeqRange => ({
+  fromSeq: fromSeq + by,
+  toSeq: toSeq + by,
+});
+
+/** Returns the parts of the range that nothing covers, ascending. */
+export function gapsOf(range: SeqRange, covered: readonly SeqRange[]): SeqRange[] {
+  const gaps: SeqRange[] = [];
+  let { fromSeq } = range;
+  for (const part of covered.length < 2 ? covered : covered.toSorted((a, b) => a.fromSeq - b.fromSeq)) {
+    const toSeq = Math.min(part.fromSeq, range.toSeq);
+    if (toSeq > fromSeq) gaps.push({ fromSeq, toSeq });
+    fromSeq = Math.max(fromSeq, part.toSeq);
+  }
+  if (fromSeq < range.toSeq) gaps.push({ fromSeq, toSeq: range.toSeq });
+  return gaps;
+}
+
+export const recordsInAll = (ranges: readonly SeqRange[]): number =>
+  ranges.reduce((sum, range) => sum + recordsIn(range), 0);

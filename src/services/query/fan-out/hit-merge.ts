@@ -6,6 +6,8 @@ import type { Direction } from '../../../core/streams/index.js';
 import type { EncodedHit } from '../common/records.js';
 import type { HitKey, ShardResult } from '../common/shard-search.js';
 import type { PageKey } from './page-token.js';
+import { shardAt } from '../common/joint-seqs.js';
+import type { ShardGroup } from './shards.js';
 
 export interface PageLimits {
   readonly direction: Direction;
@@ -47,14 +49,24 @@ export class HitMerge {
     return this.#restFromSeqs.get(rank);
   }
 
-  add(rank: number, { hits, hasMore, restFromSeq }: Pick<ShardResult, 'hits' | 'hasMore' | 'restFromSeq'>): void {
-    this.#restFromSeqs.set(rank, restFromSeq);
+  add(
+    { ranks, joint }: Pick<ShardGroup, 'ranks' | 'joint'>,
+    result: Pick<ShardResult, 'hits' | 'hasMore' | 'restFromSeqs'>,
+  ): void {
+    const { hasMore, restFromSeqs } = result;
+    ranks.forEach((rank, at) =>
+      this.#restFromSeqs.set(rank, (restFromSeqs[at] as number) - (joint.starts[at] as number)),
+    );
+    const hits = result.hits.map(({ timeNanos, seq, bytes }) => {
+      const at = shardAt(joint, seq);
+      return { timeNanos, seq: seq - (joint.starts[at] as number), rank: ranks[at] as number, bytes };
+    });
     const last = hits.at(-1);
     if (last === undefined) return;
-    const lastKey = { timeNanos: last.timeNanos, seq: last.seq, rank };
+    const lastKey = { timeNanos: last.timeNanos, seq: last.seq, rank: last.rank };
     if (hasMore && (this.#end === undefined || this.#compare(lastKey, this.#end) < 0)) this.#end = lastKey;
     // The array consists of two sorted runs, which the sort merges in linear time.
-    const all = [...this.#hits, ...hits.map(({ timeNanos, seq, bytes }) => ({ timeNanos, seq, rank, bytes }))];
+    const all = [...this.#hits, ...hits];
     all.sort((left, right) => this.#compare(left, right));
     this.#hits = detached(this.#cut(all));
     if (this.#hits.length < all.length) this.#end = this.#hits.at(-1);
@@ -95,8 +107,12 @@ function detached(hits: readonly RankedHit[]): RankedHit[] {
   });
 }
 
-/** Translates a page key for one shard. Among hits with the key's time, all those of a lower-ranked shard sort below it. */
-export function keyInShard({ timeNanos, seq, rank }: PageKey, shardRank: number): HitKey {
-  if (shardRank === rank) return { timeNanos, seq };
-  return { timeNanos, seq: shardRank < rank ? Number.MAX_SAFE_INTEGER : -1 };
+/** Translates a page key into a group's joint seqs. Among hits with the key's time, all those of a lower-ranked shard sort below it. */
+export function keyInGroup(
+  { timeNanos, seq, rank }: PageKey,
+  { ranks, joint }: Pick<ShardGroup, 'ranks' | 'joint'>,
+): HitKey {
+  const at = ranks.findIndex((each) => each >= rank);
+  if (at < 0) return { timeNanos, seq: Number.MAX_SAFE_INTEGER };
+  return { timeNanos, seq: (joint.starts[at] as number) + (ranks[at] === rank ? seq : -1) };
 }

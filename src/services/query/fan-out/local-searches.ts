@@ -10,6 +10,7 @@ import { methods, type ResponseOf } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
 import { noSearchStats } from '../common/shard-search.js';
 import type {
+  SamplesSearch,
   ShardResult,
   ShardSearch,
   ShardSearcher,
@@ -20,14 +21,18 @@ import { leavesOf } from '../logql/leaves.js';
 import { mergeSamplesTask } from '../shard/pool-tasks.js';
 import { Admission, type QueryPermit } from './admission.js';
 import { Loads } from './loads.js';
-import { holdsShard, openShard } from './open-shard.js';
+import { holdsShard, openShards } from './open-shard.js';
 import { parseInWorker } from './plan.js';
 import { withProgress } from './progress.js';
 import { invalidField } from './requests.js';
-import { pinnedShardOf, shardResponsesOf, shardSearchOf } from './shard-messages.js';
+import { pinnedShardsOf, shardResponsesOf, shardSearchOf } from './shard-messages.js';
 import { shardsAtOnce } from './shard-searches.js';
 import type { PinnedShard } from './shards.js';
 import { withTimeLimit } from './time-limit.js';
+import { readPermission } from './shard-listing.js';
+import type { TimeRange } from '../common/records.js';
+import { leafAt } from '../metrics/push-down.js';
+import { timeOfLeaf } from '../metrics/windows.js';
 
 export interface AdmittedSearch extends Pick<
   ShardSearchOptions,
@@ -68,14 +73,15 @@ export class LocalSearches {
     return holdsShard(this.#parts, shard);
   }
 
-  async search(shard: PinnedShard, search: ShardSearch, options: AdmittedSearch): Promise<ShardResult> {
+  async search(shards: readonly PinnedShard[], search: ShardSearch, options: AdmittedSearch): Promise<ShardResult> {
     const { signal, onProgress, gapReasons = [], permit, awaitSlot, untilNanos } = options;
     const { workers, onRemote } = permit;
-    const local = this.#loads.queued(await openShard(this.#parts, shard, signal), permit, signal, awaitSlot);
-    const range = { fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
-    this.#runningGauge.set(++this.#running);
+    const time = search.type === 'samples' ? await timeOfSamples(search, permit, signal) : undefined;
+    const local = this.#loads.allQueued(await openShards(this.#parts, shards, signal), permit, signal, awaitSlot);
+    this.#runningGauge.set((this.#running += shards.length));
     try {
-      return await this.#searcher.search(local, range, search, {
+      return await this.#searcher.search(local, search, {
+        time,
         signal,
         onProgress,
         gapReasons,
@@ -84,7 +90,7 @@ export class LocalSearches {
         untilNanos,
       });
     } finally {
-      this.#runningGauge.set(--this.#running);
+      this.#runningGauge.set((this.#running -= shards.length));
     }
   }
 
@@ -95,7 +101,9 @@ export class LocalSearches {
   serve(request: SearchShardRequest, sink: MessageSink<Buffer>, outer: CallContext): Promise<void> {
     const { environment, configuration } = this.#parts;
     return withTimeLimit(this.#parts, outer, async ({ signal }) => {
-      const shard = pinnedShardOf(request);
+      const shards = pinnedShardsOf(request);
+      // The method table checks only the first shard.
+      for (const { stream } of request.furtherShards) outer.caller.require(readPermission, stream);
       const search = shardSearchOf(request, configuration.query);
       const write = (message: Init<ResponseOf<'SearchShard'>>): Promise<void> =>
         orAborted(sink.write(methods.SearchShard.response.encode(message)), signal);
@@ -114,8 +122,8 @@ export class LocalSearches {
           () =>
             permit.attempt(async (attempt) => {
               await this.#check(search, permit, attempt);
-              this.#requireReplica(shard);
-              const found = await this.search(shard, search, { signal: attempt, onProgress, gapReasons, permit });
+              for (const shard of shards) this.#requireReplica(shard);
+              const found = await this.search(shards, search, { signal: attempt, onProgress, gapReasons, permit });
               if (search.type !== 'samples' || request.samples?.packedSums === true) return found;
               const asJson = request.samples?.binary === true ? ('sums' as const) : true;
               const input = { ...search, limits: configuration.query, partials: [found.partial], asJson };
@@ -147,4 +155,13 @@ export class LocalSearches {
       facts: { partition },
     });
   }
+}
+
+async function timeOfSamples(
+  { query, leaf, steps }: SamplesSearch,
+  permit: QueryPermit,
+  signal: AbortSignal,
+): Promise<TimeRange | undefined> {
+  const parsed = await parseInWorker(permit, query, signal);
+  return parsed.type === 'log' ? undefined : timeOfLeaf(leafAt(parsed, leaf).range, steps);
 }

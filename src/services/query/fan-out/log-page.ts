@@ -4,13 +4,13 @@ import { ResultType, type QueryRequest } from '../../../lib/proto/generated/logb
 import type { QueryParts } from '../common/parts.js';
 import type { SeqRange } from '../common/records.js';
 import type { LogQuery } from '../common/syntax.js';
-import { HitMerge, keyInShard } from './hit-merge.js';
+import { HitMerge, keyInGroup } from './hit-merge.js';
 import { decodeQueryPageToken, encodeQueryPageToken, type PagePosition, type PageScope } from './page-token.js';
 import { matchingShards } from './plan.js';
-import type { QueryOutput, QueryRun, ShardJob } from './query-run.js';
+import type { QueryOutput, QueryRun, JointJob } from './query-run.js';
 import { directionOf, limitOf, timeOf } from './requests.js';
 import { readPermission } from './shard-listing.js';
-import { gapOf, shardOf, type PinnedShard } from './shards.js';
+import { gapOf, rangeInShard, shardOf } from './shards.js';
 import { encodeTailToken } from './tail-token.js';
 
 const defaultLimit = 100;
@@ -33,19 +33,22 @@ export async function logPage(
 
   const merge = new HitMerge({ direction, limit, bytesMax });
   const trimmed = new Map<number, readonly SeqRange[]>();
-  const jobOf = (shard: PinnedShard, rank: number): ShardJob => ({
-    shard,
-    search: () => {
-      const after = last && keyInShard(last, rank);
+  const job: JointJob = {
+    shards,
+    search: (group) => {
+      const after = last && keyInGroup(last, group);
       return { type: 'hits', query, time, direction, after, untilNanos: merge.next?.timeNanos, limit, bytesMax };
     },
     untilNanos: () => merge.next?.timeNanos,
-    take: (result) => {
-      merge.add(rank, result);
-      trimmed.set(rank, result.trimmed);
+    take: (result, group) => {
+      merge.add(group, result);
+      for (const each of result.trimmed) {
+        const range = rangeInShard(group, each);
+        trimmed.set(range.rank, [...(trimmed.get(range.rank) ?? []), range]);
+      }
     },
-  });
-  await run.search(shards.map(jobOf));
+  };
+  await run.searchTogether([job]);
 
   const { next } = merge;
   const lowestHits = new Map<number, number>();
@@ -54,12 +57,13 @@ export async function logPage(
   // delete them without a gap.
   const rest = shards.map((shard, rank) => {
     const restFromSeq = run.isDeleted(shard) ? shard.nextSeq : (merge.restFromSeq(rank) ?? shard.firstSeq);
-    const lost = trimmed.get(rank) ?? [];
+    const lost = trimmed.get(rank);
+    if (lost === undefined) return restFromSeq === shard.firstSeq ? shard : { ...shard, firstSeq: restFromSeq };
     const fromSeq = Math.min(restFromSeq, lost[0]?.fromSeq ?? Infinity);
     const toSeq = lost.at(-1)?.toSeq ?? 0;
     const firstSeq = Math.max(restFromSeq, toSeq);
     // A first page without a hit from before the deletion is what the query would have found a moment later.
-    if (lost.length === 0 || (last === undefined && toSeq <= (lowestHits.get(rank) ?? toSeq))) {
+    if (last === undefined && toSeq <= (lowestHits.get(rank) ?? toSeq)) {
       return { ...shard, firstSeq };
     }
     // Going backward the oldest records come last, and most readers never get there.

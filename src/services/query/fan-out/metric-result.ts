@@ -11,7 +11,7 @@ import type { SampleLimits } from '../metrics/sample-table.js';
 import { buffersOf, partialsOf, type Partials } from '../shard/partials.js';
 import { evaluateTask, joinSeriesTask } from '../shard/pool-tasks.js';
 import { matchingShards } from './plan.js';
-import type { QueryOutput, QueryRun, ShardJob } from './query-run.js';
+import type { QueryOutput, QueryRun, JointJob } from './query-run.js';
 import { invalidField, stepsOf } from './requests.js';
 import type { PinnedShard } from './shards.js';
 
@@ -92,22 +92,22 @@ async function overSteps(run: QueryRun, pass: Pass, steps: EvaluationSteps): Pro
   const { signal } = run.context;
   // A query may have a hundred range aggregations. This is far more than evaluating them would accept.
   const heldBytesMax = 4 * limits.resultBytes + 64 * mib;
-  const leaves = byLeaf.map((shards, leaf): { held: Partials; jobs: ShardJob[] } => {
+  const leaves = byLeaf.map((shards, leaf): { held: Partials; job: JointJob } => {
     const search = { type: 'samples', query, leaf, steps } as const;
     const held = partialsOf(workers, { search, limits }, signal, Math.max(mib, (8 * mib) / byLeaf.length));
-    const jobs = shards.map((shard, rank): ShardJob => ({
-      shard,
+    const job: JointJob = {
+      shards,
       search: () => search,
-      async take({ partial }) {
-        await held.add(rank, partial);
+      async take({ partial }, { ranks }) {
+        await held.add(ranks[0] as number, partial);
         if (leaves.reduce((sum, each) => sum + each.held.bytes, 0) <= heldBytesMax) return;
         const advice = 'Take a longer step, fewer series or fewer range aggregations.';
         throw limitExceeded('query.resultBytes', limits.resultBytes, 'The query has too many samples', advice);
       },
-    }));
-    return { held, jobs };
+    };
+    return { held, job };
   });
-  await run.search(leaves.flatMap(({ jobs }) => jobs));
+  await run.searchTogether(leaves.map(({ job }) => job));
 
   const partials: Uint8Array[] = [];
   for (const { held } of leaves) partials.push(await held.finish());

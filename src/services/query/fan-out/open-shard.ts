@@ -1,12 +1,16 @@
 /** Finds a pinned shard among the replicas on this node. */
 import { withTimeout } from '../../../server/api/common/timeout.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { requireEpoch, requireStream, type StreamView } from '../../../core/streams/index.js';
+import { requireEpoch, requireStream, requireStreamById, type StreamView } from '../../../core/streams/index.js';
 import { localShard } from '../common/local-shard.js';
 import type { QueryParts } from '../common/parts.js';
-import { isRemoteAt, type LocalShard } from '../common/shard-search.js';
+import { isRemoteAt, type LocalShard, type LocalShards, type ShardMember } from '../common/shard-search.js';
 import { invalidField } from './requests.js';
 import type { PinnedShard } from './shards.js';
+import { isSystemStream } from '../../../lib/base/shards.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
+import { jointSeqsOf } from '../common/joint-seqs.js';
+import { loadShortRanges } from '../common/short-ranges.js';
 
 type Parts = Pick<QueryParts, 'environment' | 'services'>;
 
@@ -17,6 +21,37 @@ export const holdsShard = (parts: Parts, shard: PinnedShard): boolean => streamO
 export async function openShard(parts: Parts, shard: PinnedShard, signal: AbortSignal): Promise<LocalShard> {
   const stream = streamOf(parts, shard) ?? (await confirmedStreamOf(parts, shard, signal));
   return localShard(parts.services.router.replicaOfStream(shard.stream), stream.id);
+}
+
+/** The shards must be sorted. @throws as `openShard` */
+export async function openShards(
+  parts: Parts,
+  shards: readonly PinnedShard[],
+  signal: AbortSignal,
+): Promise<LocalShards> {
+  const { router } = parts.services;
+  const joint = jointSeqsOf(shards);
+  const members: (ShardMember & { readonly replica: StreamsReplica })[] = [];
+  for (const shard of shards) {
+    const partition = shard.partition ?? router.partitionOf(shard.stream);
+    const stream = streamOf(parts, shard, partition) ?? (await confirmedStreamOf(parts, shard, signal));
+    const range = { fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
+    const start = joint.starts[members.length] as number;
+    members.push({ stream, partition, replica: router.replica(partition), topic: shard.topic, range, start });
+  }
+  const memberAt = (at: number): (typeof members)[number] => members[at] as (typeof members)[number];
+  return {
+    members,
+    joint,
+    open: (at) => localShard(memberAt(at).replica, memberAt(at).stream.id),
+    async loadShort(ranges) {
+      const current = ranges.map(({ at, fromSeq, toSeq }) => {
+        const { replica, stream } = memberAt(at);
+        return { replica, stream: requireStreamById(replica.machine, stream.id), fromSeq, toSeq };
+      });
+      return (await loadShortRanges(current)).map((batches) => batches?.map(({ records }) => records));
+    },
+  };
 }
 
 /**
@@ -35,11 +70,15 @@ export function isInRepository({ services: { router, hasReplica } }: Parts, name
   }
 }
 
-function streamOf({ services }: Parts, shard: PinnedShard): StreamView | undefined {
+function streamOf(
+  { services }: Parts,
+  shard: PinnedShard,
+  partition = services.router.partitionOf(shard.stream),
+): StreamView | undefined {
   const { stream: name, epoch, nextSeq, erasedLsn = 0 } = shard;
   const { router, hasReplica } = services;
-  if (!hasReplica(router.partitionOf(name))) return undefined;
-  const stream = router.replicaOfStream(name).machine.streamByName(name);
+  if (!hasReplica(partition) || isSystemStream(name)) return undefined;
+  const stream = router.replica(partition).machine.streamByName(name);
   const isThere = stream?.epoch === epoch && stream.nextSeq >= nextSeq && stream.sharding?.isDeleting !== true;
   return isThere && stream.erasures.lastLsn >= erasedLsn ? stream : undefined;
 }

@@ -7,8 +7,9 @@ import { createHash } from 'node:crypto';
 import { requireDirection, type Direction } from '../../../core/streams/index.js';
 import type { TimeRange } from '../common/records.js';
 import type { HitKey } from '../common/shard-search.js';
-import { compareShards, shardOf, type PinnedShard } from './shards.js';
+import { shardOf, type PinnedShard } from './shards.js';
 import { TokenReader, TokenWriter } from './token-bytes.js';
+import { compareShards } from '../common/joint-seqs.js';
 
 /** The parameters that all pages of a query share. */
 export interface PageScope {

@@ -14,7 +14,15 @@ import { Tally } from './progress.js';
 import type { RoutedSearches } from './routed-searches.js';
 import { readPermission } from './shard-listing.js';
 import { shardsAtOnce, ShardSearches, type ShardTurn } from './shard-searches.js';
-import { errorOfGap, gapOf, isUnreachable, type PinnedShard } from './shards.js';
+import {
+  errorOfGap,
+  gapOf,
+  groupOf,
+  isUnreachable,
+  rangeInShard,
+  type PinnedShard,
+  type ShardGroup,
+} from './shards.js';
 
 export interface ShardJob {
   readonly shard: PinnedShard;
@@ -24,6 +32,18 @@ export interface ShardJob {
   readonly untilNanos?: () => bigint | undefined;
   /** The run does not call this if the shard becomes a gap. */
   take(result: ShardResult): void | Promise<void>;
+}
+
+/** A search of sorted shards, of which each node takes its own together. The methods are called for each such group. */
+export interface JointJob extends Pick<ShardJob, 'untilNanos'> {
+  readonly shards: readonly PinnedShard[];
+  search(group: ShardGroup): ShardSearch;
+  take(result: ShardResult, group: ShardGroup): void | Promise<void>;
+}
+
+interface GroupJob {
+  readonly job: JointJob;
+  readonly group: ShardGroup;
 }
 
 /** The result of a Query call, ready to be sent. */
@@ -42,7 +62,14 @@ export interface QueryOutput {
  */
 const segmentReasons: readonly string[] = ['DATA_CORRUPT', 'REPOSITORY_UNAVAILABLE'];
 
-const recordsOf = ({ firstSeq, nextSeq }: PinnedShard): number => nextSeq - firstSeq;
+const isGone = ({ reason }: LogboomError): boolean =>
+  reason === 'STREAM_NOT_FOUND' || reason === 'STREAM_EPOCH_MISMATCH';
+
+const isOfShard = (error: LogboomError): boolean =>
+  error.reason === 'UNIMPLEMENTED' || segmentReasons.includes(error.reason) || isUnreachable(error);
+
+const recordsOf = ({ shards }: ShardGroup): number =>
+  shards.reduce((sum, { firstSeq, nextSeq }) => sum + nextSeq - firstSeq, 0);
 
 export class QueryRun {
   readonly permit: QueryPermit;
@@ -114,43 +141,59 @@ export class QueryRun {
     this.#note({ ...gapOf(shard, { reason: 'RECORD_TRIMMED', message }), fromSeq, toSeq });
   }
 
+  /** Searches each shard by itself. Empty shards are skipped. */
+  search(jobs: readonly ShardJob[]): Promise<void> {
+    return this.searchTogether(jobs.map((job) => ({ ...job, shards: [job.shard] })));
+  }
+
   /** Empty shards are skipped. */
-  async search(all: readonly ShardJob[]): Promise<void> {
-    this.context.signal.throwIfAborted();
-    const jobs = all.filter(({ shard }) => recordsOf(shard) > 0);
-    this.#shards = new Set(jobs.map(({ shard }) => shard)).size;
-    for (const { shard } of jobs) this.#tally.expect(recordsOf(shard));
+  async searchTogether(all: readonly JointJob[]): Promise<void> {
+    const { signal, caller } = this.context;
+    signal.throwIfAborted();
+    const jobs = all.flatMap((job) =>
+      this.#searches.groupsOf(job.shards).map((ranks) => ({ job, group: groupOf(job.shards, ranks) })),
+    );
+    const shards = new Set<PinnedShard>();
+    for (const { group } of jobs) {
+      this.#tally.expect(recordsOf(group));
+      for (const shard of group.shards) shards.add(shard);
+    }
+    this.#shards = shards.size;
     try {
-      const [only] = jobs;
-      await (only !== undefined && jobs.length === 1 ? this.#do(only, this.context.signal) : this.#doAll(jobs));
+      for (let left = jobs; left.length > 0;)
+        left = await (left.length === 1 ? this.#do(left[0] as GroupJob, signal) : this.#doAll(left));
     } finally {
       this.#tally.settle();
     }
     // The caller's permission may have been revoked meanwhile.
-    for (const topic of new Set(jobs.map(({ shard }) => shard.topic)))
-      this.context.caller.require(readPermission, topic);
+    for (const { topic } of shards) caller.require(readPermission, topic);
   }
 
-  async #doAll(jobs: readonly ShardJob[]): Promise<void> {
+  async #doAll(jobs: readonly GroupJob[]): Promise<GroupJob[]> {
     // A bundle serves several searches, and is given up only when all have ended.
     const ended = new AbortController();
     setMaxListeners(0, ended.signal);
     const searches = new ShardSearches(this.permit.workers, this.#threads, ended.signal);
     const options = { width: shardsAtOnce.begun, signal: this.context.signal, pause: setImmediate };
     try {
-      await inParallel(jobs, options, (job, signal) => searches.run(signal, (turn) => this.#do(job, signal, turn)));
+      const left = await inParallel(jobs, options, (job, signal) =>
+        searches.run(signal, (turn) => this.#do(job, signal, turn)),
+      );
+      return left.flat();
     } catch (error) {
       ended.abort(error);
       throw error;
     }
   }
 
-  async #do(job: ShardJob, signal: AbortSignal, turn?: ShardTurn): Promise<void> {
+  /** Returns a job for each shard of a group that has failed, so that each gets its own retries, and its own gap or error. */
+  async #do({ job, group }: GroupJob, signal: AbortSignal, turn?: ShardTurn): Promise<GroupJob[]> {
     // A search listens once for each of its loads and scans.
     setMaxListeners(0, signal);
-    const { shard } = job;
+    const { shards, ranks } = group;
+    if (shards.length > 1) await turn?.awaitSlot();
     const { authorization, deadlineUnixMs } = this.context;
-    const search = job.search();
+    const search = job.search(group);
     const onProgress = this.#tally.track();
     const permit = turn === undefined ? this.permit : { ...this.permit, workers: turn.workers };
     const how = {
@@ -162,7 +205,7 @@ export class QueryRun {
     const call = {
       ...how,
       ...(turn && { awaitSlot: turn.awaitSlot }),
-      shard,
+      shards,
       search,
       signal,
       permit,
@@ -171,33 +214,40 @@ export class QueryRun {
     };
     const result = await this.#searches.search(call).catch((error: unknown) => {
       signal.throwIfAborted();
-      this.#fail(shard, error);
+      if (shards.length === 1) this.#fail(shards[0] as PinnedShard, error);
+      else if (!isLogboomError(error) || !(isGone(error) || isOfShard(error) || error.reason === 'QUEUE_FULL'))
+        throw error;
     });
-    onProgress({ ...(result?.work ?? noSearchStats), recordsDone: recordsOf(shard) });
-    if (result === undefined) return;
+    if (result === undefined && shards.length > 1) {
+      onProgress(noSearchStats);
+      return ranks.map((rank) => ({ job, group: groupOf(job.shards, [rank]) }));
+    }
+    onProgress({ ...(result?.work ?? noSearchStats), recordsDone: recordsOf(group) });
+    if (result === undefined) return [];
     for (const found of result.gaps) {
-      const gap = { ...gapOf(shard, found), fromSeq: found.fromSeq, toSeq: found.toSeq };
+      const { shard, fromSeq, toSeq } = rangeInShard(group, found);
+      const gap = { ...gapOf(shard, found), fromSeq, toSeq };
       // No retry brings lost records back, so they fail no query.
       if (gap.reason === 'RECORDS_LOST') this.#note(gap);
       else this.miss(gap);
     }
     // A count that misses only the beginning of a shard equals the count a moment later, so it has no gap. log-page.ts
     // decides for hits.
-    for (const range of search.type === 'hits' ? [] : result.trimmed) {
+    for (const trimmed of search.type === 'hits' ? [] : result.trimmed) {
+      const { shard, ...range } = rangeInShard(group, trimmed);
       if (range.fromSeq > shard.firstSeq) this.lose(shard, range);
     }
-    await job.take(result);
+    await job.take(result, group);
+    return [];
   }
 
   #fail(shard: PinnedShard, error: unknown): void {
     if (!isLogboomError(error)) throw error;
-    const { reason } = error;
-    const isOfShard: boolean = reason === 'UNIMPLEMENTED' || segmentReasons.includes(reason) || isUnreachable(error);
-    if (reason === 'STREAM_NOT_FOUND' || reason === 'STREAM_EPOCH_MISMATCH') {
+    if (isGone(error)) {
       this.#deleted.add(shard);
       const message = `Topic ${JSON.stringify(shard.topic)} was deleted or restored after the query began.`;
       this.#note(gapOf(shard, { reason: 'STREAM_NOT_FOUND', message }));
-    } else if (isOfShard) {
+    } else if (isOfShard(error)) {
       this.miss(gapOf(shard, error), error);
     } else throw error;
   }

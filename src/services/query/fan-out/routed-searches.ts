@@ -6,10 +6,10 @@ import type { CallContext } from '../../../server/api/common/context.js';
 import { isUnknownMethod } from '../../../server/api/topics/released-leader.js';
 import { linkAbort } from '../../../lib/async/abort.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
-import { thirdFeatureLevel } from '../../../lib/base/feature-level.js';
+import { fourthFeatureLevel, thirdFeatureLevel } from '../../../lib/base/feature-level.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import { sleep } from '../../../lib/base/ports/clock.js';
-import { leaderWaitMs, type RemoteNode } from '../../../server/cluster/leadership/leaders.js';
+import { leaderWaitMs, type LeaderRoute, type RemoteNode } from '../../../server/cluster/leadership/leaders.js';
 import { methods } from '../../../lib/proto/methods.js';
 import type { QueryParts } from '../common/parts.js';
 import type { ShardResult, ShardSearch, SearchStats } from '../common/shard-search.js';
@@ -19,12 +19,15 @@ import { shardRequestOf, ShardResponses } from './shard-messages.js';
 import { isUnreachable, finalErrorOf, type PinnedShard } from './shards.js';
 
 export interface RoutedSearch extends AdmittedSearch, Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
-  readonly shard: PinnedShard;
+  /** Several shards must be a group of `groupsOf`. */
+  readonly shards: readonly PinnedShard[];
   readonly search: ShardSearch;
   /** The partitions that the query has given up on, so that it waits only once for each. */
   readonly failed: Map<PartitionId, LogboomError>;
 }
 
+/** A group is prepared in one turn of the event loop, and its names go into one message. */
+const groupShardsMax = 4096;
 const retryAfterMs = 100;
 /** A node that searches sends a message several times a second. */
 const silenceMsMax = 5000;
@@ -38,12 +41,45 @@ export class RoutedSearches {
     this.#local = local;
   }
 
-  /** @throws LogboomError as `ShardSearcher`; one that `isUnreachable`; UNIMPLEMENTED of a node of release 0.1.0 */
+  /** Splits the positions of the shards that have records into groups, one for each node that leads some and can search them together. */
+  groupsOf(shards: readonly PinnedShard[]): number[][] {
+    const { cluster, services } = this.#parts;
+    const byNode = new Map<number | 'local', number[]>();
+    const byPartition = new Map<PartitionId, number[] | undefined>();
+    const groupOf = (route: LeaderRoute | undefined): number[] | undefined => {
+      if (route === undefined || !this.#takesGroups(route)) return undefined;
+      const node = route.type === 'local' ? route.type : route.nodeId;
+      return byNode.set(node, byNode.get(node) ?? []).get(node);
+    };
+    const alone: number[][] = [];
+    shards.forEach(({ stream, firstSeq, nextSeq, partition = services.router.partitionOf(stream) }, rank) => {
+      if (nextSeq <= firstSeq) return;
+      if (!byPartition.has(partition)) byPartition.set(partition, groupOf(cluster.leaders.routeOf(partition)));
+      const group = byPartition.get(partition);
+      if (group === undefined) alone.push([rank]);
+      else group.push(rank);
+    });
+    const groups: number[][] = [];
+    for (const group of byNode.values()) while (group.length > 0) groups.push(group.splice(0, groupShardsMax));
+    return [...groups, ...alone];
+  }
+
+  #takesGroups(route: LeaderRoute): boolean {
+    return route.type === 'local' || this.#parts.cluster.levelOfNode(route.nodeId) >= fourthFeatureLevel;
+  }
+
+  /**
+   * Several shards are tried only once, because the caller can then search each by itself.
+   *
+   * @throws LogboomError as `ShardSearcher`; one that `isUnreachable`; UNIMPLEMENTED of a node of release 0.1.0
+   */
   async search(call: RoutedSearch): Promise<ShardResult> {
     const { environment, services } = this.#parts;
     const { clock } = environment;
-    const { signal, failed, shard } = call;
+    const { signal, failed } = call;
+    const shard = call.shards[0] as PinnedShard;
     const partition = services.router.partitionOf(shard.stream);
+    if (call.shards.length > 1) return this.#attempt(call, partition);
     const failure = failed.get(partition);
     if (failure !== undefined && !this.#local.holds(shard)) throw failure;
     let untilMs: number | undefined;
@@ -75,13 +111,14 @@ export class RoutedSearches {
   }
 
   async #attempt(call: RoutedSearch, partition: PartitionId): Promise<ShardResult> {
-    const { shard, search, signal } = call;
+    const { shards, search, signal } = call;
+    const isHere = (): boolean => shards.every((shard) => this.#local.holds(shard));
     const { leaders, levelOfNode } = this.#parts.cluster;
     const route = leaders.routeOf(partition);
     if (route?.type === 'remote') {
       // Release 0.2.0 would silently omit implied names and the fields of truncated lines.
       if (levelOfNode(route.nodeId) < thirdFeatureLevel && this.#parts.services.hasReplica(partition))
-        return this.#local.search(shard, search, call);
+        return this.#local.search(shards, search, call);
       try {
         return await this.#searchAt(route, partition, call);
       } catch (error) {
@@ -95,10 +132,10 @@ export class RoutedSearches {
         if (!isOfNode) throw error;
         // A replica here that is a little behind catches up, which an older node never does.
         const mayCatchUp = isOlder && this.#parts.services.hasReplica(partition);
-        if (!mayCatchUp && !this.#local.holds(shard)) throw isOlder ? tooOld(route, error) : error;
+        if (!mayCatchUp && !isHere()) throw isOlder ? tooOld(route, error) : error;
       }
-    } else if (route === undefined && !this.#local.holds(shard)) throw leaders.notLeader(partition);
-    return this.#local.search(shard, search, call);
+    } else if (route === undefined && !isHere()) throw leaders.notLeader(partition);
+    return this.#local.search(shards, search, call);
   }
 
   async #searchAt(node: RemoteNode, partitionId: PartitionId, call: RoutedSearch): Promise<ShardResult> {
@@ -128,13 +165,15 @@ export class RoutedSearches {
     // The replica has the range whoever leads, so a change of leaders ends no search.
     const how = { path, partitionId, isIdempotent: true, outlivesLeadership: true, authorization, deadlineUnixMs };
     try {
-      const bytes = request.encode({ ...shardRequestOf(call.shard, search), gapReasons: call.gapReasons ?? [] });
+      const bytes = request.encode({ ...shardRequestOf(call.shards, search), gapReasons: call.gapReasons ?? [] });
       await cluster.remote.stream(node, { ...how, signal: controller.signal }, bytes, { write });
     } finally {
       silence.cancel();
       unlink();
     }
     if (responses.result === undefined) throw lost();
+    // Leadership may have passed to a node of an earlier release, which has searched only the first shard.
+    if (responses.result.restFromSeqs.length !== call.shards.length) throw cluster.leaders.notLeader(partitionId);
     return responses.result;
   }
 }

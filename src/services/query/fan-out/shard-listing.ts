@@ -14,14 +14,16 @@ import { leaderWaitMs } from '../../../server/cluster/leadership/leaders.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
 import type { Stream } from '../../../lib/proto/generated/logboom/v1/streams.js';
 import { methods } from '../../../lib/proto/methods.js';
-import { readLimits } from '../../../core/streams/index.js';
+import { readLimits, type StreamView } from '../../../core/streams/index.js';
 import { leavesOf } from '../logql/leaves.js';
 import type { QueryParts } from '../common/parts.js';
 import { topicLabel } from '../common/records.js';
 import type { Query } from '../common/syntax.js';
 import type { QueryPermit } from './admission.js';
 import { invalidField } from './requests.js';
-import { compareShards, gapOf, isUnreachable, finalErrorOf, shardOf, shardsMax, type PinnedShard } from './shards.js';
+import { gapOf, isUnreachable, finalErrorOf, shardOf, shardsMax, type PinnedShard } from './shards.js';
+import { compareShards } from '../common/joint-seqs.js';
+import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 
 export type ListingParts = Pick<QueryParts, 'environment' | 'services' | 'cluster'> &
   Partial<Pick<QueryPermit, 'hold'>>;
@@ -40,7 +42,10 @@ export interface ShardListing {
   readonly gaps: readonly Gap[];
 }
 
-type ListedStream = Pick<Stream, 'name' | 'epoch' | 'firstSeq' | 'nextSeq' | 'shardCount' | 'deleting' | 'erasedLsn'>;
+type ListedStream = Pick<
+  Stream,
+  'name' | 'epoch' | 'firstSeq' | 'nextSeq' | 'shardCount' | 'deleting' | 'erasedLsn'
+> & { readonly localPartition?: PartitionId };
 
 export const readPermission = { on: 'stream', anyOf: ['read'] } as const;
 
@@ -49,8 +54,8 @@ const callsAtOnce = 32;
 /** This many streams are listed in about a millisecond. */
 const streamsAtOnce = 128;
 /** The same for streams that are read from a replica, without a message. */
-const ledStreamsAtOnce = 1024;
-/** Leaders here that take longer to confirm a read are asked like any other, so that each partition fails by itself. */
+const localStreamsAtOnce = 4096;
+/** If the replicas here take longer to confirm a read, their leaders are asked instead, so that each partition fails by itself. */
 const confirmationMs = 100;
 /** The approximate memory that a query holds per shard. */
 const shardBytes = 512;
@@ -113,9 +118,8 @@ class Lister {
   /** Lists each partition separately, so that one without a leader does not hide the others. */
   async list(prefix: string): Promise<void> {
     const partitions = this.#parts.cluster.nodes.partitions.map(({ id }) => id);
-    const led = this.#ledHere(partitions);
-    const others = partitions.filter((partition) => !led.has(partition));
-    await Promise.all([this.#listLed([...led], prefix), others.length > 0 && this.#listEach(others, prefix)]);
+    const [here, others] = [partitions.filter(this.#isHere), partitions.filter((each) => !this.#isHere(each))];
+    await Promise.all([this.#listHere(here, prefix), others.length > 0 && this.#listEach(others, prefix)]);
     if (this.#failed.size === 0) return;
     for (const name of new Set([...this.#streams.values()].flatMap(shardsOf))) {
       const failure = this.#failed.get(this.#parts.services.router.partitionOf(name));
@@ -128,20 +132,25 @@ class Lister {
   }
 
   listing(): ShardListing {
-    const shards = [...this.#streams.values()]
-      .map(({ name, epoch, firstSeq, nextSeq, erasedLsn }) => ({
-        ...shardOf(name),
-        epoch,
-        firstSeq,
-        nextSeq,
-        erasedLsn,
-      }))
-      .filter(({ topic }) => !this.isMissing(topic));
+    const shards: PinnedShard[] = [];
+    for (const {
+      name,
+      epoch,
+      firstSeq,
+      nextSeq,
+      erasedLsn,
+      deleting,
+      localPartition: partition,
+    } of this.#streams.values()) {
+      const { topic, index } = shardOf(name);
+      if (!(index === 0 ? deleting : this.isMissing(topic)))
+        shards.push({ stream: name, topic, index, epoch, firstSeq, nextSeq, erasedLsn, partition });
+    }
     const missed = [...this.#missed]
       .map(([name, failure]) => ({ ...shardOf(name), failure }))
       .filter(({ topic }) => !this.isMissing(topic));
     const gaps = missed.toSorted(compareShards).map((shard) => gapOf(shard, shard.failure));
-    return { shards: shards.toSorted(compareShards), gaps: [...gaps, ...this.#unlisted] };
+    return { shards: shards.sort(compareShards), gaps: [...gaps, ...this.#unlisted] };
   }
 
   /** GetStream and ListStreams also show streams that the caller may only append to or administer. */
@@ -161,39 +170,67 @@ class Lister {
     if (!this.#streams.has(stream)) this.#missed.set(stream, failure);
   }
 
-  /** Returns as many of the partitions that this node leads as can be listed in one turn of the event loop. */
-  #ledHere(partitions: readonly PartitionId[]): Set<PartitionId> {
-    const { cluster, services } = this.#parts;
-    const led = new Set<PartitionId>();
-    let streams = 0;
-    for (const partition of partitions) {
-      if (!services.hasReplica(partition) || cluster.leaders.routeOf(partition)?.type !== 'local') continue;
-      streams += services.router.replica(partition).machine.streamCount;
-      if (streams <= ledStreamsAtOnce) led.add(partition);
-    }
-    return led;
-  }
+  readonly #isHere = (partition: PartitionId): boolean =>
+    this.#parts.services.hasReplica(partition) && this.#parts.cluster.leaders.routeOf(partition) !== undefined;
 
-  /** Reads the replicas directly after a linearizable read, which spares most queries a call for each partition. */
-  async #listLed(partitions: readonly PartitionId[], prefix: string): Promise<void> {
-    if (partitions.length === 0) return;
+  /**
+   * Returns the replicas after a linearizable read, or undefined if that fails or takes long. Reading them directly spares a
+   * message for each stream.
+   */
+  #confirmed(partitions: readonly PartitionId[]): Promise<StreamsReplica[] | undefined> {
     const { environment, services } = this.#parts;
-    const limit = { ms: confirmationMs, signal: this.#context.signal };
-    const replicas = await ifInTime(environment.clock, limit, async () => {
+    return ifInTime(environment.clock, { ms: confirmationMs, signal: this.#context.signal }, async () => {
       const all = partitions.map((partition) => services.router.replica(partition));
       await Promise.all(all.map(async (replica) => replica.awaitLinearizable()));
       return all;
     });
+  }
+
+  async #listHere(partitions: readonly PartitionId[], prefix: string): Promise<void> {
+    if (partitions.length === 0) return;
+    const replicas = await this.#confirmed(partitions);
     if (replicas === undefined) return this.#listEach(partitions, prefix);
-    for (const { machine } of replicas) {
+    let listed = 0;
+    for (const [at, { machine, partitionId }] of replicas.entries()) {
       for (const name of machine.sortedStreamNames()) {
         const stream = name.startsWith(prefix) && this.#mayRead(name) ? machine.streamByName(name) : undefined;
-        if (stream === undefined || (isUnlisted(stream) && !prefix.startsWith(auditTopic))) continue;
-        const { epoch, firstSeq, nextSeq, sharding, erasures } = stream;
-        const [shardCount, deleting] = [sharding?.shardCount ?? 1, sharding?.isDeleting ?? false];
-        this.#add({ name, epoch, firstSeq, nextSeq, shardCount, deleting, erasedLsn: erasures.lastLsn || undefined });
+        if (stream !== undefined && (!isUnlisted(stream) || prefix.startsWith(auditTopic)))
+          this.#addLocal(stream, partitionId);
       }
+      if ((listed += machine.streamCount) < localStreamsAtOnce) continue;
+      await setImmediate();
+      return this.#listHere(partitions.slice(at + 1), prefix);
     }
+  }
+
+  #addLocal({ name, epoch, firstSeq, nextSeq, sharding, erasures }: StreamView, localPartition: PartitionId): void {
+    const shardCount = sharding?.shardCount ?? 1;
+    const deleting = sharding?.isDeleting ?? false;
+    this.#add({
+      name,
+      epoch,
+      firstSeq,
+      nextSeq,
+      shardCount,
+      deleting,
+      erasedLsn: erasures.lastLsn || undefined,
+      localPartition,
+    });
+  }
+
+  /** Adds the streams that the replicas here have, and returns the other names. */
+  async #getHere(names: readonly string[]): Promise<readonly string[]> {
+    const { router } = this.#parts.services;
+    const partitions = names.map((name) => router.partitionOf(name));
+    const here = [...new Set(partitions)].filter(this.#isHere);
+    const replicas = here.length === 0 ? undefined : await this.#confirmed(here);
+    return names.filter((name, at) => {
+      const partition = partitions[at] as PartitionId;
+      const stream = replicas?.[here.indexOf(partition)]?.machine.streamByName(name);
+      if (stream === undefined || stream.sharding?.isDeleting === true) return true;
+      this.#addLocal(stream, partition);
+      return false;
+    });
   }
 
   async #listEach(partitions: readonly PartitionId[], prefix: string): Promise<void> {
@@ -216,7 +253,7 @@ class Lister {
   async #getStreams(names: readonly string[]): Promise<void> {
     const { forwarding, router, streams } = this.#parts.services;
     await inParallel(
-      names,
+      await this.#getHere(names),
       { width: callsAtOnce, signal: this.#context.signal, pause: setImmediate },
       async (name, signal) => {
         const failure = await this.#ask(router.partitionOf(name), signal, async (context) => {

@@ -6,7 +6,8 @@ import { allTime, type EncodedHit, type SeqRange, type TimeRange } from '../comm
 import { inMessages, resultMessageBytes } from '../common/messages.js';
 import { noSearchStats, type ShardResult, type ShardSearch, type SearchStats } from '../common/shard-search.js';
 import { byOf, directionOf, invalidField, nanosPerMs, stepsMax, timeOf } from './requests.js';
-import { shardOf, type PinnedShard } from './shards.js';
+import { shardOf, shardsMax, type PinnedShard } from './shards.js';
+import { compareShards } from '../common/joint-seqs.js';
 
 export type StreamFields = Pick<SearchShardRequest, 'stream' | 'epoch' | 'erasedLsn'>;
 
@@ -16,8 +17,15 @@ export const streamFieldsOf = ({ stream, epoch, erasedLsn }: PinnedShard): Strea
   erasedLsn,
 });
 
-export function shardRequestOf(shard: PinnedShard, search: ShardSearch): Init<SearchShardRequest> {
-  const range = { ...streamFieldsOf(shard), fromSeq: shard.firstSeq, toSeq: shard.nextSeq };
+export function shardRequestOf(shards: readonly PinnedShard[], search: ShardSearch): Init<SearchShardRequest> {
+  const [first, ...furtherShards] = shards.map(({ stream, epoch, erasedLsn, firstSeq, nextSeq }) => ({
+    stream,
+    epoch,
+    erasedLsn,
+    fromSeq: firstSeq,
+    toSeq: nextSeq,
+  }));
+  const range = { ...first, furtherShards };
   switch (search.type) {
     case 'hits': {
       const { query, time, direction, after, untilNanos, limit, bytesMax } = search;
@@ -61,7 +69,18 @@ export function boundsOf({
 /** @throws LogboomError INVALID_ARGUMENT */
 export function pinnedShardOf({ stream, epoch, fromSeq, toSeq, erasedLsn }: StreamFields & SeqRange): PinnedShard {
   if (toSeq < fromSeq) throw invalidField('to_seq', 'is below from_seq');
-  return { ...shardOf(stream), epoch, firstSeq: fromSeq, nextSeq: toSeq, erasedLsn };
+  const { topic, index } = shardOf(stream);
+  return { stream, topic, index, epoch, firstSeq: fromSeq, nextSeq: toSeq, erasedLsn };
+}
+
+/** @throws LogboomError INVALID_ARGUMENT */
+export function pinnedShardsOf(request: SearchShardRequest): PinnedShard[] {
+  if (request.furtherShards.length >= shardsMax)
+    throw invalidField('further_shards', `must be fewer than ${shardsMax}`);
+  const shards = [request, ...request.furtherShards].map(pinnedShardOf);
+  if (shards.some((shard, at) => at > 0 && compareShards(shards[at - 1] as PinnedShard, shard) >= 0))
+    throw invalidField('further_shards', 'must be distinct, and sorted by topic and index');
+  return shards;
 }
 
 /** Decodes the search, clamped to this node's limits. @throws LogboomError INVALID_ARGUMENT */
@@ -108,7 +127,8 @@ export function shardSearchOf(
 }
 
 export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchShardResponse>> {
-  const { partial, hasMore, restFromSeq, trimmed, gaps, work } = result;
+  const { partial, hasMore, trimmed, gaps, work } = result;
+  const [restFromSeq = 0, ...furtherRestFromSeqs] = result.restFromSeqs;
   for (const hits of inMessages(result.hits)) {
     yield {
       hits: hits.map(({ timeNanos, seq, bytes }) => ({ timeUnixNanos: String(timeNanos), seq, hit: asBuffer(bytes) })),
@@ -116,7 +136,7 @@ export function* shardResponsesOf(result: ShardResult): Generator<Init<SearchSha
   }
   for (let at = 0; at < partial.length; at += resultMessageBytes)
     yield { partial: asBuffer(partial.subarray(at, at + resultMessageBytes)) };
-  yield { done: true, hasMore, restFromSeq, trimmed, gaps, stats: work };
+  yield { done: true, hasMore, restFromSeq, furtherRestFromSeqs, trimmed, gaps, stats: work };
 }
 
 /** Puts a result together from its messages. */
@@ -127,7 +147,17 @@ export class ShardResponses {
   /** The result is undefined until the last message has arrived. */
   result: ShardResult | undefined;
 
-  add({ hits, partial, stats, done, hasMore, restFromSeq, trimmed, gaps }: SearchShardResponse): void {
+  add({
+    hits,
+    partial,
+    stats,
+    done,
+    hasMore,
+    restFromSeq,
+    furtherRestFromSeqs,
+    trimmed,
+    gaps,
+  }: SearchShardResponse): void {
     for (const { timeUnixNanos, seq, hit } of hits)
       this.#hits.push({ timeNanos: BigInt(timeUnixNanos), seq, bytes: hit });
     this.#partial.push(partial);
@@ -136,7 +166,7 @@ export class ShardResponses {
     this.result = {
       hits: this.#hits,
       hasMore,
-      restFromSeq,
+      restFromSeqs: [restFromSeq, ...furtherRestFromSeqs],
       partial: Buffer.concat(this.#partial),
       work: this.work,
       trimmed,

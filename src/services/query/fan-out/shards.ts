@@ -2,15 +2,13 @@
 import { isLogboomError, LogboomError, type Reason } from '../../../lib/base/errors.js';
 import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
 import type { Gap } from '../../../lib/proto/generated/logboom/v1/query.js';
+import { jointSeqsOf, shardAt, type JointSeqs, type ShardName } from '../common/joint-seqs.js';
+import type { SeqRange } from '../common/records.js';
+import { shifted } from '../common/spans.js';
+import type { PartitionId } from '../../../lib/base/ids.js';
 
 /** The shards of one query are limited, because shard lists and tokens are handled on the thread that runs consensus. */
 export const shardsMax = 50_000;
-
-export interface ShardName {
-  readonly stream: string;
-  readonly topic: string;
-  readonly index: number;
-}
 
 /** A shard with the records that a query sees: from `firstSeq` up to, but without, `nextSeq`. */
 export interface PinnedShard extends ShardName {
@@ -19,6 +17,34 @@ export interface PinnedShard extends ShardName {
   readonly nextSeq: number;
   /** The LSN of the stream's last erasure. A replica that has not applied it would show erased records. */
   readonly erasedLsn?: number | undefined;
+  /** The partition is known if the shard was listed from a replica, which saves hashing its name again. */
+  readonly partition?: PartitionId | undefined;
+}
+
+/** Some of a query's shards, which one node searches as one. */
+export interface ShardGroup {
+  readonly shards: readonly PinnedShard[];
+  /** The position of each shard among all those of its job, ascending. */
+  readonly ranks: readonly number[];
+  readonly joint: JointSeqs;
+}
+
+export function groupOf(all: readonly PinnedShard[], ranks: readonly number[]): ShardGroup {
+  const shards = ranks.map((rank) => all[rank] as PinnedShard);
+  return { shards, ranks, joint: jointSeqsOf(shards) };
+}
+
+/** Returns the shard that has a range of joint seqs, and the range in its own seqs. */
+export function rangeInShard(
+  { shards, ranks, joint }: ShardGroup,
+  range: SeqRange,
+): SeqRange & { shard: PinnedShard; rank: number } {
+  const at = shardAt(joint, range.fromSeq);
+  return {
+    ...shifted(range, -(joint.starts[at] as number)),
+    shard: shards[at] as PinnedShard,
+    rank: ranks[at] as number,
+  };
 }
 
 export const shardOf = (stream: string): ShardName => ({
@@ -26,15 +52,6 @@ export const shardOf = (stream: string): ShardName => ({
   topic: topicOfStream(stream),
   index: shardIndexOf(stream),
 });
-
-/** Defines the order of hits that have the same time. */
-export function compareShards(left: ShardName, right: ShardName): number {
-  if (left.topic === right.topic) return left.index - right.index;
-  let at = 0;
-  while (left.topic[at] === right.topic[at]) at += 1;
-  // Code points are in the order of their UTF-8; the units that `<` compares are not.
-  return (left.topic.codePointAt(at) ?? -1) - (right.topic.codePointAt(at) ?? -1);
-}
 
 const unreachable: ReadonlySet<Reason> = new Set([
   'NOT_LEADER',

@@ -26,8 +26,8 @@ export async function sourceList(parts: QueryParts, run: QueryRun, request: List
   for (const gap of gaps) run.miss(gap);
 
   const held = partialsOf(run.permit.workers, { search, limits: parts.configuration.query }, signal);
-  await run.search(
-    shards.map((shard, rank) => ({ shard, search: () => search, take: ({ partial }) => held.add(rank, partial) })),
-  );
+  await run.searchTogether([
+    { shards, search: () => search, take: ({ partial }, { ranks }) => held.add(ranks[0] as number, partial) },
+  ]);
   return held.finish();
 }

@@ -4,6 +4,7 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { readVarint, varintBytes, varintBytesMax, writeVarint } from '../../../lib/base/varint.js';
 import { defaultStreamsLimits } from '../../../core/streams/index.js';
 import { shardsMax } from './shards.js';
+import { ByteBuffer, utf8Bytes } from '../../../lib/base/byte-buffer.js';
 
 /** 1 and 2 are the page tokens of streams and topics. */
 const kinds = { page: 3, tail: 4 } as const;
@@ -15,7 +16,9 @@ const nameBytesMax = defaultStreamsLimits.streamNameBytesMax;
 export class TokenWriter {
   #bytes = Buffer.alloc(256);
   #length = 0;
-  #name = Buffer.alloc(0);
+  /** The last name, and the one before it. */
+  #name = new ByteBuffer(64);
+  #nameBefore = new ByteBuffer(64);
 
   constructor(kind: Kind) {
     this.numbers(kinds[kind]);
@@ -29,13 +32,18 @@ export class TokenWriter {
 
   /** The prefix shared with the previous name is omitted, so the shards of a topic cost a few bytes each. */
   name(text: string): void {
-    const name = Buffer.from(text);
-    let shared = 0;
-    while (shared < name.length && name[shared] === this.#name[shared]) shared += 1;
-    this.numbers(shared, name.length - shared);
-    this.#reserve(name.length);
-    this.#length += name.copy(this.#bytes, this.#length, shared);
-    this.#name = name;
+    const before = this.#name;
+    const name = (this.#name = this.#nameBefore);
+    this.#nameBefore = before;
+    const length = utf8Bytes(text);
+    name.reset(0);
+    name.reserve(length);
+    name.text(text, length);
+    let at = 0;
+    while (at < length && at < before.length && name.bytes[at] === before.bytes[at]) at += 1;
+    this.numbers(at, length - at);
+    this.#reserve(length);
+    while (at < length) this.#bytes[this.#length++] = name.bytes[at++] as number;
   }
 
   finish(): string {

@@ -1,58 +1,51 @@
-/** Chooses the records that get a segment next, and the segments to merge. */
-import type { SeqRange } from '../common/records.js';
-import type { SearchSegment } from '../common/segments.js';
-import { overlaps } from '../common/spans.js';
+/**
+ * The rule for derived files. In each pass, the unindexed records of all streams go into one file. A stream that has more than
+ * two blocks of them is left to the sealer while it grows or its partition seals, unless it gets no segment for 30 intervals.
+ * Small files of similar size are merged, and a file is written anew once most of it is no longer needed.
+ */
+import { segmentWeightOf, type SearchSegment } from '../common/segments.js';
 
-/** A segment that reaches this fraction of the full weight is final, and is never merged. */
-export const finalShare = 1 / 2;
-/** A search opens each small segment, and a merge builds all of their records again. */
-const smallSegmentsMax = 12;
+/** These weights are multiples of `query.blockBytes`. Less than `fileMin` costs a search little, and would make many tiny files. */
+export const blocks = { fileMin: 1 / 8, large: 2 };
 
-/** Returns the parts of the range that nothing covers, ascending. */
-export function gapsOf(range: SeqRange, covered: readonly SeqRange[]): SeqRange[] {
-  const gaps: SeqRange[] = [];
-  let { fromSeq } = range;
-  for (const part of covered.toSorted((a, b) => a.fromSeq - b.fromSeq)) {
-    const toSeq = Math.min(part.fromSeq, range.toSeq);
-    if (toSeq > fromSeq) gaps.push({ fromSeq, toSeq });
-    fromSeq = Math.max(fromSeq, part.toSeq);
+/** These durations are multiples of `query.indexIntervalMs`. */
+export const intervals = {
+  /** A stream counts as growing for this long after an append. */
+  growing: 3,
+  sealer: 30,
+  /** A replaced file is kept this long for the searches that still use it. */
+  grace: 5,
+  sweep: 60,
+  retryMax: 600,
+  /** A file keeps deleted records this long. */
+  deleted: 3600,
+  /** A follower is indexed for this long after a search. */
+  searched: 3600,
+};
+
+/** A node with little memory has small sealed segments, and a derived file must take no more to build. */
+export const fileWeightMaxOf = (blockBytes: number, sealedBytes = Infinity): number =>
+  Math.min(segmentWeightOf(blockBytes), Math.max(sealedBytes, 4 * 2 ** 20));
+
+/** A file of this weight is never merged. Larger ones would take much memory to build, and their records are soon sealed. */
+export const finalWeightOf = (blockBytes: number, sealedBytes?: number): number =>
+  fileWeightMaxOf(blockBytes, sealedBytes) / 4;
+
+/** Each tier's files are this many times as large as those of the next. A record is built once for each tier. */
+const tierFactor = 6;
+
+/** Returns the oldest files of a tier that together reach the tier above it, or none. */
+export function toBeMerged<File extends { readonly segment: SearchSegment }>(
+  files: readonly File[],
+  finalWeight: number,
+): File[] {
+  let small = files.filter(({ segment }) => segment.weight < finalWeight);
+  for (let bound = finalWeight; small.length > 1; bound /= tierFactor) {
+    const tier = small.filter(({ segment }) => segment.weight >= bound / tierFactor);
+    let weight = 0;
+    const last = tier.findIndex(({ segment }) => (weight += segment.weight) >= bound);
+    if (last > 0) return tier.slice(0, last + 1);
+    small = small.filter((file) => !tier.includes(file));
   }
-  return fromSeq < range.toSeq ? [...gaps, { fromSeq, toSeq: range.toSeq }] : gaps;
-}
-
-/** Returns consecutive small segments outside the `taken` ranges, or none if no merge is worth its cost. */
-export function toBeMerged(
-  segments: readonly SearchSegment[],
-  taken: readonly SeqRange[],
-  weightMax: number,
-  mayBeFinal: boolean,
-): SearchSegment[] {
-  const runs: SearchSegment[][] = [];
-  for (const segment of segments.filter(({ weight }) => weight < finalShare * weightMax)) {
-    if (taken.some((range) => overlaps(range, segment))) continue;
-    const run = runs.at(-1);
-    if (run?.at(-1)?.toSeq === segment.fromSeq) run.push(segment);
-    else runs.push([segment]);
-  }
-  return (
-    runs
-      .map((run) => chooseOf(mayBeFinal ? run : smallEndOf(run, weightMax), weightMax))
-      .findLast((chosen) => chosen.length > 0) ?? []
-  );
-}
-
-/** Returns the newest segments of the run that together weigh less than a final segment. */
-function smallEndOf(run: readonly SearchSegment[], weightMax: number): SearchSegment[] {
-  let weight = 0;
-  return run.slice(run.findLastIndex((segment) => (weight += segment.weight) >= finalShare * weightMax) + 1);
-}
-
-function chooseOf(run: readonly SearchSegment[], weightMax: number): SearchSegment[] {
-  let weight = 0;
-  const whole = run.findIndex((segment) => (weight += segment.weight) >= (7 / 8) * weightMax);
-  if (whole >= 0) return run.slice(0, whole + 1);
-  if (run.length <= smallSegmentsMax) return [];
-  // A segment is built again only with twice its weight of newer ones, so each record is built a few times at most.
-  const first = run.findIndex((segment) => 2 * segment.weight <= (weight -= segment.weight));
-  return run.slice(first < 0 ? -2 : first);
+  return [];
 }

@@ -1,33 +1,38 @@
-/** The messages between the main thread and a worker that writes a derived segment. */
+/** The messages between the main thread and a worker that writes a derived file. */
 import type { SeqRange } from '../common/records.js';
 import type { SearchSegment } from '../common/segments.js';
+import type { StreamIdentity } from './file-table.js';
+import type { DamagedBatches } from './index-input.js';
 
 export const writeSegmentName = 'write-segment';
 
-/**
- * The batches are those of `merged` and then those of `loads`. The batches are consecutive, and at least one ends above
- * `firstSeq`.
- */
-export interface SegmentBuildRequest {
-  readonly folder: string;
-  readonly topic: string;
-  /** The fingerprint that `derivedFileName` takes. */
-  readonly origin: string;
-  readonly blockBytes: number;
-  /** Batches that end at or below this seq are left out. */
-  readonly firstSeq: number;
-  readonly merged: readonly SearchSegment[];
-  /** The outputs of `packStored`. */
-  readonly loads: readonly Uint8Array[];
+/** A range of the stream at this position in the request's `streams`. */
+export interface StreamRange extends SeqRange {
+  readonly stream: number;
 }
 
-export interface DamagedBatches extends SeqRange {
-  readonly damage: string;
+export interface SegmentBuildRequest {
+  readonly folder: string;
+  readonly blockBytes: number;
+  /** The streams are sorted by topic and shard. */
+  readonly streams: readonly (StreamIdentity & { readonly topic: string })[];
+  /** The outputs of `packStored`, and the stream of each of their batches. A single stream stands for all. */
+  readonly loads: readonly { readonly bytes: Uint8Array; readonly streams: readonly number[] }[];
+  /** Files, and the ascending ranges to take from them. Adding `shift` to a seq gives the file's own. */
+  readonly merged: readonly {
+    readonly segment: SearchSegment;
+    readonly kept: readonly (StreamRange & { readonly shift: number })[];
+  }[];
 }
 
 export type SegmentOutcome =
-  | { readonly type: 'written'; readonly segment: SearchSegment; readonly fileBytes: number }
+  | {
+      readonly type: 'written';
+      readonly segment: SearchSegment;
+      readonly slices: readonly StreamRange[];
+      readonly fileBytes: number;
+    }
   /** A segment of `merged` could not be read. */
   | { readonly type: 'unreadable'; readonly segment: SearchSegment }
-  | { readonly type: 'damaged'; readonly batches: readonly DamagedBatches[] }
+  | { readonly type: 'damaged'; readonly batches: readonly (DamagedBatches & StreamRange)[] }
   | { readonly type: 'unwritable'; readonly problem: string };

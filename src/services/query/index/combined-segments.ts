@@ -4,15 +4,14 @@
  */
 import { indexAbove } from '../../../core/streams/index.js';
 import { usedRangeOf, type SearchSegment } from '../common/segments.js';
-import { recordsIn } from '../common/spans.js';
-import { gapsOf } from './build-choice.js';
+import { gapsOf, recordsIn } from '../common/spans.js';
 import type { SealedView } from './sealed-view.js';
 
 /**
  * Returns the segment once for each of its parts outside the ranges, so that sealing part of a derived segment needs no
  * rebuild.
  */
-export function usesOf(segment: SearchSegment, { ranges }: Pick<SealedView, 'ranges'>): SearchSegment[] {
+function usesOf(segment: SearchSegment, { ranges }: Pick<SealedView, 'ranges'>): SearchSegment[] {
   return gapsOf(segment, ranges).map((used) =>
     recordsIn(used) === recordsIn(segment) ? segment : { ...segment, used },
   );

@@ -1,4 +1,4 @@
-/** Loads the batches for one derived segment on the main thread, without decoding them. */
+/** Loads the batches of one stream for a derived segment on the main thread, without decoding them. */
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import {
@@ -12,7 +12,10 @@ import {
 import type { SeqRange } from '../common/records.js';
 import { loadWeightOf } from '../../../lib/base/ports/segment-codec.js';
 import { packStored, storedBatchOf, type StoredBatch } from '../segment/batch-facts.js';
-import type { DamagedBatches } from './build-messages.js';
+
+export interface DamagedBatches extends SeqRange {
+  readonly damage: string;
+}
 
 export interface IndexInput extends SeqRange {
   readonly weight: number;

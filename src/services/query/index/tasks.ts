@@ -6,109 +6,163 @@ import { freeBytes, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { corruptBatch } from '../../../lib/records/reader.js';
 import { decompressRecordSet } from '../../../lib/zstd/sync.js';
-import { segmentWeightOf } from '../common/segments.js';
-import { unpackStored, type BatchFacts, type StoredBatch, type WholeBatch } from '../segment/batch-facts.js';
+import { manyTopics, topicPrefixOf } from '../records/fields.js';
+import { SegmentRows } from '../segment/rows.js';
+import { unpackStored, type WholeBatch } from '../segment/batch-facts.js';
 import { decodeAllBatches } from '../segment/decode.js';
 import { encodeSegment } from '../segment/write/encode.js';
 import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../segment/segment-file.js';
-import { finalShare } from './build-choice.js';
-import { derivedFileName } from './segment-name.js';
+import { finalWeightOf } from './build-choice.js';
+import { writeSegmentName, type SegmentBuildRequest, type SegmentOutcome, type StreamRange } from './build-messages.js';
 import {
-  writeSegmentName,
-  type DamagedBatches,
-  type SegmentBuildRequest,
-  type SegmentOutcome,
-} from './build-messages.js';
+  encodeTable,
+  segmentNameOf,
+  tablePathOf,
+  wholeSegmentOf,
+  type StreamIdentity,
+  type TableSlice,
+} from './file-table.js';
+import type { DamagedBatches } from './index-input.js';
+
+/** The range has the seqs of the stream, whatever those of the facts are. */
+type StreamBatch = WholeBatch & StreamRange;
+type Damage = DamagedBatches & StreamRange;
 
 export const writeSegmentTask: Task<SegmentBuildRequest, SegmentOutcome> = {
   name: writeSegmentName,
   run(request) {
-    let batches: WholeBatch[] = [];
+    const { batches, damaged } = decompress(request.loads);
     try {
-      for (const segment of request.merged) {
+      if (damaged.length > 0) return { type: 'damaged', batches: damaged };
+      for (const file of request.merged) {
         try {
-          batches = batches.concat(withSegmentFile(segment, decodeAllBatches));
+          addKept(batches, file);
         } catch (error) {
-          if (error instanceof SegmentUnreadable) return { type: 'unreadable', segment };
+          if (error instanceof SegmentUnreadable) return { type: 'unreadable', segment: file.segment };
           throw error;
         }
       }
-      const { whole, damaged } = decompress(request.loads.flatMap(unpackStored));
-      batches = batches.concat(whole);
-      if (damaged.length > 0) return { type: 'damaged', batches: damaged };
       return write(
-        batches.filter(({ facts }) => facts.firstSeq + facts.recordCount > request.firstSeq),
+        batches.sort((a, b) => a.stream - b.stream || a.fromSeq - b.fromSeq),
         request,
       );
     } finally {
-      for (const bytes of [...request.loads, ...batches.map(({ content }) => content)]) freeBytes(bytes);
+      for (const { bytes } of request.loads) freeBytes(bytes);
+      for (const { content } of batches) freeBytes(content);
     }
   },
 };
 
-function decompress(stored: readonly StoredBatch[]): { whole: WholeBatch[]; damaged: DamagedBatches[] } {
+function decompress(loads: SegmentBuildRequest['loads']): { batches: StreamBatch[]; damaged: Damage[] } {
+  const stored = loads.flatMap(({ bytes, streams }) =>
+    unpackStored(bytes).map(({ facts, payload }, at) => ({
+      facts,
+      payload,
+      stream: streams[at % streams.length] as number,
+    })),
+  );
   const buffer = Buffer.allocUnsafeSlow(
     returnedSizeOf(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, 0)),
   );
   let used = 0;
   const bufferFor = (bytes: number): Buffer => buffer.subarray(used, (used += bytes));
-  const whole: WholeBatch[] = [];
-  const damaged: DamagedBatches[] = [];
-  for (const { facts, payload } of stored) {
+  const batches: StreamBatch[] = [];
+  const damaged: Damage[] = [];
+  for (const { facts, payload, stream } of stored) {
+    const [fromSeq, toSeq] = [facts.firstSeq, facts.firstSeq + facts.recordCount];
     try {
       const content = decompressRecordSet(facts, payload, bufferFor);
       if (crc32(content) !== facts.contentCrc) throw corruptBatch('it fails its checksum');
-      whole.push({ facts, content });
+      batches.push({ facts, content, stream, fromSeq, toSeq });
     } catch (error) {
-      damaged.push(damageOf(error, facts, facts));
+      damaged.push(damageOf(error, { stream, fromSeq, toSeq }));
     }
   }
-  return { whole, damaged };
+  return { batches, damaged };
 }
 
-function write(
-  batches: readonly WholeBatch[],
-  { folder, topic, origin, blockBytes }: SegmentBuildRequest,
-): SegmentOutcome {
+function addKept(batches: StreamBatch[], { segment, kept }: SegmentBuildRequest['merged'][number]): void {
+  const all = withSegmentFile(segment, decodeAllBatches);
+  let at = 0;
+  for (const { stream, shift, ...range } of kept) {
+    for (let batch = all[at]; batch !== undefined && batch.facts.firstSeq - shift < range.toSeq; batch = all[++at]) {
+      const { facts, content } = batch;
+      const fromSeq = facts.firstSeq - shift;
+      const toSeq = fromSeq + facts.recordCount;
+      if (toSeq > range.fromSeq) batches.push({ facts, content, stream, fromSeq, toSeq });
+    }
+  }
+}
+
+function write(batches: readonly StreamBatch[], { folder, streams, blockBytes }: SegmentBuildRequest): SegmentOutcome {
+  const prefixes = streams.map(({ topic }) => topicPrefixOf(topic));
+  const slices: StreamRange[] = [];
+  const listed: TableSlice[] = [];
+  let records = 0;
+  const renumbered = batches.map(({ facts, content, stream, fromSeq: firstSeq, toSeq }) => {
+    const last = slices.at(-1);
+    const continues = last?.stream === stream && last.toSeq === firstSeq;
+    const [at, fromSeq] = continues ? [slices.length - 1, last.fromSeq] : [slices.length, firstSeq];
+    const { partition, id, stamp } = streams[stream] as StreamIdentity;
+    const { lsn, appendTimeMs, recordCount } = facts;
+    slices[at] = { stream, fromSeq, toSeq };
+    listed[at] = { partition, id, stamp, fromSeq, toSeq, lsn, appendTimeMs };
+    records += recordCount;
+    return { facts: { ...facts, firstSeq: records - recordCount }, content, topicPrefix: prefixes[stream] as Buffer };
+  });
+  let table = '';
   let encoded: ReturnType<typeof encodeSegment>;
   try {
-    encoded = encodeSegment(batches, {
-      topic,
+    encoded = encodeSegment(renumbered, {
+      topic: manyTopics,
       blockBytes,
-      // Only a final segment can do without its text, since a merge reads it.
-      textlessWeightMin: finalShare * segmentWeightOf(blockBytes),
-      nameOf: (facts) => derivedFileName(facts, origin),
+      // A merge needs the text, and so may the searches of another stream.
+      textlessWeightMin: streams.length === 1 ? finalWeightOf(blockBytes) : Infinity,
+      nameOf: (facts) => segmentNameOf((table = encodeTable(facts, listed))),
     });
   } catch (error) {
-    const [first, last] = [batches[0], batches.at(-1)] as [WholeBatch, WholeBatch];
-    return { type: 'damaged', batches: [damageOf(error, first.facts, last.facts)] };
+    const malformed = batches.flatMap(damageIn);
+    return {
+      type: 'damaged',
+      batches: malformed.length > 0 ? malformed : slices.map((slice) => damageOf(error, slice)),
+    };
   }
   const { facts, name, bytes } = encoded;
-  const [segment, fileBytes] = [{ ...facts, path: `${folder}/${name}` }, bytes.length];
+  const [segment, fileBytes] = [wholeSegmentOf(`${folder}/${name}`, facts), bytes.length + Buffer.byteLength(table)];
   try {
     mkdirSync(folder, { recursive: true });
-    // The file is neither synced nor renamed, because a torn file fails its checksums.
+    // The files are neither synced nor renamed, because a torn one fails its checksums.
     writeFileSync(segment.path, bytes);
+    writeFileSync(tablePathOf(segment.path), table);
   } catch (error) {
     removeIfThere(segment.path);
     return { type: 'unwritable', problem: String(error) };
   } finally {
     freeBytes(bytes);
   }
-  return { type: 'written', segment, fileBytes };
+  return { type: 'written', segment, slices, fileBytes };
 }
 
-function damageOf(error: unknown, first: BatchFacts, last: BatchFacts): DamagedBatches {
+/** Tests one batch by itself, so that it keeps no other out of the index. */
+function damageIn(batch: StreamBatch): Damage[] {
+  try {
+    new SegmentRows(batch.facts.recordCount).add(batch);
+    return [];
+  } catch (error) {
+    return [damageOf(error, batch)];
+  }
+}
+
+function damageOf(error: unknown, { stream, fromSeq, toSeq }: StreamRange): Damage {
   if (!isLogboomError(error, 'DATA_CORRUPT')) throw error;
-  const [fromSeq, toSeq] = [first.firstSeq, last.firstSeq + last.recordCount];
-  return { fromSeq, toSeq, damage: `seq ${fromSeq} to ${toSeq - 1}: ${error.message}` };
+  return { stream, fromSeq, toSeq, damage: `seq ${fromSeq} to ${toSeq - 1}: ${error.message}` };
 }
 
 function removeIfThere(path: string): void {
   try {
     rmSync(path);
   } catch {
-    // Either the file was never created, or its first read will find it damaged.
+    // Either the file was never created, or the next sweep deletes it.
   }
 }

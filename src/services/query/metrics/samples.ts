@@ -49,7 +49,8 @@ export class SampleCollector {
   /** The names are distinct and sorted. */
   readonly grouping: Grouping;
   readonly #steps: EvaluationSteps;
-  readonly shard: number;
+  /** The shard of the records that are added next. */
+  shard: number;
   readonly table: SampleTable;
   /** See `sourceLabelsOf`. */
   readonly sourceLabels: ReadonlySet<string> | undefined;

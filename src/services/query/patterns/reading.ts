@@ -56,16 +56,16 @@ export async function outermostNanos(
   direction: Direction,
 ): Promise<bigint | undefined> {
   let found: bigint | undefined;
-  await run.search(
-    shards.map((shard) => ({
-      shard,
+  await run.searchTogether([
+    {
+      shards,
       search: () => ({ type: 'hits', query: '{}', time, direction, untilNanos: found, limit: 1, bytesMax: 1 }),
       take({ hits: [hit] }) {
         if (hit !== undefined && (found === undefined || hit.timeNanos < found === (direction === 'forward')))
           found = hit.timeNanos;
       },
-    })),
-  );
+    },
+  ]);
   return found;
 }
 
@@ -215,7 +215,7 @@ class Cursor {
     return readCellOf(this.#cell, this.#pages);
   }
 
-  async #take({ hits, hasMore, restFromSeq, trimmed }: ShardResult): Promise<void> {
+  async #take({ hits, hasMore, restFromSeqs, trimmed }: ShardResult): Promise<void> {
     const { run } = this.#source;
     const { shard, spans, quota } = this.#cell;
     const usage = this.#usage;
@@ -233,7 +233,7 @@ class Cursor {
     }
     const last = hasMore ? hits.at(-1) : undefined;
     this.#after = last && { timeNanos: last.timeNanos, seq: last.seq };
-    this.#fromSeq = restFromSeq;
+    this.#fromSeq = restFromSeqs[0] as number;
     if (last === undefined) this.#span += 1;
     this.hasMore = this.#span < spans.length && this.#records < quota;
   }

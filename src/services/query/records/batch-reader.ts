@@ -5,7 +5,7 @@ import { Codec } from '../../../lib/base/ports/compressor.js';
 import { isErasedRecord } from '../../../lib/records/erased.js';
 import { RecordReader } from '../../../lib/records/reader.js';
 import { decompressRecordSet } from '../../../lib/zstd/sync.js';
-import type { QueryBatch, Labels, RecordView } from '../common/records.js';
+import { topicLabel, type QueryBatch, type Labels, type RecordView } from '../common/records.js';
 import { KnownAttributes, readLabels } from './fields.js';
 
 const noFields: Labels = new Map();
@@ -25,7 +25,8 @@ export class BatchReader implements RecordView {
   end = 0;
   /** The record as it is stored. */
   readonly stored: RecordReader;
-  readonly #topic: string;
+  /** The topic of the next batch that is opened. */
+  topic: string;
   readonly #bufferFor: (bytes: number) => Buffer;
   #firstSeq = 0;
   #appendTimeMs = 0;
@@ -37,7 +38,7 @@ export class BatchReader implements RecordView {
 
   /** @param bufferFor returns a Buffer of exactly the given size to decompress a batch into */
   constructor(topic: string, bufferFor = scratchAllocator()) {
-    this.#topic = topic;
+    this.topic = topic;
     this.#bufferFor = bufferFor;
     this.stored = new RecordReader(this.#corrupt);
   }
@@ -56,6 +57,7 @@ export class BatchReader implements RecordView {
     this.seq = batch.firstSeq - 1;
     this.#knownAttributes.clear();
     if (this.#sets.length > 1) this.#sets.length = 1;
+    if (this.#sets[0]?.get(topicLabel) !== this.topic) this.#sets[0] = undefined;
   }
 
   /**
@@ -93,7 +95,7 @@ export class BatchReader implements RecordView {
   get labels(): Labels {
     const { stored } = this;
     return (this.#sets[stored.labelSet] ??= readLabels(
-      this.#topic,
+      this.topic,
       this.bytes,
       stored.labelsStart(),
       stored.labelsEnd(),
@@ -120,7 +122,7 @@ export class BatchReader implements RecordView {
   }
 
   readonly #corrupt = (problem: string): LogboomError => {
-    const message = `The stored batch at seq ${this.#firstSeq} of topic ${this.#topic} cannot be read: ${problem}.`;
+    const message = `The stored batch at seq ${this.#firstSeq} of topic ${this.topic} cannot be read: ${problem}.`;
     return new LogboomError('DATA_CORRUPT', message, { facts: { seq: this.#firstSeq } });
   };
 }

@@ -9,13 +9,30 @@ const cachedKeyLengthMax = 2048;
 const names = new Map<string, string>();
 const labelSets = new Map<string, Labels>();
 
+/**
+ * This stands for the topic of a file that has many. Each of its label sets begins with the real topic, after its length in
+ * two bytes. No topic can have this name.
+ */
+export const manyTopics = '#';
+
+export function topicPrefixOf(topic: string): Buffer {
+  const prefix = Buffer.from(`..${topic}`);
+  prefix.writeUInt16BE(prefix.length - 2);
+  return prefix;
+}
+
+/** Returns where the LabelSet begins after the topic at `start`. */
+export const afterTopic = (bytes: Buffer, start: number): number =>
+  start + 2 + (((bytes[start] as number) << 8) | (bytes[start + 1] as number));
+
 /** Decodes the LabelSet in `bytes[start, end)`. Equal sets mostly get the same object, so that callers can cache by it. */
 export function readLabels(topic: string, bytes: Buffer, start: number, end: number): Labels {
   const key = `${topic}\n${bytes.toString('latin1', start, end)}`;
   const known = labelSets.get(key);
   if (known !== undefined) return known;
-  const own = new Map([[topicLabel, topic]]);
-  return remember(labelSets, key, readFields(new Map(own), own, bytes, start, end));
+  const from = topic === manyTopics ? afterTopic(bytes, start) : start;
+  const own = new Map([[topicLabel, from === start ? topic : bytes.toString('utf8', start + 2, from)]]);
+  return remember(labelSets, key, readFields(new Map(own), own, bytes, from, end));
 }
 
 interface Known {

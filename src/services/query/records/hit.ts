@@ -12,8 +12,12 @@ const out = new ByteBuffer(64 * 1024);
 const time = Buffer.alloc(9, 0x21);
 const timeView = new DataView(time.buffer, time.byteOffset + 1);
 
-/** Small hits share Node's pool of buffers, which cannot be moved to another thread, only copied. */
-export function encodeHit(entry: PipelineEntry, shard: number): EncodedHit {
+/**
+ * Small hits share Node's pool of buffers, which cannot be moved to another thread, only copied.
+ *
+ * @param jointSeq is the hit's sort key
+ */
+export function encodeHit(entry: PipelineEntry, shard: number, jointSeq = entry.record.seq): EncodedHit {
   const { record } = entry;
   const topic = record.labels.get(topicLabel) ?? '';
   const timeNanos = record.timeNanos();
@@ -33,7 +37,7 @@ export function encodeHit(entry: PipelineEntry, shard: number): EncodedHit {
   else writeFields(entry);
   const bytes = Buffer.allocUnsafe(out.length);
   out.bytes.copy(bytes, 0, 0, out.length);
-  return { timeNanos, seq: record.seq, bytes };
+  return { timeNanos, seq: jointSeq, bytes };
 }
 
 function writeFields(entry: PipelineEntry): void {

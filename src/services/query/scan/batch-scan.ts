@@ -1,7 +1,7 @@
 /** Runs a pipeline on the records of stored batches. */
 import type { QueryBatch, EncodedHit, PipelineEntry, SeqRange } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
-import { isIn } from '../common/spans.js';
+import { isIn, shifted } from '../common/spans.js';
 import type { RecordPlace } from '../records/batch-reader.js';
 import { encodeHit } from '../records/hit.js';
 import { Candidates } from './candidates.js';
@@ -11,9 +11,12 @@ import type { CompiledSearch, SearchTaskInput } from './compiled-search.js';
 import { TopHits, keyOrder } from './top-hits.js';
 import { packHits, unpackBatches } from './packing.js';
 import type { PackedBatches, PackedHits } from './packing.js';
+import { oneShard, shardAt } from '../common/joint-seqs.js';
 
 export interface ScanInput extends SearchTaskInput {
   readonly batches: PackedBatches;
+  /** The topic of each batch, if they differ. */
+  readonly topics?: readonly string[] | undefined;
   readonly range: SeqRange;
   /** The current `TopHits.bound` of the search. */
   readonly bound?: HitKey | undefined;
@@ -21,8 +24,8 @@ export interface ScanInput extends SearchTaskInput {
 
 export interface ScanOutput {
   readonly hits: PackedHits;
-  /** The task's `TopHits.restFromSeq`. */
-  readonly restFromSeq: number;
+  /** The task's `TopHits.restFromSeqs`. */
+  readonly restFromSeqs: Float64Array;
   readonly partial: Uint8Array;
   readonly elapsedMs: number;
 }
@@ -33,24 +36,39 @@ export function searchBatches(input: ScanInput): ScanOutput {
   const found = input.search.type === 'hits' ? findHits(input, input.search, compiled) : collect(input, compiled);
   return {
     hits: packHits([]),
-    restFromSeq: Infinity,
+    restFromSeqs: new Float64Array(0),
     partial: new Uint8Array(0),
     ...found,
     elapsedMs: performance.now() - startMs,
   };
 }
 
-function collect(
-  { topic, batches, range }: ScanInput,
-  { pipeline, time, collector }: CompiledSearch,
-): Partial<ScanOutput> {
+/** Opens each batch in turn, and yields its shard: the index in its topic, and the joint seq of its seq 0. */
+function* openEach(
+  input: ScanInput,
+  candidates: Candidates,
+  isBackward = false,
+): Generator<{ shard: number; start: number }> {
+  const { joint = oneShard(input.shard), topics } = input;
+  const batches = [...unpackBatches(input.batches).entries()];
+  for (const [index, batch] of isBackward ? batches.reverse() : batches) {
+    const at = shardAt(joint, batch.firstSeq);
+    const start = joint.starts[at] as number;
+    candidates.reader.topic = topics?.[index] ?? input.topic;
+    candidates.range = shifted(input.range, -start);
+    candidates.open(start === 0 ? batch : { ...batch, firstSeq: batch.firstSeq - start });
+    yield { shard: joint.indexes[at] as number, start };
+  }
+}
+
+function collect(input: ScanInput, { pipeline, time, collector }: CompiledSearch): Partial<ScanOutput> {
   if (collector === undefined) return {};
-  const candidates = new Candidates(topic, pipeline.requirements, range);
+  const candidates = new Candidates(input.topic, pipeline.requirements, input.range);
   const { reader } = candidates;
-  for (const batch of unpackBatches(batches)) {
-    for (candidates.open(batch); candidates.next();) {
+  for (const { shard } of openEach(input, candidates)) {
+    while (candidates.next()) {
       const entry = isIn(reader.timeNanos(), time) ? pipeline.run(reader) : undefined;
-      if (entry !== undefined) collector.add(entry);
+      if (entry !== undefined) collector.add(entry, shard);
     }
   }
   return { partial: collector.finish() };
@@ -59,18 +77,16 @@ function collect(
 function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: CompiledSearch): Partial<ScanOutput> {
   const { after, direction, limit, bytesMax } = search;
   const order = keyOrder(direction);
-  const page = new TopHits(search, input.bound);
+  const page = new TopHits(search, input.bound, input.joint);
   const candidates = new Candidates(input.topic, pipeline.requirements, input.range);
   const { reader } = candidates;
-  const batches = unpackBatches(input.batches);
-  // Times mostly rise with seq: in this order the first batches fill the page, and its bound rules out the others' records.
-  if (direction === 'backward') batches.reverse();
   const key = { timeNanos: 0n, seq: 0 };
-  for (const batch of batches) {
+  // Times mostly rise from batch to batch: in this order the first ones fill the page, and its bound rules out the others' records.
+  for (const { shard, start } of openEach(input, candidates, direction === 'backward')) {
     const matches: (HitKey & { readonly place: RecordPlace })[] = [];
-    for (candidates.open(batch); candidates.next();) {
+    while (candidates.next()) {
       key.timeNanos = reader.timeNanos();
-      key.seq = reader.seq;
+      key.seq = start + reader.seq;
       if (!isIn(key.timeNanos, time) || (after !== undefined && order(key, after) <= 0)) continue;
       if (page.bound !== undefined && order(key, page.bound) > 0) page.leaveOut(key.seq);
       else if (pipeline.run(reader) !== undefined)
@@ -79,17 +95,17 @@ function findHits(input: ScanInput, search: HitsSearch, { pipeline, time }: Comp
     // Running the pipeline again on the few matches that fit the page costs less than encoding every match.
     const hits: EncodedHit[] = [];
     let bytes = 0;
-    for (const { place } of matches.sort(order)) {
+    for (const { place, seq } of matches.sort(order)) {
       if (hits.length === limit || bytes >= bytesMax) break;
       reader.returnTo(place);
-      const hit = encodeHit(pipeline.run(reader) as PipelineEntry, input.shard);
+      const hit = encodeHit(pipeline.run(reader) as PipelineEntry, shard, seq);
       hits.push(hit);
       bytes += hit.bytes.length;
     }
     for (const { seq } of matches.slice(hits.length)) page.leaveOut(seq);
     page.add(hits);
   }
-  return { hits: packHits(page.settle()), restFromSeq: page.restFromSeq };
+  return { hits: packHits(page.settle()), restFromSeqs: page.restFromSeqs };
 }
 
 export interface FilterInput {

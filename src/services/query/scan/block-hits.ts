@@ -7,7 +7,7 @@ import { instantOf } from '../columns/period.js';
 import type { EncodedHit, QueryPipeline } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { encodeHit } from '../records/hit.js';
-import { recordParts, type GroupReader } from '../segment/group-reader.js';
+import { recordParts } from '../segment/group-reader.js';
 import type { TopHits } from './top-hits.js';
 
 /** Rejects the rows that were on earlier pages, and those that come after this one. */
@@ -17,14 +17,14 @@ export function narrowToPage(rows: BlockRows, page: TopHits, { after, direction 
   const { group, states } = rows;
   group.require(['times', 'seqs']);
   const sign = direction === 'forward' ? 1 : -1;
-  const [fromAfter, fromBound] = [after && comparedTo(group, after), bound && comparedTo(group, bound)];
+  const [fromAfter, fromBound] = [after && comparedTo(rows, after), bound && comparedTo(rows, bound)];
   rows.runs = rows.runs.filter((run) => {
     for (let row = run.from; row < run.to; row += 1) {
       if (states[row] === rejected) continue;
       if (fromAfter !== undefined && sign * fromAfter(row) <= 0) states[row] = rejected;
       else if (fromBound !== undefined && sign * fromBound(row) > 0) {
         states[row] = rejected;
-        page.leaveOut(group.seqs[row] as number);
+        page.leaveOut(rows.jointSeqAt(row));
       }
     }
     return rows.hasRowsIn(run);
@@ -32,16 +32,18 @@ export function narrowToPage(rows: BlockRows, page: TopHits, { after, direction 
 }
 
 /** Returns a comparator that is negative for a row whose key is below the given one. */
-function comparedTo(group: GroupReader, { timeNanos, seq }: HitKey): (row: number) => number {
+function comparedTo(rows: BlockRows, { timeNanos, seq }: HitKey): (row: number) => number {
+  const { group } = rows;
+  const { times } = group;
   const { ms, nanos } = instantOf(timeNanos);
-  return (row) => (group.times[row] as number) - ms || group.nanosAt(row) - nanos || (group.seqs[row] as number) - seq;
+  return (row) => (times[row] as number) - ms || group.nanosAt(row) - nanos || rows.jointSeqAt(row) - seq;
 }
 
 export function addHits(
   rows: BlockRows,
   page: TopHits,
   { direction, limit, bytesMax }: HitsSearch,
-  { pipeline, shard }: { readonly pipeline: QueryPipeline; readonly shard: number },
+  pipeline: QueryPipeline,
 ): void {
   if (rows.runs.length === 0) return;
   rows.requireText(recordParts);
@@ -61,12 +63,12 @@ export function addHits(
   let bytes = 0;
   for (const row of order) {
     if (hits.length === limit || bytes >= bytesMax) {
-      page.leaveOut(seqs[row] as number);
+      page.leaveOut(rows.jointSeqAt(row));
       continue;
     }
     const entry = pipeline.run(rows.recordAt(runOf(runs, row), row));
     if (entry === undefined) continue;
-    const hit = encodeHit(entry, shard);
+    const hit = encodeHit(entry, rows.shardIndexAt(row), rows.jointSeqAt(row));
     hits.push(hit);
     bytes += hit.bytes.length;
   }

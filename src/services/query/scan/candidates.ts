@@ -24,7 +24,8 @@ function findersOf(requirements: Requirements): readonly LiteralFinder[] {
 export class Candidates {
   readonly reader: BatchReader;
   readonly #finders: readonly LiteralFinder[];
-  readonly #range: SeqRange;
+  /** The seqs to visit in the next batch that is opened. */
+  range: SeqRange;
   #finder: LiteralFinder | undefined;
   /** The position of the last match of `#finder`, or -1 if the batch has no further candidate. */
   #place = 0;
@@ -32,7 +33,7 @@ export class Candidates {
   constructor(topic: string, requirements: Requirements, range: SeqRange) {
     this.reader = new BatchReader(topic, probeBuffer);
     this.#finders = findersOf(requirements);
-    this.#range = range;
+    this.range = range;
   }
 
   /** @param opened as in `BatchReader.open` */
@@ -58,9 +59,9 @@ export class Candidates {
     if (this.#finder !== undefined && this.#place >= 0 && this.#place < reader.stored.end) {
       this.#place = this.#finder.find(reader.stored.end);
     }
-    if (this.#place < 0 || !reader.nextFrom(this.#place, this.#range.fromSeq)) return false;
+    if (this.#place < 0 || !reader.nextFrom(this.#place, this.range.fromSeq)) return false;
     // A match before the record may be in a label set, which any later record may have.
     if (this.#finder?.looksAtLabels && this.#place < reader.stored.tagStart) this.#finder = undefined;
-    return reader.seq < this.#range.toSeq;
+    return reader.seq < this.range.toSeq;
   }
 }

@@ -10,12 +10,16 @@ import type { Run } from '../segment/group-reader.js';
 import { columnQueriesOf, leafPipelinesOf, metricQueryOf, pipelineOf, type ColumnQuery } from './compiled.js';
 import { ShapeCollector } from './shape-collector.js';
 import { SourceCollector } from './source-counts.js';
+import type { JointSeqs } from '../common/joint-seqs.js';
 
 /** The input that all tasks of a search share. */
 export interface SearchTaskInput {
   readonly search: ShardSearch;
+  /** The topic and the index of the first shard. */
   readonly topic: string;
   readonly shard: number;
+  /** With several shards, all seqs of the input and the output are joint seqs. */
+  readonly joint?: JointSeqs | undefined;
   readonly limits: SampleLimits;
 }
 
@@ -24,7 +28,7 @@ export interface ScanCollector {
   readonly sourceLabels?: ReadonlySet<string> | undefined;
   /** Returns about how long it takes to pass the result on and to merge it. */
   handOverMs?(): number;
-  add(entry: PipelineEntry): void;
+  add(entry: PipelineEntry, shard: number): void;
   /** Adds the rows that have passed, or makes them unsure. */
   addRun(rows: BlockRows, run: Run): void;
   finish(): Uint8Array;
@@ -45,7 +49,7 @@ export interface CompiledSearch {
 /** The rate at which series are encoded, sent to the main thread and on to a worker, and merged there. */
 const seriesPerMs = 300;
 
-export function compileSearch({ search, limits, shard }: SearchTaskInput): CompiledSearch {
+export function compileSearch({ search, limits }: SearchTaskInput): CompiledSearch {
   if (search.type !== 'samples') {
     const text = search.type !== 'sources' ? search.query : search.selector.trim() === '' ? '{}' : search.selector;
     const columns = (): ColumnPipeline => (columnQueriesOf(text)[0] as ColumnQuery).columns;
@@ -56,14 +60,17 @@ export function compileSearch({ search, limits, shard }: SearchTaskInput): Compi
     return { ...compiled, collector: sources, sources };
   }
   const { query, leaf, steps } = search;
-  const samples = new SampleCollector(query, metricQueryOf(query), leaf, steps, limits, shard);
+  const samples = new SampleCollector(query, metricQueryOf(query), leaf, steps, limits);
   const columnQuery = (): ColumnQuery => columnQueriesOf(query)[leaf] as ColumnQuery;
   const columns = (): ColumnPipeline => columnQuery().columns;
   let ofColumns: ColumnSamples | undefined;
   const collector: ScanCollector = {
     sourceLabels: samples.sourceLabels,
     handOverMs: () => samples.table.keys.size / seriesPerMs,
-    add: (entry) => samples.add(entry),
+    add(entry, shard) {
+      samples.shard = shard;
+      samples.add(entry);
+    },
     addRun: (rows, run) =>
       (ofColumns ??= new ColumnSamples(samples, columns(), columnQuery().unwrap)).addRun(rows, run),
     finish: () => samples.finish(),

@@ -5,7 +5,6 @@
 import { passed } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { instantOf, type SegmentPeriod } from '../columns/period.js';
-import type { SeqRange } from '../common/records.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { nanosOf, nanosPerMs } from '../segment/directory.js';
 import type { SegmentBlocks } from './segment-blocks.js';
@@ -14,7 +13,6 @@ export interface PageScope {
   readonly search: HitsSearch;
   /** Every row that `select` passes must be a hit. */
   readonly columns: ColumnPipeline;
-  readonly range: SeqRange;
   readonly period: SegmentPeriod;
 }
 
@@ -27,7 +25,7 @@ export interface PageBound {
 
 /** @param numbers the blocks, most promising first */
 export function pageBoundOf(blocks: SegmentBlocks, numbers: readonly number[], scope: PageScope): PageBound {
-  const { search, columns, range, period } = scope;
+  const { search, columns, period } = scope;
   // A rank is a millisecond with the sign that makes the page's first hits the lowest.
   const sign = search.direction === 'forward' ? 1 : -1;
   const [firstRank = 0, lastRank = 0] = [sign * period.start.ms, sign * period.end.ms].sort((a, b) => a - b);
@@ -41,7 +39,7 @@ export function pageBoundOf(blocks: SegmentBlocks, numbers: readonly number[], s
     const { group, states, runs } = rows;
     rows.runs = runs.filter(({ minMs, maxMs }) => Math.min(sign * minMs, sign * maxMs) < ranks.bound);
     const isWhole = rows.runs.length === runs.length;
-    columns.select(rows, range, period);
+    columns.select(rows, period);
     if (isWhole && rows.runs.length === 0) empty.add(number);
     for (const { from, to } of rows.runs) {
       const { times } = group;

@@ -2,13 +2,16 @@
 import type { RangesNeeded } from '../../../lib/base/ports/segment-codec.js';
 import { BlockRows, TextMissing } from '../columns/block-rows.js';
 import type { SegmentPeriod } from '../columns/period.js';
-import type { IndexCondition, QueryPipeline, SeqRange } from '../common/records.js';
+import type { IndexCondition, QueryPipeline } from '../common/records.js';
 import { BlockFilters } from '../segment/block-filters.js';
-import type { Block, RowGroup } from '../segment/directory.js';
+import type { RecordSpan } from '../common/segments.js';
+import { spanOf, type Block, type RowGroup } from '../segment/directory.js';
 import { catchMissing, readFailureOf, type ReadFailure } from '../segment/fetched-bytes.js';
 import { GroupReader } from '../segment/group-reader.js';
 import { unreadable } from '../segment/part.js';
 import type { SegmentFile } from '../segment/segment-file.js';
+import type { WantedRecords } from '../segment/wanted-records.js';
+import { manyTopics } from '../records/fields.js';
 
 export type ScanFailure = ReadFailure | { readonly type: 'textless' };
 
@@ -23,7 +26,8 @@ export class SegmentBlocks {
   /** A block's number is its index in this array. */
   readonly all: Block[] = [];
   readonly #file: SegmentFile;
-  readonly #topic: string;
+  readonly topic: string;
+  readonly wanted: WantedRecords;
   readonly #groups: RowGroup[] = [];
   readonly #readers = new Map<RowGroup, GroupReader>();
   readonly #openGroupsMax: number;
@@ -31,7 +35,7 @@ export class SegmentBlocks {
   #madeFilters: BlockFilters | undefined;
 
   /** @param isInOrder whether blocks are read in ascending order, so that one open group is enough */
-  constructor(file: SegmentFile, topic: string, isInOrder = true) {
+  constructor(file: SegmentFile, topic: string, wanted: WantedRecords, isInOrder = true) {
     this.#openGroupsMax = isInOrder ? 1 : openGroupsMax;
     for (const group of file.directory.groups) {
       for (const block of group.blocks) {
@@ -40,7 +44,8 @@ export class SegmentBlocks {
       }
     }
     this.#file = file;
-    this.#topic = topic;
+    this.topic = file.hasManyTopics ? manyTopics : topic;
+    this.wanted = wanted;
   }
 
   at(number: number): Block {
@@ -49,17 +54,21 @@ export class SegmentBlocks {
     return block;
   }
 
+  /** Returns the bounds of a selected block, in joint seqs. */
+  spanAt(number: number): RecordSpan {
+    return this.wanted.jointSpanOf(spanOf(this.at(number)));
+  }
+
   /**
    * Returns the numbers of the blocks that neither bounds nor filters rule out. @throws RangesNeeded, after all blocks
    * were checked
    */
-  select(pipeline: QueryPipeline, range: SeqRange, period: SegmentPeriod): number[] {
+  select(pipeline: QueryPipeline, period: SegmentPeriod): number[] {
     const filters = this.#filters;
     const numbers: number[] = [];
     let needed: RangesNeeded | undefined;
     for (const [number, block] of this.all.entries()) {
-      if (block.toSeq <= range.fromSeq || block.fromSeq >= range.toSeq || !period.touches(block.minMs, block.maxMs))
-        continue;
+      if (!this.wanted.hasAny(block) || !period.touches(block.minMs, block.maxMs)) continue;
       const error = catchMissing(() => {
         if (filters.mayMeet(number, pipeline.requirements.condition)) numbers.push(number);
       });
@@ -89,7 +98,7 @@ export class SegmentBlocks {
   rowsOf(number: number, asksIndex = false): BlockRows {
     const block = this.at(number);
     const mayMeet = (condition: IndexCondition): boolean => this.#filters.mayMeet(number, condition);
-    return new BlockRows(this.#file, this.#readerOf(number), block, asksIndex ? mayMeet : undefined);
+    return new BlockRows(this.#file, this.#readerOf(number), block, this.wanted, asksIndex ? mayMeet : undefined);
   }
 
   /** No rows of the segment may be used afterwards. */
@@ -113,7 +122,7 @@ export class SegmentBlocks {
     let reader = this.#readers.get(group);
     if (reader === undefined) {
       if (this.#readers.size === this.#openGroupsMax) this.#close(this.#readers.keys().next().value as RowGroup);
-      this.#readers.set(group, (reader = new GroupReader(this.#file, group, this.#topic)));
+      this.#readers.set(group, (reader = new GroupReader(this.#file, group, this.topic)));
     }
     reader.columnBytesMax = this.#columnBytesMax.get(group) ?? Infinity;
     return reader;

@@ -3,7 +3,7 @@ import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 import { rejected, TextMissing, type BlockRows } from '../columns/block-rows.js';
 import { SegmentPeriod } from '../columns/period.js';
 import type { SeqRange, TimeRange } from '../common/records.js';
-import { recordsIn } from '../common/spans.js';
+import { recordsIn, shifted } from '../common/spans.js';
 import { readTable } from '../segment/batch-table.js';
 import { groupRowsMax, type GroupPart } from '../segment/directory.js';
 import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
@@ -14,8 +14,9 @@ import { rowAttributesOf } from './row-attributes.js';
 import type { Lines, RowColumns, WantedColumns } from './row-columns.js';
 import { scanFailureOf, SegmentBlocks, type ScanFailure } from './segment-blocks.js';
 import type { SegmentWork } from './segment-search.js';
+import { wantedRangesOf, WantedRecords } from '../segment/wanted-records.js';
 
-export interface BlocksInput extends SegmentWork {
+export interface BlocksInput extends Pick<SegmentWork, 'segment' | 'blocks'> {
   readonly query: string;
   readonly topic: string;
   /** The range must lie within the segment. */
@@ -57,13 +58,13 @@ export function visitBlocks(
     const untilMs = performance.now() + budgetMs;
     const { columns } = columnQueriesOf(query)[0] as ColumnQuery;
     const period = new SegmentPeriod(time);
-    const blocks = new SegmentBlocks(file, topic);
+    const blocks = new SegmentBlocks(file, topic, new WantedRecords(wantedRangesOf(input.segment, range)));
     const pipeline = pipelineOf(query);
-    const numbers = input.blocks ?? blocks.select(pipeline, range, period);
+    const numbers = input.blocks ?? blocks.select(pipeline, period);
     fetched?.leaveIndex();
     const readBlock = (number: number): void => {
       const rows = blocks.rowsOf(number);
-      columns.select(rows, range, period);
+      columns.select(rows, period);
       columns.filterLines(rows, pipeline.requirements.values);
       if (rows.runs.length > 0) visit(rows, file);
     };
@@ -92,16 +93,20 @@ export function readSegmentRows(input: RowsInput): RowsOutput {
 class RowsReader {
   readonly #file: SegmentFile;
   readonly #input: RowsInput;
+  /** The input's range, in the seqs of the file. */
+  readonly #range: SeqRange;
   /** The append times, indexed by seq relative to the start of the range. */
   #appendTimesMs: Float64Array | undefined;
 
   constructor(file: SegmentFile, input: RowsInput) {
     this.#file = file;
     this.#input = input;
+    this.#range = shifted(input.range, input.segment.shared?.shift ?? 0);
   }
 
   columnsOf(rows: BlockRows): RowColumns {
-    const { wanted, range } = this.#input;
+    const { wanted } = this.#input;
+    const range = this.#range;
     const { group } = rows;
     const parts: GroupPart[] = wanted.time ? ['seqs', 'times', 'nanos'] : ['seqs'];
     if (wanted.attributes) parts.push(wanted.attributeNames === undefined ? 'shapes' : 'fields');
@@ -128,7 +133,7 @@ class RowsReader {
   }
 
   #readAppendTimes(): Float64Array {
-    const { range } = this.#input;
+    const range = this.#range;
     const timesMs = new Float64Array(recordsIn(range));
     const { directory } = this.#file;
     const { firstSeqs, appendTimesMs } = readTable(this.#file.read(directory.headers), directory);

@@ -3,11 +3,12 @@ import { unsure, type BlockRows } from '../columns/block-rows.js';
 import type { ColumnPipeline } from '../columns/column-pipeline.js';
 import { SegmentPeriod } from '../columns/period.js';
 import type { Labels, SeqRange, TimeRange } from '../common/records.js';
-import { usedRangeOf, type SearchSegment, type RecordSpan } from '../common/segments.js';
+import type { SearchSegment, RecordSpan, WantedRanges } from '../common/segments.js';
 import { noSearchStats, type HitKey, type HitsSearch, type SearchStats } from '../common/shard-search.js';
-import { bothSpans, overlap, recordsIn, touches } from '../common/spans.js';
+import { bothSpans, touches } from '../common/spans.js';
 import { usesIndex } from '../filter/needles.js';
-import { spanOf } from '../segment/directory.js';
+import { oneShard, type JointSeqs } from '../common/joint-seqs.js';
+import { wantedRangesOf, WantedRecords } from '../segment/wanted-records.js';
 import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
 import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
 import type { Run } from '../segment/group-reader.js';
@@ -30,6 +31,9 @@ export interface SegmentWork {
    * blocks.
    */
   readonly blocks?: readonly number[] | undefined;
+  /** These two replace the task's `topic` and `range`, in a search of several shards. */
+  readonly topic?: string | undefined;
+  readonly wanted?: WantedRanges | undefined;
 }
 
 export interface SegmentsInput extends SearchTaskInput {
@@ -59,8 +63,8 @@ export type SegmentsOutput =
       /** The ranges that must be fetched for the remaining blocks. */
       readonly missing: MissingRanges | undefined;
       readonly hits: PackedHits;
-      /** The task's `TopHits.restFromSeq`. */
-      readonly restFromSeq: number;
+      /** The task's `TopHits.restFromSeqs`. */
+      readonly restFromSeqs: Float64Array;
       readonly partial: Uint8Array;
       readonly work: SearchStats;
       /** No record outside this time range affects the result. */
@@ -103,8 +107,9 @@ class SegmentSearch {
   readonly #hits: { readonly search: HitsSearch; readonly page: TopHits } | undefined;
   readonly #work: Record<keyof SearchStats, number> = { ...noSearchStats };
   readonly #untilMs: number;
-  /** The seqs to search in the current segment. */
-  #range: SeqRange;
+  readonly #joint: JointSeqs;
+  /** The records to search in the current segment. */
+  #ranges: WantedRanges = new Float64Array(0);
   readonly #fetched: FetchedBytes | undefined;
   /** The number of blocks that the collector has begun and not finished. */
   #halfCollected = 0;
@@ -117,11 +122,11 @@ class SegmentSearch {
     const { search } = input;
     this.#input = input;
     this.#fetched = fetched;
-    this.#range = input.range;
+    this.#joint = input.joint ?? oneShard(input.shard);
     this.#compiled = compileSearch(input);
     this.#columns = this.#compiled.columns();
     this.#period = new SegmentPeriod(this.#compiled.time);
-    this.#hits = search.type === 'hits' ? { search, page: new TopHits(search, input.bound) } : undefined;
+    this.#hits = search.type === 'hits' ? { search, page: new TopHits(search, input.bound, this.#joint) } : undefined;
     this.#untilMs = performance.now() + input.budgetMs;
   }
 
@@ -132,20 +137,24 @@ class SegmentSearch {
   }
 
   /** Returns the blocks that remain because the time slice has ended or their bytes are missing. */
-  search({ segment, blocks: given }: SegmentWork): LeftBlocks[] {
-    this.#range = overlap(usedRangeOf(segment), this.#input.range);
-    if (given === undefined && !(touches(segment, this.#compiled.time) && this.#isWanted(segment))) {
+  search({ segment, blocks: given, topic = this.#input.topic, wanted: ranges }: SegmentWork): LeftBlocks[] {
+    this.#ranges = ranges ?? wantedRangesOf(segment, this.#input.range);
+    const wanted = new WantedRecords(this.#ranges, this.#joint);
+    const span = wanted.jointSpanOf({ ...segment, fromSeq: 0, toSeq: Infinity });
+    if (given === undefined && !(touches(span, this.#compiled.time) && this.#isWanted(span))) {
       this.#work.blocksSkipped += segment.blockCount;
       return [];
     }
-    return withSegmentFile(segment, (file) => this.#searchFile(file, given), this.#fetched);
+    const search = (file: SegmentFile): LeftBlocks[] =>
+      this.#searchFile(file, new SegmentBlocks(file, topic, wanted, this.#hits === undefined), given);
+    return withSegmentFile(segment, search, this.#fetched);
   }
 
-  finish(): Pick<SegmentsOutput & { type: 'searched' }, 'hits' | 'restFromSeq' | 'partial' | 'work' | 'time'> {
+  finish(): Pick<SegmentsOutput & { type: 'searched' }, 'hits' | 'restFromSeqs' | 'partial' | 'work' | 'time'> {
     const page = this.#hits?.page;
     return {
       hits: packHits(page?.settle() ?? []),
-      restFromSeq: page?.restFromSeq ?? Infinity,
+      restFromSeqs: page?.restFromSeqs ?? new Float64Array(0),
       partial: this.#compiled.collector?.finish() ?? new Uint8Array(0),
       work: this.#work,
       time: this.#compiled.time,
@@ -153,28 +162,29 @@ class SegmentSearch {
   }
 
   /** Returns how many sources the segment's summary has counted, or undefined if their labels and times do not decide all. */
-  #countWhole(file: SegmentFile): number | undefined {
+  #countWhole(file: SegmentFile, { topic, wanted }: SegmentBlocks): number | undefined {
     const { pipeline, samples, sources, time } = this.#compiled;
-    const { directory } = file;
-    const isInRange = recordsIn(overlap(directory, this.#range)) === recordsIn(directory);
-    if ((samples ?? sources) === undefined || !isInRange || pipeline.requirements.literals.length > 0) return undefined;
-    const summary = summaryOf(file, this.#input.topic);
+    if (
+      (samples ?? sources) === undefined ||
+      !wanted.hasAll(file.directory) ||
+      pipeline.requirements.literals.length > 0
+    )
+      return undefined;
+    const summary = summaryOf(file, topic);
     if (summary === undefined) return undefined;
     return sources ? countSources(summary, sources) : samples && countSamples(summary, { pipeline, time }, samples);
   }
 
-  #searchFile(file: SegmentFile, given: readonly number[] | undefined): LeftBlocks[] {
+  #searchFile(file: SegmentFile, blocks: SegmentBlocks, given: readonly number[] | undefined): LeftBlocks[] {
     const hasWordList = file.directory.words !== undefined;
     this.#hasUnindexedNeedle = this.#compiled.pipeline.requirements.needles.some(
       (each) => !usesIndex(each, hasWordList),
     );
-    const counted = given === undefined ? this.#countWhole(file) : undefined;
+    const counted = given === undefined ? this.#countWhole(file, blocks) : undefined;
     if (counted !== undefined) {
-      const { groups } = file.directory;
-      for (const { blocks } of groups) this.#work[counted > 0 ? 'blocksCounted' : 'blocksSkipped'] += blocks.length;
+      this.#work[counted > 0 ? 'blocksCounted' : 'blocksSkipped'] += blocks.all.length;
       return [];
     }
-    const blocks = new SegmentBlocks(file, this.#input.topic, this.#hits === undefined);
     const { sources } = this.#compiled;
     // Hits need their text anyway. From the repository, the index would cost a further round of requests.
     const asksIndex = this.#hits === undefined && this.#fetched === undefined;
@@ -190,9 +200,8 @@ class SegmentSearch {
   /** Counts a block's sources by the totals of its runs, and looks only at the rows of those that these do not decide. */
   #countRuns(file: SegmentFile, blocks: SegmentBlocks, number: number, sources: SourceCollector): void {
     const block = blocks.at(number);
-    if (block.fromSeq < this.#range.fromSeq || block.toSeq > this.#range.toSeq)
-      return this.#searchBlock(blocks.rowsOf(number));
-    const { totals, mayHaveAttribute } = sourcesOfBlock(file, block, this.#input.topic);
+    if (!blocks.wanted.hasAll(block)) return this.#searchBlock(blocks.rowsOf(number));
+    const { totals, mayHaveAttribute } = sourcesOfBlock(file, block, blocks.topic);
     const { whole, undecided } = sources.sort({ totals, mayHaveAttribute });
     if (undecided.length === 0) this.#work[whole.length > 0 ? 'blocksCounted' : 'blocksSkipped'] += 1;
     else {
@@ -210,7 +219,7 @@ class SegmentSearch {
     if (this.#fetched !== undefined && this.#hits !== undefined) blocks.preferText(numbers);
     const left: number[] = [];
     for (const [at, number] of numbers.entries()) {
-      if (this.#hits !== undefined && !this.#isWanted(spanOf(blocks.at(number)))) this.#work.blocksSkipped += 1;
+      if (this.#hits !== undefined && !this.#isWanted(blocks.spanAt(number))) this.#work.blocksSkipped += 1;
       else if (at > 0 && (this.isLate || this.#hasEnoughToFetch)) left.push(number);
       else if (catchMissing(() => search(number)) !== undefined) left.push(number);
     }
@@ -227,13 +236,13 @@ class SegmentSearch {
 
   /** Returns the blocks to search. For a page, the most promising come first. */
   #choose(blocks: SegmentBlocks): number[] {
-    const numbers = blocks.select(this.#compiled.pipeline, this.#range, this.#period);
+    const numbers = blocks.select(this.#compiled.pipeline, this.#period);
     this.#work.blocksSkipped += blocks.all.length - numbers.length;
     const search = this.#hits?.search;
     if (search === undefined) return numbers;
     const order = keyOrder(search.direction);
     const sorted = numbers
-      .map((number) => ({ number, key: firstKey(spanOf(blocks.at(number)), search) }))
+      .map((number) => ({ number, key: firstKey(blocks.spanAt(number), search) }))
       .sort((a, b) => order(a.key, b.key))
       .map(({ number }) => number);
     return this.#boundPage(blocks, sorted);
@@ -249,7 +258,6 @@ class SegmentSearch {
     const { bound, empty } = pageBoundOf(blocks, numbers, {
       search,
       columns,
-      range: this.#range,
       period: this.#period,
     });
     page.bound = bound;
@@ -264,7 +272,7 @@ class SegmentSearch {
     const { search, page } = this.#hits;
     if (isBehind(span, search)) return false;
     if (page.bound === undefined || keyOrder(search.direction)(firstKey(span, search), page.bound) < 0) return true;
-    page.leaveOut(Math.max(span.fromSeq, this.#range.fromSeq));
+    page.leaveOutAll(this.#ranges, span);
     return false;
   }
 
@@ -274,7 +282,7 @@ class SegmentSearch {
     return [numbers.slice(0, middle), numbers.slice(middle)]
       .filter((half) => half.length > 0)
       .map((half) => ({
-        ...half.map((number) => spanOf(blocks.at(number))).reduce(bothSpans),
+        ...half.map((number) => blocks.spanAt(number)).reduce(bothSpans),
         blocks: half,
         rowCount: half.reduce((sum, number) => sum + blocks.at(number).rowCount, 0),
       }));
@@ -284,10 +292,10 @@ class SegmentSearch {
     const { pipeline, collector } = this.#compiled;
     const hits = this.#hits;
     if (collector?.sourceLabels !== undefined) rows.joinRuns(collector.sourceLabels);
-    this.#columns.select(rows, this.#range, this.#period);
+    this.#columns.select(rows, this.#period);
     if (hits !== undefined) narrowToPage(rows, hits.page, hits.search);
     this.#columns.filterLines(rows, pipeline.requirements.values);
-    if (hits !== undefined) addHits(rows, hits.page, hits.search, { pipeline, shard: this.#input.shard });
+    if (hits !== undefined) addHits(rows, hits.page, hits.search, pipeline);
     else if (collector !== undefined) this.#collect(rows, collector);
 
     const work = this.#work;
@@ -295,7 +303,7 @@ class SegmentSearch {
       1;
     if (!rows.isTextRead) return;
     if (this.#hasUnindexedNeedle) work.blocksUnfiltered += 1;
-    work.recordsScanned += rows.countIn(this.#range);
+    work.recordsScanned += rows.countWanted();
     work.bytesScanned += rows.block.text.size;
   }
 
@@ -308,7 +316,7 @@ class SegmentSearch {
       for (let row = run.from; row < run.to; row += 1) {
         if (states[row] !== unsure) continue;
         const entry = pipeline.run(rows.recordAt(run, row));
-        if (entry !== undefined) collector.add(entry);
+        if (entry !== undefined) collector.add(entry, rows.shardIndexAt(row));
       }
     }
     this.#halfCollected -= 1;

@@ -25,10 +25,10 @@ export function selectSeqs(input: BlocksInput): SeqsOutput {
   };
   const output = visitBlocks(input, Infinity, (rows) => {
     for (const { from, to } of rows.runs)
-      for (let row = from; row < to; row += 1) if (rows.states[row] !== rejected) note(rows.group.seqs[row] as number);
+      for (let row = from; row < to; row += 1) if (rows.states[row] !== rejected) note(rows.shardSeqAt(row));
   });
   if (output.type !== 'read') return output;
   if (output.missing !== undefined) return { type: 'missing', missing: output.missing };
-  const gapMin = ((segment.toSeq - segment.fromSeq) * gapWeightMin) / segment.weight;
+  const gapMin = ((segment.shared?.records ?? segment.toSeq - segment.fromSeq) * gapWeightMin) / segment.weight;
   return { type: 'read', ranges: joinSeqRanges([...found.values()], gapMin) };
 }

@@ -84,9 +84,8 @@ export class ShapeCollector {
   addRun(rows: BlockRows, { from, to }: Run): void {
     rows.requireText(recordParts);
     const { states } = rows;
-    const { seqs } = rows.group;
     for (let row = from; row < to; row += 1)
-      if (states[row] !== rejected) states[row] = this.#isLeftOut(seqs[row] as number) ? rejected : unsure;
+      if (states[row] !== rejected) states[row] = this.#isLeftOut(rows.shardSeqAt(row)) ? rejected : unsure;
   }
 
   #isLeftOut(seq: number): boolean {

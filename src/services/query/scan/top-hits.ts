@@ -1,9 +1,10 @@
 /** The best hits of a search so far. A worker keeps one page per task, and the main thread one per search. */
 import type { Direction } from '../../../core/streams/index.js';
-import type { EncodedHit } from '../common/records.js';
-import type { RecordSpan } from '../common/segments.js';
+import type { EncodedHit, SeqRange } from '../common/records.js';
+import type { RecordSpan, WantedRanges } from '../common/segments.js';
 import type { HitKey, HitsSearch } from '../common/shard-search.js';
 import { packHits, unpackHits } from './packing.js';
+import { oneShard, shardAt, type JointSeqs } from '../common/joint-seqs.js';
 
 /** The result is negative if `a` comes first. */
 export type KeyOrder = (a: HitKey, b: HitKey) => number;
@@ -21,8 +22,11 @@ export class TopHits {
   /** No hit after this key is needed. The key is the last hit of a full page, and until then the search's `untilNanos`. */
   bound: HitKey | undefined;
   isFull = false;
-  /** The lowest seq among the omitted hits and the skipped records that might have been hits. */
-  restFromSeq = Infinity;
+  /** For each shard, the lowest seq among the omitted hits and the skipped records that might have been hits. */
+  readonly restFromSeqs: Float64Array;
+  readonly #joint: JointSeqs;
+  /** The shard of the last omitted record, which mostly has the next one too. */
+  #shard = 0;
   readonly #search: HitsSearch;
   readonly #hits: EncodedHit[] = [];
   #unsorted = 0;
@@ -30,7 +34,9 @@ export class TopHits {
   /** The size of the hits that were dropped from the page. The remaining hits may be views that keep those in memory. */
   #droppedBytes = 0;
 
-  constructor(search: HitsSearch, bound?: HitKey) {
+  constructor(search: HitsSearch, bound?: HitKey, joint = oneShard(0)) {
+    this.#joint = joint;
+    this.restFromSeqs = new Float64Array(joint.starts.length).fill(Infinity);
     this.#search = search;
     this.bound = bound;
     this.endAt(search.untilNanos);
@@ -45,7 +51,26 @@ export class TopHits {
   }
 
   leaveOut(seq: number): void {
-    if (seq < this.restFromSeq) this.restFromSeq = seq;
+    const { starts } = this.#joint;
+    let shard = this.#shard;
+    if (seq < (starts[shard] as number) || (shard + 1 < starts.length && seq >= (starts[shard + 1] as number)))
+      shard = this.#shard = shardAt(this.#joint, seq);
+    if (seq < (this.restFromSeqs[shard] as number)) this.restFromSeqs[shard] = seq;
+  }
+
+  /** Leaves out the wanted records of a file that lie in a range of joint seqs. */
+  leaveOutAll(wanted: WantedRanges, { fromSeq, toSeq }: SeqRange): void {
+    for (let at = 0; at < wanted.length && (wanted[at + 2] as number) < toSeq; at += 3) {
+      const first = wanted[at + 2] as number;
+      if (first + (wanted[at + 1] as number) - (wanted[at] as number) > fromSeq)
+        this.leaveOut(Math.max(first, fromSeq));
+    }
+  }
+
+  /** Leaves out what another page of the same search has left out. */
+  leaveOutRest(restFromSeqs: Float64Array): void {
+    const own = this.restFromSeqs;
+    for (let at = 0; at < own.length; at += 1) own[at] = Math.min(own[at] as number, restFromSeqs[at] as number);
   }
 
   add(hits: readonly EncodedHit[]): void {

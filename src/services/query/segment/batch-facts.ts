@@ -11,6 +11,8 @@ export interface WholeBatch {
   readonly facts: BatchFacts;
   /** The RecordSet, not compressed. */
   readonly content: Buffer;
+  /** The result of `topicPrefixOf`, in a file of many topics. */
+  readonly topicPrefix?: Buffer;
 }
 
 /** @param before the batch that was written before it, from which it differs little */

@@ -11,12 +11,17 @@ import { findFrames, readBatchFrame } from './frames.js';
 import type { PartFile } from './part-file.js';
 import { unreadable, type PartReader } from './part.js';
 import { erasedPlace, GroupRows, readPlaces, rowBits } from './stored-rows.js';
+import { afterTopic } from '../records/fields.js';
 
 /** Decodes all batches of the file. */
-export function decodeAllBatches(file: PartFile & { readonly directory: Contents }): WholeBatch[] {
+export function decodeAllBatches(
+  file: PartFile & { readonly directory: Contents; readonly hasManyTopics?: boolean },
+): WholeBatch[] {
   const table = readTable(file.read(file.directory.headers), file.directory);
   const indexes = Array.from(table.lsns, (_, index) => index);
-  const contents = new BatchDecoder(file, file.directory, table).decode(file, indexes);
+  const contents = new BatchDecoder(file, file.directory, table).decode(file, indexes, {
+    hasManyTopics: file.hasManyTopics,
+  });
   let end = 0;
   return indexes.map((index) => {
     const facts = headerAt(table, index);
@@ -34,6 +39,8 @@ const rowMask = 2 ** rowBits - 1;
 
 export interface DecodeOptions {
   readonly textOf?: TextSource;
+  /** Whether the file's label sets begin with their topic, which is no part of a batch. */
+  readonly hasManyTopics?: boolean | undefined;
   /** A buffer to overwrite with the output. Allocating one costs about as much as copying the values. */
   readonly out?: ByteBuffer | undefined;
 }
@@ -69,13 +76,18 @@ export class BatchDecoder {
    *
    * @param indexes must be distinct
    */
-  decode(file: PartFile, indexes: readonly number[], { textOf = readText, out: given }: DecodeOptions = {}): Buffer {
+  decode(
+    file: PartFile,
+    indexes: readonly number[],
+    { textOf = readText, out: given, hasManyTopics = false }: DecodeOptions = {},
+  ): Buffer {
     const { firstSeqs, uncompressedBytes, contentCrcs } = this.#table;
     const bytes = indexes.reduce((sum, index) => sum + (uncompressedBytes[index] as number), fieldHeadBytesMax);
     const out = given ?? new ByteBuffer(returnedSizeOf(bytes));
     out.reset(0);
     out.reserve(bytes);
     const rows = new RowsBySeq(this.#places, (number) => this.#group(file, number));
+    rows.hasManyTopics = hasManyTopics;
     for (const index of indexes) {
       const end = out.length + (uncompressedBytes[index] as number);
       this.#join(file, index, rows, out);
@@ -122,6 +134,7 @@ interface TouchedGroup {
 class RowsBySeq implements RecordParts {
   /** The batch's first seq, relative to the segment's first. */
   first = 0;
+  hasManyTopics = false;
   valueBytes = 0;
   shapes: Uint8Array = Buffer.alloc(0);
   shapeStart = 0;
@@ -158,7 +171,8 @@ class RowsBySeq implements RecordParts {
   labelBytes(): Uint8Array {
     const { runBytes, runOfRow, labelBounds } = (this.#group as TouchedGroup).rows;
     const run = runOfRow[this.#row] as number;
-    return runBytes.subarray(labelBounds[2 * run], labelBounds[2 * run + 1]);
+    const start = labelBounds[2 * run] as number;
+    return runBytes.subarray(this.hasManyTopics ? afterTopic(runBytes, start) : start, labelBounds[2 * run + 1]);
   }
 
   placeValue(at: number): void {

@@ -7,13 +7,18 @@ import { isErasedRecord } from '../../../lib/records/erased.js';
 import { RecordSetSplitter, type RecordSetFrame } from '../../../lib/records/parts.js';
 import type { WholeBatch } from './batch-facts.js';
 import { Dictionary } from './dictionary.js';
+import { PartWriter } from './part.js';
 
 /** This value in `SegmentRows.sources` marks an erased record, which gets no row and has no data in the other arrays. */
 export const erasedSource = 2 ** 30 - 1;
 
+const prefixed = new PartWriter(1024);
+
 export class SegmentRows {
   /** Erased records count too. */
   count = 0;
+  /** Whether the label sets begin with their topic. */
+  hasManyTopics = false;
   /** The value of a record is `contents[batch][start, start + length)`. */
   readonly contents: Buffer[] = [];
   readonly batches: Uint32Array;
@@ -44,7 +49,7 @@ export class SegmentRows {
    *
    * @throws LogboomError DATA_CORRUPT
    */
-  add({ facts, content }: WholeBatch): RecordSetFrame | undefined {
+  add({ facts, content, topicPrefix }: WholeBatch): RecordSetFrame | undefined {
     const splitter = this.#splitter;
     const { reader, shape } = splitter;
     const batch = this.contents.push(content) - 1;
@@ -61,7 +66,8 @@ export class SegmentRows {
       this.batches[row] = batch;
       this.starts[row] = reader.valueStart;
       this.lengths[row] = reader.valueEnd - reader.valueStart;
-      this.sources[row] = sourceOfSet[reader.labelSet] ??= this.labelSets.add(
+      this.sources[row] = sourceOfSet[reader.labelSet] ??= this.#sourceOf(
+        topicPrefix,
         content,
         reader.labelsStart(),
         reader.labelsEnd(),
@@ -69,6 +75,15 @@ export class SegmentRows {
       this.shapes[row] = this.shapeList.add(shape.bytes, 0, shape.length);
     }
     return splitter.frame();
+  }
+
+  #sourceOf(topicPrefix: Buffer | undefined, content: Buffer, start: number, end: number): number {
+    if (topicPrefix === undefined) return this.labelSets.add(content, start, end);
+    this.hasManyTopics = true;
+    prefixed.reset(0);
+    prefixed.raw(topicPrefix);
+    prefixed.raw(content, start, end);
+    return this.labelSets.add(prefixed.bytes, 0, prefixed.length);
   }
 }
 

@@ -5,7 +5,7 @@
 import { visitAttributes } from '../../../lib/records/reader.js';
 import { labelName, topicLabel, type Labels } from '../common/records.js';
 import { extractedSuffix } from '../pipeline/stage.js';
-import { readLabels } from '../records/fields.js';
+import { afterTopic, manyTopics, readLabels } from '../records/fields.js';
 import { Dictionary } from './dictionary.js';
 
 export class LabelTable {
@@ -26,6 +26,14 @@ export class LabelTable {
   constructor(topic: string, bytes: Buffer) {
     this.topic = topic;
     this.bytes = bytes;
+    if (topic === manyTopics) this.#names.set(topicLabel, this.#nameList.push(topicLabel) - 1);
+  }
+
+  /** Adds the labels of the label set in `bytes[start, end)`. */
+  add(start: number, end: number): void {
+    const from = this.topic === manyTopics ? afterTopic(this.bytes, start) : start;
+    if (from > start) this.#labels.push(0, start + 2, from);
+    visitAttributes(this.bytes, from, end, this);
   }
 
   /** The end of the labels that were added so far. */
@@ -99,7 +107,7 @@ export class RunLabels implements Labels {
   }
 
   get(name: string): string | undefined {
-    if (name === topicLabel) return this.#table.topic;
+    if (name === topicLabel && this.#table.topic !== manyTopics) return this.#table.topic;
     const at = this.#find(name);
     return at < 0 ? undefined : this.#table.valueAt(at);
   }
@@ -154,7 +162,7 @@ export class RunLabels implements Labels {
     if (this.#to >= 0) return;
     const table = this.#table;
     this.#from = table.end;
-    visitAttributes(table.bytes, this.#start, this.#end, table);
+    table.add(this.#start, this.#end);
     this.#to = table.end;
   }
 }

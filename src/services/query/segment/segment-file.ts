@@ -52,6 +52,7 @@ export function withSegmentFile<Result>(
 
 export class SegmentFile extends PartFile {
   readonly directory: Directory;
+  readonly hasManyTopics: boolean;
   /** The decoded parts of a file in the repository. They are not kept, so that all workers ask for the same ranges. */
   readonly #fetchedParts: Map<Part, unknown> | undefined;
 
@@ -63,7 +64,10 @@ export class SegmentFile extends PartFile {
     this.directory = cachedDirectory(segment.path, part.crc, () => readDirectory(this.read(part)));
     requireName(this.directory, segment.path);
     const { fromSeq, toSeq, hasText } = this.directory;
-    if (fromSeq !== segment.fromSeq || toSeq !== segment.toSeq || hasText !== segment.hasText)
+    const { shared } = segment;
+    this.hasManyTopics = shared !== undefined;
+    const expected = shared === undefined ? segment : { fromSeq: 0, toSeq: shared.records };
+    if (fromSeq !== expected.fromSeq || toSeq !== expected.toSeq || hasText !== segment.hasText)
       throw unreadable('it is another segment');
   }
 

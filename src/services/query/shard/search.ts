@@ -1,5 +1,5 @@
 /**
- * One pass over a range of a local shard. The main thread schedules jobs and loads batches; workers read segments and
+ * One pass over local shards, in their joint seqs. The main thread schedules jobs and loads batches; workers read segments and
  * records.
  */
 import { assert } from '../../../lib/base/assert.js';
@@ -7,7 +7,7 @@ import { firstIndexWhere, isUnreadable } from '../../../core/streams/index.js';
 import { isLogboomError, type LogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import type { ColdUsage, FetchedFile } from '../../../lib/base/ports/segment-codec.js';
-import { shardIndexOf, topicOfStream } from '../../../lib/base/shards.js';
+import { orAborted } from '../../../lib/async/abort.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { Workers } from '../../../lib/platform/worker-pool.js';
 import type { QueryBatch, SeqRange, TimeRange } from '../common/records.js';
@@ -15,13 +15,15 @@ import type { SearchSegment, SearchIndex } from '../common/segments.js';
 import { isRemoteAt, lostGap, noSearchStats, remoteWorkOf } from '../common/shard-search.js';
 import type {
   HitKey,
-  LocalShard,
+  LocalShards,
+  ShardMember,
+  ShardGap,
   ShardResult,
   ShardSearch,
   ShardSearchOptions,
   SearchStats,
 } from '../common/shard-search.js';
-import { joinSeqRanges, overlap, overlaps, rangeOfBatches, recordsIn } from '../common/spans.js';
+import { joinSeqRanges, overlap, overlaps, rangeOfBatches, recordsIn, shifted } from '../common/spans.js';
 import type { ScanOutput } from '../scan/batch-scan.js';
 import type { SearchTaskInput } from '../scan/compiled-search.js';
 import { firstKey, TopHits, isBehind, keyOrder } from '../scan/top-hits.js';
@@ -30,17 +32,19 @@ import type { LeftBlocks, SegmentsOutput } from '../scan/segment-search.js';
 import { Failures } from './failures.js';
 import { Frontier } from './frontier.js';
 import { partialsOf, type Partials } from './partials.js';
-import { batchesPart, shardPartsOf, type BatchesPart, type ShardPart, type SegmentPart } from './parts.js';
+import { batchesPart, type BatchesPart, type ShardPart, type SegmentPart } from './parts.js';
 import { scanTask, searchSegmentsTask } from './pool-tasks.js';
 import {
   fallBackFromLocal,
   isRuledOut,
   loadFirstBatches,
-  partToRead,
   readSegment,
   remoteFileOf,
   type ShardWalk,
 } from './shard-walk.js';
+import { shardAt } from '../common/joint-seqs.js';
+import { inLoads, isShort } from '../common/short-ranges.js';
+import { batchesInstead, jointPartsOf } from './joint-parts.js';
 
 export interface SearcherOptions {
   readonly workers: Workers;
@@ -64,6 +68,8 @@ const segmentsMax = { first: 16, later: 64 };
 const remoteJobsMax = 32;
 const progressMs = 100;
 
+type MemberWalk = ShardWalk & ShardMember;
+
 type Searched = SegmentsOutput & { readonly type: 'searched' };
 
 /**
@@ -83,8 +89,11 @@ export class SegmentFailed extends Error {
 
 export class SearchPass {
   readonly #options: SearcherOptions;
-  readonly #shard: LocalShard;
-  readonly #walk: ShardWalk;
+  readonly #shards: LocalShards;
+  /** The members that were opened, by their position. */
+  readonly #walks = new Map<number, MemberWalk>();
+  /** Each item has the unindexed ends of many shards, which are loaded and scanned together. */
+  #shortLoads: BatchesPart[][] = [];
   readonly #taskInput: SearchTaskInput;
   /** Aborts with the caller's signal and with the first failure. */
   readonly #stop: AbortController;
@@ -110,50 +119,50 @@ export class SearchPass {
    */
   #effort: number;
   #taskBytes = taskBytes.first;
-  /** The time range of a metric query is unknown until a worker, which parses the query, reports it. */
   #time: TimeRange | undefined;
   #needsText = false;
+  #isUsable: (segment: SearchSegment) => boolean = () => true;
   #reportedMs = -Infinity;
   #onIdle: () => void = () => undefined;
 
   constructor(
     options: SearcherOptions,
-    shard: LocalShard,
+    shards: LocalShards,
     search: ShardSearch,
     stop: AbortController,
     caller: ShardSearchOptions,
   ) {
-    const { name } = shard.stream();
+    const { members, joint } = shards;
     const { series, resultBytes } = options.configuration.query;
     this.#options = options;
-    this.#shard = shard;
-    this.#walk = { shard, index: options.index, signal: stop.signal, usage: this.#usage, onRemote: caller.onRemote };
+    this.#shards = shards;
     this.#taskInput = {
       search,
-      topic: topicOfStream(name),
-      shard: shardIndexOf(name),
+      topic: (members[0] as ShardMember).topic,
+      shard: joint.indexes[0] as number,
+      joint: members.length > 1 ? joint : undefined,
       limits: { series, resultBytes },
     };
     this.#stop = stop;
     this.#caller = caller;
     this.#failures = new Failures(caller.gapReasons ?? []);
     this.#frontier = new Frontier(search);
-    this.#page = search.type === 'hits' ? new TopHits(search) : undefined;
+    this.#page = search.type === 'hits' ? new TopHits(search, undefined, joint) : undefined;
     this.#partials = partialsOf(options.workers, this.#taskInput, stop.signal);
-    this.#time = search.type === 'samples' ? undefined : search.time;
+    this.#time = search.type === 'samples' ? caller.time : search.time;
     this.#effort = search.type === 'hits' ? 0 : Infinity;
   }
 
   /**
+   * @param isUsable batches are scanned in place of the other segments
    * @param needsText batches are scanned in place of the segments that have none
    * @throws SegmentFailed, and as `ShardSearcher`
    */
-  async run(range: SeqRange, segments: readonly SearchSegment[], needsText: boolean): Promise<ShardResult> {
+  async run(isUsable: (segment: SearchSegment) => boolean, needsText: boolean): Promise<ShardResult> {
     const { signal } = this.#stop;
     this.#needsText = needsText;
-    this.#stats.recordsTotal = Math.max(0, recordsIn(range));
-    this.#range = this.#retained(range);
-    this.#addWanted(shardPartsOf(this.#range, segments));
+    this.#isUsable = isUsable;
+    await this.#listParts();
 
     await new Promise<void>((resolve) => {
       this.#onIdle = resolve;
@@ -162,21 +171,69 @@ export class SearchPass {
     signal.throwIfAborted();
 
     const page = this.#page;
-    for (const { fromSeq } of [...this.#skip(() => true), ...this.#failures.parts]) page?.leaveOut(fromSeq);
+    for (const part of [...this.#skip(() => true), ...this.#failures.parts]) {
+      if (part.type === 'segment' && part.wanted !== undefined) page?.leaveOutAll(part.wanted, part);
+      else page?.leaveOut(part.fromSeq);
+    }
     const hits = page?.settle() ?? [];
     const matters = (part: ShardPart): boolean => this.#mayImprovePage(part) && !isRuledOut(part, { time: this.#time });
-    const gaps = [...this.#failures.gaps(matters), ...joinSeqRanges(this.#lost.filter(matters)).map(lostGap)];
-    const restFromSeq = Math.min(range.toSeq, page?.restFromSeq ?? Infinity);
+    const gaps = [
+      ...this.#failures.gaps(matters),
+      ...joinSeqRanges(this.#lost.filter(matters)).map((lost) => this.#lostGap(lost)),
+    ];
+    const ends = this.#shards.members.map(({ start, range }) => start + range.toSeq);
+    const restFromSeqs = ends.map((end, at) => Math.min(end, page?.restFromSeqs[at] ?? end));
     const partial = await this.#partials.finish();
     return {
       hits,
-      hasMore: page?.isFull === true && restFromSeq < range.toSeq,
-      restFromSeq,
+      hasMore: page?.isFull === true && restFromSeqs.some((seq, at) => seq !== ends[at]),
+      restFromSeqs,
       partial,
       work: this.#statsSoFar,
       trimmed: joinSeqRanges(this.#trimmed),
       gaps,
     };
+  }
+
+  async #listParts(): Promise<void> {
+    const members = this.#shards.members.map((member) => {
+      const { range, start, stream } = member;
+      this.#stats.recordsTotal += Math.max(0, recordsIn(range));
+      if (stream.firstSeq <= range.fromSeq) return member;
+      return { ...member, range: shifted(this.#retained(shifted(range, start)), -start) };
+    });
+    this.#range = (members[0] as ShardMember).range;
+    const parts = await orAborted(jointPartsOf(this.#options.index, members, this.#time), this.#stop.signal);
+    this.#stats.recordsDone = parts.reduce((left, { records }) => left - records, this.#stats.recordsTotal);
+    const isEnd = (part: ShardPart): part is BatchesPart =>
+      members.length > 1 && part.type === 'batches' && isShort(part) && !isRuledOut(part, { time: this.#time });
+    this.#shortLoads = inLoads(parts.filter(isEnd));
+    this.#addWanted(parts.filter((part) => !isEnd(part)));
+  }
+
+  /** Returns the member in which the range begins. */
+  #walkOf({ fromSeq }: Pick<SeqRange, 'fromSeq'>): MemberWalk {
+    const at = shardAt(this.#shards.joint, fromSeq);
+    const walk = this.#walks.get(at) ?? {
+      ...(this.#shards.members[at] as ShardMember),
+      shard: this.#shards.open(at),
+      index: this.#options.index,
+      signal: this.#stop.signal,
+      usage: this.#usage,
+      onRemote: this.#caller.onRemote,
+    };
+    this.#walks.set(at, walk);
+    return walk;
+  }
+
+  #isRemoteAt(fromSeq: number): boolean {
+    const { shard, start } = this.#walkOf({ fromSeq });
+    return isRemoteAt(shard, fromSeq - start);
+  }
+
+  /** The message has the shard's own seqs. */
+  #lostGap(lost: SeqRange): ShardGap {
+    return { ...lostGap(shifted(lost, -this.#walkOf(lost).start)), ...lost };
   }
 
   /** No hit after this key is needed. */
@@ -193,10 +250,12 @@ export class SearchPass {
   #addWanted(parts: Iterable<ShardPart>): void {
     const { search } = this.#taskInput;
     const wanted: ShardPart[] = [];
-    const filter = { time: this.#time, needsText: this.#needsText };
-    for (const listed of parts) {
-      const part = partToRead(listed, filter);
-      if (part === undefined || (search.type === 'hits' && isBehind(part, search))) this.#countSkipped(listed);
+    const filter = { time: this.#time };
+    for (const part of parts) {
+      if (isRuledOut(part, filter) || (search.type === 'hits' && isBehind(part, search))) this.#countSkipped(part);
+      else if (part.type !== 'segment') wanted.push(part);
+      else if (!this.#isUsable(part.segment)) this.#scanInstead(part, 'unreadable');
+      else if (this.#needsText && !part.segment.hasText) this.#scanInstead(part, 'textless');
       else wanted.push(part);
     }
     this.#frontier.add(wanted);
@@ -217,6 +276,12 @@ export class SearchPass {
 
   #startWhatFits(): void {
     while (!this.#stop.signal.aborted) {
+      if (this.#shortLoads.length > 0) {
+        if (this.#jobs > this.#options.configuration.query.threads) break;
+        this.#jobs += 1;
+        this.#whenEnded(this.#scanShort(this.#shortLoads.pop() as BatchesPart[]), () => (this.#jobs -= 1));
+        continue;
+      }
       const { next } = this.#frontier;
       if (next === undefined || !this.#mayImprovePage(next) || this.#comesAfterFailure(next)) break;
       const isRemote = this.#isRemote(next);
@@ -251,21 +316,27 @@ export class SearchPass {
         : isRemote
           ? this.#searchRemote(next)
           : this.#searchSegments();
+    this.#whenEnded(job, () => {
+      if (isRemoteJob) this.#remoteJobs.running -= 1;
+      else this.#jobs -= 1;
+      if (isRemote) this.#remoteJobs.ended += 1;
+    });
+  }
+
+  #whenEnded(job: Promise<void>, count: () => void): void {
     void job
       .then(() => this.#report())
       .catch((error: unknown) => this.#stop.abort(error))
       .then(() => {
-        if (isRemoteJob) this.#remoteJobs.running -= 1;
-        else this.#jobs -= 1;
-        if (isRemote) this.#remoteJobs.ended += 1;
+        count();
         this.#startJobs();
       });
   }
 
   /** Whether the part begins in the repository. */
   #isRemote(part: ShardPart): boolean {
-    if (part.type !== 'segment') return isRemoteAt(this.#shard, part.fromSeq);
-    return remoteFileOf(this.#shard, part.segment, this.#failedFiles.has(part.segment)) !== undefined;
+    if (part.type !== 'segment') return this.#isRemoteAt(part.fromSeq);
+    return remoteFileOf(this.#walkOf(part).shard, part.segment, this.#failedFiles.has(part.segment)) !== undefined;
   }
 
   #mayImprovePage(part: ShardPart): boolean {
@@ -298,7 +369,7 @@ export class SearchPass {
    * search.
    */
   #giveUpRemote(part: ShardPart, outage: LogboomError): void {
-    const isLocal = (index: number): boolean => !isRemoteAt(this.#shard, part.fromSeq + index);
+    const isLocal = (index: number): boolean => !this.#isRemoteAt(part.fromSeq + index);
     const count = part.type === 'segment' ? recordsIn(part) : Math.max(1, firstIndexWhere(recordsIn(part), isLocal));
     const toSeq = part.fromSeq + count;
     if (toSeq === part.toSeq) this.#fail(part, outage);
@@ -345,7 +416,12 @@ export class SearchPass {
   /** The blocks that a task leaves stay with this job, which has their ranges. */
   async #searchRemote(whole: SegmentPart): Promise<void> {
     let part = whole;
-    const outputs = readSegment<Searched>(this.#walk, whole.segment, (fetched) => this.#runTask([part], fetched), true);
+    const outputs = readSegment<Searched>(
+      this.#walkOf(whole),
+      whole.segment,
+      (fetched) => this.#runTask([part], fetched),
+      true,
+    );
     try {
       for await (const output of outputs) {
         const left = leftParts(part, output.left);
@@ -362,7 +438,7 @@ export class SearchPass {
   }
 
   #runTask(parts: readonly SegmentPart[], fetched: FetchedFile | undefined): Promise<SegmentsOutput> {
-    const works = parts.map(({ segment, blocks }) => ({ segment, blocks }));
+    const works = parts.map(({ segment, blocks, topic, wanted }) => ({ segment, blocks, topic, wanted }));
     const input = {
       ...this.#taskInput,
       works,
@@ -388,7 +464,8 @@ export class SearchPass {
   #replace(parts: readonly SegmentPart[], at: number, why: SegmentFailed['why']): void {
     const failed = parts[at] as SegmentPart;
     this.#frontier.add(parts.filter((part) => part !== failed));
-    if (fallBackFromLocal(this.#walk, failed.segment, why) === undefined) return this.#scanInstead(failed, why);
+    if (fallBackFromLocal(this.#walkOf(failed), failed.segment, why) === undefined)
+      return this.#scanInstead(failed, why);
     this.#failedFiles.add(failed.segment);
     this.#frontier.add([failed]);
   }
@@ -398,26 +475,28 @@ export class SearchPass {
     // The times of a sealed file are in its descriptor, and stay true whatever has happened to the file.
     const known =
       why === 'textless' ? part : part.segment.ordinal === undefined ? undefined : { ...part, blockCount: 0 };
-    this.#frontier.add([batchesPart(part, known)]);
+    this.#frontier.add(batchesInstead(part, known));
   }
 
-  #addHits({ hits, restFromSeq }: Pick<ScanOutput, 'hits' | 'restFromSeq'>): void {
+  #addHits({ hits, restFromSeqs }: Pick<ScanOutput, 'hits' | 'restFromSeqs'>): void {
     this.#page?.add(unpackHits(hits));
     this.#page?.settle();
-    this.#page?.leaveOut(restFromSeq);
+    this.#page?.leaveOutRest(restFromSeqs);
   }
 
   async #scan(part: BatchesPart, isRemote: boolean): Promise<void> {
-    const lost = this.#shard.lostIn(part);
+    const walk = this.#walkOf(part);
+    const { start, topic } = walk;
+    const lost = walk.shard.lostIn(shifted(part, -start));
     if (lost !== undefined) {
-      this.#lost.push(this.#cutOut(part, lost));
+      this.#lost.push(this.#cutOut(part, shifted(lost, start)));
       this.#stats.recordsDone += recordsIn(lost);
       return;
     }
-    let batches: QueryBatch[];
+    let batches: TopicBatch[];
     try {
       if (isRemote) this.#caller.onRemote?.();
-      batches = await loadFirstBatches(this.#walk, part);
+      batches = (await loadFirstBatches(walk, shifted(part, -start))).map((batch) => jointBatch(batch, start, topic));
     } catch (error) {
       return this.#skipFailedLoad(part, error);
     }
@@ -425,10 +504,33 @@ export class SearchPass {
     const loaded = overlap(part, rangeOfBatches(batches));
     this.#frontier.add([batchesPart({ fromSeq: loaded.toSeq, toSeq: part.toSeq }, { ...part, blockCount: 0 })]);
     this.#startJobs();
+    await this.#scanAll(batches, part);
+  }
 
+  /** A part that cannot be loaded with the others is left to `#scan`. */
+  async #scanShort(parts: readonly BatchesPart[]): Promise<void> {
+    const { members, joint } = this.#shards;
+    const ranges = parts.map(({ fromSeq, toSeq }) => {
+      const at = shardAt(joint, fromSeq);
+      const { start, topic } = members[at] as ShardMember;
+      return { at, start, topic, fromSeq: fromSeq - start, toSeq: toSeq - start };
+    });
+    const loaded = await orAborted(this.#shards.loadShort(ranges), this.#stop.signal);
+    this.#frontier.add(parts.filter((_, at) => loaded[at] === undefined));
+    const batches = ranges.flatMap(
+      ({ start, topic }, at) => loaded[at]?.map((batch) => jointBatch(batch, start, topic)) ?? [],
+    );
+    await this.#scanAll(
+      batches.sort((a, b) => a.appendTimeMs - b.appendTimeMs),
+      { fromSeq: 0, toSeq: Number.MAX_SAFE_INTEGER },
+    );
+  }
+
+  async #scanAll(batches: TopicBatch[], { fromSeq, toSeq }: SeqRange): Promise<void> {
     const { search } = this.#taskInput;
     const isBackward = search.type === 'hits' && search.direction === 'backward';
-    while (batches.length > 0) await this.#scanBatches(takeBatches(batches, this.#taskBytes, isBackward), part);
+    while (batches.length > 0)
+      await this.#scanBatches(takeBatches(batches, this.#taskBytes, isBackward), { fromSeq, toSeq });
     this.#effort += 1;
   }
 
@@ -438,7 +540,9 @@ export class SearchPass {
    */
   #skipFailedLoad(part: BatchesPart, error: unknown): void {
     if (isUnreadable(error)) {
-      const lost = this.#shard.rangeOfSealed(Number(error.facts['segment']));
+      const { shard, start } = this.#walkOf(part);
+      const sealed = shard.rangeOfSealed(Number(error.facts['segment']));
+      const lost = sealed && shifted(sealed, start);
       if (lost === undefined || !overlaps(lost, part)) throw error;
       return this.#failWithin(part, overlap(lost, part), error);
     }
@@ -449,33 +553,35 @@ export class SearchPass {
     this.#frontier.add([rest]);
   }
 
-  async #scanBatches(batches: readonly QueryBatch[], part: BatchesPart): Promise<void> {
-    const range = overlap(part, rangeOfBatches(batches));
+  async #scanBatches(batches: readonly TopicBatch[], range: SeqRange): Promise<void> {
+    const topics = this.#taskInput.joint && batches.map(({ topic }) => topic);
     const packed = packBatches(batches);
-    const { hits, restFromSeq, partial, elapsedMs } = await this.#options.workers.run(
+    const { hits, restFromSeqs, partial, elapsedMs } = await this.#options.workers.run(
       scanTask,
-      { ...this.#taskInput, batches: packed, range, bound: this.#bound },
+      { ...this.#taskInput, batches: packed, topics, range, bound: this.#bound },
       [packed.headers.buffer, packed.payloads.buffer],
       this.#stop.signal,
     );
-    this.#addHits({ hits, restFromSeq });
+    this.#addHits({ hits, restFromSeqs });
     const bytes = batches.reduce((sum, batch) => sum + batch.uncompressedBytes, 0);
+    const records = batches.reduce((sum, batch) => sum + recordsIn(overlap(range, rangeOfBatches([batch]))), 0);
     const stats = this.#stats;
     stats.bytesScanned += bytes;
-    stats.recordsScanned += recordsIn(range);
-    stats.recordsDone += recordsIn(range);
-    stats.recordsUnindexed += recordsIn(range);
+    stats.recordsScanned += records;
+    stats.recordsDone += records;
+    stats.recordsUnindexed += records;
     // A small task that was quick says little of a large one.
     if (elapsedMs > taskMs || 2 * bytes > this.#taskBytes) {
       const fitting = (bytes * taskMs) / Math.max(1, elapsedMs);
       this.#taskBytes = Math.max(taskBytes.min, Math.min(taskBytes.max, (this.#taskBytes + fitting) / 2));
     }
-    await this.#partials.add(range.fromSeq, partial);
+    await this.#partials.add((batches[0] as TopicBatch).firstSeq, partial);
   }
 
   /** Records the part of the range that retention has deleted, and returns the rest. */
   #retained({ fromSeq, toSeq }: SeqRange): SeqRange {
-    const firstSeq = Math.min(toSeq, this.#shard.stream().firstSeq);
+    const { shard, start } = this.#walkOf({ fromSeq });
+    const firstSeq = Math.min(toSeq, start + shard.stream().firstSeq);
     if (firstSeq <= fromSeq) return { fromSeq, toSeq };
     this.#trimmed.push({ fromSeq, toSeq: firstSeq });
     this.#stats.recordsDone += firstSeq - fromSeq;
@@ -512,8 +618,17 @@ function leftParts(part: SegmentPart, left: readonly LeftBlocks[]): SegmentPart[
   });
 }
 
+interface TopicBatch extends QueryBatch {
+  readonly topic: string;
+}
+
+function jointBatch(batch: QueryBatch, start: number, topic: string): TopicBatch {
+  const { firstSeq, recordCount, appendTimeMs, codec, uncompressedBytes, payload } = batch;
+  return { firstSeq: start + firstSeq, recordCount, appendTimeMs, codec, uncompressedBytes, payload, topic };
+}
+
 /** Removes batches from one end until their uncompressed size reaches `bytesMax`, and returns them. */
-function takeBatches(batches: QueryBatch[], bytesMax: number, fromEnd: boolean): QueryBatch[] {
+function takeBatches(batches: TopicBatch[], bytesMax: number, fromEnd: boolean): TopicBatch[] {
   let count = 0;
   for (let bytes = 0; count < batches.length && bytes < bytesMax; count++) {
     bytes += batches.at(fromEnd ? -1 - count : count)?.uncompressedBytes ?? 0;

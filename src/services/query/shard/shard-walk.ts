@@ -39,14 +39,14 @@ export type PlannedPart = SegmentPart | BatchesPart | (SeqRange & { readonly typ
 export const loadBytes = 2 ** 20;
 const reservedBytesMin = 2 ** 20;
 
-export const listSegments = ({ shard, index, signal }: ShardWalk): Promise<readonly SearchSegment[]> =>
+const listSegments = ({ shard, index, signal }: ShardWalk): Promise<readonly SearchSegment[]> =>
   orAborted(index.segmentsOf(shard.stream()), signal);
 
 export const isRuledOut = (part: ShardPart, { time }: PartFilter): boolean =>
   time !== undefined && !touches(part, time);
 
 /** Returns the part in the form in which it must be read, or undefined if the filter rules it out. */
-export function partToRead(part: ShardPart, filter: PartFilter): ShardPart | undefined {
+function partToRead(part: ShardPart, filter: PartFilter): ShardPart | undefined {
   if (isRuledOut(part, filter)) return undefined;
   return part.type === 'segment' && filter.needsText === true && !part.segment.hasText ? batchesPart(part, part) : part;
 }

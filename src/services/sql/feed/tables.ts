@@ -11,13 +11,14 @@ import { allTime, type SeqRange } from '../../query/common/records.js';
 import { holdsShard } from '../../query/fan-out/open-shard.js';
 import { listShards, readPermission } from '../../query/fan-out/shard-listing.js';
 import { boundsOf, streamFieldsOf } from '../../query/fan-out/shard-messages.js';
-import { gapOf, isUnreachable, shardOf, type PinnedShard, type ShardName } from '../../query/fan-out/shards.js';
+import { gapOf, isUnreachable, shardOf, type PinnedShard } from '../../query/fan-out/shards.js';
 import { overlap, rangeOfBatches, recordsIn } from '../../query/common/spans.js';
 import { encodeBatches } from '../common/batches.js';
 import type { ScanFilter, ScanPage, TableScanRequest } from '../common/messages.js';
 import type { TableName } from '../common/sql.js';
 import type { LocalShards } from './local-shards.js';
 import { rowBytesOf, countOf, type SegmentFeed, type FeedChunk } from './segment-feed.js';
+import type { ShardName } from '../../query/common/joint-seqs.js';
 
 export interface TableParts extends QueryParts {
   readonly archives: () => Archives;

@@ -29,6 +29,7 @@ import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { limits, seriesOf } from '../metrics/support.js';
 import { times } from '../naive/random-records.js';
 import { batchOf, writeBatches, type Line } from '../segment/support.js';
+import { WantedRecords } from '../../../../src/services/query/segment/wanted-records.js';
 
 let folder = '';
 beforeEach(async () => void (folder = await temporaryDirectory()));
@@ -361,7 +362,7 @@ it('keeps one array of codes for the services that many sources imply', async ()
   const query = inLokiMode('sum by (service_name) (count_over_time({service_name!="app-7"} [1s]))');
   expect((await compare(segment, batches, samplesOf(query)))?.blocksScanned).toBe(0);
   withSegmentFile(segment, (file) => {
-    const rows = new SegmentBlocks(file, 'web').rowsOf(0);
+    const rows = new SegmentBlocks(file, 'web', new WantedRecords(Float64Array.of(0, Infinity, 0))).rowsOf(0);
     const names = storedNames(impliedNamesOf(query));
     const arrays = rows.runs.map((run) => (names.column('service_name')(rows, run) as ColumnValues).codes);
     expect([arrays.length, new Set(arrays).size]).toEqual([100, 1]);

@@ -102,14 +102,13 @@ describe('a purge', () => {
     expect([files.length, bench.derivedFiles]).toEqual([1, files]);
   });
 
-  it('deletes a file with expired records at once, which is then built without them', async () => {
+  it('replaces a file with expired records at once', async () => {
     const bench = await benchWith(5);
     await bench.pass();
     const { id: streamId, bytesThrough } = bench.stream;
     bench.partition.run({ type: 'set-first-seq', streamId, firstSeq: 2, bytesBefore: bytesThrough / 5 });
     await purged(bench);
-    expect(bench.derivedFiles).toEqual([]);
-    await bench.pass();
+    expect(bench.derivedFiles).toHaveLength(1);
     expect(await bench.layout()).toEqual(['derived 2-10']);
   });
 
@@ -123,7 +122,7 @@ describe('a purge', () => {
     expect(bench.derivedFiles).toEqual([]);
   });
 
-  it('syncs the deletion of the last folder, which the indexer has made by itself', async () => {
+  it('syncs the deletion of the last file, which the indexer has made by itself', async () => {
     const bench = await benchWith(5);
     await bench.pass();
     bench.partition.run(deleteStreamCommand(bench.stream));

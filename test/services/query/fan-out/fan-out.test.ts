@@ -159,11 +159,14 @@ test('retention makes a gap only of records that a later page could have had', a
   const { api } = node.node;
   const client = clientOf(node);
   await expect.poll(() => client.topics.create('web')).toBeDefined();
+  // This topic is searched together with the other, and has no hit.
+  await client.topics.create('before');
+  await client.append('before', at(0n, 'other'));
   for (let time = 0n; time < 10n; time += 1n) await client.append('web', at(time, String(time).padEnd(1000)));
   const pager = async (request: Partial<Request>): Promise<(limit: number) => Promise<Answer>> => {
-    let { nextPageToken: pageToken } = await ask(api, { query: '{}', limit: 4, ...request });
+    let { nextPageToken: pageToken } = await ask(api, { query: '{} != "other"', limit: 4, ...request });
     return async (limit) => {
-      const page = await ask(api, { query: '{}', ...request, limit, pageToken });
+      const page = await ask(api, { query: '{} != "other"', ...request, limit, pageToken });
       pageToken = page.nextPageToken;
       return page;
     };
@@ -230,6 +233,20 @@ test('rights and permits', async () => {
       reason: 'PERMISSION_DENIED',
     });
   }
+
+  // Each shard of a SearchShard call needs the right.
+  const [open, secret] = await Promise.all(
+    ['open', 'secret'].map(async (stream) => ({ stream, epoch: (await owner.streams.get(stream)).epoch, toSeq: 2 })),
+  );
+  const together = (token: string, further = secret!) => {
+    const request = { ...open, furtherShards: [further], query: '{}', hits: { limit: 3, maxBytes: 1e6 } };
+    return all(api.stream('SearchShard', request, { authorization: `Bearer ${token}` }));
+  };
+  const messages = await together('owner');
+  expect(messages.flatMap(({ hits }) => hits.map(({ seq }) => seq))).toEqual([0, 1, 3]);
+  expect(messages.at(-1)).toMatchObject({ hasMore: true, restFromSeq: 2, furtherRestFromSeqs: [4] });
+  await expect(together('reader')).rejects.toMatchObject({ reason: 'PERMISSION_DENIED' });
+  await expect(together('owner', open)).rejects.toMatchObject({ reason: 'INVALID_ARGUMENT' });
 
   // A caller that has not read to the end has the only permit; one waits, and the next is refused.
   const holder = api.stream('Query', { query: '{}' }, reader);

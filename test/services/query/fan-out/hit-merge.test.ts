@@ -1,10 +1,11 @@
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import type { EncodedHit } from '../../../../src/services/query/common/records.js';
-import { HitMerge, keyInShard } from '../../../../src/services/query/fan-out/hit-merge.js';
+import { HitMerge, keyInGroup } from '../../../../src/services/query/fan-out/hit-merge.js';
 import type { PageKey } from '../../../../src/services/query/fan-out/page-token.js';
 import { Partials } from '../../../../src/services/query/shard/partials.js';
 import { rounds } from '../../../support/rounds.js';
+import { oneShard } from '../../../../src/services/query/common/joint-seqs.js';
 
 const shardArbitrary = fc.record({
   hits: fc.array(fc.record({ time: fc.integer({ min: -2, max: 2 }), size: fc.integer({ min: 1, max: 9 }) })),
@@ -37,15 +38,16 @@ test('pages have every hit once and in order, wherever shards end theirs and in 
     do {
       const merge = new HitMerge(limits);
       for (const { rank, hits, bytesMax, firstSeq } of left) {
+        const group = { ranks: [rank], joint: oneShard(0) };
         const until = merge.next?.timeNanos;
-        const after = last && keyInShard(last, rank);
+        const after = last && keyInGroup(last, group);
         const rest = hits.filter((hit) => hit.seq >= firstSeq && (!after || order(hit, after) > 0));
         const page = rest
           .filter(({ timeNanos }) => until === undefined || sign * Number(timeNanos - until) <= 0)
           .filter((_, at) => at < limits.limit && bytesOf(rest.slice(0, at)) < bytesMax);
         const isFull = page.length === limits.limit || bytesOf(page) >= bytesMax;
         const restFromSeq = Math.min(hits.length, ...rest.slice(page.length).map(({ seq }) => seq));
-        merge.add(rank, { hits: page, hasMore: isFull && page.length < rest.length, restFromSeq });
+        merge.add(group, { hits: page, hasMore: isFull && page.length < rest.length, restFromSeqs: [restFromSeq] });
       }
       expect(merge.hits.length).toBeLessThanOrEqual(limits.limit);
       expect(bytesOf(merge.hits.slice(0, -1))).toBeLessThan(limits.bytesMax);

@@ -35,7 +35,7 @@ it.each([
     },
   };
   await new RoutedSearches(parts as never, local as never).search({
-    shard: { stream: 'web', topic: 'web', index: 0, epoch: 1, firstSeq: 0, nextSeq: 1 },
+    shards: [{ stream: 'web', topic: 'web', index: 0, epoch: 1, firstSeq: 0, nextSeq: 1 }],
     search: { type: 'hits', query: '{service_name="a"}', time: allTime, direction: 'forward', limit: 1, bytesMax: 1 },
     signal: new AbortController().signal,
     authorization: undefined,
@@ -65,7 +65,7 @@ it.each([[[]], [['DATA_CORRUPT']]])(
       cluster: { leaders: { routeOf: () => ({ type: 'remote' }) }, levelOfNode: () => 3, remote: { stream } },
     };
     const searching = new RoutedSearches(parts as never, { holds: () => false } as never).search({
-      shard: { stream: 'web', topic: 'web', index: 0, epoch: 1, firstSeq: 0, nextSeq: 2 },
+      shards: [{ stream: 'web', topic: 'web', index: 0, epoch: 1, firstSeq: 0, nextSeq: 2 }],
       search: { type: 'hits', query: '{}', time: allTime, direction: 'forward', limit: 1, bytesMax: 1 },
       signal: new AbortController().signal,
       authorization: undefined,

@@ -3,6 +3,7 @@ import path from 'node:path';
 import { expect, it } from 'vitest';
 import { startTestNode, type TestNode } from '../../../support/test-node.js';
 import { indexCaughtUp } from '../naive/comparison.js';
+import { derivedFilesIn } from './derived-files.js';
 
 const flags = ['--query-block-bytes=4KiB', '--query-index-interval-ms=10'];
 const patiently = { interval: 20 };
@@ -21,11 +22,12 @@ it('indexes behind the appends, again when the folder is lost, and not after the
   await expect.poll(() => metric(node, 'unindexed_records'), patiently).toBe(1);
   expect(await metric(node, 'bytes')).toBeGreaterThan(1000);
 
+  await indexCaughtUp(node);
   rmSync(root, { recursive: true });
-  await expect.poll(() => readdirSync(root, { recursive: true }).length, patiently).toBe(2);
-  expect(await metric(node, 'rebuilds_total')).toBe(1);
+  await expect.poll(() => derivedFilesIn(node.directory).length, patiently).toBe(1);
+  expect(await metric(node, 'rebuilds_total')).toBeGreaterThan(0);
 
   await node.call('deleteStream', { name: 'web' });
-  await expect.poll(() => readdirSync(root), patiently).toEqual([]);
+  await expect.poll(() => readdirSync(`${root}/0-0-0`), patiently).toEqual([]);
   await expect.poll(() => metric(node, 'blocks'), patiently).toBe(0);
 });

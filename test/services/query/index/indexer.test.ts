@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import { cpSync, existsSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
+import { cpSync, existsSync, mkdirSync, readdirSync, rmSync, statSync, truncateSync, writeFileSync } from 'node:fs';
 import { dirname } from 'node:path';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -22,22 +22,24 @@ import { decodeAllBatches } from '../../../../src/services/query/segment/decode.
 import { SegmentUnreadable } from '../../../../src/lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
 import { deleteStreamCommand, resetTimeCommand, updateStreamCommand } from '../../../../src/core/streams/index.js';
-import type { SealingOptions } from '../../../../src/core/sealing/types.js';
+import { DiskSpace } from '../../../../src/core/disk-space/disk-space.js';
 import { MemoryTransaction } from '../../../core/streams/support/memory-store.js';
 import { TestPartition } from '../../../core/streams/support/partition.js';
-import { testCompressor } from '../../../core/streams/support/records.js';
 import { ManualClock } from '../../../support/manual-clock.js';
 import { inlineWorkers } from '../../../support/query.js';
 import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { contentOf, randomHex } from '../segment/support.js';
+import { tablePathOf } from '../../../../src/services/query/index/file-table.js';
 
 const hourMs = 3_600_000;
 
 /** Undefined when the file is gone or damaged. */
 function batchesOf(segment: SearchSegment): ReturnType<typeof decodeAllBatches> | undefined {
   try {
-    return withSegmentFile(segment, decodeAllBatches);
+    return withSegmentFile(segment, decodeAllBatches)
+      .map(({ facts, content }) => ({ content, facts: { ...facts, firstSeq: facts.firstSeq - segment.shared!.shift } }))
+      .filter(({ facts }) => facts.firstSeq >= segment.fromSeq && facts.firstSeq < segment.toSeq);
   } catch (error) {
     if (error instanceof SegmentUnreadable) return undefined;
     throw error;
@@ -53,17 +55,14 @@ class Bench {
   indexer: Indexer;
   hasReplica = true;
   freeBytes = 1e9;
-  lowWaterMarkBytes = 400e6;
-  threads = 1;
+  space!: DiskSpace;
   blockBytes = 1024;
   /** Runs while a task is under way. */
   duringTask: ((order: SegmentBuildRequest) => unknown) | undefined;
-  /** How often a stream's folder was listed. */
-  listings = 0;
   readonly clock = new ManualClock();
   readonly root: string;
   readonly warnings: string[] = [];
-  /** The topic of each task. */
+  /** The topics of each task. */
   readonly tasks: string[] = [];
   readonly gauges = new Map<string, number>();
   readonly #directory: string;
@@ -77,6 +76,8 @@ class Bench {
     const partition = (): TestPartition => this.partition;
     this.#replica = {
       partitionId: 1,
+      isLeader: true,
+      segments: { files: { damaged: [] } },
       get machine() {
         return partition().machine;
       },
@@ -94,35 +95,29 @@ class Bench {
     const inline = inlineWorkers([writeSegmentTask]);
     const workers: Workers = {
       run: async (task, input, _, signal) => {
-        this.tasks.push((input as SegmentBuildRequest).topic);
+        this.tasks.push((input as SegmentBuildRequest).streams.map(({ topic }) => topic).join());
         await orAborted(Promise.resolve(this.duringTask?.(input as SegmentBuildRequest)), signal);
         return inline.run(task, input);
       },
     };
+    const disk = { ...nodeEnvironmentParts.disk, freeBytes: () => Promise.resolve(this.freeBytes) };
+    this.space = new DiskSpace({ disk, clock: this.clock }, this.#directory, { index: 500e6, replica: 100e6 });
     this.indexer = new Indexer({
       environment: {
         clock: this.clock,
-        compressor: testCompressor,
-        disk: {
-          ...nodeEnvironmentParts.disk,
-          freeBytes: () => Promise.resolve(this.freeBytes),
-          list: (path) => {
-            if (path !== this.root) this.listings += 1;
-            return nodeEnvironmentParts.disk.list(path);
-          },
-        },
+        disk,
         logger: { ...noLogger, warn: (message) => this.warnings.push(message) },
         metrics: { ...noMetrics, gauge: (name) => ({ set: (value) => this.gauges.set(name, value) }) },
       },
       configuration: {
-        query: { blockBytes: this.blockBytes, indexIntervalMs: 1000, threads: this.threads },
-        disk: { lowWaterMarkBytes: this.lowWaterMarkBytes },
-        wal: { segmentBytes: 64 * 2 ** 20 },
+        query: { blockBytes: this.blockBytes, indexIntervalMs: 1000 },
+        sealing: { segmentBytes: 2 ** 25 },
       },
+      space: this.space,
       workers,
       router: { replicas: () => (this.hasReplica ? [this.#replica] : []), replicaOfStream: () => this.#replica },
       dataDirectory: this.#directory,
-      sealing: { options: { intervalMs: 1000 } as SealingOptions, isOn: () => false },
+      isSealing: () => false,
     });
     return this.indexer;
   }
@@ -167,7 +162,7 @@ class Bench {
 
   files(): string[] {
     const names = existsSync(this.root) ? readdirSync(this.root, { recursive: true, encoding: 'utf8' }) : [];
-    return names.filter((name) => name.includes('/')).map((name) => `${this.root}/${name}`);
+    return names.filter((name) => name.endsWith('.seg')).map((name) => `${this.root}/${name}`);
   }
 
   /** Holds the segments against the stored batches. Answers how many retained records they have. */
@@ -211,54 +206,35 @@ describe('the indexer', () => {
     await bench.settle();
     expect([bench.tasks, bench.warnings]).toEqual([[], []]);
     expect(Object.fromEntries(bench.gauges)).toEqual({
-      logboom_index_bytes: bench.files().reduce((total, path) => total + statSync(path).size, 0),
+      logboom_index_bytes: bench
+        .files()
+        .reduce((total, path) => total + statSync(path).size + statSync(tablePathOf(path)).size, 0),
       logboom_index_blocks: segments.reduce((total, { blockCount }) => total + blockCount, 0),
       logboom_index_unindexed_records: 0,
       logboom_index_waiting_streams: 0,
     });
   });
 
-  it('builds the newest records first, on several threads', async () => {
+  it('builds the newest records first', async () => {
     const bench = new Bench(await temporaryDirectory());
-    bench.threads = 2;
-    bench.restart();
     await bench.append('web', 140);
-    const waiting: (() => void)[] = [];
-    bench.duringTask = () => new Promise<void>((resolve) => waiting.push(resolve));
-    const caughtUp = bench.indexer.catchUp();
-    await expect.poll(() => waiting.length).toBe(2);
-    waiting[0]!();
-    await expect.poll(() => waiting.length).toBe(3);
-    expect(await bench.segments('web')).toMatchObject([{ toSeq: 280 }]);
-    bench.duringTask = undefined;
-    for (const resolve of waiting) resolve();
-    await caughtUp;
+    const seen: unknown[] = [];
+    bench.duringTask = async () => seen.push(await bench.segments('web'));
+    await bench.indexer.catchUp();
+    expect(seen[1]).toMatchObject([{ toSeq: 280 }]);
     expect([bench.tasks.length, await bench.indexed('web')]).toEqual([5, 280]);
   });
 
-  it('looks at the folder once for a file that is lost while several are built', async () => {
-    const bench = new Bench(await temporaryDirectory());
-    bench.threads = 2;
+  it('deletes the folders of earlier releases, and files without a sound table', async () => {
+    const bench = await indexedBench(3);
+    const [file] = bench.files();
+    truncateSync(tablePathOf(file!), 50);
+    mkdirSync(`${bench.root}/1-1-77`);
+    cpSync(file!, `${bench.root}/1-1-77/old.seg`);
     bench.restart();
-    await bench.append('web', 400);
-    const waiting: (() => void)[] = [];
-    bench.duringTask = () => new Promise<void>((resolve) => waiting.push(resolve));
-    const caughtUp = bench.indexer.catchUp();
-    // Each build ends while the next one is under way.
-    for (let ended = 0; ended < 10; ended += 1) {
-      await expect.poll(() => waiting.length, { interval: 2 }).toBe(ended + 2);
-      if (ended === 1) {
-        bench.indexer.discard((await bench.segments('web'))[0]!);
-        bench.listings = 0;
-      }
-      waiting[ended]!();
-    }
-    expect(bench.listings).toBeLessThanOrEqual(3);
-    bench.duringTask = undefined;
-    for (const resolve of waiting) resolve();
-    await caughtUp;
+    expect(await bench.segments('web')).toEqual([]);
     await bench.settle();
-    expect(await bench.indexed('web')).toBe(800);
+    expect([readdirSync(bench.root), existsSync(file!), await bench.indexed('web')]).toEqual([['0-0-0'], false, 6]);
   });
 
   it('stops without waiting for a build, and begins no other', async () => {
@@ -294,16 +270,16 @@ describe('the indexer', () => {
     const bench = new Bench(await temporaryDirectory());
     bench.blockBytes = 2048;
     bench.restart();
-    const built = new Set<SearchSegment>();
+    const built = new Map<string, SearchSegment>();
     for (let batch = 1; batch <= 200; batch += 1) {
       await bench.append('web', 1, 60);
       await bench.indexer.catchUp();
       const segments = await bench.segments('web');
-      expect([segments.at(-1)?.toSeq, segments.length < 15]).toEqual([2 * batch, true]);
-      for (const segment of segments) built.add(segment);
+      expect([segments.at(-1)?.toSeq, segments.length < 18]).toEqual([2 * batch, true]);
+      for (const segment of segments) built.set(segment.path, segment);
     }
     await bench.settle();
-    expect(batchCounts([...built]).reduce((a, b) => a + b)).toBeLessThan(4 * 200);
+    expect(batchCounts([...built.values()]).reduce((a, b) => a + b)).toBeLessThan(4 * 200);
     expect(bench.files()).toHaveLength((await bench.segments('web')).length);
     expect(await bench.indexed('web')).toBe(400);
   });
@@ -311,35 +287,23 @@ describe('the indexer', () => {
   it('gives the end of a busy stream one file a round', async () => {
     const bench = new Bench(await temporaryDirectory());
     await bench.append('web', 1);
-    bench.duringTask = () => bench.append('web', 1);
+    let builds = 0;
+    bench.duringTask = ({ loads }) => loads.length > 0 && ((builds += 1), bench.append('web', 1));
     for (let round = 1; round <= 3; round += 1) {
       await bench.indexer.catchUp();
-      expect([bench.tasks.length, await bench.indexed('web')]).toEqual([round, 2 * round]);
+      expect([builds, await bench.indexed('web')]).toEqual([round, 2 * round]);
     }
-  });
-
-  it('builds the records of a fast stream once, and its end as soon as it rests', async () => {
-    const bench = new Bench(await temporaryDirectory());
-    for (let second = 0; second < 14; second += 1) {
-      await bench.append('web', 7);
-      await bench.indexer.catchUp();
-      bench.clock.nowMs += 1000;
-    }
-    await bench.append('web', 7);
-    for (let round = 0; round < 2; round += 1) await bench.indexer.catchUp();
-    expect(batchCounts(await bench.segments('web'))).toEqual([7, 7, 21, 21, 21, 21, 7]);
-    expect(bench.tasks).toHaveLength(7);
   });
 
   it('leaves a merged file to the searches that were told of it', async () => {
-    const bench = await indexedBench(14);
+    const bench = await indexedBench(4);
     const [told] = await bench.segments('web');
-    await bench.append('web', 13);
+    await bench.append('web', 4);
     await bench.indexer.catchUp();
-    expect(batchCounts(await bench.segments('web'))).toEqual([27]);
-    expect(batchesOf(told!)).toHaveLength(14);
+    expect(batchCounts(await bench.segments('web'))).toEqual([8]);
+    expect(batchesOf(told!)).toHaveLength(4);
     bench.restart();
-    expect(batchCounts(await bench.segments('web'))).toEqual([27]);
+    expect(batchCounts(await bench.segments('web'))).toEqual([8]);
   });
 
   it('misses no growth during a step that found nothing to do', async () => {
@@ -357,24 +321,30 @@ describe('the indexer', () => {
     expect(await bench.indexed('web')).toBe(3);
   });
 
-  it('lets the ends of many streams wait for a whole block', async () => {
+  it('gives many streams one task and one file, with no scan of the store', async () => {
     const bench = new Bench(await temporaryDirectory());
-    bench.blockBytes = 4096;
+    bench.blockBytes = 2 ** 16;
     bench.restart();
-    await bench.append('web', 1);
+    for (let stream = 0; stream < 200; stream += 1) await bench.append(`tiny-${stream}`, 2, 5);
     await bench.settle();
-    expect(await bench.indexed('web')).toBe(2);
-    for (let stream = 0; stream < 256; stream += 1) await bench.append(`other-${stream}`, 1);
-    await bench.append('web', 3);
-    await bench.indexer.catchUp();
-    expect(bench.tasks).toEqual(['web']);
-    // This completes the block, but is too little growth for a look at once.
-    await bench.append('web', 1);
-    await bench.indexer.catchUp();
-    expect(bench.tasks).toEqual(['web']);
-    await bench.settle();
-    expect([bench.tasks, await bench.indexed('web')]).toEqual([['web', 'web'], 10]);
+    expect([bench.tasks.length, bench.files().length, bench.partition.store.scans]).toEqual([1, 1, 0]);
+    bench.restart();
+    for (const stream of [0, 77, 199]) expect(await bench.indexed(`tiny-${stream}`)).toBe(4);
   });
+
+  it.each(['a purge', 'an hour'])(
+    'removes a deleted stream from a shared file after %s, and keeps the others',
+    async (when) => {
+      const bench = new Bench(await temporaryDirectory());
+      for (const name of ['a', 'b', 'c']) await bench.append(name, 1);
+      await bench.settle();
+      bench.partition.run(deleteStreamCommand(bench.partition.view('b')));
+      if (when === 'a purge') await expect.poll(() => bench.indexer.purge(new Map([[1, 0]])).isDone).toBe(true);
+      else await bench.settle().then(() => bench.settle());
+      expect([bench.tasks, bench.files().length]).toEqual([['a,b,c', 'a,c'], 1]);
+      expect([await bench.indexed('a'), await bench.indexed('c')]).toEqual([2, 2]);
+    },
+  );
 
   it('lets streams take turns', async () => {
     const bench = new Bench(await temporaryDirectory());
@@ -388,9 +358,6 @@ describe('the indexer', () => {
     const bench = new Bench(await temporaryDirectory());
     bench.blockBytes = 4096;
     bench.restart();
-    for (let stream = 0; stream < 200; stream += 1) await bench.append(`tiny-${stream}`, 1, 5);
-    await bench.settle();
-    expect(bench.partition.store.scans).toBe(0);
     await bench.append('short', 1, 100);
     await bench.settle();
     expect([bench.tasks, existsSync(bench.root)]).toEqual([[], false]);
@@ -433,7 +400,7 @@ describe('the indexer', () => {
       partition.run(updateStreamCommand(partition.view('web'), { indexDisabled }, partition.limits));
     const afterwards = async (): Promise<number> => {
       await bench.settle();
-      return readdirSync(bench.root).length;
+      return bench.files().length;
     };
     setDisabled(true);
     expect(await bench.segments('web')).toEqual([]);
@@ -456,7 +423,10 @@ describe('the indexer', () => {
     bench.tasks.length = 0;
     expect(await bench.indexed('web')).toBe(94);
     await bench.settle();
-    expect([await bench.segments('web'), bench.tasks]).toEqual([segments, ['web']]);
+    expect([await bench.segments('web'), bench.tasks]).toEqual([
+      segments.with(1, { ...segments[1]!, path: expect.any(String) as string }),
+      ['web'],
+    ]);
     expect(await bench.indexed('web')).toBe(140);
     rmSync(bench.root, { recursive: true });
     await bench.settle();
@@ -487,7 +457,7 @@ describe('an index is not taken for that of other records:', () => {
       expect(await bench.segments('web')).toEqual([]);
       await bench.settle();
       const own = await folder();
-      expect(readdirSync(bench.root)).toHaveLength(1);
+      expect(bench.files()).toHaveLength(1);
       rmSync(own, { recursive: true });
       cpSync(saved, own, { recursive: true });
       bench.restart();
@@ -502,18 +472,19 @@ describe('an index is not taken for that of other records:', () => {
     bench.loseAllBut(1 + 36);
     await bench.append('web', 5);
     if (how === 'a restart') bench.restart();
-    expect(await bench.indexed('web')).toBe(40);
+    expect(await bench.indexed('web')).toBe(how === 'a restart' ? 40 : 0);
+    bench.tasks.length = 0;
     await bench.settle();
-    expect(await bench.indexed('web')).toBe(82);
+    expect([await bench.indexed('web'), bench.tasks.length]).toEqual([82, 1]);
   });
 
-  it('of records whose append time was set back, while older ones keep their files', async () => {
+  it('of records whose append time was set back', async () => {
     const bench = await indexedBench(32);
     bench.partition.timeMs += 10 * hourMs;
     await bench.append('web', 4);
     await bench.settle();
     bench.resetTime('web', 9 * hourMs);
-    expect(await bench.indexed('web')).toBe(64);
+    expect(await bench.indexed('web')).toBe(0);
     bench.duringTask = () => {
       bench.duringTask = undefined;
       bench.resetTime('web', hourMs / 2);
@@ -521,7 +492,7 @@ describe('an index is not taken for that of other records:', () => {
     await bench.indexer.catchUp();
     await bench.indexed('web');
     await bench.settle();
-    expect([bench.files().length, await bench.indexed('web')]).toEqual([3, 72]);
+    expect([bench.files().length, await bench.indexed('web')]).toEqual([2, 72]);
   });
 
   it('whatever happens, and whenever', async () => {
@@ -565,7 +536,9 @@ describe('an index is not taken for that of other records:', () => {
         for (let round = 0; round < 3; round += 1) await bench.indexed('web').then(() => bench.settle());
         const { firstSeq, nextSeq } = bench.partition.view('web');
         expect(nextSeq - firstSeq - (await bench.indexed('web'))).toBe(0);
-        expect(bench.files().sort()).toEqual((await bench.segments('web')).map(({ path }) => path).sort());
+        expect(bench.files().sort()).toEqual(
+          [...new Set((await bench.segments('web')).map(({ path }) => path))].sort(),
+        );
         expect(bench.warnings.filter((warning) => !warning.includes('missing or corrupt'))).toEqual([]);
       },
     );
@@ -586,29 +559,12 @@ describe('trouble costs only speed:', () => {
     expect(await bench.indexed('three')).toBe(4);
   });
 
-  it('with a low mark, the space for a new WAL segment is left to appends', async () => {
-    const bench = new Bench(await temporaryDirectory());
-    bench.lowWaterMarkBytes = 16 * 2 ** 20;
-    bench.restart();
-    bench.freeBytes = 191 * 2 ** 20;
-    await bench.append('web', 2);
-    await bench.settle();
-    expect(await bench.indexed('web')).toBe(0);
-    bench.freeBytes = 192 * 2 ** 20;
-    await bench.settle();
-    expect(await bench.indexed('web')).toBe(4);
-  });
-
-  it('a large index leaves more of the disk to appends than a small one', async () => {
+  it('the oldest files give way when the disk runs short', async () => {
     const bench = await indexedBench(70);
-    const indexBytes = bench.gauges.get('logboom_index_bytes')!;
-    await bench.append('web', 2);
-    bench.freeBytes = 500e6 + indexBytes / 9;
-    await bench.settle();
-    expect(await bench.indexed('web')).toBe(140);
-    bench.freeBytes = 500e6 + indexBytes / 7;
-    await bench.settle();
-    expect(await bench.indexed('web')).toBe(144);
+    bench.freeBytes = 100e6 - 1;
+    await bench.space.check();
+    await bench.indexer.catchUp();
+    expect([bench.files().length, (await bench.segments('web'))[0]?.fromSeq]).toEqual([2, 46]);
   });
 
   it('on a full disk, files go as soon as retention has deleted their records', async () => {
@@ -625,7 +581,7 @@ describe('trouble costs only speed:', () => {
     const bench = new Bench(await temporaryDirectory());
     await bench.append('web', 70);
     bench.duringTask = ({ loads }) => {
-      if (loads.flatMap(unpackStored).some(({ facts }) => facts.firstSeq === 70))
+      if (loads.flatMap(({ bytes }) => unpackStored(bytes)).some(({ facts }) => facts.firstSeq === 70))
         throw new LogboomError('WORKER_FAILED', 'out of memory');
     };
     for (let second = 0; second < 20; second += 1) {
@@ -639,17 +595,17 @@ describe('trouble costs only speed:', () => {
   });
 
   it('a file that no merge can read is not built and merged without end', async () => {
-    const bench = await indexedBench(14);
-    await bench.append('web', 13);
+    const bench = await indexedBench(4);
+    await bench.append('web', 4);
     bench.tasks.length = 0;
     bench.duringTask = ({ merged }) => {
-      if (merged[0] !== undefined && bench.tasks.length < 20) truncateSync(merged[0].path, 10);
+      if (merged[0] !== undefined && bench.tasks.length < 20) truncateSync(merged[0].segment.path, 10);
     };
     await bench.indexer.catchUp();
-    expect([bench.tasks.length, await bench.indexed('web')]).toEqual([3, 54]);
+    expect([bench.tasks.length, await bench.indexed('web')]).toEqual([2, 8]);
     bench.duringTask = undefined;
     await bench.settle();
-    expect(batchCounts(await bench.segments('web'))).toEqual([27]);
+    expect(batchCounts(await bench.segments('web'))).toEqual([8]);
   });
 
   it('a folder that cannot be written is tried less and less often', async () => {

@@ -1,7 +1,7 @@
 /** A replica in memory whose stream `web` is sealed into real files, with an indexer and a searcher on it. */
 import { existsSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { addErased, loadSegmentRange } from '../../../../src/core/sealing/segment-loader.js';
-import type { SealingOptions } from '../../../../src/core/sealing/types.js';
+import { DiskSpace } from '../../../../src/core/disk-space/disk-space.js';
 import { SegmentFiles } from '../../../../src/core/partition/segments/segment-files.js';
 import { SegmentCache, SegmentReads } from '../../../../src/core/partition/segments/segment-reads.js';
 import {
@@ -34,6 +34,7 @@ import { inlineWorkers } from '../../../support/query.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { FakeRepository } from './fake-repository.js';
 import { randomHex } from '../segment/support.js';
+import { alone } from '../shard/alone.js';
 
 const { disk, sha256, crc32 } = nodeEnvironmentParts;
 const batchTools = { compressor: testCompressor, crc32 };
@@ -42,8 +43,6 @@ const asItIs = (_: unknown, bytes: Uint8Array) => Promise.resolve(bytes);
 const codec = inProcessSegmentCodec({ disk, compressor: { ...testCompressor, compress: asItIs, decompress: asItIs } });
 const blockBytes = 1024;
 const signal = new AbortController().signal;
-/** As with the defaults, a sealed segment is nearly a whole derived one: 27 of the bench's batches, and 30. */
-const options = { segmentBytes: 28 * blockBytes, segmentBatches: 50_000, tailBatches: 100_000, intervalMs: 1000 };
 
 export class SealedBench {
   readonly partition = new TestPartition();
@@ -64,7 +63,6 @@ export class SealedBench {
   /** The replica has stopped, and throws this. */
   failure: Error | undefined;
   passes = 0;
-  buildsAtOnceMax = 0;
   /** Runs before each task of a search. */
   duringSearch: () => Promise<unknown> = () => Promise.resolve();
   beforeBuild: () => Promise<unknown> = () => Promise.resolve();
@@ -122,14 +120,11 @@ export class SealedBench {
 
   restart(): Indexer {
     const inline = inlineWorkers([writeSegmentTask]);
-    let running = 0;
     const run = async (task: typeof writeSegmentTask, input: Parameters<typeof task.run>[0]) => {
       await this.beforeBuild();
-      this.buildsAtOnceMax = Math.max(this.buildsAtOnceMax, ++running);
-      // Long enough for the next build to be loaded.
-      await new Promise((resolve) => setTimeout(resolve, 2));
-      const outcome = await inline.run(task, input).finally(() => (running -= 1));
-      if (outcome.type === 'written') this.builds.push([outcome.segment.fromSeq, outcome.segment.toSeq]);
+      const outcome = await inline.run(task, input);
+      if (outcome.type === 'written')
+        for (const { fromSeq, toSeq } of outcome.slices) this.builds.push([fromSeq, toSeq]);
       return outcome;
     };
     const count = (name: string, added: number) => (this.passes += name.endsWith('rounds_total') ? added : 0);
@@ -137,7 +132,6 @@ export class SealedBench {
       environment: {
         clock: this.clock,
         disk,
-        compressor: testCompressor,
         logger: { ...noLogger, warn: (message) => this.warnings.push(message) },
         metrics: {
           ...noMetrics,
@@ -145,15 +139,12 @@ export class SealedBench {
           counter: (name) => ({ add: (added) => void count(name, added) }),
         },
       },
-      configuration: {
-        query: { blockBytes, indexIntervalMs: 1000, threads: 2 },
-        disk: { lowWaterMarkBytes: 1000 },
-        wal: { segmentBytes: 1000 },
-      },
+      configuration: { query: { blockBytes, indexIntervalMs: 1000 }, sealing: { segmentBytes: 2 ** 25 } },
+      space: new DiskSpace({ disk, clock: this.clock }, this.#directory),
       workers: { run },
       router: { replicas: () => [this.#replica], replicaOfStream: () => this.#replica },
       dataDirectory: this.#directory,
-      sealing: { options: options as SealingOptions, isOn: () => this.isSealing },
+      isSealing: () => this.isSealing,
     }));
   }
 
@@ -289,7 +280,7 @@ export class SealedBench {
     const configuration = { query: { threads: 1, series: 1000, resultBytes: 2 ** 20 } };
     const searcher = new Searcher({ workers: { run }, index: this.indexer, configuration, clock: this.clock });
     const { id, firstSeq: fromSeq, nextSeq: toSeq } = this.stream;
-    return searcher.search(localShard(this.#replica, id), { fromSeq, toSeq }, search, {
+    return searcher.search(alone(localShard(this.#replica, id), { fromSeq, toSeq }), search, {
       signal,
       onProgress() {},
       ...more,

@@ -1,4 +1,3 @@
-import { randomBytes } from 'node:crypto';
 import { rmSync, symlinkSync } from 'node:fs';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
@@ -31,7 +30,7 @@ describe('the segments of a search', () => {
     const bench = await benchWith(5);
     await bench.pass();
     await bench.append(10);
-    await bench.pass(2);
+    await bench.pass(4);
     await bench.seal(8);
     expect(await bench.layout()).toEqual(['sealed 0-16', 'derived 16-30']);
     await bench.pass();
@@ -79,16 +78,15 @@ describe('the segments of a search', () => {
     expect(await bench.layout()).toEqual(['sealed 0-10', 'derived 10-20', 'sealed 20-30']);
   });
 
-  it('have one in place of a file that the replica lacks, but only after a wait and until it comes', async () => {
+  it('leave a file that the replica lacks to its repair, and its batches are scanned meanwhile', async () => {
     const bench = await benchWith(5);
     const segment = await bench.seal(5, 'absent');
     await bench.pass(5);
     expect([bench.builds, bench.gauges.get('unindexed_records')]).toEqual([[], 10]);
-    await bench.pass(30);
-    expect(await bench.layout()).toEqual(['derived 0-10']);
+    expect((await bench.search(all)).hits).toHaveLength(10);
     await bench.repair(segment);
-    await bench.pass(7);
-    expect([await bench.layout(), bench.derivedFiles]).toEqual([['sealed 0-10'], []]);
+    await bench.pass();
+    expect([await bench.layout(), bench.gauges.get('unindexed_records')]).toEqual([['sealed 0-10'], 0]);
   });
 
   it('are the sealed ones alone when the index is off', async () => {
@@ -143,7 +141,7 @@ describe('the segments of a search', () => {
     const root = `${bench.files.directory}/../search-index`;
     symlinkSync('search-index', root);
     expect(await bench.layout()).toEqual(['sealed 0-10']);
-    expect(bench.warnings).toEqual(['the search index of a stream cannot be read']);
+    expect(bench.warnings).toEqual(['files of the search index cannot be listed or deleted']);
   });
 
   it('keep a sound sealed file that a search has failed on', async () => {
@@ -158,29 +156,29 @@ describe('the segments of a search', () => {
 describe('beside the sealer, the indexer', () => {
   it('builds nothing of a fast stream until it stops, and then only its end', async () => {
     const bench = await benchWith(0);
+    await bench.pass();
     for (let second = 0; second < 12; second += 1) {
       await bench.append(9);
       await bench.pass();
       if (second % 3 === 2) await bench.seal(26);
     }
-    // The first look cannot tell a rate.
-    expect(bench.builds).toEqual([[0, 18]]);
-    await bench.pass(2);
-    expect(bench.builds.slice(1)).toEqual([[208, 216]]);
+    expect([bench.builds, bench.passes]).toEqual([[], 1]);
+    await bench.pass(3);
+    expect(bench.builds).toEqual([[208, 216]]);
   });
 
-  it('builds small files for a slow stream, and merges none into a final one', async () => {
+  it('keeps up with a slow stream', async () => {
     const bench = await benchWith(0);
     for (let batch = 0; batch < 26; batch += 1) {
       await bench.append(1);
-      await bench.pass(2);
+      await bench.pass();
       expect(bench.gauges.get('unindexed_records')).toBe(0);
     }
-    expect(Math.max(...bench.builds.map(([from, to]) => to - from))).toSatisfy((most: number) => most > 2 && most < 32);
   });
 
-  it('leaves a stream that is clearly due to the sealer, but not for ever', async () => {
+  it('leaves a backlog to a sealer that is at work, until that seals none of it for 30 intervals', async () => {
     const bench = await benchWith(75);
+    bench.partition.run({ type: 'begin-segment', streamId: bench.stream.id });
     await bench.pass(20);
     await bench.seal(27);
     await bench.pass(20);
@@ -190,42 +188,19 @@ describe('beside the sealer, the indexer', () => {
     expect(bench.passes).toBeGreaterThan(0);
   });
 
-  it('builds at once a tail that it finds barely due, which the leader may judge otherwise', async () => {
-    const bench = await benchWith(60);
-    await bench.seal(27);
-    await bench.pass(2);
-    expect([bench.builds.length, bench.gauges.get('unindexed_records')]).toEqual([2, 0]);
-  });
-
-  it('waits only briefly for a tail that has grown to be barely due, if the leader begins nothing', async () => {
-    const bench = await benchWith(30);
-    await bench.seal(27);
-    await bench.pass(2);
-    await bench.append(30);
-    await bench.pass(2);
-    expect(bench.gauges.get('unindexed_records')).toBeGreaterThanOrEqual(60);
-    await bench.pass(4);
-    expect(bench.gauges.get('unindexed_records')).toBe(0);
-  });
-
-  it('builds the newest records of a long backlog, one file at a time', async () => {
-    const bench = await benchWith(540);
-    await bench.pass();
-    expect([bench.builds[0]![1], bench.buildsAtOnceMax]).toEqual([1080, 1]);
-    expect(bench.builds.at(-1)![0]).toSatisfy((seq: number) => seq > 800 && seq < 900);
-  });
-
-  it('leaves a burst to a sealer that had kept up, as far as 128 segments', async () => {
-    const bench = await benchWith(60);
-    await bench.pass();
-    await bench.append(540);
-    await bench.pass();
-    expect(bench.builds).toEqual([]);
-    await bench.append(3000);
-    bench.beforeBuild = () => Promise.reject(new Error('one build is enough'));
-    await bench.pass();
-    expect(bench.warnings).toEqual([expect.stringContaining('indexing failed')]);
-  });
+  it.each([true, false])(
+    'waits only once for a fast stream that is never sealed; with sealing on: %s',
+    async (isSealing) => {
+      const bench = await benchWith(0);
+      bench.isSealing = isSealing;
+      await bench.pass();
+      for (let second = 0; second < 34; second += 1) {
+        await bench.append(3);
+        await bench.pass();
+        expect(bench.gauges.get('unindexed_records')).toBe(isSealing && second < 30 ? bench.lines.length : 0);
+      }
+    },
+  );
 
   it('builds nothing of a tail on a follower, and all of it as soon as that leads', async () => {
     const bench = await benchWith(20);
@@ -237,31 +212,13 @@ describe('beside the sealer, the indexer', () => {
     expect(bench.builds).toEqual([[0, 40]]);
   });
 
-  it('builds large batches that do not compress only as the leader, though they are not sealed', async () => {
-    const bench = await benchWith(0);
-    bench.isLeader = false;
-    for (let batch = 0; batch < 4; batch += 1) await bench.partition.mustAppend('web', [randomBytes(40_000)]);
-    await bench.pass(40);
-    expect([bench.builds, bench.gauges.get('unindexed_records')]).toEqual([[], 0]);
-    bench.isLeader = true;
-    await bench.pass();
-    expect(bench.builds.reduce((sum, [from, to]) => sum + to - from, 0)).toBe(4);
-  });
-
-  it('builds on a follower the sealed records that cannot be searched, and no others', async () => {
-    const bench = await benchWith(20);
-    bench.isLeader = false;
-    await bench.seal(15, 'plain');
-    await bench.pass(2);
-    expect([bench.builds, bench.gauges.get('unindexed_records')]).toEqual([[[0, 30]], 0]);
-  });
-
   it('builds on a follower for an hour after it was searched', async () => {
     const bench = await benchWith(5);
     bench.isLeader = false;
     await bench.pass();
     await bench.indexer.segmentsOf(bench.stream);
-    await bench.pass(3590);
+    await bench.pass();
+    bench.clock.nowMs += 3_589_000;
     await bench.append(1);
     await bench.pass(20);
     await bench.append(1);
@@ -270,27 +227,6 @@ describe('beside the sealer, the indexer', () => {
       [0, 10],
       [10, 12],
     ]);
-  });
-
-  it('builds on a follower what the sealer does not come for', async () => {
-    const bench = await benchWith(75);
-    bench.isLeader = false;
-    await bench.pass(32);
-    expect(bench.builds.reduce((sum, [from, to]) => sum + to - from, 0)).toBe(150);
-  });
-
-  it.each([
-    ['sealing is off', true],
-    ['sealing is off', false],
-    ['its records expire soon', true],
-    ['its records expire soon', false],
-  ])('builds all of a stream at once when %s; as the leader: %s', async (why, isLeader) => {
-    const bench = await SealedBench.open({ retentionAgeMs: why === 'sealing is off' ? 0 : 60_000 });
-    bench.isLeader = isLeader;
-    bench.isSealing = why !== 'sealing is off';
-    await bench.append(70);
-    await bench.pass();
-    expect([bench.builds.length, bench.gauges.get('unindexed_records')]).toEqual([3, 0]);
   });
 });
 

@@ -1,5 +1,4 @@
 /** A segment gives back every batch byte for byte, however its sender has encoded it. */
-import { readFileSync } from 'node:fs';
 import fc from 'fast-check';
 import { beforeEach, expect, it } from 'vitest';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
@@ -13,7 +12,9 @@ import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { batchOfBytes } from '../records/batches.js';
 import { batchLists, contents } from './any-batches.js';
-import { batchOf, contentOf, field, storedOf, writeStored } from './support.js';
+import { batchOf, contentOf, field, orderOf, storedOf, writeStored } from './support.js';
+import type { SegmentBuildRequest, SegmentOutcome } from '../../../../src/services/query/index/build-messages.js';
+import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
 
 let folder = '';
 beforeEach(async () => void (folder = await temporaryDirectory()));
@@ -26,14 +27,29 @@ function expectSame(segment: SearchSegment, stored: readonly StoredBatch[]): voi
   );
 }
 
-it('gives back any batches, also after a merge, which makes the same file as one build does', () => {
+/** Builds a derived file, and returns it as the input of a merge. */
+function derive(
+  stored: readonly StoredBatch[],
+  rest: Partial<SegmentBuildRequest> = {},
+): SegmentBuildRequest['merged'][number] {
+  const outcome = writeSegmentTask.run(orderOf(folder, stored, rest)) as SegmentOutcome;
+  if (outcome.type !== 'written') throw new Error(outcome.type);
+  return { segment: outcome.segment, kept: outcome.slices.map((slice) => ({ ...slice, shift: -slice.fromSeq })) };
+}
+
+const fromZero = (stored: readonly StoredBatch[]): StoredBatch[] =>
+  stored.map(({ facts, payload }) => ({
+    payload,
+    facts: { ...facts, firstSeq: facts.firstSeq - stored[0]!.facts.firstSeq },
+  }));
+
+it('gives back any batches, also from a derived file after a merge', () => {
   const property = fc.property(batchLists, fc.constantFrom(1, 100, 2 ** 20), fc.nat(), (stored, blockBytes, draw) => {
     const { segment } = writeStored(`${folder}/whole`, stored, { blockBytes });
     expectSame(segment, stored);
     const cut = 1 + (draw % stored.length);
-    const merged = [writeStored(folder, stored.slice(0, cut), { blockBytes }).segment];
-    const again = writeStored(folder, stored.slice(cut), { blockBytes, merged }).segment;
-    expect(readFileSync(again.path).equals(readFileSync(segment.path))).toBe(true);
+    const merged = [derive(stored.slice(0, cut), { blockBytes })];
+    expectSame(derive(stored.slice(cut), { blockBytes, merged }).segment, fromZero(stored));
   });
   fc.assert(property, { numRuns: rounds(100, 5000) });
 });
@@ -87,6 +103,7 @@ it('holds more records, sources and shapes than a group does', () => {
 
 it('leaves out the batches that retention has deleted', () => {
   const stored = [0, 1, 2].map((seq) => storedOf(batchOf(seq, [{ value: `line ${seq}` }])));
-  const merged = [writeStored(folder, stored).segment];
-  expectSame(writeStored(folder, [], { merged, firstSeq: 1 }).segment, stored.slice(1));
+  const { segment, kept } = derive(stored);
+  const merged = [{ segment, kept: [{ ...kept[0]!, fromSeq: 1 }] }];
+  expectSame(derive([], { merged }).segment, fromZero(stored.slice(1)));
 });

@@ -1,13 +1,11 @@
 import { createCipheriv } from 'node:crypto';
 import { copyFileSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { basename } from 'node:path';
 import fc from 'fast-check';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import { allTime } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { ShardSearch } from '../../../../src/services/query/common/shard-search.js';
-import { parseDerivedFileName } from '../../../../src/services/query/index/segment-name.js';
 import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
 import { searchSegments } from '../../../../src/services/query/scan/segment-search.js';
 import { decodeAllBatches } from '../../../../src/services/query/segment/decode.js';
@@ -87,7 +85,6 @@ describe('a segment file', () => {
   it('has its records by source, and their fields as columns', () => {
     const segment = writeSample();
     expect(segment).toMatchObject({ fromSeq: 0, toSeq: 4, blockCount: 2, minNanos: -10n, maxNanos: appendNanos });
-    expect(parseDerivedFileName(folder, basename(segment.path))).toEqual(segment);
     withSegmentFile(segment, (file) => {
       const [stored] = file.directory.groups;
       const group = new GroupReader(file, stored!, 'web');
@@ -123,7 +120,7 @@ describe('a segment file', () => {
 
   it('gives the same answers with derived version 1', () => {
     const [name = '', ...hex] = readFileSync(new URL('golden/segment-v3.txt', import.meta.url), 'utf8').split('\n');
-    const old = parseDerivedFileName(folder, name)!;
+    const old = { ...writeSample(), path: `${folder}/${name}` };
     writeFileSync(old.path, Buffer.from(hex.join(''), 'hex'));
     expect(withSegmentFile(old, ({ directory }) => directory.derivedVersion)).toBe(1);
     expect(answersOf(old)).toEqual(answersOf(writeSample()));

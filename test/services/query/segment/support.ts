@@ -1,3 +1,4 @@
+import { mkdirSync, writeFileSync } from 'node:fs';
 import { crc32 } from '@node-rs/crc32';
 import { Codec } from '../../../../src/lib/base/ports/compressor.js';
 import { writeBigVarint, writeVarint } from '../../../../src/lib/base/varint.js';
@@ -5,7 +6,8 @@ import { compressZstd, decompressRecordSet } from '../../../../src/lib/zstd/sync
 import type { IndexCondition, QueryBatch } from '../../../../src/services/query/common/records.js';
 import type { SearchSegment } from '../../../../src/services/query/common/segments.js';
 import type { SegmentBuildRequest } from '../../../../src/services/query/index/build-messages.js';
-import { writeSegmentTask } from '../../../../src/services/query/index/tasks.js';
+import { finalWeightOf } from '../../../../src/services/query/index/build-choice.js';
+import { encodeSegment, type EncodeOptions } from '../../../../src/services/query/segment/write/encode.js';
 import { packStored, type BatchFacts, type StoredBatch } from '../../../../src/services/query/segment/batch-facts.js';
 import { BlockFilters } from '../../../../src/services/query/segment/block-filters.js';
 import { withSegmentFile } from '../../../../src/services/query/segment/segment-file.js';
@@ -71,8 +73,8 @@ export const orderOf = (
   batches: readonly StoredBatch[],
   rest: Partial<SegmentBuildRequest> = {},
 ): SegmentBuildRequest => ({
-  ...{ folder, topic: 'web', origin: 'origin', blockBytes: 2 ** 20, firstSeq: 0, merged: [] },
-  loads: [packStored(batches)],
+  ...{ folder, streams: [{ topic: 'web', partition: 1, id: 1, stamp: 'web' }], blockBytes: 2 ** 20, merged: [] },
+  loads: [{ bytes: packStored(batches), streams: [0] }],
   ...rest,
 });
 
@@ -81,30 +83,30 @@ export interface Written {
   readonly fileBytes: number;
 }
 
-export function writeStored(
-  folder: string,
-  batches: readonly StoredBatch[],
-  rest?: Partial<SegmentBuildRequest>,
-): Written {
-  const outcome = writeSegmentTask.run(orderOf(folder, batches, rest)) as Awaited<
-    ReturnType<typeof writeSegmentTask.run>
-  >;
-  if (outcome.type !== 'written') throw new Error(JSON.stringify(outcome, (_, each) => String(each)));
-  return outcome;
+/** Writes a file of one shard, with that shard's seqs. */
+export function writeStored(folder: string, batches: readonly StoredBatch[], rest?: Partial<EncodeOptions>): Written {
+  const { topic = 'web', blockBytes = 2 ** 20 } = rest ?? {};
+  const whole = batches.map(({ facts, payload }) => ({ facts, content: contentOf({ ...facts, payload }) }));
+  const nameOf = (facts: object): string => `${Object.values(facts).join('_')}.seg`;
+  const { facts, name, bytes } = encodeSegment(whole, {
+    topic,
+    blockBytes,
+    textlessWeightMin: finalWeightOf(blockBytes),
+    nameOf,
+  });
+  mkdirSync(folder, { recursive: true });
+  writeFileSync(`${folder}/${name}`, bytes);
+  return { segment: { ...facts, path: `${folder}/${name}` }, fileBytes: bytes.length };
 }
 
-export const writeBatches = (
-  folder: string,
-  batches: readonly QueryBatch[],
-  rest?: Partial<SegmentBuildRequest>,
-): Written =>
+export const writeBatches = (folder: string, batches: readonly QueryBatch[], rest?: Partial<EncodeOptions>): Written =>
   writeStored(
     folder,
     batches.map((batch) => storedOf(batch)),
     rest,
   );
 
-export const writeLines = (folder: string, lines: readonly Line[], rest?: Partial<SegmentBuildRequest>): Written =>
+export const writeLines = (folder: string, lines: readonly Line[], rest?: Partial<EncodeOptions>): Written =>
   writeBatches(folder, [batchOf(0, lines)], rest);
 
 /** The numbers of the segment's blocks that may meet each condition. */

@@ -106,6 +106,10 @@ export class FakeShard implements LocalShard, SearchIndex {
     return Promise.resolve(this.segments);
   }
 
+  jointSegmentsOf(): never {
+    throw new Error('this shard is searched alone');
+  }
+
   discard(segment: SearchSegment): void {
     this.discarded.push(segment);
   }

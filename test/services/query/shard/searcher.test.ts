@@ -21,6 +21,7 @@ import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { bytesOf, FakeShard, limits } from './fake-shard.js';
 import type { Layout, Line, SegmentState } from './fake-shard.js';
+import { alone } from './alone.js';
 
 let folder = '';
 beforeEach(async () => void (folder = await temporaryDirectory()));
@@ -29,7 +30,7 @@ const second = 1_000_000_000n;
 const options = { signal: new AbortController().signal, onProgress: () => undefined };
 const everything = (shard: FakeShard): SeqRange => ({ fromSeq: 0, toSeq: shard.stream().nextSeq });
 const run = (shard: FakeShard, search: ShardSearch, range = everything(shard)): Promise<ShardResult> =>
-  shard.searcher().search(shard, range, search, options);
+  shard.searcher().search(alone(shard, range), search, options);
 const hitsOf = (search: Partial<HitsSearch> = {}): HitsSearch => ({
   type: 'hits',
   query: '{}',
@@ -173,14 +174,16 @@ describe('with any layout of batches and any state of the index', () => {
         let asked = 0;
         const untilNanos = (): bigint | undefined => (asked++ < delay ? undefined : until);
         const search = hitsOf({ query: given.query, time: given.time, direction, limit: 12 });
-        const { hits, restFromSeq } = await shard.searcher().search(shard, range, search, { ...options, untilNanos });
+        const { hits, restFromSeqs } = await shard
+          .searcher()
+          .search(alone(shard, range), search, { ...options, untilNanos });
         const before = (each: readonly HitKey[]): number[] =>
           each
             .filter(({ timeNanos }) => (direction === 'forward' ? timeNanos <= until : timeNanos >= until))
             .map(({ seq }) => seq);
         expect(before(hits)).toEqual(before(all).slice(0, 12));
         const omitted = all.filter(({ seq }) => !hits.some((hit) => hit.seq === seq));
-        expect(omitted.filter(({ seq }) => seq < restFromSeq)).toEqual([]);
+        expect(omitted.filter(({ seq }) => seq < restFromSeqs[0]!)).toEqual([]);
       },
     );
     await fc.assert(property, { numRuns: rounds(40, 2000) });
@@ -194,13 +197,15 @@ describe('with any layout of batches and any state of the index', () => {
       if (direction === 'backward') all.reverse();
       const limit = few ** 3;
       const search = hitsOf({ query: given.query, time: given.time, direction, untilNanos, limit });
-      const { hits, hasMore, restFromSeq } = await run(shard, search, range);
+      const { hits, hasMore, restFromSeqs } = await run(shard, search, range);
       const wanted = all.filter(({ timeNanos }) =>
         direction === 'forward' ? timeNanos <= untilNanos : timeNanos >= untilNanos,
       );
       expect(hits.map(({ seq }) => seq)).toEqual(wanted.slice(0, limit).map(({ seq }) => seq));
       if (wanted.length !== limit) expect(hasMore).toBe(wanted.length > limit);
-      expect(restFromSeq).toBeLessThanOrEqual(Math.min(range.toSeq, ...all.slice(hits.length).map(({ seq }) => seq)));
+      expect(restFromSeqs[0]).toBeLessThanOrEqual(
+        Math.min(range.toSeq, ...all.slice(hits.length).map(({ seq }) => seq)),
+      );
     });
     await fc.assert(property, { numRuns: rounds(40, 3000) });
   });
@@ -315,7 +320,7 @@ describe('the work of a search', () => {
     };
     const { work } = await shard
       .searcher(workers)
-      .search(shard, everything(shard), hitsOf({ query: '{} |= "absent"' }), options);
+      .search(alone(shard, everything(shard)), hitsOf({ query: '{} |= "absent"' }), options);
     expect([shard.loads, work.recordsUnindexed]).toEqual([1, 40]);
     expect(Math.max(...batchCounts)).toBeLessThanOrEqual(16);
   });
@@ -396,9 +401,10 @@ describe('a search that is disturbed', () => {
       leaving.abort(new Error('the caller left'));
       return new Promise((_, reject) => (fail = reject));
     };
-    const search = shard
-      .searcher()
-      .search(shard, everything(shard), all, { signal: leaving.signal, onProgress: (work) => progress.push(work) });
+    const search = shard.searcher().search(alone(shard, everything(shard)), all, {
+      signal: leaving.signal,
+      onProgress: (work) => progress.push(work),
+    });
     await expect(search).rejects.toThrow('the caller left');
     fail(new Error('late, and heard by nobody'));
     await new Promise((resolve) => setImmediate(resolve));

@@ -1,6 +1,6 @@
 /** Sorts the records of a segment by source, with similar sources adjacent, and splits them into blocks and groups. */
-import type { Labels } from '../../common/records.js';
-import { readLabels } from '../../records/fields.js';
+import { topicLabel, type Labels } from '../../common/records.js';
+import { manyTopics, readLabels } from '../../records/fields.js';
 import { groupRowsMax } from '../directory.js';
 import { erasedSource, type SegmentRows } from '../rows.js';
 
@@ -39,12 +39,16 @@ export function groupRows(rows: SegmentRows, blockBytes: number): RowLayout {
 }
 
 /** Sorts the sources. Labels with few values decide first, so a namespace comes together, and in it an application. */
-function rankSources({ labelSets }: SegmentRows): number[] {
+function rankSources({ labelSets, hasManyTopics }: SegmentRows): number[] {
   const sources = Array.from({ length: labelSets.size }, (_, source) => source);
   if (sources.length > sortedMax.sources || labelSets.content.length > sortedMax.labelBytes) return sources;
   const { bytes } = labelSets.content;
-  const all = sources.map((source) => readLabels('', bytes, labelSets.start(source), labelSets.end(source)));
+  const all = sources.map((source) =>
+    readLabels(hasManyTopics ? manyTopics : '', bytes, labelSets.start(source), labelSets.end(source)),
+  );
   const ranks = rankNames(all);
+  // A search of one topic should read few blocks.
+  if (hasManyTopics) ranks.set(topicLabel, -1);
   const keys = all.map((labels) =>
     [...labels]
       .sort(([a], [b]) => (ranks.get(a) ?? 0) - (ranks.get(b) ?? 0))

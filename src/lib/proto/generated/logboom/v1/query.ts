@@ -323,6 +323,23 @@ export interface SearchShardRequest {
   /** A sealed segment that cannot be read for one of these reasons is a gap, and does not fail the search. */
   readonly gapReasons: readonly string[];
   /** As in Stream. A replica that has not applied it catches up first. */
+  readonly erasedLsn?:
+    | number
+    | undefined;
+  /**
+   * Further shards to search as one with the first, all sorted by topic and index. Nodes read this from feature level 4 on.
+   * The shards are laid end to end: in after_seq and in the response, each one's seqs are raised by the sum of to_seq + 1
+   * over those before it. An encoded Hit keeps its own seq.
+   */
+  readonly furtherShards: readonly FurtherShard[];
+}
+
+/** As in SearchShardRequest. */
+export interface FurtherShard {
+  readonly stream: string;
+  readonly epoch: number;
+  readonly fromSeq: number;
+  readonly toSeq: number;
   readonly erasedLsn?: number | undefined;
 }
 
@@ -384,6 +401,8 @@ export interface SearchShardResponse {
   readonly trimmed: readonly ShardSeqRange[];
   /** No hit that was left out has a lower seq. */
   readonly restFromSeq: number;
+  /** The same for each further shard. */
+  readonly furtherRestFromSeqs: readonly number[];
   /** Without their topic and shard. */
   readonly gaps: readonly Gap[];
 }
@@ -2815,6 +2834,7 @@ function createBaseSearchShardRequest(): SearchShardRequest {
     shapes: undefined,
     gapReasons: [],
     erasedLsn: undefined,
+    furtherShards: [],
   };
 }
 
@@ -2858,6 +2878,9 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
     }
     if (message.erasedLsn !== undefined) {
       writer.uint32(104).uint64(message.erasedLsn);
+    }
+    for (const v of message.furtherShards) {
+      FurtherShard.encode(v!, writer.uint32(114).fork()).join();
     }
     return writer;
   },
@@ -2979,6 +3002,14 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
             message.erasedLsn = longToNumber(reader.uint64());
             continue;
           }
+          case 14: {
+            if (tag !== 114) {
+              break;
+            }
+
+            message.furtherShards.push(FurtherShard.decode(reader, reader.uint32()));
+            continue;
+          }
         }
         if ((tag & 7) === 4 || tag === 0) {
           break;
@@ -3016,6 +3047,110 @@ export const SearchShardRequest: MessageFns<SearchShardRequest> = {
       ? ShardShapesSearch.fromPartial(object.shapes)
       : undefined;
     message.gapReasons = object.gapReasons?.map((e) => e) || [];
+    message.erasedLsn = object.erasedLsn ?? undefined;
+    message.furtherShards = object.furtherShards?.map((e) => FurtherShard.fromPartial(e)) || [];
+    return message;
+  },
+};
+
+function createBaseFurtherShard(): FurtherShard {
+  return { stream: "", epoch: 0, fromSeq: 0, toSeq: 0, erasedLsn: undefined };
+}
+
+export const FurtherShard: MessageFns<FurtherShard> = {
+  encode(message: FurtherShard, writer: BinaryWriter = new BinaryWriter()): BinaryWriter {
+    if (message.stream !== "") {
+      writer.uint32(10).string(message.stream);
+    }
+    if (message.epoch !== 0) {
+      writer.uint32(16).uint64(message.epoch);
+    }
+    if (message.fromSeq !== 0) {
+      writer.uint32(24).uint64(message.fromSeq);
+    }
+    if (message.toSeq !== 0) {
+      writer.uint32(32).uint64(message.toSeq);
+    }
+    if (message.erasedLsn !== undefined) {
+      writer.uint32(40).uint64(message.erasedLsn);
+    }
+    return writer;
+  },
+
+  decode(input: BinaryReader | Uint8Array, length?: number): FurtherShard {
+    const reader = input instanceof BinaryReader ? input : new BinaryReader(input);
+    const previousRecursionDepth = (reader as any).__tsProtoDecodeDepth ?? 0;
+    if (previousRecursionDepth >= 100) {
+      throw new globalThis.Error("protobuf decode recursion limit exceeded");
+    }
+    (reader as any).__tsProtoDecodeDepth = previousRecursionDepth + 1;
+    try {
+      const end = length === undefined ? reader.len : reader.pos + length;
+      const message = createBaseFurtherShard() as any;
+      while (reader.pos < end) {
+        const tag = reader.uint32();
+        switch (tag >>> 3) {
+          case 1: {
+            if (tag !== 10) {
+              break;
+            }
+
+            message.stream = reader.string();
+            continue;
+          }
+          case 2: {
+            if (tag !== 16) {
+              break;
+            }
+
+            message.epoch = longToNumber(reader.uint64());
+            continue;
+          }
+          case 3: {
+            if (tag !== 24) {
+              break;
+            }
+
+            message.fromSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 4: {
+            if (tag !== 32) {
+              break;
+            }
+
+            message.toSeq = longToNumber(reader.uint64());
+            continue;
+          }
+          case 5: {
+            if (tag !== 40) {
+              break;
+            }
+
+            message.erasedLsn = longToNumber(reader.uint64());
+            continue;
+          }
+        }
+        if ((tag & 7) === 4 || tag === 0) {
+          break;
+        }
+        reader.skip(tag & 7);
+      }
+      return message;
+    } finally {
+      (reader as any).__tsProtoDecodeDepth = previousRecursionDepth;
+    }
+  },
+
+  create(base?: DeepPartial<FurtherShard>): FurtherShard {
+    return FurtherShard.fromPartial(base ?? {});
+  },
+  fromPartial(object: DeepPartial<FurtherShard>): FurtherShard {
+    const message = createBaseFurtherShard() as any;
+    message.stream = object.stream ?? "";
+    message.epoch = object.epoch ?? 0;
+    message.fromSeq = object.fromSeq ?? 0;
+    message.toSeq = object.toSeq ?? 0;
     message.erasedLsn = object.erasedLsn ?? undefined;
     return message;
   },
@@ -3407,6 +3542,7 @@ function createBaseSearchShardResponse(): SearchShardResponse {
     hasMore: false,
     trimmed: [],
     restFromSeq: 0,
+    furtherRestFromSeqs: [],
     gaps: [],
   };
 }
@@ -3436,6 +3572,13 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
     }
     if (message.restFromSeq !== 0) {
       writer.uint32(56).uint64(message.restFromSeq);
+    }
+    if (message.furtherRestFromSeqs.length !== 0) {
+      writer.uint32(82).fork();
+      for (const v of message.furtherRestFromSeqs) {
+        writer.uint64(v);
+      }
+      writer.join();
     }
     for (const v of message.gaps) {
       Gap.encode(v!, writer.uint32(66).fork()).join();
@@ -3520,6 +3663,24 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
             message.restFromSeq = longToNumber(reader.uint64());
             continue;
           }
+          case 10: {
+            if (tag === 80) {
+              message.furtherRestFromSeqs.push(longToNumber(reader.uint64()));
+
+              continue;
+            }
+
+            if (tag === 82) {
+              const end2 = reader.uint32() + reader.pos;
+              while (reader.pos < end2) {
+                message.furtherRestFromSeqs.push(longToNumber(reader.uint64()));
+              }
+
+              continue;
+            }
+
+            break;
+          }
           case 8: {
             if (tag !== 66) {
               break;
@@ -3555,6 +3716,7 @@ export const SearchShardResponse: MessageFns<SearchShardResponse> = {
     message.hasMore = object.hasMore ?? false;
     message.trimmed = object.trimmed?.map((e) => ShardSeqRange.fromPartial(e)) || [];
     message.restFromSeq = object.restFromSeq ?? 0;
+    message.furtherRestFromSeqs = object.furtherRestFromSeqs?.map((e) => e) || [];
     message.gaps = object.gaps?.map((e) => Gap.fromPartial(e)) || [];
     return message;
   },

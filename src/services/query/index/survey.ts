@@ -1,0 +1,122 @@
+/** Finds the records that need a derived file, by the rule in build-choice.ts. */
+import { sleep, type Clock } from '../../../lib/base/ports/clock.js';
+import { weightOf } from '../../../lib/base/ports/segment-codec.js';
+import { isSystemStream } from '../../../lib/base/shards.js';
+import { historyReader, readBatchesBackward } from '../../../core/streams/index.js';
+import type { SeqRange } from '../common/records.js';
+import { gapsOf, recordsIn, recordsInAll } from '../common/spans.js';
+import { blocks, intervals } from './build-choice.js';
+import { unlessUnavailable, type IndexedReplica } from './catalog.js';
+import type { IndexedStream } from './indexed-stream.js';
+import { markedRanges } from './sealed-view.js';
+
+export interface SurveyParts {
+  readonly clock: Clock;
+  readonly blockBytes: number;
+  readonly intervalMs: number;
+  readonly isSealing: () => boolean;
+}
+
+export interface Gap extends SeqRange {
+  readonly owner: IndexedStream;
+}
+
+/** The highest compression ratio that is assumed of batches that were not looked at. */
+const compressionMax = 32;
+/** The survey yields after this many streams, because checking a hundred thousand at once would delay consensus. */
+const streamsPerYield = 4096;
+
+const storedBytesOf = (gap: Gap): number => {
+  const { storedBytes, firstSeq, nextSeq } = gap.owner.view;
+  return (storedBytes * recordsIn(gap)) / Math.max(1, nextSeq - firstSeq);
+};
+
+/** Returns a generous estimate that needs no read. */
+export const weightMaxOf = (gap: Gap): number =>
+  compressionMax * storedBytesOf(gap) + recordsIn(gap) * weightOf({ uncompressedBytes: 0, recordCount: 1 });
+
+/** Searches go to the leader, except that SQL reads the replica of the node that was asked. */
+export const needsIndex = ({ replica, searchedAtMs }: IndexedReplica, { clock, intervalMs }: SurveyParts): boolean =>
+  replica.isLeader || clock.monotonicMs() - searchedAtMs < intervals.searched * intervalMs;
+
+export class Survey {
+  /** Small gaps share a file, and large ones get their own. */
+  readonly small: Gap[] = [];
+  readonly large: Gap[] = [];
+  waitsForSealer = false;
+  sealedBlocks = 0;
+  unindexedRecords = 0;
+  readonly #parts: SurveyParts;
+  readonly #nowMs: number;
+  #streams = 0;
+
+  constructor(parts: SurveyParts) {
+    this.#parts = parts;
+    this.#nowMs = parts.clock.monotonicMs();
+  }
+
+  /** Also brings the replica's streams in the catalog up to date. @throws LogboomError while the replica cannot be read */
+  async add(own: IndexedReplica): Promise<void> {
+    const isIndexed = needsIndex(own, this.#parts);
+    const perhapsLarge: Gap[] = [];
+    let tracked = 0;
+    for (const listed of own.replica.machine.streams()) {
+      if (++this.#streams % streamsPerYield === 0) await sleep(this.#parts.clock, 0);
+      const owner = listed.nextSeq === 0 || isSystemStream(listed.name) ? undefined : own.find(listed.id);
+      if (owner === undefined) continue;
+      tracked += 1;
+      if (owner.isDisabled) continue;
+      this.sealedBlocks += owner.sealed.blockCount;
+      if (own.isSurveyed && owner.view.nextSeq > owner.seenSeq) owner.grownAtMs = this.#nowMs;
+      owner.seenSeq = owner.view.nextSeq;
+      if (isIndexed) this.#addGaps(owner, perhapsLarge);
+    }
+    if (tracked !== own.streams.size) for (const id of own.streams.keys()) own.find(id);
+    own.isSurveyed = true;
+    const withLarge = new Set<IndexedStream>();
+    for (const gap of perhapsLarge) {
+      const isLarge = (await sampledWeightOf(gap)) > blocks.large * this.#parts.blockBytes;
+      if (isLarge) withLarge.add(gap.owner);
+      if (isLarge && this.#isLeftToSealer(gap)) this.waitsForSealer = true;
+      else (isLarge ? this.large : this.small).push(gap);
+    }
+    for (const owner of own.streams.values())
+      if (owner.wait !== undefined && !withLarge.has(owner)) owner.wait = undefined;
+  }
+
+  #addGaps(owner: IndexedStream, perhapsLarge: Gap[]): void {
+    const { gaps, sealed, view } = owner;
+    if (gaps.length === 0) return;
+    this.unindexedRecords += recordsInAll(gaps);
+    owner.skipped = owner.skipped.filter(({ untilMs }) => untilMs > this.#nowMs);
+    // Sealing repairs a missing file, and replaces a marked one.
+    const left = [...owner.skipped, ...sealed.absent, ...markedRanges(sealed.sealed, view)];
+    for (const { fromSeq, toSeq } of left.length === 0 ? gaps : gaps.flatMap((gap) => gapsOf(gap, left))) {
+      const gap = { owner, fromSeq, toSeq };
+      (weightMaxOf(gap) > blocks.large * this.#parts.blockBytes ? perhapsLarge : this.small).push(gap);
+    }
+  }
+
+  #isLeftToSealer({ owner, toSeq }: Gap): boolean {
+    const { isSealing, intervalMs } = this.#parts;
+    const sealedSeq = owner.sealed.sealed.at(-1)?.toSeq ?? 0;
+    if (!isSealing() || toSeq <= sealedSeq) return false;
+    if (owner.wait?.sealedSeq !== sealedSeq) owner.wait = { sinceMs: this.#nowMs, sealedSeq };
+    if (this.#nowMs - owner.wait.sinceMs >= intervals.sealer * intervalMs) return false;
+    return (
+      this.#nowMs - owner.grownAtMs < intervals.growing * intervalMs || owner.replica.machine.segments.begun.size > 0
+    );
+  }
+}
+
+/** Estimates the weight from the gap's last batch. */
+async function sampledWeightOf(gap: Gap): Promise<number> {
+  const { replica, view } = gap.owner;
+  const last = { fromSeq: gap.toSeq - 1, toSeq: gap.toSeq, storedBytesMax: 1 };
+  const [batch] =
+    (await readBatchesBackward(replica.machine, historyReader(replica), view.id, last).catch(unlessUnavailable)) ?? [];
+  return Math.max(
+    storedBytesOf(gap),
+    batch ? (weightOf(batch.records) * recordsIn(gap)) / batch.records.recordCount : 0,
+  );
+}
