@@ -250,7 +250,7 @@ export class BlobFiles {
    * files, so a crash may leave either. A failure leaves the old file.
    */
   async compact(file: BlobFile, live: readonly Extent[]): Promise<void> {
-    const { disk, directory } = this.#parts;
+    const { disk } = this.#parts;
     const [path, staging] = [this.#pathOf(file, 'blob'), this.#pathOf(file, 'compacting')];
     try {
       const isDone = await BlobReader.with(this.#parts, path, async (reader) => {
