@@ -22,6 +22,7 @@ import { nodeSearch } from '../services/erasure/search/node-search.js';
 import { alertPortsOf } from './alert-ports.js';
 import { exportPortsOf } from './export-ports.js';
 import { kafkaCluster } from './kafka-cluster.js';
+import { BatchVerifier } from './batch-verifier.js';
 import { Listeners } from './listeners.js';
 import { NodeLogTopic } from './log-topic.js';
 import { NodeServer } from './node-server.js';
@@ -125,6 +126,7 @@ class NodeProcess implements RunningNode {
   readonly #options: StartOptions;
   readonly #environment: Environment;
   readonly #metrics: PromMetrics;
+  readonly #verifier: BatchVerifier;
   readonly #compressor = new ServerZstd();
   readonly #replay: ReplayReporter;
   readonly #stops: StopSequence;
@@ -152,6 +154,7 @@ class NodeProcess implements RunningNode {
     };
     if (options.log) this.#countDrops(options.log);
     this.#stops = new StopSequence(this.#environment.logger);
+    this.#verifier = new BatchVerifier(configuration.workers, this.#environment.logger);
     this.#replay = new ReplayReporter(this.#environment);
     const { threads, heapBytes, timeoutMs } = configuration.query;
     this.#queryWorkers = new WorkerPool({
@@ -221,6 +224,7 @@ class NodeProcess implements RunningNode {
     this.#stops.push(
       () => this.#metrics.close(),
       () => this.#compressor.stop(),
+      () => this.#verifier.stop(),
       () => this.#queryWorkers.stop(),
       () => this.#indexWorkers.stop(),
       () => this.#sealedWorkers.stop(),
@@ -296,6 +300,7 @@ class NodeProcess implements RunningNode {
       version,
       memoryRssBytes: () => process.memoryUsage.rss(),
       onDirectory: () => this.#startHttp(),
+      verifyInWorker: this.#verifier.verify,
       checkPipelines: (given, signal) => this.#queryWorkers.run({ name: 'check-pipelines' }, given, [], signal),
       startSearch: (parts) => startSearch({ ...parts, workers: this.#queryWorkers }, this.#indexWorkers),
       exportPorts: exportPortsOf(environment, this.#queryWorkers),

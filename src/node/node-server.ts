@@ -66,6 +66,7 @@ export interface NodeServerParts extends Omit<NodeStorageParts, 'advertisedAddre
   /** Without a search the node accepts no new erasures, but still takes part in those that other nodes coordinate. */
   readonly erasureSearch?: ((parts: NodeServiceParts, pass: PassSharing) => ErasureSearch) | undefined;
   readonly checkPipelines: ServicesParts['checkPipelines'];
+  readonly verifyInWorker?: ServicesParts['verifyInWorker'];
   /** Runs when `api` can be used, before gRPC listens and the node is ready. Returns further methods for the gRPC port. */
   readonly onApi?: () => Promise<readonly GrpcHandler[]>;
 }
@@ -206,6 +207,7 @@ export class NodeServer {
       methodsOf: (name) => opened<NodeService<typeof name>>(opened(this.#nodeServices)[name]).methods,
       archives: () => this.#archives ?? noArchives,
       serviceFindings: (context) => this.#serviceFindings(context),
+      verifyInWorker: this.#parts.verifyInWorker,
       checkPipelines: this.#parts.checkPipelines,
     });
     this.#services = services;

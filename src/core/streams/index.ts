@@ -89,3 +89,4 @@ export { nextPhysicalDeletion } from './retention/physical-deletion.js';
 export { isUnreadable } from './read/batch-source.js';
 export { firstIndexWhere, indexAbove } from './state/segment-table.js';
 export { refusesRemote, RemoteNeeded, waitsBriefly, type RemoteGate } from './read/remote-gates.js';
+export type { VerifyInWorker } from './format/record-batch.js';

@@ -6,7 +6,14 @@ const root = new URL('../../../', import.meta.url);
 
 /** The programs that run in threads and child processes. scripts/build/bundles.mjs makes a bundle of each. */
 export type Program =
-  'ingest-worker' | 'query-worker' | 'index-worker' | 'sealed-worker' | 'sql-engine' | 'log-writer' | 'watchdog';
+  | 'ingest-worker'
+  | 'query-worker'
+  | 'index-worker'
+  | 'sealed-worker'
+  | 'verify-worker'
+  | 'sql-engine'
+  | 'log-writer'
+  | 'watchdog';
 
 /** @param path relative to the folder of package.json */
 export function packageFile(path: string): URL {

@@ -5,6 +5,7 @@ import type { NodeId, PartitionId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { Semaphore, waitingReads } from '../../lib/async/semaphore.js';
 import type { Sealing } from '../../core/sealing/sealing.js';
+import type { VerifyInWorker } from '../../core/streams/index.js';
 import { streamsLimitsOf } from '../cluster/common/partition-options.js';
 import type { Partitions, StreamsReplica } from '../cluster/common/partitions.js';
 import { metadataPartition } from '../cluster/common/replicas.js';
@@ -75,6 +76,7 @@ export interface ServicesParts {
   /** `methodsOf` and `archives` are functions, because their results are built later, on these services. */
   readonly methodsOf: <Name extends NodeServiceName>(service: Name) => ServiceMethods<Name>;
   readonly archives: () => ArchiveMethods;
+  readonly verifyInWorker?: VerifyInWorker | undefined;
   readonly checkPipelines: CheckPipelines;
   readonly serviceFindings: DiagnoseParts['serviceFindings'];
 }
@@ -221,6 +223,7 @@ function streamServices(parts: ServicesParts, shared: SharedServices): StreamSer
     ...writing,
     sealing,
     rateLimits,
+    verifyInWorker: parts.verifyInWorker,
     requireSpace: cluster.requireSpace,
     kafkaBatchRecordsMax: configuration.kafka.batchRecords,
   });

@@ -6,9 +6,11 @@ import type { Format } from './format.js';
 
 export type DecodeTask = Task<DecodeJob, DecodedGroup> & { readonly name: 'decode' };
 
+const taskBytesMax = 8 * 2 ** 20;
+
 export function decodeTask(formats: readonly Format<never>[]): DecodeTask {
   const byName = new Map(formats.map((format) => [format.name, format]));
-  const tools = { formats: byName, compressZstd, decompressZstd, groupBytesMax: 8 * 2 ** 20 };
+  const tools = { formats: byName, compressZstd, decompressZstd, mustStop: (bytes: number) => bytes >= taskBytesMax };
   return {
     name: 'decode',
     run: (job) => new GroupDecoder(job, tools).decode(),

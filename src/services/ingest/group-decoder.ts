@@ -53,8 +53,8 @@ export interface DecoderTools {
   readonly formats: ReadonlyMap<string, Format<never, RecordWriter, unknown>>;
   readonly compressZstd: (bytes: Buffer) => Uint8Array;
   readonly decompressZstd: Decompress;
-  /** A small body may unpack to a large one. The decoder begins no further request once it has handled this many bytes. */
-  readonly groupBytesMax: number;
+  /** Whether to begin no further request after handling this many bytes. A small body may unpack to a large one. */
+  readonly mustStop: (bytes: number) => boolean;
 }
 
 // A thread keeps these between groups, because new ones cost more than a small request does.
@@ -84,7 +84,7 @@ export class GroupDecoder {
     let start = 0;
     for (const request of requests) {
       outcomes.push(this.#request(outcomes.length, request, body.subarray(start, (start += request.bodyBytes))));
-      if (Math.max(this.#contentBytes, this.#batches.bytes) >= this.#tools.groupBytesMax) break;
+      if (this.#tools.mustStop(Math.max(this.#contentBytes, this.#batches.bytes))) break;
     }
     fields.reset(0);
     return { body, outcomes, shards: this.#batches.finish() };

@@ -10,7 +10,7 @@ import type { Write } from './write.js';
 
 /** This limit holds before and after decompression. `RecordWriter` derives its limit on the records from it. */
 const bodyBytesMax = 8 * 1024;
-const groupBytesMax = 32 * 1024;
+const groupBytesMax = 64 * 1024;
 /** Decoding spends a credit of time, which grows by this share of the time that the thread does not decode. */
 const creditRate = 0.5;
 const creditMsMax = 100;
@@ -25,9 +25,10 @@ export class InlineDecoder {
     formats: this.#formats,
     compressZstd: compressOnMainThread,
     decompressZstd: () => undefined,
-    groupBytesMax: 2 * groupBytesMax,
+    mustStop: (bytes) => bytes >= 2 * groupBytesMax || this.#clock.monotonicMs() >= this.#deadlineMs,
   };
   #creditMs = creditMsMax;
+  #deadlineMs = 0;
   #endedMs: number;
 
   constructor(clock: Clock, { bodyBytes, nesting, records }: IngestLimits) {
@@ -47,6 +48,7 @@ export class InlineDecoder {
     const startedMs = this.#clock.monotonicMs();
     const creditMs = Math.min(creditMsMax, this.#creditMs + creditRate * (startedMs - this.#endedMs));
     if (creditMs <= 0) return undefined;
+    this.#deadlineMs = startedMs + creditMs;
     const first = writes[0] as Write;
     const body = writes.length === 1 ? first.body.bytes : Buffer.concat(writes.map((write) => write.body.bytes));
     try {
@@ -60,7 +62,7 @@ export class InlineDecoder {
       return undefined;
     } finally {
       this.#endedMs = this.#clock.monotonicMs();
-      this.#creditMs = creditMs - (this.#endedMs - startedMs);
+      this.#creditMs = this.#deadlineMs - this.#endedMs;
     }
   }
 }

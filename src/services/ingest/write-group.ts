@@ -308,7 +308,7 @@ function jobOf({ format, options, body, encodings, timing }: Write, defaultShard
 
 /** The writes keep their bodies, which they need again if the worker fails. */
 function joined(writes: readonly Write[]): Uint8Array {
-  const all = new Uint8Array(writes.reduce((sum, { body }) => sum + body.bytes.length, 0));
+  const all = Buffer.allocUnsafeSlow(writes.reduce((sum, { body }) => sum + body.bytes.length, 0));
   let at = 0;
   for (const { body } of writes) {
     all.set(body.bytes, at);

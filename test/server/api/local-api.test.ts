@@ -6,10 +6,12 @@ import { afterAll, beforeAll, describe, expect, test, vi } from 'vitest';
 import type { Api } from '../../../src/server/api/api.js';
 import { noLogger } from '../../../src/lib/base/ports/logger.js';
 import { ProtobufWriter } from '../../../src/lib/base/protobuf.js';
+import { shardName } from '../../../src/lib/base/shards.js';
 import { loadConfiguration, startNode, type RunningNode } from '../../../src/node/index.js';
 import { asBuffer } from '../../../src/lib/base/byte-buffer.js';
 import { RecordSet } from '../../../src/lib/proto/generated/logboom/v1/streams.js';
 import type { ResponseOf } from '../../../src/lib/proto/methods.js';
+import { lokiJson } from '../../../src/services/protocols/loki/json-format.js';
 import { freePorts } from '../../integration/support/free-ports.js';
 import { tokensFileOf } from '../../support/secured-node.js';
 import { startTestNode } from '../../support/test-node.js';
@@ -113,6 +115,22 @@ describe('on a follower', () => {
 
     expect(await metric(leader, 'logboom_security_refused_total')).toBe(0);
     expect((await api.call('GetStream', { name: 'denied' }, owner)).stream).toMatchObject({ nextSeq: 0 });
+  });
+
+  test('pushes reach the leader on a session, and follow a change of their topic', async () => {
+    const streams = [...'abcdefgh'].map((pod) => ({ stream: { pod }, values: [[`${Date.now()}000000`, 'x']] }));
+    const body = Buffer.from(JSON.stringify({ streams }));
+    const push = () =>
+      follower.sink.write({ protocol: 'loki', topic: 'pushed', format: lokiJson, options: undefined, body }, owner);
+    const countOf = async (shard: number) =>
+      (await api.call('GetStream', { name: shardName('pushed', shard) }, owner)).stream?.nextSeq;
+    const unaryCalls = () => metric(leader, 'logboom_grpc_calls_total{method="Append"');
+    const before = await unaryCalls();
+    await push();
+    await push();
+    expect([await countOf(0), await unaryCalls()]).toEqual([16, before]);
+    await api.call('UpdateTopic', { name: 'pushed', shards: 2 }, owner);
+    await expect.poll(() => push().then(() => countOf(1)), { timeout: patienceMs }).toBeGreaterThan(0);
   });
 
   test('a deadline further away than gRPC can express is forwarded as none', async () => {

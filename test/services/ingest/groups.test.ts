@@ -18,6 +18,7 @@ import { decompressZstd } from '../../../src/lib/zstd/sync.js';
 import { openAuthenticator } from '../../../src/server/auth/authenticator.js';
 import { decodeTask } from '../../../src/services/ingest/decode-task.js';
 import type { DecodedGroup, DecodeJob } from '../../../src/services/ingest/group-decoder.js';
+import { InlineDecoder } from '../../../src/services/ingest/inline-decoder.js';
 import { Sink, type IngestRequest, type SinkParts } from '../../../src/services/ingest/sink.js';
 import { decodeRecords, recordsOf, testLimits, throughApi } from '../../support/ingest.js';
 import { ManualClock } from '../../support/manual-clock.js';
@@ -181,6 +182,48 @@ describe('gathering', () => {
     const results = await behindOne(() => Promise.all([1, 2, 3].map(() => write('', { body, encodings: ['gzip'] }))));
     expect(results).toMatchObject([{ accepted: 6 }, { accepted: 6 }, { accepted: 6 }]);
     expect(tasks).toEqual([1, 3, 1]);
+  });
+});
+
+describe('decoding on the main thread', () => {
+  function inlineWorld() {
+    const time = { nowMs: 0 };
+    const clock = Object.assign(new ManualClock(), { monotonicMs: () => time.nowMs });
+    return { time, ...world({ inlineDecoder: new InlineDecoder(clock, testLimits) }) };
+  }
+  const gzipped = (text: string) => ({ body: gzipSync(text), encodings: ['gzip'] });
+
+  test('small requests need no worker, and still share a batch', async () => {
+    const { write, behindOne, tasks, texts } = inlineWorld();
+    const results = await behindOne(() => Promise.all([write('a b?'), write('', gzipped('c d!'))]));
+    expect(results).toMatchObject([
+      { accepted: 2, marked: 1 },
+      { accepted: 1, rejected: 1 },
+    ]);
+    expect([tasks, texts()]).toEqual([[], ['a b? c']]);
+  });
+
+  const long = 'a'.repeat(9000);
+  const broken: Format = { name: 'words', decode: () => expect.unreachable() };
+  test.each<[string, string, Partial<IngestRequest<undefined>>]>([
+    ['is large', long, {}],
+    ['unpacks to much', long, gzipped(long)],
+    ['has its times searched for', 'a', { time: { mode: 'auto' } }],
+    ['makes its format throw', 'a', { format: broken }],
+  ])('a body that %s is left to a worker', async (_, text, request) => {
+    const { write, tasks, texts } = inlineWorld();
+    await write(text, request);
+    expect([tasks, texts()]).toEqual([[1], [text]]);
+  });
+
+  test('slow bodies go to a worker until the thread has had time for other work', async () => {
+    const { write, behindOne, time, tasks } = inlineWorld();
+    const format: Format = { name: 'words', decode: () => void (time.nowMs += 60) };
+    await behindOne(() => Promise.all([1, 2, 3, 4].map(() => write('a', { format }))));
+    await write('b', { topic: 'u' });
+    expect([time.nowMs, tasks]).toEqual([120, [4, 1]]);
+    time.nowMs += 100;
+    expect([await write('c', { topic: 'v' }), tasks]).toMatchObject([{ accepted: 1 }, [4, 1]]);
   });
 });
 

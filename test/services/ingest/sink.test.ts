@@ -146,6 +146,21 @@ test('only the sink is trusted with a batch, and only by its own node', async ()
   const untrue = { stream: 'own', batch: { ...own.batch, recordCount: 1 } };
   await expect(call('append', untrue)).rejects.toThrow('record_count says 1');
   await expect(node.api.call('Append', untrue, {})).rejects.toThrow('record_count says 1');
+
+  // A large batch is checked in a worker, with the same results.
+  await sinkOn({ call: watched } as Api).write('own', `a ${'b'.repeat(70_000)}`, {
+    id: 'q',
+    epoch: 0,
+    firstRecordNumber: 0,
+  });
+  const large = appends[1] as RequestInit<'Append'>;
+  decompress.mockClear();
+  expect(await call('append', large)).toMatchObject({ repeated: true });
+  const changed = (change: object) => call('append', { stream: 'own', batch: { ...large.batch, ...change } });
+  await expect(changed({ recordCount: 1 })).rejects.toThrow('record_count says 1');
+  await expect(changed({ uncompressedBytes: 69_000 })).rejects.toThrow('cannot be decompressed');
+  await expect(changed({ uncompressedBytes: 80_000 })).rejects.toThrow('uncompressed_bytes says 80000');
+  expect(decompress).not.toHaveBeenCalled();
 });
 
 test('no body is decoded while the batches of others exceed the budget, or after its sender has left', async () => {

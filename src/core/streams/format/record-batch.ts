@@ -97,17 +97,24 @@ function readFields(bytes: Uint8Array): BatchFields {
   return fields;
 }
 
+/** Does what `verifyBatch` does for a compressed batch with a sound header, in another thread. */
+export type VerifyInWorker = (batch: RecordBatch, limits: StreamsLimits) => Promise<Pick<VerifiedBatch, 'contentCrc'>>;
+
+/** Up to this size, the trip to a worker costs the main thread more than the check does. */
+const inlineBytesMax = 64 * 1024;
+
 /** The dependencies of batch verification. */
 export interface VerificationTools {
-  readonly compressor: Compressor;
+  readonly compressor: Pick<Compressor, 'decompress'>;
+  readonly verifyInWorker?: VerifyInWorker | undefined;
   readonly crc32: Crc32;
   readonly limits: StreamsLimits;
 }
 
 /**
- * Checks every byte of a batch: sizes first, then the record encoding. A compressed batch is decompressed off the
- * JavaScript thread, capped at its declared size, checked, and the decompressed bytes are dropped (safety rule
- * "Batches stay encoded").
+ * Checks every byte of a batch: sizes first, then the record encoding. A compressed batch is decompressed, capped at
+ * its declared size, and checked; a large one in a worker. The decompressed bytes are dropped (safety rule "Batches
+ * stay encoded").
  *
  * @throws LogboomError BATCH_MALFORMED, BATCH_EMPTY, BATCH_TOO_LARGE, RECORD_TOO_LARGE, ATTRIBUTES_TOO_LARGE
  */
@@ -121,9 +128,14 @@ export async function verifyBatch(batch: RecordBatch, tools: VerificationTools):
   if (batch.recordCount > limits.batchRecordsMax) throw tooManyRecords(batch.recordCount, limits);
   // Many encoders omit the content size or declare a huge window. Many decoders reject either, including those of
   // 0.1.0. So the frame header is fixed first, and the bytes that are verified are the bytes that are stored.
-  const { payload, uncompressedBytes } = batch;
-  const stored = { ...batch, payload: limitWindow(declareContentBytes(payload, uncompressedBytes), uncompressedBytes) };
-  return verifyRecordSet(stored, await decompress(stored, tools.compressor), tools);
+  const { codec, recordCount, uncompressedBytes } = batch;
+  const payload = limitWindow(declareContentBytes(batch.payload, uncompressedBytes), uncompressedBytes);
+  const stored = { codec, recordCount, uncompressedBytes, payload };
+  // Records that did not shrink are only copied here, which handing them to a worker would do too.
+  if (tools.verifyInWorker === undefined || uncompressedBytes <= Math.max(inlineBytesMax, payload.length))
+    return verifyRecordSet(stored, await decompress(stored, tools.compressor), tools);
+  const { contentCrc } = await tools.verifyInWorker(stored, limits);
+  return { codec, recordCount, uncompressedBytes, contentCrc, payload };
 }
 
 /**
@@ -160,7 +172,7 @@ function verifyRecordSet(
   };
 }
 
-async function decompress(batch: RecordBatch, compressor: Compressor): Promise<Uint8Array> {
+async function decompress(batch: RecordBatch, compressor: VerificationTools['compressor']): Promise<Uint8Array> {
   try {
     return await compressor.decompress(batch.codec, batch.payload, batch.uncompressedBytes);
   } catch (error) {

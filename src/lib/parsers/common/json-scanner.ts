@@ -23,6 +23,9 @@ export class JsonError extends Error {
 /** Guards the stack while a record is skipped that is beyond `ingest.nesting`. */
 export const skippedNestingMax = 1200;
 
+/** Up to this size a loop copies faster than a native call. */
+const wordCopyBytesMax = 256;
+
 const quote = 0x22;
 const backslash = 0x5c;
 const comma = 0x2c;
@@ -65,6 +68,7 @@ export class JsonScanner {
   /** Nothing was read yet of the object or array that was entered last, so no comma comes next. */
   #isFirst = false;
   #unescaped: Buffer = noBytes;
+  #unescapedView: DataView = this.#view;
 
   /** @param nestingMax how many objects and arrays may be open at once; a few hundred at most, since they take stack */
   constructor(nestingMax: number) {
@@ -229,11 +233,19 @@ export class JsonScanner {
 
   #readEscapedString(start: number, firstStop: number): void {
     const input = this.#input;
+    const view = this.#view;
     let length = 0;
     let from = start;
     for (let stop = firstStop; ; stop = this.#plainEnd(from)) {
       const out = this.#reserve(length, stop - from + 4);
-      length = copyBytes(input, from, stop, out, length);
+      if (stop - from > wordCopyBytesMax || stop + 4 > input.length) input.copy(out, length, from, stop);
+      else {
+        // The last word may reach beyond the piece. Both buffers have space for that.
+        const target = this.#unescapedView;
+        for (let at = from, to = length; at < stop; at += 4, to += 4)
+          target.setInt32(to, view.getInt32(at, true), true);
+      }
+      length += stop - from;
       this.position = stop;
       const byte = this.#at(stop);
       if (byte === quote) break;
@@ -260,6 +272,7 @@ export class JsonScanner {
       const larger = Buffer.allocUnsafeSlow(Math.max(used + more, 2 * used, 4096));
       this.#unescaped.copy(larger, 0, 0, used);
       this.#unescaped = larger;
+      this.#unescapedView = new DataView(larger.buffer);
     }
     return this.#unescaped;
   }

@@ -33,10 +33,19 @@ export class TimeParser {
   parse(bytes: Buffer, start = 0, end: number = bytes.length, clock?: LogClock): boolean {
     if (end === start || end - start > textBytesMax) return false;
     return (
+      (end - start === 19 && this.#parseNanos(bytes, start)) ||
       this.#parseRfc3339(bytes, start, end, clock) ||
       this.#parseEpoch(bytes, start, end) ||
       this.#parseOther(bytes.toString('latin1', start, end), clock)
     );
+  }
+
+  /** Reads exactly 19 digits. This is the most common case of `#parseEpoch`, and needs only small integers. */
+  #parseNanos(bytes: Buffer, start: number): boolean {
+    const first = (bytes[start] as number) - 0x30;
+    const seconds = nineDigits(bytes, start + 1);
+    const nanos = nineDigits(bytes, start + 10);
+    return first >= 1 && first <= 9 && seconds >= 0 && nanos >= 0 && this.set(first * 1e9 + seconds, nanos);
   }
 
   #parseRfc3339(bytes: Buffer, start: number, end: number, clock: LogClock | undefined): boolean {
@@ -124,6 +133,17 @@ export class TimeParser {
     this.high = (high + carry) >>> 0;
     return true;
   }
+}
+
+/** Returns -1 if the bytes are not digits. */
+function nineDigits(bytes: Buffer, start: number): number {
+  let value = 0;
+  for (let at = start; at < start + 9; at += 1) {
+    const digit = (bytes[at] as number) ^ 0x30;
+    if (digit > 9) return -1;
+    value = value * 10 + digit;
+  }
+  return value;
 }
 
 /** Returns 10,000 if the bytes are not digits, which is out of range for every field of a time. */

@@ -41,6 +41,7 @@ import type {
   StreamView,
   UpdateProducerCommand,
   VerifiedBatch,
+  VerifyInWorker,
 } from '../../../core/streams/index.js';
 import type { PartitionId } from '../../../lib/base/ids.js';
 import type { AppendAdmission } from '../common/admission.js';
@@ -56,6 +57,7 @@ export interface AppendHandlerParts {
   readonly router: Router;
   readonly admission: AppendAdmission;
   readonly sealing?: Pick<Sealing, 'admitAppend'>;
+  readonly verifyInWorker?: VerifyInWorker | undefined;
   readonly rateLimits?: RateLimits;
   readonly requireSpace?: (partitionId: PartitionId) => void;
   readonly limits: StreamsLimits;
@@ -92,6 +94,7 @@ export class AppendHandler {
   readonly #router: Router;
   readonly #admission: AppendAdmission;
   readonly #sealing: AppendHandlerParts['sealing'];
+  readonly #verifyInWorker: VerifyInWorker | undefined;
   readonly #rateLimits: RateLimits | undefined;
   readonly #requireSpace: AppendHandlerParts['requireSpace'];
   readonly #limits: StreamsLimits;
@@ -109,6 +112,7 @@ export class AppendHandler {
     this.#router = parts.router;
     this.#admission = parts.admission;
     this.#sealing = parts.sealing;
+    this.#verifyInWorker = parts.verifyInWorker;
     this.#rateLimits = parts.rateLimits;
     this.#requireSpace = parts.requireSpace;
     this.#limits = parts.limits;
@@ -250,7 +254,7 @@ export class AppendHandler {
     const { compressor, crc32 } = this.#environment;
     return ownBatch
       ? acceptOwnBatch(batch, ownBatch.contentCrc, limits)
-      : verifyBatch(batch, { compressor, crc32, limits });
+      : verifyBatch(batch, { compressor, crc32, limits, verifyInWorker: this.#verifyInWorker });
   }
 
   /**

@@ -1,4 +1,5 @@
 /** A push to Loki in JSON: `{"streams": [{"stream": {LABELS}, "values": [["NANOSECONDS", "LINE", {METADATA}]]}]}`. */
+import { isUtf8 } from 'node:buffer';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Format } from '../../ingest/format.js';
 import type { RecordWriter } from '../../ingest/record-writer.js';
@@ -34,6 +35,8 @@ export const lokiJson: Format<undefined> = {
 /** PHP and Lua write an empty map like this. */
 const emptyMap = '[]';
 
+const escapedNul = Buffer.from('\\u0000');
+
 const describe = ({ message, position }: JsonError): string => `${message} at byte ${position}`;
 
 interface Readers {
@@ -63,10 +66,13 @@ class PushDecoder {
    * turns out to be malformed.
    */
   readonly #fields: JsonFields;
+  /** The body is UTF-8 and has no NUL, which JSON must escape. Its lines then need no check of their own. */
+  readonly #isSoundText: boolean;
 
   constructor(body: Buffer, out: RecordWriter) {
     this.#body = body;
     this.#out = out;
+    this.#isSoundText = isUtf8(body) && !body.includes(escapedNul);
     const { scanner, fields } = readersFor(body, out.limits.nesting);
     this.#scanner = scanner;
     this.#fields = fields;
@@ -189,6 +195,7 @@ class PushDecoder {
       if (items < 2) {
         scanner.readValue();
         if (items === 0) this.#timestamp(scanner);
+        else if (this.#isSoundText) content.value(scanner.bytes, scanner.start, scanner.end);
         else writeLine(scanner.bytes, scanner.start, scanner.end, out, content);
       } else if (scanner.peek() === 'object') {
         fields.read();

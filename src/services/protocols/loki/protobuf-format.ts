@@ -5,6 +5,7 @@
  */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError, ProtobufReader } from '../../../lib/base/protobuf.js';
+import { TimeParser } from '../../../lib/parsers/time/time.js';
 import { loadCodec, snappyBlock } from '../../ingest/block-codecs.js';
 import { bodyTooLarge } from '../../ingest/errors.js';
 import type { Format } from '../../ingest/format.js';
@@ -98,6 +99,9 @@ function readEntry(bytes: Buffer, start: number, end: number, out: RecordWriter,
   writeLine(bytes, lineStart, lineEnd, out, content);
 }
 
+/** The parser multiplies without a BigInt. */
+const words = new TimeParser();
+
 function decodeTime(time: ProtobufReader, out: RecordWriter): void {
   let seconds = 0;
   let nanos = 0;
@@ -106,10 +110,10 @@ function decodeTime(time: ProtobufReader, out: RecordWriter): void {
     else if (time.field === 2) nanos = time.int32();
     else time.skip();
   }
-  const count = BigInt(seconds) * 1_000_000_000n + BigInt(nanos);
-  if (out.times.isUsual((seconds * 1e9) / 2 ** 32)) out.timestamp(count);
+  if (out.times.isUsual((seconds * 1e9) / 2 ** 32) && words.set(seconds, nanos))
+    return out.timestampWords(words.low, words.high);
   // A number of seconds this large must really be in a smaller unit.
-  else writeTime(seconds >= 1e12 ? BigInt(seconds) : count, out);
+  writeTime(seconds >= 1e12 ? BigInt(seconds) : BigInt(seconds) * 1_000_000_000n + BigInt(nanos), out);
 }
 
 function decodeMetadata(bytes: Buffer, pair: ProtobufReader, out: EntryContent): void {

@@ -1,0 +1,29 @@
+/** The pool of verify-worker.ts. It is not ingest's, so that no append waits behind a large body. */
+import { programFile } from '../lib/platform/package-files.js';
+import { WorkerPool } from '../lib/platform/worker-pool.js';
+import type { VerifyInWorker } from '../core/streams/index.js';
+import type { Logger } from '../lib/base/ports/logger.js';
+import type { Configuration } from '../server/config/index.js';
+
+/** An append waits for a new worker to load, so a client that sends every few minutes keeps the last one. */
+const idleMs = 10 * 60_000;
+
+export class BatchVerifier {
+  readonly #workers: WorkerPool;
+
+  constructor(settings: Configuration['workers'], logger: Logger) {
+    const wording = { section: 'workers', advice: 'send smaller batches' };
+    this.#workers = new WorkerPool({ module: programFile('verify-worker'), wording, logger, idleMs, ...settings });
+  }
+
+  readonly verify: VerifyInWorker = ({ codec, recordCount, uncompressedBytes, payload: view }, limits) => {
+    // Posting a view would copy its whole underlying buffer.
+    const payload = new Uint8Array(view);
+    const batch = { codec, recordCount, uncompressedBytes, payload };
+    return this.#workers.run({ name: 'verify' }, { batch, limits }, [payload.buffer]);
+  };
+
+  stop(): Promise<void> {
+    return this.#workers.stop();
+  }
+}
