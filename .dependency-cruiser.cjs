@@ -36,12 +36,21 @@ const packageRules = confinedPackages.map(({ name, package: packageName, importe
   to: { path: `(^|/)node_modules/${packageName}(/|$)|^${packageName}(/|$)` },
 }));
 
+const kernelRules = ['base', 'text', 'index', 'columns', 'rows'].map((folder, index, order) => ({
+  name: `kernels-${folder}`,
+  comment: `A kernel imports only from its own folder and those before it: ${order.join(', ')}.`,
+  severity: 'error',
+  from: { path: `^kernels/${folder}/` },
+  to: { pathNot: `^kernels/(${order.slice(0, index + 1).join('|')})/` },
+}));
+
 /** @type {import('dependency-cruiser').IConfiguration} */
 module.exports = {
   forbidden: [
     ...layerRules,
     ...roomRules,
     ...packageRules,
+    ...kernelRules,
     {
       name: 'layer-unnamed',
       comment: 'A file of src/ outside the folders that scripts/layers.cjs names.',
@@ -68,7 +77,7 @@ module.exports = {
       comment: 'Nothing that ships imports the simulator, tests, benchmarks or scripts.',
       severity: 'error',
       from: { path: '^src/' },
-      to: { path: '^(cluster-sim|console|test|bench|scripts|bin|dist)/' },
+      to: { path: '^(cluster-sim|console|kernels|test|bench|scripts|bin|dist)/' },
     },
     {
       name: 'console-stands-alone',

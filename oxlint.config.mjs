@@ -155,6 +155,11 @@ const overrides = [
     },
   },
   {
+    // AssemblyScript has integers of 64 bits, and its enums are plain integers.
+    files: ['kernels/**/*.ts'],
+    rules: { 'no-loss-of-precision': 'off', 'typescript/no-unsafe-enum-comparison': 'off' },
+  },
+  {
     files: behindPorts,
     excludeFiles: adapters,
     rules: {

@@ -1,26 +1,89 @@
-// Part of `npm run generate`: compiles the `.wat` files of the search into a TypeScript module, so that a build needs no
-// compiler for them. test/services/query/filter/compiled.test.ts fails while it is out of date.
-import { readdirSync, readFileSync, writeFileSync } from 'node:fs';
+// Part of `npm run generate`: compiles kernels/ into TypeScript modules, so that a build needs no compiler for them.
+// test/kernels/compiled.test.ts fails while they are out of date.
+import { createHash } from 'node:crypto';
+import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
 import path from 'node:path';
 import { fileURLToPath } from 'node:url';
-import loadWabt from 'wabt';
 
-const folder = path.resolve(import.meta.dirname, '../src/services/query/filter');
-export const compiledFile = path.join(folder, 'compiled.ts');
+const root = path.dirname(import.meta.dirname);
+const read = (file: string): string => readFileSync(path.resolve(root, file), 'utf8');
 
-export async function compileWasm(): Promise<string> {
-  const wabt = await loadWabt();
-  const sources = readdirSync(folder).filter((file) => file.endsWith('.wat'));
-  const constants = sources.sort().map((file) => {
-    const module = wabt.parseWat(file, readFileSync(path.join(folder, file), 'utf8'), { simd: true });
-    module.validate();
-    const name = path.basename(file, '.wat').replaceAll(/-(\w)/g, (_, letter: string) => letter.toUpperCase());
-    return `export const ${name}Wasm =\n  '${Buffer.from(module.toBinary({}).buffer).toString('base64')}';\n`;
+export const compiledFiles = {
+  probe: 'src/services/query/filter/compiled.ts',
+  builder: 'src/services/query/segment/write/compiled.ts',
+};
+export type KernelModule = keyof typeof compiledFiles;
+
+/** Compiling takes long, so each file names what it was compiled from. */
+export function header(): string {
+  const sources = readdirSync(path.join(root, 'kernels'), { recursive: true, encoding: 'utf8' })
+    .filter((file) => file.endsWith('.ts'))
+    .map((file) => `kernels/${file.replaceAll(path.sep, '/')}`);
+  const { version } = JSON.parse(read('node_modules/assemblyscript/package.json')) as { version: string };
+  const hash = createHash('sha256').update(version);
+  for (const file of [...sources.sort(), 'scripts/generate-wasm.ts']) hash.update(`\0${file}\0${read(file)}`);
+  return `// \`npm run generate\` compiles this from kernels/. Digest of the sources: ${hash.digest('hex').slice(0, 32)}\n`;
+}
+
+/**
+ * TypeScript's tools refuse a decorator on a function, so the sources have `@inline` at the end of its comment.
+ * AssemblyScript in turn knows no imports of types.
+ */
+const asAssemblyScript = (source: string): string =>
+  source
+    .replaceAll(/@inline(\s+\*\/)/g, '$1 @inline')
+    .replaceAll(/^import [^;]+;/gm, (statement) => statement.replaceAll(/\btype /g, ''));
+
+/** @param patched has texts that replace those of files, by absolute path */
+export async function compile(
+  name: KernelModule,
+  flags: readonly string[],
+  patched: ReadonlyMap<string, string> = new Map(),
+): Promise<{ readonly base64: string; readonly declarations: string }> {
+  const { main } = await import('assemblyscript/asc');
+  const outputs = new Map<string, Buffer>();
+  // `--debug` keeps the names of functions, for profiles and stack traces.
+  const common = '--runtime stub --use abort= --noAssert --debug --bindings raw -o out.wasm';
+  const { error, stderr } = await main([`kernels/${name}.ts`, ...common.split(' '), ...flags], {
+    readFile(file) {
+      const absolute = path.resolve(root, file);
+      return existsSync(absolute) ? asAssemblyScript(patched.get(absolute) ?? read(absolute)) : null;
+    },
+    writeFile: (file, contents) => void outputs.set(path.basename(file), Buffer.from(contents)),
   });
-  return ['// `npm run generate` compiles these from the `.wat` files of this folder.\n', ...constants].join('\n');
+  const messages = (stderr as { toString(): string }).toString();
+  if (error !== null || messages !== '') throw new Error(`kernels/${name}.ts does not compile cleanly:\n${messages}`);
+  return { base64: outputs.get('out.wasm')?.toString('base64') ?? '', declarations: String(outputs.get('out.d.ts')) };
+}
+
+/** Objects are passed as their addresses, and a boolean result is 0 or 1. */
+function signaturesOf(declarations: string): string[] {
+  return [...declarations.matchAll(/export function (\w+)\((.*)\): (.*);/g)].map(
+    ([, name, parameters = '', result]) => {
+      const plain = parameters.replaceAll(/: (?!boolean)[^,]+/g, ': number');
+      return `  readonly ${name}: (${plain}) => ${result === 'void' ? result : 'number'};\n`;
+    },
+  );
+}
+
+export async function compiledText(name: KernelModule): Promise<string> {
+  const withSimd = await compile(name, ['-O3', '--enable', 'simd']);
+  const withoutSimd = await compile(name, ['-O3', '--disable', 'simd']);
+  return `${header()}
+export interface KernelFunctions {
+${signaturesOf(withSimd.declarations).join('')}}
+
+export const compiled = {
+  withSimd: '${withSimd.base64}',
+  withoutSimd: '${withoutSimd.base64}',
+};
+`;
 }
 
 if (process.argv[1] === fileURLToPath(import.meta.url)) {
-  writeFileSync(compiledFile, await compileWasm());
-  console.log(`wrote ${path.relative('', compiledFile)}`);
+  for (const [name, file] of Object.entries(compiledFiles)) {
+    if (existsSync(path.join(root, file)) && read(file).startsWith(header())) continue;
+    writeFileSync(path.join(root, file), await compiledText(name as KernelModule));
+    console.log(`wrote ${file}`);
+  }
 }

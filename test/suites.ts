@@ -67,6 +67,7 @@ export const slow = [
   'core/state-store/{leveldb/leveldb-power-loss,store-purge}',
   'core/transport/{faults,tls}',
   'core/wal/{damage,purge}',
+  'kernels/{twins,without-simd}',
   'lib/own-logs/log-file',
   'lib/platform/worker-pool',
   'lib/zstd/server-zstd',

@@ -41,7 +41,13 @@ function linesMatching(files: readonly SourceFile[], pattern: RegExp): readonly 
 }
 
 const source = filesUnder('src');
-const all = [...source, ...filesUnder('test'), ...filesUnder('cluster-sim'), ...filesUnder('bench')];
+const all = [
+  ...source,
+  ...filesUnder('kernels'),
+  ...filesUnder('test'),
+  ...filesUnder('cluster-sim'),
+  ...filesUnder('bench'),
+];
 
 test('the patterns find what they are made for', () => {
   const name = 'planted.ts';

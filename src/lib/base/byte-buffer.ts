@@ -24,10 +24,13 @@ export class ByteBuffer {
   #source: Uint8Array | undefined;
   #sourceView: DataView;
 
-  /** @param isShared whether to use shared memory, which a worker thread can read in place */
-  constructor(capacity: number, isShared = false) {
+  /**
+   * @param capacity a size, or the memory to write into until it is full
+   * @param isShared whether to use shared memory, which a worker thread can read in place
+   */
+  constructor(capacity: number | Buffer, isShared = false) {
     this.#isShared = isShared;
-    this.bytes = this.#allocate(capacity);
+    this.bytes = typeof capacity === 'number' ? this.#allocate(capacity) : capacity;
     this.#view = this.#sourceView = viewOf(this.bytes);
   }
 

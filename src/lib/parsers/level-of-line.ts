@@ -1,4 +1,7 @@
-/** Finds the level in a line of JSON, logfmt or text. Nothing is validated, because a line that was cut has a level too. */
+/**
+ * Finds the level in a line of JSON, logfmt or text. Nothing is validated, because a line that was cut has a level too.
+ * kernels/text/level.ts follows the same rules for a segment's column, so change both.
+ */
 import { decodeEscapes, endOfControlSequence } from './common/escapes.js';
 import { hasAt } from './common/fields.js';
 import { endOfDullWords, mayBeLevelWord } from './dull-words.js';

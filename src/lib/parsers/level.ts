@@ -14,7 +14,7 @@ export type Level = 'trace' | 'debug' | 'info' | 'warn' | 'error' | 'critical' |
  */
 type Usage = 'word' | 'capitals' | 'apart' | 'value';
 
-const spellings: Record<Level, Partial<Record<Usage, string>>> = {
+export const spellings: Record<Level, Partial<Record<Usage, string>>> = {
   trace: { capitals: 'trace trc trac trce vrb finer finest', apart: 'verbose silly' },
   debug: { word: 'debug', capitals: 'dbg debu dbug', apart: 'fine', value: 'config' },
   info: { word: 'info notice', capitals: 'inf information informational', apart: 'note', value: 'log http success' },
@@ -24,7 +24,7 @@ const spellings: Record<Level, Partial<Record<Usage, string>>> = {
   fatal: { word: 'fatal panic emerg emergency', capitals: 'ftl fata pani' },
 };
 
-const letters: Readonly<Record<string, Level>> = {
+export const levelLetters: Readonly<Record<string, Level>> = {
   V: 'trace',
   T: 'trace',
   D: 'debug',
@@ -92,8 +92,12 @@ export interface Key {
   readonly isMessage?: boolean;
 }
 
+/** Whether the field can give a level, and is not only a sign of how to read another. */
+export const showsLevel = ({ rank, scale: own, shows }: Key): boolean =>
+  rank !== undefined || own !== undefined || shows === Format.serilog;
+
 /** Case, punctuation and nesting make no difference: `log.level` is also `LogLevel`, `log_level` and `{"log":{"level":`. */
-const keyList: readonly (readonly [names: string, key: Key])[] = [
+export const keyList: readonly (readonly [names: string, key: Key])[] = [
   ['level lvl log.level', { rank: 0, scale: anyScale }],
   ['level.name record.level.name', { rank: 0 }],
   ['severity', { rank: 1, scale: (number, formats) => (formats & Format.syslog ? levelOfSyslog : google)(number) }],
@@ -190,7 +194,7 @@ export function endsLevelKey(bytes: Buffer, start: number, end: number): boolean
 export function levelOfName(bytes: Buffer, start: number, end: number): Level | undefined {
   let to = start;
   while (to < end && (folded[bytes[to] as number] as number) > 0x39) to += 1;
-  if (to - start === 1) return end - to > 1 ? undefined : letters[String.fromCharCode(bytes[start] as number)];
+  if (to - start === 1) return end - to > 1 ? undefined : levelLetters[String.fromCharCode(bytes[start] as number)];
   return levelWords.get(bytes, start, to)?.level;
 }
 

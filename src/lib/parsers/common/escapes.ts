@@ -43,18 +43,6 @@ export function escapesHiding(literal: Uint8Array): string[] {
 }
 
 /**
- * Returns a test for whether a range may have escapes. Ranges must ascend, so that the native search scans the bytes
- * once.
- */
-export function escapeFinder(bytes: Buffer): (start: number, end: number) => boolean {
-  let next = bytes.indexOf(backslash);
-  return (start, end) => {
-    if (next >= 0 && next < start) next = bytes.indexOf(backslash, start);
-    return next >= 0 && next < end;
-  };
-}
-
-/**
  * Decodes JSON's escapes and the `\xNN` of web servers. Escapes of one letter count
  * only after a quote, so `C:\temp` stays. Returns undefined if there is nothing to decode.
  *

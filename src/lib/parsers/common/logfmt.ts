@@ -79,7 +79,7 @@ export class LogfmtPairs {
     const end = this.valueEnd(index);
     if (this.bytes[start] !== quote) return this.bytes.toString('utf8', start, end);
     const text = this.bytes.toString('utf8', start + 1, end - 1);
-    return text.includes('\\') ? unescape(text) : text;
+    return text.includes('\\') ? unescapeLogfmt(text) : text;
   }
 
   #add(keyStart: number, keyEnd: number, valueEnd: number): void {
@@ -132,7 +132,7 @@ function endOfQuoted(bytes: Buffer, start: number, end: number): number {
 }
 
 /** An unknown escape stays as it is. */
-function unescape(text: string): string {
+export function unescapeLogfmt(text: string): string {
   const plain = text.replaceAll(/\\(?:u([\da-fA-F]{4})|(.))/gs, (whole, hex?: string, letter?: string) =>
     hex === undefined ? (escapes.get(letter ?? '') ?? whole) : String.fromCharCode(Number.parseInt(hex, 16)),
   );

@@ -26,7 +26,7 @@ export const noFilter: BloomFilter = { stripeBytes: 0, probes: 0, bits: new Uint
  * A filter takes the usual share of the block's stored bytes, if that gives each key between `enough` and `most` bits,
  * and never more than the share `most`.
  */
-interface FilterSizing {
+export interface FilterSizing {
   readonly stripes: number;
   readonly share: { readonly usual: number; readonly most: number };
   /** With fewer bits per key than `least`, a filter rules out too little to be worth its bytes. */
@@ -35,7 +35,7 @@ interface FilterSizing {
   readonly stripeBytesMin: number;
 }
 
-export const sizings: Readonly<Record<FilterKind | 'gramsOfVersion1', FilterSizing>> = {
+export const sizings: Readonly<Record<FilterKind | 'gramsOfVersion1' | 'sketch', FilterSizing>> = {
   gramsOfVersion1: {
     stripes: stripeCounts.grams,
     share: { usual: 0.22, most: 0.35 },
@@ -61,35 +61,26 @@ export const sizings: Readonly<Record<FilterKind | 'gramsOfVersion1', FilterSizi
     bitsPerKey: { least: 0.5, enough: 4, most: 8 },
     stripeBytesMin: 1,
   },
+  sketch: {
+    stripes: 1,
+    share: { usual: 1, most: 1 },
+    bitsPerKey: { least: 0.5, enough: 4, most: 4 },
+    stripeBytesMin: 4,
+  },
 };
 
 const probesMax = 8;
 
-export function buildFilter(keys: Int32Array | undefined, storedBytes: number, sizing: FilterSizing): BloomFilter {
-  if (keys === undefined) return noFilter;
+export function shapeOfFilter(keyCount: number, storedBytes: number, sizing: FilterSizing): FilterShape {
   const { stripes, share, bitsPerKey, stripeBytesMin } = sizing;
-  const bytesAt = (bits: number): number => (keys.length * bits) / 8;
+  const bytesAt = (bits: number): number => (keyCount * bits) / 8;
   const usual = Math.max(bytesAt(bitsPerKey.enough), share.usual * storedBytes);
   const wanted = Math.min(usual, bytesAt(bitsPerKey.most), share.most * storedBytes);
   const stripeBytes = Math.max(stripeBytesMin, Math.floor(wanted / stripes));
-  const bitsEach = (8 * stripeBytes * stripes) / keys.length;
+  const bitsEach = (8 * stripeBytes * stripes) / keyCount;
   if (bitsEach < bitsPerKey.least) return noFilter;
   const probes = Math.max(1, Math.min(probesMax, Math.floor(bitsEach * Math.LN2)));
-  return { stripeBytes, probes, bits: bitsOf(keys, stripes, stripeBytes, probes) };
-}
-
-function bitsOf(keys: Int32Array, stripes: number, stripeBytes: number, probes: number): Uint8Array {
-  const bits = new Uint8Array(stripeBytes * stripes);
-  for (let index = 0; index < keys.length; index += 1) {
-    let state = keys[index] as number;
-    const start = stripeOf(state, stripes) * stripeBytes;
-    for (let probe = 0; probe < probes; probe += 1) {
-      state = nextState(state);
-      const bit = bitOf(state, stripeBytes);
-      (bits[start + (bit >>> 3)] as number) |= 1 << (bit & 7);
-    }
-  }
-  return bits;
+  return { stripeBytes, probes };
 }
 
 /** @param stripes a power of two, up to 64 */

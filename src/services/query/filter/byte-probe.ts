@@ -2,9 +2,8 @@
  * Searches for three bytes at given distances, 16 positions at a time. `Buffer.indexOf` cannot ignore case, and stops
  * at each occurrence of a needle's first byte, which is slow for a common letter.
  */
-import { byteProbeWasm } from './compiled.js';
-import { WasmInstance } from './wasm.js';
-import { probeWithoutSimd } from './without-simd.js';
+import { compiled, type KernelFunctions } from './compiled.js';
+import { loadModule, WasmInstance } from './wasm.js';
 
 export interface Probe {
   /** Bits that are set in each byte before it is compared. */
@@ -17,7 +16,7 @@ export interface Probe {
 
 export const distanceMax = 31;
 
-const wasm = new WasmInstance(byteProbeWasm, probeWithoutSimd);
+const wasm = new WasmInstance<KernelFunctions>(loadModule(compiled));
 const { functions } = wasm;
 /** The last SIMD loads may read this far beyond the bytes. */
 const slackBytes = 16 + distanceMax;

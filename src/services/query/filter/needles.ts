@@ -1,6 +1,6 @@
 /** Converts the conditions of a query into what is looked up in the index. */
 import type { IndexCondition, Literal } from '../common/records.js';
-import { KeySet } from './keys.js';
+import { addGramKeys, keysOfField } from './keys.js';
 import { endOfPlainDecimal, keyOfOtherValues, keyOfValue, seedOf } from './value-keys.js';
 import { alphabets, hasLetters, wordsOf, type NeedleWord } from './words.js';
 
@@ -27,8 +27,8 @@ const letterKeysMax = 12;
 const sampledBytesMin = 18;
 
 export const needleOf: (literal: Literal) => Needle = remembered((literal) => ({
-  grams: keysOf((keys) => addLiteral(keys, literal, false)),
-  foldingGrams: keysOf((keys) => addLiteral(keys, literal, true)),
+  grams: gramsOf(literal, false),
+  foldingGrams: gramsOf(literal, true),
   words: wordsOf(literal).map((word) => {
     const isSampled = word.bytes.length >= sampledBytesMin && (word.alphabet & alphabets.beyondAscii) === 0;
     return { word, letters: word.grams.subarray(0, isSampled ? 0 : letterKeysMax) };
@@ -36,7 +36,7 @@ export const needleOf: (literal: Literal) => Needle = remembered((literal) => ({
 }));
 
 export const keysOfStored: (field: IndexCondition & { readonly type: 'stored' }) => Int32Array = remembered(
-  ({ name, value }) => keysOf((keys) => keys.addField(name, value)),
+  ({ name, value }) => keysOfField(name, value),
 );
 
 /** A block that meets the condition has one of these in its filter of values. Undefined means that it need not. */
@@ -60,24 +60,20 @@ export function usesIndex(condition: IndexCondition, hasWordList: boolean): bool
   return grams.length > 0 || (hasWordList && words.some(({ word }) => hasLetters(word)));
 }
 
-function keysOf(add: (keys: KeySet) => void): Int32Array {
-  const keys = new KeySet();
-  add(keys);
-  return keys.keys()?.slice() ?? new Int32Array(0);
-}
-
 const letterK = 0x6b;
 const letterS = 0x73;
 
 /** Where a `k` or an `s` may be another letter in the block, only the substrings between them are certain to be there. */
-function addLiteral(keys: KeySet, { bytes, ignoresCase }: Literal, hasFoldingLetters: boolean): void {
+function gramsOf({ bytes, ignoresCase }: Literal, hasFoldingLetters: boolean): Int32Array {
+  const keys = new Set<number>();
   let start = 0;
   if (ignoresCase && hasFoldingLetters) {
     for (const [at, byte] of bytes.entries()) {
       if (byte !== letterK && byte !== letterS) continue;
-      keys.addGrams(bytes, start, at);
+      addGramKeys(keys, bytes.subarray(start, at));
       start = at + 1;
     }
   }
-  keys.addGrams(bytes, start, bytes.length);
+  addGramKeys(keys, bytes.subarray(start));
+  return Int32Array.from(keys);
 }

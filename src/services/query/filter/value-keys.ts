@@ -1,6 +1,6 @@
 /**
  * The keys of a block's filter of values: 31-bit hashes of a field's name and value. The hashes are part of the file
- * format (docs/formats/segments.md).
+ * format (docs/formats/segments.md). kernels/index/value-keys.ts makes the same keys of a block.
  */
 
 /** Only this many bytes at each end of a value are hashed. The sampled grams tell values apart that differ in between. */
@@ -77,58 +77,4 @@ function endOfDigits(bytes: Uint8Array, start: number, end: number): number {
   let at = start;
   while (at < end && ((bytes[at] as number) ^ zero) < 10) at += 1;
   return at;
-}
-
-/** The factor is random, so that senders cannot choose keys that crowd one place. The keys do not depend on it. */
-const slotFactor = (Math.random() * 2 ** 32) | 1;
-const keysMax = 2 ** 21;
-
-/** The distinct keys of a block's values. */
-export class ValueKeys {
-  /** A slot holds a key with its highest bit set, or 0. */
-  #slots = new Int32Array(2 ** 10);
-  #shift = 22;
-  #count = 0;
-
-  add(seed: number, bytes: Uint8Array, start: number, end: number): void {
-    if (start === end) return;
-    this.#insert(keyOfValue(seed, bytes, start, end));
-    const plainEnd = endOfPlainDecimal(bytes, start, end);
-    if (plainEnd !== end)
-      this.#insert(plainEnd < 0 ? keyOfOtherValues(seed) : keyOfValue(seed, bytes, start, plainEnd));
-  }
-
-  /** Notes that the field is an array or an object. */
-  addCompound(seed: number): void {
-    this.#insert(keyOfOtherValues(seed));
-  }
-
-  /** Returns the keys in any order, or undefined if there were too many. */
-  keys(): Int32Array | undefined {
-    if (this.#count === keysMax) return undefined;
-    const [slots, keys] = [this.#slots, new Int32Array(this.#count)];
-    for (let slot = 0, at = 0; at < keys.length; slot += 1) {
-      keys[at] = (slots[slot] as number) & 0x7fffffff;
-      at += (slots[slot] as number) >>> 31;
-    }
-    return keys;
-  }
-
-  #insert(key: number): void {
-    if (key < 0 || this.#count === keysMax) return;
-    const slots = this.#slots;
-    const marked = key | (1 << 31);
-    let slot = Math.imul(key, slotFactor) >>> this.#shift;
-    for (; slots[slot] !== 0; slot = (slot + 1) & (slots.length - 1)) if (slots[slot] === marked) return;
-    slots[slot] = marked;
-    if (2 * ++this.#count > slots.length) this.#grow();
-  }
-
-  #grow(): void {
-    const keys = this.keys() ?? [];
-    this.#slots = new Int32Array(4 * this.#slots.length);
-    this.#shift -= 2;
-    this.#count = 0;
-    for (let at = 0; at < keys.length; at += 1) this.#insert(keys[at] as number);
-  }
 }

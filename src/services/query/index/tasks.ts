@@ -1,16 +1,18 @@
 /** The indexer's task for worker threads. */
 import { mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { crc32 } from '@node-rs/crc32';
+import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
+import { Codec } from '../../../lib/base/ports/compressor.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
-import { freeBytes, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
+import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
-import { corruptBatch } from '../../../lib/records/reader.js';
+import { corruptBatch, RecordReader } from '../../../lib/records/reader.js';
 import { decompressRecordSet } from '../../../lib/zstd/sync.js';
 import { manyTopics, topicPrefixOf } from '../records/fields.js';
-import { SegmentRows } from '../segment/rows.js';
-import { unpackStored, type WholeBatch } from '../segment/batch-facts.js';
+import { unpackStored, type StoredBatch, type WholeBatch } from '../segment/batch-facts.js';
 import { decodeAllBatches } from '../segment/decode.js';
 import { encodeSegment } from '../segment/write/encode.js';
+import { kernelAllocator } from '../segment/write/kernels.js';
 import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../segment/segment-file.js';
 import { finalWeightOf } from './build-choice.js';
@@ -27,17 +29,21 @@ import type { DamagedBatches } from './index-input.js';
 
 /** The range has the seqs of the stream, whatever those of the facts are. */
 type StreamBatch = WholeBatch & StreamRange;
+type LoadedBatch = StoredBatch & Pick<StreamRange, 'stream'>;
 type Damage = DamagedBatches & StreamRange;
 
 export const writeSegmentTask: Task<SegmentBuildRequest, SegmentOutcome> = {
   name: writeSegmentName,
   run(request) {
-    const { batches, damaged } = decompress(request.loads);
+    const stored = unpack(request.loads);
+    const mergedWeight = request.merged.reduce((sum, { segment }) => sum + segment.weight, 0);
+    const bufferFor = kernelAllocator(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, mergedWeight));
+    const { batches, damaged } = decompress(stored, bufferFor);
     try {
       if (damaged.length > 0) return { type: 'damaged', batches: damaged };
       for (const file of request.merged) {
         try {
-          addKept(batches, file);
+          addKept(batches, file, new ByteBuffer(bufferFor(file.segment.weight)));
         } catch (error) {
           if (error instanceof SegmentUnreadable) return { type: 'unreadable', segment: file.segment };
           throw error;
@@ -49,24 +55,24 @@ export const writeSegmentTask: Task<SegmentBuildRequest, SegmentOutcome> = {
       );
     } finally {
       for (const { bytes } of request.loads) freeBytes(bytes);
-      for (const { content } of batches) freeBytes(content);
     }
   },
 };
 
-function decompress(loads: SegmentBuildRequest['loads']): { batches: StreamBatch[]; damaged: Damage[] } {
-  const stored = loads.flatMap(({ bytes, streams }) =>
+function unpack(loads: SegmentBuildRequest['loads']): LoadedBatch[] {
+  return loads.flatMap(({ bytes, streams }) =>
     unpackStored(bytes).map(({ facts, payload }, at) => ({
       facts,
       payload,
       stream: streams[at % streams.length] as number,
     })),
   );
-  const buffer = Buffer.allocUnsafeSlow(
-    returnedSizeOf(stored.reduce((sum, { facts }) => sum + facts.uncompressedBytes, 0)),
-  );
-  let used = 0;
-  const bufferFor = (bytes: number): Buffer => buffer.subarray(used, (used += bytes));
+}
+
+function decompress(
+  stored: readonly LoadedBatch[],
+  bufferFor: (bytes: number) => Buffer,
+): { batches: StreamBatch[]; damaged: Damage[] } {
   const batches: StreamBatch[] = [];
   const damaged: Damage[] = [];
   for (const { facts, payload, stream } of stored) {
@@ -82,8 +88,12 @@ function decompress(loads: SegmentBuildRequest['loads']): { batches: StreamBatch
   return { batches, damaged };
 }
 
-function addKept(batches: StreamBatch[], { segment, kept }: SegmentBuildRequest['merged'][number]): void {
-  const all = withSegmentFile(segment, decodeAllBatches);
+function addKept(
+  batches: StreamBatch[],
+  { segment, kept }: SegmentBuildRequest['merged'][number],
+  out: ByteBuffer,
+): void {
+  const all = withSegmentFile(segment, (file) => decodeAllBatches(file, out));
   let at = 0;
   for (const { stream, shift, ...range } of kept) {
     for (let batch = all[at]; batch !== undefined && batch.facts.firstSeq - shift < range.toSeq; batch = all[++at]) {
@@ -95,7 +105,10 @@ function addKept(batches: StreamBatch[], { segment, kept }: SegmentBuildRequest[
   }
 }
 
-function write(batches: readonly StreamBatch[], { folder, streams, blockBytes }: SegmentBuildRequest): SegmentOutcome {
+function write(
+  batches: readonly StreamBatch[],
+  { folder, streams, blockBytes, loads }: SegmentBuildRequest,
+): SegmentOutcome {
   const prefixes = streams.map(({ topic }) => topicPrefixOf(topic));
   const slices: StreamRange[] = [];
   const listed: TableSlice[] = [];
@@ -122,7 +135,8 @@ function write(batches: readonly StreamBatch[], { folder, streams, blockBytes }:
       nameOf: (facts) => segmentNameOf((table = encodeTable(facts, listed))),
     });
   } catch (error) {
-    const malformed = batches.flatMap(damageIn);
+    // The contents were valid only until the build began.
+    const malformed = decompress(unpack(loads), (bytes) => Buffer.allocUnsafe(bytes)).batches.flatMap(damageIn);
     return {
       type: 'damaged',
       batches: malformed.length > 0 ? malformed : slices.map((slice) => damageOf(error, slice)),
@@ -147,7 +161,9 @@ function write(batches: readonly StreamBatch[], { folder, streams, blockBytes }:
 /** Tests one batch by itself, so that it keeps no other out of the index. */
 function damageIn(batch: StreamBatch): Damage[] {
   try {
-    new SegmentRows(batch.facts.recordCount).add(batch);
+    const { codec, recordCount } = batch.facts;
+    for (const reader = new RecordReader().open(batch.content, codec === Codec.zstdLabels, recordCount); reader.next();)
+      reader.enter();
     return [];
   } catch (error) {
     return [damageOf(error, batch)];

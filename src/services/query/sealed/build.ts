@@ -1,6 +1,6 @@
 /** Builds a sealed file, and checks that every batch can be read back. */
 import { crc32 } from '@node-rs/crc32';
-import type { ByteBuffer } from '../../../lib/base/byte-buffer.js';
+import { ByteBuffer, fieldHeadBytesMax } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import {
   headerAt,
@@ -11,8 +11,10 @@ import {
 } from '../../../lib/base/ports/segment-codec.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
 import type { StoredBatch, WholeBatch } from '../segment/batch-facts.js';
+import type { DecodeOptions } from '../segment/decode.js';
 import { derivedVersion, isKnownDerivedVersion } from '../segment/directory.js';
 import { encodeSegment, looksMostlyRandom } from '../segment/write/encode.js';
+import { kernelBuffer } from '../segment/write/kernels.js';
 import { bytesInMemory, PartFile } from '../segment/part-file.js';
 import { unreadable } from '../segment/part.js';
 import { encodePlain, PlainDecoder } from './plain-file.js';
@@ -27,21 +29,15 @@ export const damagedBatch = ({ firstSeq }: BatchHeader, problem: string): Logboo
   });
 
 /**
- * @param batches consecutive, one at least
- * @param scratch may hold their contents. The check overwrites it, because new memory costs more than the decoding does.
+ * @param batches consecutive, one at least. Their contents may lie in the last `kernelBuffer`.
  * @throws LogboomError DATA_CORRUPT
  */
-export function buildSealed(
-  batches: readonly SealedBatch[],
-  layout: SegmentLayout,
-  id: number,
-  scratch?: ByteBuffer,
-): BuiltSegment {
+export function buildSealed(batches: readonly SealedBatch[], layout: SegmentLayout, id: number): BuiltSegment {
   for (const { facts, content } of batches)
     if (content.length !== facts.uncompressedBytes || crc32(content) !== facts.contentCrc)
       throw damagedBatch(facts, 'it fails its checksum');
   const name = nameOfSealed(id);
-  const built = withColumns(batches, layout, name, scratch);
+  const built = withColumns(batches, layout, name);
   if (built !== undefined) return built;
   const bytes = encodePlain(batches, name);
   try {
@@ -58,15 +54,12 @@ function withColumns(
   batches: readonly SealedBatch[],
   { topic, blockBytes, searchVersion: version = derivedVersion }: SegmentLayout,
   name: string,
-  scratch: ByteBuffer | undefined,
 ): BuiltSegment | undefined {
   if (blockBytes === undefined || !isKnownDerivedVersion(version) || looksMostlyRandom(batches)) return undefined;
   try {
     const options = { topic, blockBytes, derivedVersion: version, textlessWeightMin: Infinity, nameOf: () => name };
     const { bytes, facts } = encodeSegment(batches, options);
-    // The buffer is zeroed, so that old contents cannot pass the check where the decoder writes nothing.
-    scratch?.written.fill(0);
-    requireBatches(bytes, batches, name, scratch);
+    requireBatches(bytes, batches, name);
     const { blockCount, weight, minNanos, maxNanos } = facts;
     return { bytes, search: { version, blockBytes, blockCount, weight, minNanos, maxNanos } };
   } catch (error) {
@@ -77,16 +70,31 @@ function withColumns(
 }
 
 /** Reads the file as any reader will. @throws SegmentUnreadable */
-function requireBatches(bytes: Buffer, batches: readonly SealedBatch[], name: string, out?: ByteBuffer): void {
+function requireBatches(bytes: Buffer, batches: readonly SealedBatch[], name: string): void {
   const file = new PartFile(bytesInMemory(bytes));
   const { table, decoder } = openSealed(file, name);
   if (table.lsns.length !== batches.length || !batches.every(({ facts }, at) => isSame(headerAt(table, at), facts)))
     throw unreadable('it has other headers');
   const indexes = batches.map((_, index) => index);
   // This decoder checks each batch against the checksum in its header.
-  if (!(decoder instanceof PlainDecoder)) decoder.decode(file, indexes, { out });
+  if (!(decoder instanceof PlainDecoder)) decoder.decode(file, indexes, decodingInPlace(batches));
   else if (!decoder.hasPayloadsOf(file, batches)) throw unreadable('it has other payloads');
 }
+
+/** The check uses the memory of the build again, because new memory costs more than the decoding does. */
+function decodingInPlace(batches: readonly SealedBatch[]): DecodeOptions {
+  const outBytes = batches.reduce((sum, { facts }) => sum + facts.uncompressedBytes, fieldHeadBytesMax);
+  const buffer = kernelBuffer(outBytes + Math.min(outBytes, usualTextBytesMax));
+  const textBuffer = (bytes: number): Buffer =>
+    outBytes + bytes <= buffer.length ? buffer.subarray(outBytes, outBytes + bytes) : Buffer.allocUnsafe(bytes);
+  // The output is zeroed, so that old contents cannot pass the check where the decoder writes nothing.
+  return {
+    out: new ByteBuffer(buffer.subarray(0, outBytes).fill(0)),
+    textOf: (file, { text }) => file.readInto(text, textBuffer),
+  };
+}
+
+const usualTextBytesMax = 2 ** 21;
 
 const numberFields = [
   'lsn',

@@ -16,11 +16,13 @@ import { afterTopic } from '../records/fields.js';
 /** Decodes all batches of the file. */
 export function decodeAllBatches(
   file: PartFile & { readonly directory: Contents; readonly hasManyTopics?: boolean },
+  out?: ByteBuffer,
 ): WholeBatch[] {
   const table = readTable(file.read(file.directory.headers), file.directory);
   const indexes = Array.from(table.lsns, (_, index) => index);
   const contents = new BatchDecoder(file, file.directory, table).decode(file, indexes, {
     hasManyTopics: file.hasManyTopics,
+    out,
   });
   let end = 0;
   return indexes.map((index) => {
@@ -197,15 +199,25 @@ function fillValues(
   { rows: { bounds }, targets }: TouchedGroup,
   textOf: (block: StoredBlock) => Buffer,
 ): void {
-  let row = 0;
+  let end = 0;
   for (const block of blocks) {
+    let row = end;
     const textStart = bounds[row] as number;
-    let text: Buffer | undefined;
-    for (const end = row + block.rowCount; row < end; row += 1) {
-      if (targets[row] === 0) continue;
-      text ??= textOf(block);
-      out.length = targets[row] as number;
-      out.copy(text, (bounds[row] as number) - textStart, (bounds[row + 1] as number) - textStart);
-    }
+    for (end += block.rowCount; row < end && targets[row] === 0;) row += 1;
+    if (row < end) copyValues(out, textOf(block), textStart, bounds.subarray(row, end + 1), targets.subarray(row, end));
+  }
+}
+
+function copyValues(out: ByteBuffer, text: Buffer, textStart: number, bounds: Uint32Array, targets: Uint32Array): void {
+  // Within one memory, a native copy needs no view for each value.
+  const memory = text.buffer === out.bytes.buffer ? new Uint8Array(text.buffer) : undefined;
+  const outOffset = out.bytes.byteOffset;
+  const shift = (memory === undefined ? 0 : text.byteOffset) - textStart;
+  for (let row = 0; row < targets.length; row += 1) {
+    if ((out.length = targets[row] as number) === 0) continue;
+    const start = (bounds[row] as number) + shift;
+    const end = (bounds[row + 1] as number) + shift;
+    if (memory === undefined) out.copy(text, start, end);
+    else memory.copyWithin(outOffset + out.length, start, end);
   }
 }

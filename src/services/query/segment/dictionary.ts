@@ -1,5 +1,5 @@
 /** Numbers distinct byte strings from 0 in insertion order, without allocating a string or an object per entry. */
-import { ByteBuffer, viewOf } from '../../../lib/base/byte-buffer.js';
+import { ByteBuffer } from '../../../lib/base/byte-buffer.js';
 
 /**
  * The seed is random, so that senders cannot choose values whose hashes collide. The entries' numbers do not depend on
@@ -12,23 +12,6 @@ function mixed(hash: number, word: number): number {
   const first = Math.imul(hash ^ word, 0x9e3779b1 | 0);
   const second = Math.imul(first ^ (first >>> 15), 0x85ebca6b | 0);
   return second ^ (second >>> 13);
-}
-
-/** Keeps views of the last two buffers, because a parser shows its input and its copies in turn. */
-export class RecentViews {
-  #bytes: Uint8Array | undefined;
-  #view: DataView | undefined;
-  #olderBytes: Uint8Array | undefined;
-  #olderView: DataView | undefined;
-
-  of(bytes: Uint8Array): DataView | undefined {
-    if (bytes === this.#bytes) return this.#view;
-    if (bytes === this.#olderBytes) return this.#olderView;
-    this.#olderBytes = this.#bytes;
-    this.#olderView = this.#view;
-    this.#bytes = bytes;
-    return (this.#view = viewOf(bytes));
-  }
 }
 
 export class Dictionary {

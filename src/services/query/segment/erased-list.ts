@@ -1,14 +1,5 @@
 /** The part of a segment file that lists its erased records, which have no rows. */
-import { unreadable, type PartReader, type PartWriter } from './part.js';
-import { erasedSource, type SegmentRows } from './rows.js';
-
-export function writeErased(out: PartWriter, { count, sources }: SegmentRows): void {
-  for (let end = 0, from = sources.indexOf(erasedSource); from >= 0; from = sources.indexOf(erasedSource, end)) {
-    out.number(from - end);
-    for (end = from; end < count && sources[end] === erasedSource;) end += 1;
-    out.number(end - from);
-  }
-}
+import { unreadable, type PartReader } from './part.js';
 
 /**
  * Sets `value` at the index of each erased record.

@@ -2,22 +2,7 @@
  * A delta-encoded column of numbers. The encoding restarts in each block, so that a search of one block decodes no
  * other.
  */
-import { PartReader, PartWriter, unreadable } from './part.js';
-
-const numbers = new PartWriter(2 ** 12);
-
-/** @param writeBlock writes a number for each row of the block */
-export function writeNumberColumn<Block>(
-  out: PartWriter,
-  blocks: readonly Block[],
-  writeBlock: (out: PartWriter, block: Block) => void,
-): void {
-  for (const block of blocks) {
-    numbers.reset(0);
-    writeBlock(numbers, block);
-    out.sized(numbers.bytes, 0, numbers.length);
-  }
-}
+import { PartReader, unreadable } from './part.js';
 
 /** Sets the values of a block's rows. */
 export type BlockDecoder = (input: PartReader, block: number, values: Float64Array) => void;

@@ -29,11 +29,6 @@ export class RowView implements RecordView {
     this.#attributes = undefined;
   }
 
-  /** Clears the attribute cache before the next block, which has other attributes. */
-  forgetAttributes(): void {
-    this.#known.clear();
-  }
-
   timeNanos(): bigint {
     return nanosOf(this.ms, this.nanos);
   }

@@ -1,8 +1,7 @@
 /** A column of texts: a dictionary, and a code for each row. */
 import { isAscii } from 'node:buffer';
 import { setLineRange, type MutableLine } from '../pipeline/parser.js';
-import type { Dictionary } from './dictionary.js';
-import { unreadable, type PartReader, type PartWriter } from './part.js';
+import { unreadable, type PartReader } from './part.js';
 
 /** The row has no such field. */
 export const noCode = 0;
@@ -38,22 +37,6 @@ export type StoredColumn = string | ByteValues | undefined;
 const nextCode = firstCode;
 /** With at most this many codes, each is stored as one byte, which needs no decoding. */
 const byteCodes = 256;
-
-/** @param codes must have been assigned in row order */
-export function writeValues(out: PartWriter, dictionary: Dictionary, codes: Uint16Array): void {
-  out.number(dictionary.size);
-  for (let entry = 0; entry < dictionary.size; entry += 1) out.number(dictionary.end(entry) - dictionary.start(entry));
-  out.raw(dictionary.content.written);
-  if (firstCode + dictionary.size <= byteCodes) return out.raw(new Uint8Array(codes));
-  for (let row = 0, next = firstCode; row < codes.length; row += 1) {
-    const code = codes[row] as number;
-    if (code !== next) out.number(code < firstCode ? code : code + 1);
-    else {
-      out.number(nextCode);
-      next += 1;
-    }
-  }
-}
 
 const powersOfTen = Array.from({ length: 16 }, (_, power) => Number(`1e${power}`));
 

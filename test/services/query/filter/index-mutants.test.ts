@@ -1,45 +1,56 @@
 /** The checks of the index notice a bug in each of its parts. */
 import { expect, it } from 'vitest';
+import { applyPatches } from '../../../../cluster-sim/cli/bundle.js';
 import { remove, replace, type Patch } from '../../../../cluster-sim/mutants/patches.js';
+import { compile, compiledFiles } from '../../../../scripts/generate-wasm.js';
 import { importPatched } from '../../../support/mutated.js';
 import { isSoak } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import type * as checks from './index-checks.js';
 
 const file = (name: string): string => `src/services/query/${name}.ts`;
+const kernel = (name: string): string => `kernels/${name}.ts`;
 
-/** CI runs the first mutants of each check, one for each part of the index. */
+/** CI runs the first two mutants of each check. Those of kernels come later, because compiling them takes long. */
 const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
   checkWords: {
-    'the list forgets a block of a known word': remove(
-      file('segment/write/word-list-writer'),
-      'else borders.push(block, block + 1);',
+    'the text keeps its case beyond ASCII': replace(
+      file('segment/write/kernels'),
+      'foldBeyondAscii(this.heap, start, end)',
+      'end',
     ),
-    'the filter of letters lacks the first three of a word': replace(
-      file('filter/words'),
-      'letters === 3 || this.#add(gram)',
-      'letters > 3 && this.#add(gram) || end === at + 1',
+    'unlisted words have no alphabet': replace(
+      file('segment/write/group-writer'),
+      'alphabets.all : alphabet',
+      'alphabets.all : 0',
     ),
     'a dot at the edge of a needle ends a word': remove(file('filter/words'), String.raw`.replaceAll(/^\.|\.$/g, '')`),
-    'the text keeps its case beyond ASCII': remove(
-      file('segment/write/word-list-writer'),
-      'end = foldBeyondAscii(bytes, start, end);',
+    'the list forgets a block of a known word': replace(
+      kernel('index/word-list'),
+      'last.to = block + 1;',
+      'last.to = block + 1; else if (block > 0) return;',
+    ),
+    'the filter of letters lacks the first three of a word': replace(
+      kernel('index/letters'),
+      'letters === 3 ||',
+      'end === at + 1 || letters > 3 &&',
     ),
     'the sketch lacks the first letter of each word': replace(
-      file('segment/write/word-list-writer'),
-      'letters.addWord(bytes, words.start(word),',
-      'letters.addWord(bytes, words.start(word) + 1,',
+      kernel('index/word-list'),
+      'addLetters(listed.start(word),',
+      'addLetters(listed.start(word) + 1,',
     ),
-    'the words before a flood are lost': remove(
-      file('segment/write/word-list-writer'),
-      'for (let word = 0; word < words.size; word += 1) this.#leaveOutEntry(words, word);',
+    'the words before a flood are lost': replace(
+      kernel('index/word-list'),
+      'if (this.isFlooded) for',
+      'if (false) for',
     ),
   },
   checkValues: {
-    'a line that is cut off has no keys': replace(
+    'values are keyed by the raw key': replace(
       file('segment/write/field-columns'),
-      'this.#json.addKeys(json, keys.values)',
-      'void 0',
+      'return seedOf(name);',
+      'return seedOf(text);',
     ),
     'a number skips the values that are none': replace(
       file('filter/needles'),
@@ -57,15 +68,13 @@ const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
       'name.endsWith(extractedSuffix) ?',
       'false ?',
     ),
-    'colours are overlooked': replace(file('filter/block-keys'), 'text.includes(0x1b)', 'false'),
-    'lines with long keys count as keyed': replace(
-      file('segment/write/field-columns'),
-      'failure !== invalidJson',
-      'false',
-    ),
-    'decoded forms have no words': remove(
-      file('filter/block-keys'),
-      'this.#words?.add(form.bytes, form.start, form.end);',
+    'colours are overlooked': replace(file('segment/write/group-writer'), 'text.includes(0x1b)', 'false'),
+    'a line that is cut off has no keys': replace(kernel('rows/group'), 'jsonColumns.indexParsed();', 'return;'),
+    'lines with long keys count as keyed': remove(kernel('rows/group'), 'else addTrait(Trait.UnkeyedValues);'),
+    'decoded forms have no words': replace(
+      kernel('index/block-index'),
+      'addUnscannedWords(start, end);',
+      'if (start === fieldText.start + 16) addUnscannedWords(start, end);',
     ),
   },
 };
@@ -76,8 +85,18 @@ const cases = Object.entries(mutants).flatMap(([check, patches]) =>
     .map(([name, patch]) => [name, check as keyof typeof checks, patch] as const),
 );
 
-it.each(cases)('a mutant is caught: %s', async (_, check, patch) => {
-  const mutated = await importPatched<typeof checks>('test/services/query/filter/index-checks.ts', patch);
+/** Turns the patch of a kernel into one of the compiled module. */
+async function ofTypeScript(patch: Patch): Promise<Patch> {
+  if (!patch.file.startsWith('kernels/')) return patch;
+  const { base64 } = await compile('builder', ['--enable', 'simd'], applyPatches('of a kernel', [patch]));
+  return replace(compiledFiles.builder, 'withSimd:', `withSimd: '${base64}', unpatched:`);
+}
+
+it.each(cases)('a mutant is caught: %s', { timeout: 120_000 }, async (_, check, patch) => {
+  const mutated = await importPatched<typeof checks>(
+    'test/services/query/filter/index-checks.ts',
+    await ofTypeScript(patch),
+  );
   const folder = await temporaryDirectory();
   expect(() => {
     for (let seed = 1; seed <= 30; seed += 1) mutated[check](folder, seed);

@@ -1,22 +1,20 @@
 /** Makes a segment file of batches. */
 import { weightOf } from '../../../../lib/base/ports/segment-codec.js';
+import { corruptBatch } from '../../../../lib/records/reader.js';
 import type { SearchSegment } from '../../common/segments.js';
-import { stripeCounts, type FilterKind } from '../../filter/bloom.js';
+import { sizings, stripeCounts, type FilterKind } from '../../filter/bloom.js';
 import { looksRandom } from '../../filter/looks-random.js';
 import type { WholeBatch } from '../batch-facts.js';
 import { writeHeaders, writeSpans } from '../batch-table.js';
 import { placeColumns, withFieldList } from './column-layout.js';
-import { derivedVersion as newestVersion, nanosOf, spanOf } from '../directory.js';
-import { writeErased } from '../erased-list.js';
+import { derivedVersion as newestVersion, nanosOf, sketchBytesMax, spanOf, type WordListParts } from '../directory.js';
 import { otherFields } from '../field-list.js';
 import { SegmentFileWriter } from './file-writer.js';
-import { writeBatchFrame } from '../frames.js';
 import { writeGroup, type SegmentWriteState } from './group-writer.js';
 import { groupRows } from './grouping.js';
 import { noPart, PartWriter, type Part } from '../part.js';
-import { SegmentRows } from '../rows.js';
-import { WordListWriter } from './word-list-writer.js';
-import { writeSummary } from '../summary.js';
+import { withKernels, type Kernels } from './kernels.js';
+import { addBatches } from './records.js';
 
 export type SegmentFacts = Omit<SearchSegment, 'path'>;
 
@@ -31,40 +29,49 @@ export interface EncodeOptions {
   readonly nameOf: (facts: SegmentFacts) => string;
 }
 
+interface EncodedSegment {
+  readonly facts: SegmentFacts;
+  readonly name: string;
+  readonly bytes: Buffer;
+}
+
+/** With more sources, the summary would be little smaller than the runs of all groups. */
+const summarySourcesMax = (rows: number): number => Math.min(4096, Math.max(64, rows / 16));
+const summaryNamesMax = 1024;
+
 /**
- * @param batches consecutive, one at least
+ * @param batches consecutive, one at least. Their contents may lie in the last `kernelBuffer`.
  * @throws LogboomError DATA_CORRUPT
  */
-export function encodeSegment(
+export function encodeSegment(batches: readonly WholeBatch[], options: EncodeOptions): EncodedSegment {
+  if (batches.some(({ facts, content }) => content.length !== facts.uncompressedBytes))
+    throw corruptBatch('it has another size than its header says');
+  const hasText = weightOfAll(batches) < options.textlessWeightMin || !looksMostlyRandom(batches);
+  const contents = batches.map(({ content }) => content);
+  return withKernels(contents, (kernels, starts) => writeFile(kernels, batches, starts, hasText, options));
+}
+
+function writeFile(
+  kernels: Kernels,
   batches: readonly WholeBatch[],
-  { topic, blockBytes, derivedVersion = newestVersion, textlessWeightMin, nameOf }: EncodeOptions,
-): { readonly facts: SegmentFacts; readonly name: string; readonly bytes: Buffer } {
-  const weight = sum(batches, ({ facts }) => weightOf(facts));
-  const hasText = weight < textlessWeightMin || !looksMostlyRandom(batches);
+  starts: readonly number[],
+  hasText: boolean,
+  { topic, blockBytes, derivedVersion = newestVersion, nameOf }: EncodeOptions,
+): EncodedSegment {
+  const { call } = kernels;
+  const isVersion2 = derivedVersion >= 2;
   const file = new SegmentFileWriter();
-  const staged = derivedVersion >= 2 ? new SegmentFileWriter() : file;
-  const rows = new SegmentRows(sum(batches, ({ facts }) => facts.recordCount));
-  const frames = new PartWriter(1024);
-  for (const batch of batches)
-    writeBatchFrame(frames, rows.add(batch) ?? { copy: file.storeBytes(hasText ? batch.content : Buffer.alloc(0)) });
+  const staged = isVersion2 ? new SegmentFileWriter() : file;
+  const recordCount = sum(batches, ({ facts }) => facts.recordCount);
+  call.beginRecords(recordCount);
+  const frames = addBatches(kernels, batches, starts, (content) =>
+    file.storeBytes(hasText ? content : Buffer.alloc(0)),
+  );
 
   const fromSeq = batches[0]?.facts.firstSeq ?? 0;
-  const { order, groups: places } = groupRows(rows, blockBytes);
-  const attributeNames = new Set<string>();
-  const draft = {
-    file,
-    staged,
-    rows,
-    order,
-    topic,
-    fromSeq,
-    hasText,
-    derivedVersion,
-    filters: [],
-    words: derivedVersion >= 2 ? new WordListWriter() : undefined,
-    attributeNames,
-    text: new PartWriter(2 ** 16),
-  };
+  const { rowCount, groups: places } = groupRows(kernels, topic, blockBytes);
+  const draft = { kernels, file, staged, fromSeq, hasText, isVersion2, filters: [], attributeNames: new Set<string>() };
+  call.beginGroups(...kernels.pass(Buffer.from(topic)), derivedVersion);
   const groups =
     staged === file
       ? places.map((blocks) => withFieldList(file, writeGroup(draft, blocks)))
@@ -79,35 +86,35 @@ export function encodeSegment(
   const [first = { minNanos: emptyNanos, maxNanos: emptyNanos }] = spans;
   const facts = {
     fromSeq,
-    toSeq: fromSeq + rows.count,
+    toSeq: fromSeq + recordCount,
     minNanos: spans.map(({ minNanos }) => minNanos).reduce((a, b) => (a < b ? a : b), first.minNanos),
     maxNanos: spans.map(({ maxNanos }) => maxNanos).reduce((a, b) => (a > b ? a : b), first.maxNanos),
     blockCount: spans.length,
-    weight,
+    weight: weightOfAll(batches),
     hasText,
   };
   const name = nameOf(facts);
-  const listed = attributeNames.has(otherFields) ? undefined : attributeNames;
   const headers = batches.map((batch) => batch.facts);
   const parts = {
-    frames: file.storeBytes(frames.written),
+    frames: file.storeBytes(frames),
     headers: file.store((out) => writeHeaders(out, headers)),
     spans: file.store((out) => writeSpans(out, headers)),
-    erased: order.length === rows.count ? noPart : file.store((out) => writeErased(out, rows)),
-    summary: file.store((out) => writeSummary(out, rows, order, listed)),
+    erased: rowCount === recordCount ? noPart : file.storeBytes(kernels.bytes(call.writeErased(recordCount))),
+    summary: file.store((out) => writeSummary(out, draft, rowCount)),
     stripes: {
       grams: storeStripes(draft, 'grams'),
       letters: storeStripes(draft, 'letters'),
       values: storeStripes(draft, 'values'),
     },
-    words: draft.words?.finish(file),
+    words: isVersion2 ? storeWords(draft) : undefined,
   };
   return { facts, name, bytes: file.finish({ ...facts, ...parts, name, derivedVersion, groups, packs: [] }) };
 }
 
 export const looksMostlyRandom = (batches: readonly WholeBatch[]): boolean =>
-  sum(batches, ({ content }) => (looksRandom(content) ? content.length : 0)) >=
-  sum(batches, ({ facts }) => weightOf(facts)) / 2;
+  sum(batches, ({ content }) => (looksRandom(content) ? content.length : 0)) >= weightOfAll(batches) / 2;
+
+const weightOfAll = (batches: readonly WholeBatch[]): number => sum(batches, ({ facts }) => weightOf(facts));
 
 const sum = (batches: readonly WholeBatch[], of: (batch: WholeBatch) => number): number =>
   batches.reduce((total, batch) => total + of(batch), 0);
@@ -123,3 +130,18 @@ function storeStripes({ file, filters: all }: SegmentWriteState, kind: FilterKin
     return file.storeAsIs(stripe.written);
   });
 }
+
+/** Writes nothing if there is too much to list. */
+function writeSummary(out: PartWriter, { kernels, attributeNames }: SegmentWriteState, rowCount: number): void {
+  if (attributeNames.has(otherFields) || attributeNames.size > summaryNamesMax) return;
+  if (kernels.call.sourceCount() > summarySourcesMax(rowCount)) return;
+  out.number(attributeNames.size);
+  for (const name of attributeNames) out.sized(Buffer.from(name));
+  out.raw(kernels.bytes(kernels.call.writeSourceTotals()));
+}
+
+const storeWords = ({ kernels, file, filters }: SegmentWriteState): WordListParts => ({
+  text: file.storeBytes(kernels.bytes(kernels.call.writeWords())),
+  blocks: file.storeBytes(kernels.bytes(kernels.call.writeWordBlocks())),
+  sketch: kernels.filter(kernels.call.letterKeys(), sketchBytesMax(filters.length), sizings.sketch),
+});

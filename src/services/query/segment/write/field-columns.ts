@@ -1,256 +1,149 @@
-/** Makes the columns of a group's attributes, level, and JSON and logfmt fields, with the parsers that queries use. */
-import type { RecordView } from '../../common/records.js';
-import { textOfField } from '../../common/searched-text.js';
-import type { BlockKeys } from '../../filter/block-keys.js';
-import { blockTraits } from '../../filter/traits.js';
-import type { ValueKeys } from '../../filter/value-keys.js';
-import { detectedLevelLabel, detectLevel } from '../../pipeline/detected-level.js';
-import { invalidJson, jsonParser, notAnObject, partlyRead } from '../../pipeline/json.js';
-import { logfmtPairsParser } from '../../pipeline/logfmt.js';
-import type { LineBytes } from '../../pipeline/needle.js';
-import type { BytesParser, MutableLine } from '../../pipeline/parser.js';
+/** Names the columns of a group's attributes, level, and JSON and logfmt fields, which the kernels fill. */
+import { detectedLevelLabel, labelName } from '../../common/records.js';
+import { seedOf, seedsBeforeUnderscores } from '../../filter/value-keys.js';
 import { errorLabel, isErrorLabel } from '../../pipeline/stage.js';
+import { fieldKinds, otherFields, type FieldKind, type FieldList, type ListedColumn } from '../field-list.js';
+import type { Part } from '../part.js';
 import { ColumnBuilder, type ColumnStore } from './column-builder.js';
-import { Dictionary, RecentViews } from '../dictionary.js';
-import { FieldKey, isCompound } from './field-key.js';
-import { otherFields, type FieldList, type ListedColumn } from '../field-list.js';
+import type { SegmentFileWriter } from './file-writer.js';
+import type { ColumnHost, Kernels } from './kernels.js';
 import { KeySpellings } from './key-spellings.js';
-import { OutlineWriter } from '../outline.js';
-import type { Part, PartWriter } from '../part.js';
 
 /** These limits apply per kind and group, and bound the memory and time that thousands of distinct keys take. */
 const columnsMax = 256;
-const keysMax = 4 * columnsMax;
 const nameLengthMax = 256;
-/**
- * Keys may total this multiple of the line's length. Nested keys repeat their parent's key, so a short line can yield a
- * megabyte of them.
- */
-const keyBytesFactor = 8;
-
-const json = jsonParser({ text: '' });
-const logfmt = logfmtPairsParser(false);
-const notAnObjectError = Buffer.from(notAnObject.error);
-const field: MutableLine = { bytes: Buffer.alloc(0), start: 0, end: 0 };
 
 export class FieldColumns {
   readonly #attributes: Columns;
   readonly #json: Columns;
   readonly #logfmt: Columns;
-  readonly #level: ColumnBuilder;
-  readonly #jsonError: ColumnBuilder;
-  readonly #logfmtError: ColumnBuilder;
-  /** The offset of the next `=` in the block's text, or the text's length if there is none. */
-  #equalsAt = -1;
-  #text: Buffer | undefined;
-  /** The outline is given up at the first line that is not JSON. */
-  #outline: OutlineWriter | undefined;
 
-  constructor(rowCount: number, isVersion2: boolean) {
-    this.#attributes = new Columns(rowCount, isVersion2);
-    this.#json = new Columns(rowCount, isVersion2, isVersion2 ? new KeySpellings() : undefined);
-    this.#logfmt = new Columns(rowCount, isVersion2);
-    this.#outline = isVersion2 ? new OutlineWriter() : undefined;
-    this.#level = this.#attributes.reserve(detectedLevelLabel);
-    this.#jsonError = this.#json.reserve(errorLabel);
-    this.#logfmtError = this.#logfmt.reserve(errorLabel);
+  constructor(kernels: Kernels, rowCount: number, isVersion2: boolean) {
+    this.#attributes = new Columns(kernels, 'attributes', rowCount, isVersion2);
+    this.#json = new Columns(kernels, 'json', rowCount, isVersion2);
+    this.#logfmt = new Columns(kernels, 'logfmt', rowCount, isVersion2);
+    kernels.columnHosts = [this.#attributes, this.#json, this.#logfmt];
   }
 
-  /**
-   * The values of a block's rows follow each other in one Buffer.
-   *
-   * @param keys those of the row's block, which get the values of its fields
-   */
-  add(row: number, record: RecordView, keys: BlockKeys): void {
-    const attributes = record.attributes();
-    if (attributes.size > 0) for (const [name, value] of attributes) this.#attributes.setText(row, name, value);
-    const level = textOfField(detectLevel(record));
-    this.#level.set(row, level.bytes, level.start, level.end);
-
-    const failure = json.read(record);
-    if (failure !== undefined) keys.traits |= blockTraits.invalidJson;
-    const isParsed = failure === undefined && !hasLongKeys(json, record);
-    if (isParsed) {
-      this.#outline?.beginLine(record);
-      this.#json.setParsed(row, json, keys.values, this.#outline);
-      this.#outline?.endLine(record);
-    } else if (failure === notAnObject) this.#jsonError.set(row, notAnObjectError, 0, notAnObjectError.length);
-    else {
-      this.#jsonError.setUnknown(row);
-      // A query sees the fields before a mistake too.
-      if (failure === partlyRead && !hasLongKeys(json, record)) this.#json.addKeys(json, keys.values);
-      else if (failure !== invalidJson) keys.traits |= blockTraits.unkeyedValues;
-    }
-    if (!isParsed || this.#outline?.isTooLarge === true) this.#outline = undefined;
-
-    // The pairs of a block that looks compressed or encrypted would be noise.
-    if (keys.isRandom) return this.#logfmtError.setUnknown(row);
-    if (!this.#hasEquals(record)) return;
-    logfmt.read(record);
-    this.#logfmt.setParsed(row, logfmt, keys.values);
-  }
-
-  /** @param storeOutline writes a part to its final place */
-  finish(store: ColumnStore, storeOutline: (write: (out: PartWriter) => void) => Part): FieldList {
-    const outline = this.#outline;
+  /** @param file gets the outline, which needs no staging */
+  finish(store: ColumnStore, file: SegmentFileWriter): FieldList {
     return {
       attributes: this.#attributes.finish(store),
       json: this.#json.finish(store),
       logfmt: this.#logfmt.finish(store),
       compoundKeys: this.#json.compoundKeys,
-      outline: outline && storeOutline((out) => outline.write(out, this.#json.byName)),
+      outline: this.#json.storeOutline(file),
     };
-  }
-
-  /** Any line can be read as logfmt, but most have no pair, and one search for `=` serves many of them. */
-  #hasEquals({ bytes, start, end }: LineBytes): boolean {
-    if (bytes !== this.#text || this.#equalsAt < start) {
-      const at = bytes.indexOf(0x3d, start);
-      this.#equalsAt = at < 0 ? bytes.length : at;
-      this.#text = bytes;
-    }
-    return this.#equalsAt < end;
   }
 }
 
-function hasLongKeys(parser: BytesParser, { start, end }: LineBytes): boolean {
-  // A shorter line cannot yield many key bytes.
-  if (end - start < 512) return false;
-  let left = keyBytesFactor * (end - start);
-  for (let index = 0, count = parser.count(); index < count && left >= 0; index += 1) {
-    parser.showKey(index, field);
-    left -= field.end - field.start;
-  }
-  return left < 0;
+interface FieldKey {
+  /** The key as the lines have it, after those of its parents and dots. */
+  readonly text: string;
+  readonly name: string;
+  /** The address of its column, or 0. It is undefined until a line that is valid to its end has the key. */
+  column: number | undefined;
 }
 
 /** The columns of one kind. */
-class Columns {
+class Columns implements ColumnHost {
   /** The comment on `fieldKinds` explains these keys. */
   readonly compoundKeys = new Map<string, ListedColumn>([[otherFields, '']]);
+  readonly #kernels: Kernels;
   readonly #rowCount: number;
   readonly #isVersion2: boolean;
   readonly #byName = new Map<string, ColumnBuilder>();
   readonly #others: ColumnBuilder;
-  readonly #keys = new Dictionary();
-  readonly #byKey: FieldKey[] = [];
-  readonly #views = new RecentViews();
-  #lastKey: FieldKey | undefined;
+  readonly #keys: FieldKey[] = [];
   /** The spellings are given up once a key has gone unrecorded. */
   #spellings: KeySpellings | undefined;
 
-  constructor(rowCount: number, isVersion2: boolean, spellings?: KeySpellings) {
+  constructor(kernels: Kernels, kind: FieldKind, rowCount: number, isVersion2: boolean) {
+    this.#kernels = kernels;
     this.#rowCount = rowCount;
-    this.#spellings = spellings;
     this.#isVersion2 = isVersion2;
-    this.#others = this.reserve(otherFields);
+    this.#spellings = kind === 'json' && isVersion2 ? new KeySpellings() : undefined;
+    this.#others = this.#add(otherFields);
+    const reserved = this.#add(kind === 'attributes' ? detectedLevelLabel : errorLabel);
+    kernels.call.beginColumns(fieldKinds.indexOf(kind), this.#others.address, reserved.address);
   }
 
-  get byName(): ReadonlyMap<string, ColumnBuilder> {
-    return this.#byName;
+  columnOfKey(number: number, start: number, end: number, depth: number): number {
+    const key = this.#keyOf(number, start, end);
+    this.#spellings?.add(key.text, depth);
+    return (key.column ??= this.#columnOfNewKey(key)?.address ?? 0);
   }
 
-  reserve(name: string): ColumnBuilder {
-    const column = new ColumnBuilder(this.#rowCount, this.#isVersion2);
-    this.#byName.set(name, column);
-    return column;
+  seedOfKey(number: number, start: number, end: number): number {
+    const { text, name } = this.#keyOf(number, start, end);
+    const { indexCompound } = this.#kernels.call;
+    // A dot has become `_`, and so may other characters have, which only adds keys. An empty key has the name `_`.
+    if (text.includes('.')) for (const parent of seedsBeforeUnderscores(name)) indexCompound(parent);
+    if (text.startsWith('.')) indexCompound(seedOf('_'));
+    return seedOf(name);
   }
 
-  setText(row: number, name: string, value: string): void {
-    const { bytes, start, end } = textOfField(value);
-    const column = this.#columnOf(name);
-    if (column === this.#others) column.setUnknown(row);
-    else column?.set(row, bytes, start, end);
+  noteCompound(number: number, start: number, end: number): void {
+    const { name } = this.#keyOf(number, start, end);
+    this.#listCompound(name);
+    this.#spellings?.exclude(name);
   }
 
-  setParsed(row: number, parser: BytesParser, values: ValueKeys | undefined, outline?: OutlineWriter): void {
-    for (let index = 0, count = parser.count(); index < count; index += 1) {
-      parser.showKey(index, field);
-      const key = this.#keyOf(field);
-      const depth = parser.depth?.(index) ?? 0;
-      if (key.depth !== depth) this.#noteKey(key, field, depth);
-      parser.showValue(index, field);
-      const { column } = key;
-      let entry = -1;
-      if (column === this.#others) column.setUnknown(row);
-      else if (column !== undefined && field.start < field.end && !column.has(row)) {
-        entry = column.set(row, field.bytes, field.start, field.end, this.#views.of(field.bytes));
-        outline?.addValue((key.outlined ??= outline.notesOf(column)), field, entry);
-      }
-      if (values !== undefined) key.addValue(values, field, entry);
-      if (!isCompound(field)) continue;
-      this.#noteCompound(key.name);
-      this.#spellings?.exclude(key.name);
-    }
-  }
-
-  /** Gives the fields to the filter of values, and to no column. */
-  addKeys(parser: BytesParser, values: ValueKeys | undefined): void {
-    if (values === undefined) return;
-    for (let index = 0, count = parser.count(); index < count; index += 1) {
-      parser.showKey(index, field);
-      const key = this.#keyOf(field);
-      parser.showValue(index, field);
-      key.addValue(values, field, -1);
-    }
+  judgeColumn(address: number): void {
+    for (const column of this.#byName.values()) if (column.address === address) column.judge();
   }
 
   /** Optional columns come last, the smallest first, so that the spare bytes serve the most fields. */
   finish(store: ColumnStore): Map<string, ListedColumn> {
     this.#spellings?.addTo(this.compoundKeys);
-    const columns = [...this.#byName];
-    if (this.#isVersion2) columns.sort(([, a], [, b]) => a.optionalBytes() - b.optionalBytes());
-    return new Map(columns.map(([name, column]) => [name, column.finish(store)]));
+    const columns = Array.from(this.#byName, ([name, column]) => ({ name, column, bytes: column.optionalBytes() }));
+    return new Map(columns.sort((a, b) => a.bytes - b.bytes).map(({ name, column }) => [name, column.finish(store)]));
   }
 
-  #noteKey(key: FieldKey, { bytes, start, end }: LineBytes, depth: number): void {
-    if (key.depth < 0) key.column = this.#columnOfNewKey(key.name, bytes, start, end);
-    key.depth = depth;
-    this.#spellings?.add(bytes.toString('utf8', start, end), depth);
+  storeOutline(file: SegmentFileWriter): Part | undefined {
+    const kernels = this.#kernels;
+    const gaps = kernels.call.writeOutlineGaps();
+    if (gaps === 0) return undefined;
+    return file.store((out) => {
+      out.raw(kernels.bytes(gaps));
+      for (const [name, { address }] of this.#byName) {
+        const outlined = kernels.call.writeOutlinedColumn(address);
+        if (outlined === 0) continue;
+        out.sized(Buffer.from(name));
+        out.raw(kernels.bytes(outlined));
+      }
+    });
   }
 
-  #keyOf(key: LineBytes): FieldKey {
-    const last = this.#lastKey;
-    const expected = last?.next;
-    if (
-      expected !== undefined &&
-      this.#keys.is(expected.number, key.bytes, key.start, key.end, this.#views.of(key.bytes))
-    )
-      return (this.#lastKey = expected);
-    return this.#lookUp(key, last);
+  #add(name: string): ColumnBuilder {
+    const column = new ColumnBuilder(this.#kernels, this.#rowCount, this.#isVersion2);
+    this.#byName.set(name, column);
+    return column;
   }
 
-  #lookUp(key: LineBytes, last: FieldKey | undefined): FieldKey {
-    const { bytes, start, end } = key;
-    const number =
-      end - start > nameLengthMax ? -1 : this.#keys.add(bytes, start, end, undefined, this.#keys.size < keysMax);
-    if (number < 0) {
-      this.#spellings = undefined;
-      return new FieldKey(number, key);
-    }
-    const found = (this.#byKey[number] ??= new FieldKey(number, key));
-    if (last !== undefined) last.next = found;
-    return (this.#lastKey = found);
+  #keyOf(number: number, start: number, end: number): FieldKey {
+    const known = number < 0 ? undefined : this.#keys[number];
+    if (known !== undefined) return known;
+    const text = this.#kernels.heap.toString('utf8', start, end);
+    const key = { text, name: labelName(text), column: undefined };
+    if (number < 0) this.#spellings = undefined;
+    else this.#keys[number] = key;
+    return key;
   }
 
-  #columnOfNewKey(name: string, bytes: Buffer, start: number, end: number): ColumnBuilder | undefined {
+  #columnOfNewKey({ text, name }: FieldKey): ColumnBuilder | undefined {
     if (this.compoundKeys.get(otherFields) !== undefined) {
-      const key = bytes.toString('utf8', start, end);
-      if (key !== name) this.#noteCompound(name);
-      if (key.indexOf('.') > 0) this.#noteCompound(key.slice(0, key.indexOf('.')));
+      if (text !== name) this.#listCompound(name);
+      if (text.indexOf('.') > 0) this.#listCompound(text.slice(0, text.indexOf('.')));
     }
-    return this.#columnOf(name);
-  }
-
-  #noteCompound(name: string): void {
-    const hasCapacity = this.compoundKeys.size < columnsMax && name.length <= nameLengthMax;
-    this.compoundKeys.set(hasCapacity ? name : otherFields, undefined);
-  }
-
-  /** A query sees a field with the name of an error label only with a suffix, so it counts among the other fields. */
-  #columnOf(name: string): ColumnBuilder | undefined {
+    // A query sees a field with the name of an error label only with a suffix, so it counts among the other fields.
     if (isErrorLabel(name)) return this.#isVersion2 ? this.#others : undefined;
     const hasCapacity = this.#byName.size < columnsMax && name.length <= nameLengthMax;
-    return this.#byName.get(name) ?? (hasCapacity ? this.reserve(name) : this.#others);
+    return this.#byName.get(name) ?? (hasCapacity ? this.#add(name) : this.#others);
+  }
+
+  #listCompound(name: string): void {
+    const hasCapacity = this.compoundKeys.size < columnsMax && name.length <= nameLengthMax;
+    this.compoundKeys.set(hasCapacity ? name : otherFields, undefined);
   }
 }

@@ -1,6 +1,8 @@
 /** Writes a segment file, part by part. */
 import { crc32 } from '@node-rs/crc32';
-import { compressZstd } from '../../../../lib/zstd/sync.js';
+import { level } from '../../../../lib/zstd/bindings.js';
+import { zstdBytesMax } from '../../../../lib/zstd/frame.js';
+import { compressZstdInto } from '../../../../lib/zstd/sync.js';
 import { formatVersion, magic, trailerBytes, writeDirectory, type Contents, type Directory } from '../directory.js';
 import { PartWriter, type Part } from '../part.js';
 
@@ -15,23 +17,28 @@ export class SegmentFileWriter {
     return this.storeBytes(this.#part.written);
   };
 
-  /** Like `store`, but writes nothing if the part would take more than `bytesMax`. */
-  readonly storeWithin = (write: (out: PartWriter) => void, bytesMax: number): Part | undefined => {
-    const part = this.store(write);
+  /** Like `storeBytes`, but writes nothing if the part would take more than `bytesMax`. */
+  storeWithin(content: Uint8Array, bytesMax: number): Part | undefined {
+    const part = this.storeBytes(content);
     if (part.length <= bytesMax) return part;
     this.#file.reset(part.offset);
     return undefined;
-  };
-
-  storeBytes(content: Uint8Array): Part {
-    const compressed = compressZstd(content);
-    return this.storeAsIs(compressed.length < content.length ? compressed : content, content.length);
   }
 
-  storeAsIs(bytes: Uint8Array, size = bytes.length): Part {
+  storeBytes(content: Uint8Array): Part {
+    const file = this.#file;
+    const offset = file.length;
+    file.reserve(zstdBytesMax(content.length));
+    const end = compressZstdInto(file.bytes, offset, content, level);
+    if (end - offset >= content.length) return this.storeAsIs(content);
+    file.length = end;
+    return { offset, length: end - offset, size: content.length, crc: crc32(file.bytes.subarray(offset, end)) };
+  }
+
+  storeAsIs(bytes: Uint8Array): Part {
     const offset = this.#file.length;
     this.#file.raw(bytes);
-    return { offset, length: bytes.length, size, crc: crc32(bytes) };
+    return { offset, length: bytes.length, size: bytes.length, crc: crc32(bytes) };
   }
 
   /** Stores a part of another writer here too. */

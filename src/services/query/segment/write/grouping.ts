@@ -2,7 +2,8 @@
 import { topicLabel, type Labels } from '../../common/records.js';
 import { manyTopics, readLabels } from '../../records/fields.js';
 import { groupRowsMax } from '../directory.js';
-import { erasedSource, type SegmentRows } from '../rows.js';
+import { PartReader } from '../part.js';
+import type { Kernels } from './kernels.js';
 
 /** A range of positions in the sort order. `to` is exclusive. */
 export interface RowRange {
@@ -11,8 +12,8 @@ export interface RowRange {
 }
 
 export interface RowLayout {
-  /** The index of the record at each position. Records of one source keep their order, and erased records are omitted. */
-  readonly order: Uint32Array;
+  /** Erased records get no rows. */
+  readonly rowCount: number;
   /** The blocks of each group. */
   readonly groups: readonly (readonly RowRange[])[];
 }
@@ -22,29 +23,32 @@ export interface RowLayout {
  * records.
  */
 const sortedMax = { sources: 2 ** 14, labelBytes: 2 ** 22 };
-/** A query for one source reads little else if blocks end between sources, which they do from this share of their size on. */
-const endsBetweenSources = 1 / 4;
 const groupBlocksMax = 16;
 
-export function groupRows(rows: SegmentRows, blockBytes: number): RowLayout {
-  const order = orderOf(rows, rankSources(rows));
+export function groupRows(kernels: Kernels, topic: string, blockBytes: number): RowLayout {
+  const { call } = kernels;
+  const rowCount = call.sortRows(...kernels.pass(new Uint8Array(Int32Array.from(rankSources(kernels, topic)).buffer)));
   const groups: RowRange[][] = [];
-  for (const block of cutBlocks(rows, order, blockBytes)) {
+  for (let from = 0; from < rowCount;) {
+    const block = { from, to: call.endOfBlock(from, Math.min(rowCount, from + groupRowsMax), blockBytes) };
+    from = block.to;
     const group = groups.at(-1) ?? [];
     const fits = group[0] !== undefined && group.length < groupBlocksMax && block.to - group[0].from <= groupRowsMax;
     if (fits) group.push(block);
     else groups.push([block]);
   }
-  return { order, groups };
+  return { rowCount, groups };
 }
 
 /** Sorts the sources. Labels with few values decide first, so a namespace comes together, and in it an application. */
-function rankSources({ labelSets, hasManyTopics }: SegmentRows): number[] {
-  const sources = Array.from({ length: labelSets.size }, (_, source) => source);
-  if (sources.length > sortedMax.sources || labelSets.content.length > sortedMax.labelBytes) return sources;
-  const { bytes } = labelSets.content;
-  const all = sources.map((source) =>
-    readLabels(hasManyTopics ? manyTopics : '', bytes, labelSets.start(source), labelSets.end(source)),
+function rankSources(kernels: Kernels, topic: string): number[] {
+  const sources = Array.from({ length: kernels.call.sourceCount() }, (_, source) => source);
+  const labelSets = sources.length > sortedMax.sources ? 0 : kernels.call.writeSources(sortedMax.labelBytes);
+  if (labelSets === 0) return sources;
+  const input = new PartReader(kernels.bytes(labelSets));
+  const hasManyTopics = topic === manyTopics;
+  const all = sources.map(() =>
+    readLabels(hasManyTopics ? topic : '', input.bytes, input.skip(input.number()), input.position),
   );
   const ranks = rankNames(all);
   // A search of one topic should read few blocks.
@@ -67,38 +71,3 @@ function rankNames(all: readonly Labels[]): Map<string, number> {
 }
 
 const compare = (a: string, b: string): number => (a < b ? -1 : a > b ? 1 : 0);
-
-function orderOf({ count, sources }: SegmentRows, ranked: readonly number[]): Uint32Array {
-  const places = new Uint32Array(ranked.length);
-  for (let row = 0; row < count; row += 1)
-    if (sources[row] !== erasedSource) (places[sources[row] as number] as number)++;
-  let place = 0;
-  for (const source of ranked) {
-    const records = places[source] as number;
-    places[source] = place;
-    place += records;
-  }
-  const order = new Uint32Array(place);
-  for (let row = 0; row < count; row += 1)
-    if (sources[row] !== erasedSource) order[(places[sources[row] as number] as number)++] = row;
-  return order;
-}
-
-function cutBlocks(rows: SegmentRows, order: Uint32Array, blockBytes: number): RowRange[] {
-  const { sources, shapes, lengths, labelSets, shapeList } = rows;
-  const blocks: RowRange[] = [];
-  let [from, bytes, source] = [0, 0, -1];
-  for (let place = 0; place < order.length; place += 1) {
-    const row = order[place] as number;
-    const isNewSource = sources[row] !== source;
-    if (bytes >= (isNewSource ? endsBetweenSources : 1) * blockBytes || place - from === groupRowsMax) {
-      blocks.push({ from, to: place });
-      [from, bytes] = [place, 0];
-    }
-    source = sources[row] as number;
-    if (isNewSource) bytes += labelSets.end(source) - labelSets.start(source);
-    const shape = shapes[row] as number;
-    bytes += (lengths[row] as number) + shapeList.end(shape) - shapeList.start(shape);
-  }
-  return order.length === 0 ? [] : [...blocks, { from, to: order.length }];
-}

@@ -1,0 +1,129 @@
+/** Gathers the keys of a block's filters, and its words, from its lines, labels and attributes. */
+import { Ascii, byteAt, Bytes, copy, findByte, isAscii } from '../base/bytes';
+import { unset } from '../base/memory';
+import { changedEnd, changedStart, decodeEscapes, isFinal } from '../text/escapes';
+import { toFolded, wordGaps } from '../text/scan';
+import { addFieldKeys, addGrams, windowReachBytes } from './grams';
+import { KeySet } from './key-set';
+import { addKeyOfOtherValues, addValueKeys, seedOf } from './value-keys';
+import { beginWordList, clearBlockWords } from './word-list';
+import { addUnscannedWords, addWords, beginWords, forgetWords } from './words';
+
+/** src/services/query/filter/traits.ts explains these bits. */
+export const enum Trait {
+  FoldingLetters = 1,
+  UnkeyedValues = 2,
+  OddEscapes = 4,
+  InvalidJson = 8,
+}
+
+/** Blocks count from 1. What is stamped with this number has been indexed in the current one. */
+export let blockNumber = 0;
+/** Derived version 1 and a block that looks random have neither words nor a filter of values. */
+export let hasWordsAndValues = false;
+export let values = unset<KeySet>();
+let grams = unset<KeySet>();
+let traits = 0;
+let textEnd = 0;
+let nextBackslash = 0;
+let fieldText = unset<Bytes>();
+let decodedOnce = unset<Bytes>();
+let decodedTwice = unset<Bytes>();
+
+export function beginIndex(): void {
+  beginWordList();
+  beginWords();
+  grams = KeySet.create();
+  values = KeySet.create();
+  fieldText = Bytes.create();
+  decodedOnce = Bytes.create();
+  decodedTwice = Bytes.create();
+  blockNumber = 0;
+}
+
+export function beginBlockIndex(start: i32, end: i32, withWordsAndValues: boolean): void {
+  blockNumber++;
+  hasWordsAndValues = withWordsAndValues;
+  traits = nextBackslash = 0;
+  textEnd = end;
+  grams.clear(min((end - start) >> 1, 1 << 17));
+  values.clear(min((end - start) >> 4, 1 << 15));
+  clearBlockWords();
+  forgetWords();
+}
+
+export function addTrait(trait: Trait): void {
+  traits |= trait;
+}
+
+export function traitsOfBlock(): i32 {
+  return traits;
+}
+
+export function gramKeys(): Bytes | null {
+  return grams.finish();
+}
+
+export function valueKeys(): Bytes | null {
+  return hasWordsAndValues ? values.finish() : null;
+}
+
+/** Notes that the field with this seed is an array or an object. */
+export function indexCompound(seed: u32): void {
+  addKeyOfOtherValues(values, seed);
+}
+
+/** Lines must be scanned, and come in their order. */
+export function indexLine(start: i32, end: i32): void {
+  addGrams(grams, start, end);
+  if (hasWordsAndValues) addWords(start, end, toFolded, wordGaps);
+  if (nextBackslash < start) nextBackslash = findByte(Ascii.Backslash, start, textEnd);
+  if (nextBackslash < end) indexDecoded(start, end, decodedOnce);
+}
+
+/** Indexes a label or an attribute, also as the text `name=value`. */
+export function indexField(nameStart: i32, nameEnd: i32, valueStart: i32, valueEnd: i32): void {
+  const start = roomAfterZero(fieldText, nameEnd - nameStart + 1 + valueEnd - valueStart);
+  const equals = copy(start, nameStart, nameEnd);
+  const end = copy(equals + 1, valueStart, valueEnd);
+  store<u8>(equals, Ascii.Equals);
+  addFieldKeys(grams, start, equals, end);
+  indexText(start, end, start, end);
+  if (hasWordsAndValues) addValueKeys(values, seedOf(nameStart, nameEnd), valueStart, valueEnd);
+  if (findByte(Ascii.Backslash, valueStart, valueEnd) === valueEnd) return;
+  indexDecoded(start, end, decodedOnce);
+  // `line_format` can hand a field to a parser.
+  if (hasPair(Ascii.Backslash, Ascii.LowerX, start, end)) addTrait(Trait.OddEscapes);
+}
+
+/** A line of JSON is often a string in another, so it is decoded twice. */
+function indexDecoded(sourceStart: i32, sourceEnd: i32, buffer: Bytes): void {
+  const start = roomAfterZero(buffer, sourceEnd - sourceStart);
+  const end = decodeEscapes(sourceStart, sourceEnd, start);
+  if (end - start === sourceEnd - sourceStart) return;
+  // Only windows that touch a change have new grams.
+  indexText(start, end, max(start, changedStart - windowReachBytes), min(end, changedEnd + windowReachBytes));
+  if (!isFinal && buffer === decodedOnce) indexDecoded(start, end, decodedTwice);
+}
+
+function indexText(start: i32, end: i32, gramsStart: i32, gramsEnd: i32): void {
+  store<u8>(end, 0);
+  addGrams(grams, gramsStart, gramsEnd);
+  if (hasWordsAndValues) addUnscannedWords(start, end);
+  if (isAscii(gramsStart, gramsEnd)) return;
+  // These are the last two bytes of U+212A and of U+017F.
+  if (hasPair(0x84, 0xaa, gramsStart, gramsEnd) || hasPair(0xc5, 0xbf, gramsStart, gramsEnd))
+    addTrait(Trait.FoldingLetters);
+}
+
+function hasPair(first: i32, second: i32, at: i32, end: i32): boolean {
+  while ((at = findByte(first, at, end) + 1) < end) if (byteAt(at) === second) return true;
+  return false;
+}
+
+/** Returns an address that is a multiple of 16, as a scan needs. */
+export function roomAfterZero(buffer: Bytes, bytes: i32): i32 {
+  const start = buffer.reserve(16 + bytes) + 16;
+  store<u8>(start - 1, 0);
+  return start;
+}

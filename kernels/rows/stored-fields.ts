@@ -1,0 +1,136 @@
+/**
+ * The labels or the attributes of a record, under their LogQL names. The twins are src/services/query/records/fields.ts,
+ * and `levelOfFields` in src/lib/parsers/level.ts.
+ */
+import { Ascii, byteAt, Bytes, isAlphanumeric, isAscii, isDigit, newResult } from '../base/bytes';
+import { Dictionary } from '../base/dictionary';
+import * as host from '../base/host';
+import { create, Lifetime } from '../base/memory';
+import type { Column } from '../columns/column';
+import { KeyRole, noLevel, termAt } from '../text/level-tables';
+import { endsLevelKey, startOfLastWord, type StatedLevel, undecided } from '../text/stated-level';
+import { isUtf8 } from '../text/utf8';
+import { attributeKeyTag, attributeTag, attributeValueTag, contentStart, readDelimited, unreadable } from './protobuf';
+
+const levelKeyBytesMax = 256;
+const levelValueBytesMax = 16;
+const ofFields = changetype<StatedLevel>(memory.data(offsetof<StatedLevel>()));
+
+@unmanaged
+class Value {
+  start: i32;
+  end: i32;
+  /** The caller may keep an attribute's column here. */
+  column: Column | null;
+}
+
+const valueBytes = i32(offsetof<Value>());
+
+@unmanaged
+export class StoredFields {
+  names: Dictionary;
+  statedLevel: i32;
+  hintedLevel: i32;
+  private values: Bytes;
+  private name: Bytes;
+  private rewritten: Bytes;
+
+  static create(): StoredFields {
+    const fields = create<StoredFields>(Lifetime.Segment);
+    fields.names = Dictionary.create(Lifetime.Segment);
+    fields.values = Bytes.create();
+    fields.name = Bytes.create();
+    fields.rewritten = Bytes.create();
+    return fields;
+  }
+
+  /** @inline */
+  value(index: i32): Value {
+    return changetype<Value>(this.values.start + valueBytes * index);
+  }
+
+  clear(): void {
+    if (this.names.size > 0) this.names.clear();
+    this.values.clear();
+  }
+
+  /** Adds a field, unless there is one of this name. */
+  add(nameStart: i32, nameEnd: i32, start: i32, end: i32): void {
+    const count = this.names.size;
+    if (this.names.add(nameStart, nameEnd) < count) return;
+    const value = changetype<Value>(this.values.extend(valueBytes));
+    value.start = start;
+    value.end = end;
+  }
+
+  /** Adds encoded attributes, and finds the level of all fields. A name that is `taken` gets a suffix. */
+  read(start: i32, end: i32, taken: Dictionary): void {
+    if (!this.readShortest(start, end, taken)) {
+      // An attribute of two bytes is written with six.
+      const out = this.rewritten.reserve(3 * (end - start));
+      if (!this.readShortest(out, host.rewriteAttributes(start, end, out), taken)) unreachable();
+    }
+    this.findLevel();
+    if (this.statedLevel !== undecided) return;
+    const levels = host.levelOfFields(changetype<i32>(this.write()));
+    this.statedLevel = levels & 0xff;
+    this.hintedLevel = levels >> 8;
+  }
+
+  /** Returns false at the first field that is no valid attribute in its usual encoding. */
+  private readShortest(at: i32, end: i32, taken: Dictionary): boolean {
+    while (at < end) {
+      if (byteAt(at) !== attributeTag || (at = readDelimited(at, end)) === unreadable) return false;
+      if (byteAt(contentStart) !== attributeKeyTag) return false;
+      const keyEnd = readDelimited(contentStart, at);
+      const keyStart = contentStart;
+      if (keyEnd === unreadable || !isUtf8(keyStart, keyEnd)) return false;
+      if (keyEnd === at) continue;
+      if (byteAt(keyEnd) !== attributeValueTag || readDelimited(keyEnd, at) !== at || !isUtf8(contentStart, at))
+        return false;
+      if (contentStart === at) continue;
+      const name = writeName(this.name.clear(), keyStart, keyEnd);
+      while (taken.find(name.start, name.end) >= 0) name.ascii('_extracted');
+      this.add(name.start, name.end, contentStart, at);
+    }
+    return true;
+  }
+
+  private findLevel(): void {
+    ofFields.level = this.hintedLevel = noLevel;
+    for (let index = 0; index < this.names.size; index++) {
+      const nameStart = this.names.start(index);
+      const nameEnd = this.names.end(index);
+      if (nameEnd - nameStart > levelKeyBytesMax) continue;
+      const role = i32(termAt(nameStart, nameEnd).role);
+      if (role === KeyRole.Message) continue;
+      if (role === KeyRole.None && !endsLevelKey(startOfLastWord(nameStart, nameEnd), nameEnd)) continue;
+      const start = this.value(index).start;
+      const end = min(this.value(index).end, start + levelValueBytesMax);
+      if (ofFields.add(isAscii(start, end) ? role : KeyRole.Conditional, start, end)) break;
+      if (role === KeyRole.None && this.hintedLevel === noLevel) this.hintedLevel = termAt(start, end).level;
+    }
+    this.statedLevel = ofFields.level;
+  }
+
+  private write(): Bytes {
+    const out = newResult();
+    for (let index = 0; index < this.names.size; index++) {
+      out.sized(this.names.start(index), this.names.end(index));
+      out.sized(this.value(index).start, this.value(index).end);
+    }
+    return out;
+  }
+}
+
+/** Each character that a name cannot have becomes `_`. */
+function writeName(name: Bytes, at: i32, end: i32): Bytes {
+  let out = name.reserve(end - at + 1);
+  if (at === end || isDigit(byteAt(at))) store<u8>(out++, Ascii.Underscore);
+  for (; at < end; at++) {
+    const byte = byteAt(at);
+    if ((byte & 0xc0) !== 0x80) store<u8>(out++, isAlphanumeric(byte) ? byte : Ascii.Underscore);
+  }
+  name.endAt(out);
+  return name;
+}

@@ -1,0 +1,245 @@
+/** What the kernels write into a segment is what the plain TypeScript of queries makes of the same records. */
+import fc from 'fast-check';
+import { expect, it } from 'vitest';
+import { RecordReader } from '../../src/lib/records/reader.js';
+import { someDecoded } from '../../src/services/query/common/searched-text.js';
+import { stripeCounts, stripeOf, type FilterShape } from '../../src/services/query/filter/bloom.js';
+import { findProbe } from '../../src/services/query/filter/byte-probe.js';
+import { addGramKeys, keysOfField } from '../../src/services/query/filter/keys.js';
+import {
+  endOfPlainDecimal,
+  keyOfOtherValues,
+  keyOfValue,
+  seedOf,
+  seedsBeforeUnderscores,
+} from '../../src/services/query/filter/value-keys.js';
+import { foldBeyondAscii, LetterGrams } from '../../src/services/query/filter/words.js';
+import { detectLevel } from '../../src/services/query/pipeline/detected-level.js';
+import { jsonParser, notAnObject } from '../../src/services/query/pipeline/json.js';
+import { logfmtPairsParser } from '../../src/services/query/pipeline/logfmt.js';
+import { lineOf } from '../../src/services/query/pipeline/needle.js';
+import type { BytesParser } from '../../src/services/query/pipeline/parser.js';
+import { KnownAttributes, readLabels } from '../../src/services/query/records/fields.js';
+import { readDirectory } from '../../src/services/query/segment/directory.js';
+import { readFieldList, type FieldKind } from '../../src/services/query/segment/field-list.js';
+import { bytesInMemory, PartFile } from '../../src/services/query/segment/part-file.js';
+import { readValues, unknownCode } from '../../src/services/query/segment/values.js';
+import { encodeSegment } from '../../src/services/query/segment/write/encode.js';
+import { kernelBuffer } from '../../src/services/query/segment/write/kernels.js';
+import { SeededRandom } from '../integration/support/random.js';
+import { batchOf, contentOf, randomHex, storedOf, type Line } from '../services/query/segment/support.js';
+import { rounds } from '../support/rounds.js';
+import { anyLines, linesAtLimits } from './lines.js';
+
+const parsers = { json: jsonParser({ text: '' }), logfmt: logfmtPairsParser(false) };
+const unknown = '(unknown)';
+
+/** The lines have one source and fill one block, so the rows are in their order. */
+function build(lines: readonly Line[]) {
+  const batch = batchOf(0, lines);
+  const content = contentOf(batch);
+  const options = { topic: 'web', blockBytes: 2 ** 24, textlessWeightMin: Infinity, nameOf: () => '' };
+  const { bytes } = encodeSegment([{ facts: storedOf(batch).facts, content }], options);
+  const file = new PartFile(bytesInMemory(bytes));
+  const directory = readDirectory(file.read(file.directoryPart));
+  const block = directory.groups[0]!.blocks[0]!;
+  const text = file.bytesOf(block.text);
+  const reader = new RecordReader().open(content, true);
+  let end = 0;
+  const records = lines.map(({ value }) => {
+    reader.next();
+    reader.enter();
+    const labels = readLabels('web', content, reader.labelsStart(), reader.labelsEnd());
+    const attributes = new KnownAttributes().read(labels, content, reader.attributesStart, reader.attributesEnd);
+    const line = { bytes: text, start: end, end: (end += Buffer.byteLength(value)) };
+    return { ...line, labels, attributes: () => attributes, seq: 0, timeNanos: () => 0n };
+  });
+  const stored = records.flatMap((record) => [...record.labels, ...record.attributes()]);
+  return { bytes, file, directory, block, records, stored };
+}
+
+type Built = ReturnType<typeof build>;
+
+function forAnyLines(check: (built: Built) => void): void {
+  const property = fc.property(fc.noShrink(fc.noBias(fc.nat())), (seed) =>
+    check(build(anyLines(new SeededRandom(seed), 40))),
+  );
+  fc.assert(property, { numRuns: rounds(40, 5000) });
+}
+
+function columnsByRow({ file, directory, records }: Built, kind: FieldKind): Record<string, string>[] {
+  const rows = records.map((): Record<string, string> => ({}));
+  for (const [name, column] of readFieldList(file.read(directory.groups[0]!.parts.fields))[kind]) {
+    const values = typeof column === 'object' ? readValues(file.read(column), new Uint16Array(rows.length)) : column;
+    rows.forEach((row, at) => {
+      const text =
+        typeof values !== 'object'
+          ? values
+          : values.codes[at] === unknownCode
+            ? undefined
+            : values.text(values.codes[at]!);
+      if (text !== '') row[name] = text ?? unknown;
+    });
+  }
+  return rows;
+}
+
+function rowOf(fields: readonly { name: string; value: Buffer | string }[]): Record<string, string> {
+  const row: Record<string, string> = {};
+  for (const { name, value } of fields) {
+    if (name === '__error__' || name.length > 256) row[''] = unknown;
+    else if (value.length > 0) row[name] ??= Buffer.byteLength(value) > 256 ? unknown : value.toString();
+  }
+  return row;
+}
+
+const fieldsOf = (parser: BytesParser) =>
+  Array.from({ length: parser.count() }, (_, index) => {
+    const shown = { ...lineOf('') };
+    parser.showKey(index, shown);
+    const key = shown.bytes.toString('utf8', shown.start, shown.end);
+    parser.showValue(index, shown);
+    const { bytes, start, end } = shown;
+    const isCompound = start === end && Buffer.from('[{').includes(bytes[start]!);
+    return { key, name: parser.name(index), value: Buffer.from(bytes.subarray(start, end)), isCompound };
+  });
+
+function expectColumns(built: Built): void {
+  const [attributes, json, logfmt] = (['attributes', 'json', 'logfmt'] as const).map((kind) =>
+    columnsByRow(built, kind),
+  );
+  built.records.forEach((record, row) => {
+    const failure = parsers.json.read(record);
+    parsers.logfmt.read(record);
+    const stored = [...record.attributes(), ['detected_level', detectLevel(record)] as const];
+    expect(
+      [attributes![row], json![row], logfmt![row]],
+      record.bytes.toString('utf8', record.start, record.end),
+    ).toEqual([
+      rowOf(stored.map(([name, value]) => ({ name, value }))),
+      failure ? { __error__: failure === notAnObject ? failure.error : unknown } : rowOf(fieldsOf(parsers.json)),
+      rowOf(fieldsOf(parsers.logfmt)),
+    ]);
+  });
+}
+
+it('has the attributes, the level, and the fields of JSON and logfmt in its columns', () => {
+  forAnyLines(expectColumns);
+  expectColumns(build(linesAtLimits.map((value) => ({ value }))));
+});
+
+function bloomBits(keys: Iterable<number>, stripes: number, { stripeBytes, probes }: FilterShape): string {
+  expect(stripeBytes).toBeGreaterThan(0);
+  const bits = Buffer.alloc(stripes * stripeBytes);
+  for (const key of keys) {
+    for (let probe = 0, state = key; probe < probes; probe += 1) {
+      state = Math.imul(state ^ (state >>> 15), 0x2c1b3c6d) + 1;
+      const bit = Math.floor(((state >>> 1) * stripeBytes) / 2 ** 28);
+      bits[stripeOf(key, stripes) * stripeBytes + (bit >> 3)]! |= 1 << (bit & 7);
+    }
+  }
+  return bits.toString('hex');
+}
+
+function expectFilter({ file, directory, block }: Built, kind: 'grams' | 'values', keys: Iterable<number>): void {
+  const bits = Buffer.concat(directory.stripes[kind].map((part) => file.bytesOf(part)));
+  expect(bits.toString('hex')).toBe(bloomBits(keys, stripeCounts[kind], block[kind]));
+}
+
+/** Returns each line and each `name=value`, and their decoded forms. */
+const searchedTexts = ({ records, stored }: Built): Buffer[] =>
+  [...records, ...stored.map((pair) => lineOf(pair.join('=')))].flatMap((text) => {
+    const forms = [text.bytes.subarray(text.start, text.end)];
+    someDecoded(text, ({ bytes, start, end }) => forms.push(Buffer.from(bytes.subarray(start, end))) < 0);
+    return forms;
+  });
+
+function expectGrams(built: Built): void {
+  const keys = new Set(built.stored.flatMap(([name, value]) => [...keysOfField(name, value)]));
+  for (const text of searchedTexts(built)) addGramKeys(keys, text);
+  expectFilter(built, 'grams', keys);
+}
+
+it('has the grams of each text, and none that reach into its neighbours', () => forAnyLines(expectGrams));
+
+it('keeps the grams while their table grows', () => expectGrams(build([{ value: randomHex(1)(60_000) }])));
+
+it('gives the filter up above two million grams, and its memory back after some small builds', () => {
+  const small = anyLines(new SeededRandom(1), 10);
+  const { bytes } = build(small);
+  expect(build([{ value: new SeededRandom(1).bytes(9_000_000).toString('base64') }]).block.grams.stripeBytes).toBe(0);
+  expect(kernelBuffer(0).buffer.byteLength).toBeGreaterThan(2 ** 25);
+  for (let count = 0; count < 10; count += 1) expect(build(small).bytes.equals(bytes)).toBe(true);
+  expect(kernelBuffer(0).buffer.byteLength).toBeLessThan(2 ** 24);
+});
+
+it('has the keys of all values', () =>
+  forAnyLines((built) => {
+    const parsed = built.records.flatMap((record) =>
+      Object.values(parsers).flatMap((parser) => (parser.read(record), fieldsOf(parser))),
+    );
+    const stored = built.stored.map(([name, value]) => ({
+      key: name,
+      name,
+      value: Buffer.from(value),
+      isCompound: false,
+    }));
+    const keys = new Set<number>();
+    for (const { key, name, value, isCompound } of [...parsed, ...stored]) {
+      const seed = seedOf(name);
+      if (key.includes('.')) for (const parent of seedsBeforeUnderscores(name)) keys.add(keyOfOtherValues(parent));
+      if (key.startsWith('.')) keys.add(keyOfOtherValues(seedOf('_')));
+      if (isCompound) keys.add(keyOfOtherValues(seed));
+      if (value.length === 0) continue;
+      const plainEnd = endOfPlainDecimal(value, 0, value.length);
+      keys.add(keyOfValue(seed, value, 0, value.length));
+      keys.add(plainEnd < 0 ? keyOfOtherValues(seed) : keyOfValue(seed, value, 0, plainEnd));
+    }
+    keys.delete(-1);
+    expectFilter(built, 'values', keys);
+  }));
+
+it('lists the words of each text, and has their letters in the sketch', () => {
+  const property = fc.property(fc.noShrink(fc.noBias(fc.nat())), (seed) => {
+    // A dot at the edge of a line would join the digits of its neighbour. So few lines leave no word unlisted.
+    const lines = anyLines(new SeededRandom(seed), 8).flatMap((line) => [line, { ...line, value: 'z' }]);
+    const built = build(lines);
+    const [words, letters] = [new Set(['']), new LetterGrams()];
+    for (const text of searchedTexts(built)) {
+      const folded = text
+        .toString('latin1')
+        .replaceAll(/\d/g, '0')
+        .replaceAll(/[A-Z]/g, (letter) => letter.toLowerCase());
+      for (const match of folded.match(/(?:[a-z0\x80-\xff]|(?<=0)\.(?=0)){3,}/g) ?? []) {
+        const word = Buffer.from(match, 'latin1');
+        const end = foldBeyondAscii(word, 0, word.length);
+        words.add(word.toString('latin1', 0, end));
+        letters.addWord(word, 0, end);
+      }
+    }
+    const { text, sketch } = built.directory.words!;
+    expect(built.file.bytesOf(text).toString('latin1', 1).split('\n').sort()).toEqual([...words].sort());
+    expect(Buffer.from(sketch.bits).toString('hex')).toBe(bloomBits(letters.grams, 1, sketch));
+  });
+  fc.assert(property, { numRuns: rounds(60, 10_000) });
+});
+
+it('finds the first place of a probe', () => {
+  const text = fc.array(fc.constantFrom(0x41, 0x61, 0xe1), { minLength: 32, maxLength: 150, size: 'max' });
+  const property = fc.property(
+    text,
+    fc.constantFrom(0, 0x20),
+    fc.nat(31),
+    fc.nat(31),
+    fc.nat(40),
+    (bytes, fold, toB, toC, from) => {
+      const [wanted, to] = [[0x61, 0xe1, 0x61] as const, bytes.length - 31];
+      const isThere = (at: number): boolean =>
+        [0, toB, toC].every((far, index) => (bytes[at + far]! | fold) === wanted[index]);
+      expect(findProbe({ fold, bytes: wanted, distances: [toB, toC] }, Buffer.from(bytes), from, to)).toBe(
+        bytes.findIndex((_, at) => at >= from && at < to && isThere(at)),
+      );
+    },
+  );
+  fc.assert(property, { numRuns: rounds(200, 20_000) });
+});

@@ -1,0 +1,47 @@
+import { spawnSync } from 'node:child_process';
+import { expect, it } from 'vitest';
+import { packStored } from '../../src/services/query/segment/batch-facts.js';
+import { SeededRandom, testSeed } from '../integration/support/random.js';
+import { batchOf, randomHex, storedOf } from '../services/query/segment/support.js';
+import { rounds } from '../support/rounds.js';
+import { anyLines, linesAtLimits } from './lines.js';
+
+const built = (file: string): string => JSON.stringify(new URL(`../../dist/services/query/${file}`, import.meta.url));
+
+/** Prints the sealed file of each load, and the places of a probe in it. */
+const program = `
+  import { readFileSync } from 'node:fs';
+  import { findProbe } from ${built('filter/byte-probe.js')};
+  import { buildSealedTask } from ${built('sealed/build-task.js')};
+  import { compiled } from ${built('segment/write/compiled.js')};
+  const results = JSON.parse(readFileSync(0, 'utf8')).map((hex, index) => {
+    const layout = { topic: 'web', blockBytes: 2 ** 14 };
+    const { bytes, search } = buildSealedTask.run({ id: 1, layout, loads: [Buffer.from(hex, 'hex')] });
+    const [fold, toC] = [index % 3 === 0 ? 0x20 : 0, index % 32];
+    const probe = { fold, bytes: [0, toC >> 1, toC].map((at) => bytes[at] | fold), distances: [toC >> 1, toC] };
+    const places = [];
+    for (let at = 0; (at = findProbe(probe, bytes, at, bytes.length - toC)) >= 0; at += 1) places.push(at);
+    return [bytes.toString('base64'), places.join(), search.blockCount];
+  });
+  console.log(JSON.stringify({ hasSimd: WebAssembly.validate(Buffer.from(compiled.withSimd, 'base64')), results }));
+`;
+
+it.runIf(process.arch === 'x64')('a processor without SIMD builds the same files, and finds the same places', () => {
+  const random = new SeededRandom(testSeed());
+  const loads = [
+    ...Array.from({ length: rounds(12, 500) }, () => anyLines(random, 200)),
+    [...linesAtLimits, randomHex(1)(60_000)].map((value) => ({ value })),
+  ].map((lines) => Buffer.from(packStored([storedOf(batchOf(0, lines))])).toString('hex'));
+  const [withSimd, without] = [[], ['--no-enable-sse4-1']].map((flags) => {
+    const options = { input: JSON.stringify(loads), encoding: 'utf8', maxBuffer: 2 ** 30 } as const;
+    const { status, stdout, stderr } = spawnSync(
+      process.execPath,
+      [...flags, '--input-type=module', '-e', program],
+      options,
+    );
+    expect(status, stderr).toBe(0);
+    return JSON.parse(stdout) as { hasSimd: boolean; results: unknown[] };
+  });
+  expect(withSimd?.hasSimd).toBe(true);
+  expect(without).toEqual({ hasSimd: false, results: withSimd?.results });
+});
