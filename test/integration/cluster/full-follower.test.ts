@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto';
-import { rmSync, statfsSync, writeFileSync } from 'node:fs';
+import { appendFileSync, rmSync, statfsSync } from 'node:fs';
 import path from 'node:path';
 import { expect, test } from 'vitest';
 import { eventually, patienceMs } from '../../support/patience.js';
@@ -54,8 +54,15 @@ test(
     await admin.topics.create('app', { ifNotExists: true });
     await eventually(() => admin.cluster.transferLeadership(1, { node: 3 }));
     await append(5);
+    const indexBytes = async (): Promise<number> => (await full.metrics()).sum('logboom_index_bytes');
+    await eventually(async () => expect(await indexBytes()).toBeGreaterThan(0));
 
-    writeFileSync(filler, Buffer.alloc(freeBytes() - 3.5 * mib));
+    // The index goes while the node still leads and accepts appends.
+    appendFileSync(filler, Buffer.alloc(freeBytes() - 100 * mib));
+    await eventually(async () => expect(await indexBytes()).toBe(0));
+    expect((await full.metrics()).sum('logboom_disk_full')).toBe(0);
+
+    appendFileSync(filler, Buffer.alloc(freeBytes() - 3.5 * mib));
     await eventually(async () => expect(await cluster.leaderOf(1, admin)).not.toBe(3));
     await append(30);
     await archiveAndTrim();
