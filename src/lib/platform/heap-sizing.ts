@@ -3,7 +3,7 @@
  * the young generation to its maximum under any steady load, and shrinks it only in a process that is idle.
  */
 import { constants, PerformanceObserver, type NodeGCPerformanceDetail } from 'node:perf_hooks';
-import { getHeapSpaceStatistics, setFlagsFromString } from 'node:v8';
+import { getHeapSpaceStatistics, getHeapStatistics, setFlagsFromString } from 'node:v8';
 import type { Worker } from 'node:worker_threads';
 
 /** The time that should pass between two collections of each generation. */
@@ -70,6 +70,8 @@ export function withSteadyHeap(start: () => Worker): Worker {
 export function sizeHeapByLoad(): void {
   // A worker thread may be busy while the main thread allows no growth, so it starts with enough.
   setFlagsFromString('--min-semi-space-size=4');
+  // Threads that start from now on get the function that `collectInPauses` calls.
+  setFlagsFromString('--expose-gc');
   const sizing = new HeapSizing();
   new PerformanceObserver((list) => {
     const youngBytes = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')?.space_size ?? 0;
@@ -81,4 +83,26 @@ export function sizeHeapByLoad(): void {
       if (startingThreads.size === 0) setFlags(flags);
     }
   }).observe({ entryTypes: ['gc'] });
+}
+
+/** A full collection of a worker's heap costs about as much as touching this much new memory. */
+const deadBytesMax = 12 * 2 ** 20;
+const pauseMs = 500;
+
+/**
+ * Frees a worker's dead buffers when its tasks pause. V8 would keep up to 64 MB of them until there is more work.
+ * Returns the function to call after each task.
+ */
+export function collectInPauses(): () => void {
+  const externalBytes = (): number => getHeapStatistics().external_memory;
+  let liveBytes = externalBytes();
+  const timer = setTimeout(() => {
+    liveBytes = Math.min(liveBytes, externalBytes());
+    if (externalBytes() - liveBytes < deadBytesMax) return;
+    globalThis.gc?.();
+    // V8 frees buffers in the background, and counts them until the next collection begins.
+    globalThis.gc?.({ type: 'minor' });
+    liveBytes = externalBytes();
+  }, pauseMs).unref();
+  return () => void timer.refresh();
 }

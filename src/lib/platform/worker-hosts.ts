@@ -89,6 +89,7 @@ export function startProcess({ module, heapBytes, onMessage }: HostOptions): Hos
     '--heap-growing-percent=150',
     // The stack is about as large as a thread's.
     '--stack-size=3900',
+    '--expose-gc',
     '--no-deprecation',
   ];
   // Typed arrays, code and Node itself are outside the heap.

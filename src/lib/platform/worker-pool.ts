@@ -4,6 +4,7 @@ import { LogboomError } from '../base/errors.js';
 import type { ErrorFacts, Reason } from '../base/errors.js';
 import type { Logger } from '../base/ports/logger.js';
 import { FairQueue, type FairShare, type Release } from '../async/fair-queue.js';
+import { collectInPauses } from './heap-sizing.js';
 import { surplusMs, WorkerDemand } from './worker-demand.js';
 import { connectToPool, startProcess, startThread, type Ending, type Host } from './worker-hosts.js';
 
@@ -54,6 +55,7 @@ type Outcome = { readonly cpuMs?: number | undefined; readonly busyMs?: number }
  */
 export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
   const byName = new Map(tasks.map((task) => [task.name, task]));
+  const afterTask = collectInPauses();
   let startMs = 0;
   const send = (outcome: Outcome, moved: ArrayBuffer[] = []): void =>
     pool.send((cpuMs) => ({ ...outcome, cpuMs, busyMs: performance.now() - startMs }), moved);
@@ -68,6 +70,7 @@ export function serveTasks(tasks: readonly Task<never, unknown>[]): void {
       if (!(error instanceof LogboomError)) throw error;
       send({ refusal: { reason: error.reason, message: error.message, facts: error.facts } });
     }
+    afterTask();
   };
   const pool = connectToPool((job) => void serve(job as Job));
   send({ output: 'loaded' });
@@ -310,7 +313,8 @@ export class WorkerPool implements Workers {
     logger.error(`a task failed in its ${worker}`, { task, cause, error });
     // WORKER_FAILED would blame the request, and senders would discard it.
     if (!isLoaded) {
-      return new LogboomError('INTERNAL', `a ${worker} cannot start; the node's log has the cause`, { cause: error });
+      const why = cause === 'container' ? " so near the container's memory limit; retry later, or raise the limit" : "; the node's log has the cause";
+      return new LogboomError('INTERNAL', `a ${worker} cannot start${why}`, { cause: error });
     }
     if (cause === 'late') {
       const message = `the request took more than the ${timeoutMs} ms of ${section}.timeoutMs; ${advice}`;

@@ -27,7 +27,10 @@ const workerShares = { 'query.threads': 1, 'query.concurrent': 1, 'workers.threa
  */
 function budgetsWithin(limitBytes: number, valueOf: (key: string) => number): Record<string, number> {
   const part = (divisor: number, least = 0): number => Math.max(least, Math.floor(limitBytes / divisor / mib) * mib);
+  const workers = Math.floor(limitBytes / memoryBytesMin);
   return {
+    'workers.threads': workers,
+    'query.threads': workers,
     'append.inFlightBytes': part(32, valueOf('append.sessionInFlightBytes')),
     'ingest.inFlightBytes': part(32),
     'ingest.bodyBytes': part(16),

@@ -26,6 +26,8 @@ serveTasks([
   { name: 'throw', run() { throw new TypeError('a bug'); } },
   { name: 'grow', run() { for (const all = []; ; ) all.push(new Array(10000).fill(0.5)); } },
   { name: 'hang', run() { for (;;); } },
+  { name: 'litter', run: () => Buffer.alloc(20e6, 1).length },
+  { name: 'buffers', run: () => process.memoryUsage().arrayBuffers },
   { name: 'echo', run: (value) => value },
   { name: 'pid', run: () => process.pid },
   { name: 'environment', run: () => ({ ...process.env }) },
@@ -176,6 +178,14 @@ test('a second worker starts only when tasks keep waiting, and ends although sho
   expect(sizes).toEqual([2, 2, 1]);
   vi.useRealTimers();
   await expect.poll(() => [first!, second].filter(isRunning)).toHaveLength(1);
+});
+
+test('a worker frees its dead buffers in a pause', async () => {
+  // V8 would free them too in the end, as the heap is small.
+  const module = `(await import('node:v8')).setFlagsFromString('--no-incremental-marking');${source}`;
+  const pool = await poolOf(true, 60_000, module);
+  await pool.run({ name: 'litter' }, 0);
+  await expect.poll(() => pool.run({ name: 'buffers' }, 0), { interval: 700 }).toBeLessThan(5e6);
 });
 
 test("a process gets none of the node's credentials", async () => {

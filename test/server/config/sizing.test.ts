@@ -43,6 +43,7 @@ test.each([
   [128, 512, undefined, [16, 8, 4, 16]],
   [16, 6, undefined, [6, 3, 2, 8]],
   [16, 64, gib, [2, 2, 2, 2]],
+  [16, 64, 512e6, [1, 1, 2, 1]],
 ])('the workers of %i cores with %i GiB and a limit of %s', (cores, installed, limitBytes, expected) => {
   const machine = { cores, installedBytes: installed * gib, limitBytes };
   const { query, workers, sql } = loadConfiguration({ machine }).configuration;
