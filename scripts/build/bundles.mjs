@@ -53,6 +53,19 @@ const withoutChannelzLoader = {
   },
 };
 
+/** To import a CommonJS package, Node compiles a lexer and scans the package for its exports, in every thread. */
+const requiredExports = { '@node-rs/crc32': 'crc32, crc32c', 'classic-level': 'ClassicLevel' };
+const requiredPackages = {
+  name: 'required-packages',
+  setup(bundler) {
+    const filter = new RegExp(`^(${Object.keys(requiredExports).join('|')})$`);
+    bundler.onResolve({ filter, namespace: 'file' }, ({ path: name }) => ({ path: name, namespace: 'required' }));
+    bundler.onLoad({ filter, namespace: 'required' }, ({ path: name }) => ({
+      contents: `export const { ${requiredExports[name]} } = require('${name}');`,
+    }));
+  },
+};
+
 /** In a bundle, `import()` of a CommonJS package has no named exports. Neither the compiler nor a test of src/ would notice. */
 function refuseLazyCommonJs(inputs) {
   for (const [file, { imports }] of Object.entries(inputs)) {
@@ -88,7 +101,7 @@ export async function buildBundles(root) {
       target: 'node20.15',
       external,
       banner: { js: banner },
-      plugins: [installedLocations, withoutChannelzLoader],
+      plugins: [installedLocations, withoutChannelzLoader, requiredPackages],
       minifyWhitespace: true,
       // Node prints the whole line in which an uncaught error was thrown.
       lineLimit: 160,
