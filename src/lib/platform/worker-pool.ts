@@ -313,7 +313,10 @@ export class WorkerPool implements Workers {
     logger.error(`a task failed in its ${worker}`, { task, cause, error });
     // WORKER_FAILED would blame the request, and senders would discard it.
     if (!isLoaded) {
-      const why = cause === 'container' ? " so near the container's memory limit; retry later, or raise the limit" : "; the node's log has the cause";
+      const why =
+        cause === 'container'
+          ? " so near the container's memory limit; retry later, or raise the limit"
+          : "; the node's log has the cause";
       return new LogboomError('INTERNAL', `a ${worker} cannot start${why}`, { cause: error });
     }
     if (cause === 'late') {
