@@ -89,7 +89,7 @@ export const slow = [
   'services/protocols/{grpc/goaway,http/stalled-reader,http/streamed-append,loki/grafana,loki/from-loki,loki/ruler,otlp/server}',
   'services/query/{fan-out/fan-out,fan-out/large-queries,shard/searcher}',
   'services/query/{follow/filtered-tail,follow/source-context,index/in-a-node,index/indexer,index/sealed}',
-  'services/query/{erasure/readers,in-repository,index/remote}',
+  'services/query/{erasure/readers,in-repository,index/remote,many-topics}',
   'services/query/{columns/against-rows,scan/anywhere,segment/round-trip,segment/segment-file}',
   'services/query/{columns/all-stages,columns/line-filters,columns/many-values,filter/index,filter/index-mutants}',
   'services/sql/{against-duckdb,archive,container-memory,garbage-collection,guard,limits,segments,tables}',

@@ -12,7 +12,7 @@ import type { SegmentFile } from '../segment/segment-file.js';
 import type { Column } from '../segment/values.js';
 import { LineColumns } from './line-columns.js';
 import type { SegmentPeriod } from './period.js';
-import type { WantedRecords } from '../segment/wanted-records.js';
+import type { WantedRecords } from '../common/wanted-records.js';
 
 export const rejected = 0;
 /** The row has passed all column filters so far. */
@@ -150,7 +150,7 @@ export class BlockRows {
     const joined: { -readonly [Field in keyof Run]: Run[Field] }[] = [];
     let last: (typeof joined)[number] | undefined;
     for (const run of this.runs) {
-      if (last === undefined || !(run.labels instanceof RunLabels && run.labels.agreesWith(last.labels, names))) {
+      if (last === undefined || !agree(run.labels, last.labels, names)) {
         joined.push((last = { ...run }));
         continue;
       }
@@ -166,7 +166,7 @@ export class BlockRows {
   /** Marks the run's wanted rows within the period as passed, and rejects the others. */
   begin(run: Run, period: SegmentPeriod): void {
     const { states, group, wanted } = this;
-    if (this.#isAllWanted) for (let row = run.from; row < run.to; row += 1) states[row] = passed;
+    if (this.#isAllWanted) states.fill(passed, run.from, run.to);
     else {
       const { seqs } = group;
       for (let row = run.from; row < run.to; row += 1)
@@ -252,6 +252,12 @@ export class BlockRows {
     view.end = (bounds[row + 1] as number) - textStart;
     return view;
   }
+}
+
+function agree(one: Labels, other: Labels, names: ReadonlySet<string>): boolean {
+  if (one instanceof RunLabels) return one.agreesWith(other, names);
+  for (const name of names) if (one.get(name) !== other.get(name)) return false;
+  return true;
 }
 
 /** The runs must be in order, and one of them must have the row. */

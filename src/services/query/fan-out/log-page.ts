@@ -58,7 +58,8 @@ export async function logPage(
   const rest = shards.map((shard, rank) => {
     const restFromSeq = run.isDeleted(shard) ? shard.nextSeq : (merge.restFromSeq(rank) ?? shard.firstSeq);
     const lost = trimmed.get(rank);
-    if (lost === undefined) return restFromSeq === shard.firstSeq ? shard : { ...shard, firstSeq: restFromSeq };
+    const { stream, topic, index, epoch, nextSeq, erasedLsn } = shard;
+    if (lost === undefined) return { stream, topic, index, epoch, firstSeq: restFromSeq, nextSeq, erasedLsn };
     const fromSeq = Math.min(restFromSeq, lost[0]?.fromSeq ?? Infinity);
     const toSeq = lost.at(-1)?.toSeq ?? 0;
     const firstSeq = Math.max(restFromSeq, toSeq);

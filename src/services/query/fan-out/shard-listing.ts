@@ -150,7 +150,7 @@ class Lister {
       .map(([name, failure]) => ({ ...shardOf(name), failure }))
       .filter(({ topic }) => !this.isMissing(topic));
     const gaps = missed.toSorted(compareShards).map((shard) => gapOf(shard, shard.failure));
-    return { shards: shards.sort(compareShards), gaps: [...gaps, ...this.#unlisted] };
+    return { shards: sorted(shards), gaps: [...gaps, ...this.#unlisted] };
   }
 
   /** GetStream and ListStreams also show streams that the caller may only append to or administer. */
@@ -328,4 +328,17 @@ class Lister {
 function shardsOf({ name, shardCount }: ListedStream): string[] {
   const { topic, index } = shardOf(name);
   return Array.from({ length: Math.max(shardCount, index + 1) }, (_, each) => shardName(topic, each));
+}
+
+let lastSort: { readonly names: readonly string[]; readonly order: readonly number[] } = { names: [], order: [] };
+
+/** The panels of a dashboard list the same shards, and sorting thousands of them takes longer than listing them. */
+function sorted(shards: PinnedShard[]): PinnedShard[] {
+  if (shards.length < streamsAtOnce) return shards.sort(compareShards);
+  const shardAt = (at: number): PinnedShard => shards[at] as PinnedShard;
+  if (lastSort.names.length !== shards.length || lastSort.names.some((name, at) => name !== shardAt(at).stream)) {
+    const order = [...shards.keys()].sort((a, b) => compareShards(shardAt(a), shardAt(b)));
+    lastSort = { names: shards.map(({ stream }) => stream), order };
+  }
+  return lastSort.order.map(shardAt);
 }

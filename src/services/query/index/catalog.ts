@@ -5,7 +5,7 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
 import type { StreamView } from '../../../core/streams/index.js';
 import type { TimeRange } from '../common/records.js';
 import type { JointRange, JointSegments } from '../common/segments.js';
-import { touches } from '../common/spans.js';
+import { gapsOf, touches } from '../common/spans.js';
 import { combined } from './combined-segments.js';
 import { IndexedStream, type DerivedFile } from './indexed-stream.js';
 
@@ -94,20 +94,34 @@ export class Catalog {
     streams: readonly (IndexedStream | undefined)[],
     time: TimeRange | undefined,
   ): JointSegments {
-    const rangeOf = new Map<IndexedStream | undefined, JointRange>();
-    ranges.forEach((range, at) => rangeOf.set(streams[at], range));
+    // Each stream has three numbers: the bounds of what is wanted of derived files, and the joint seq of its seq 0.
+    const bounds = new Float64Array(3 * ranges.length);
+    const hasHoles = new Uint8Array(ranges.length);
+    ranges.forEach(({ range, start }, at) => {
+      const stream = streams[at];
+      if (stream === undefined) return;
+      const { derived } = stream;
+      stream.position = at;
+      hasHoles[at] = Number(derived.length > 1);
+      bounds[3 * at] = Math.max(range.fromSeq, derived[0]?.fromSeq ?? 0);
+      bounds[3 * at + 1] = Math.min(range.toSeq, derived[derived.length - 1]?.toSeq ?? 0);
+      bounds[3 * at + 2] = start;
+    });
     const files: JointSegments['files'][number][] = [];
     for (const { segment, slices } of this.files.values()) {
       if (time !== undefined && !touches(segment, time)) continue;
       const wanted: number[] = [];
       for (const slice of slices) {
-        const joint = rangeOf.get(slice.owner);
-        if (joint === undefined) continue;
-        for (const derived of slice.owner.derived) {
-          const fromSeq = Math.max(slice.fromSeq, derived.fromSeq, joint.range.fromSeq);
-          const toSeq = Math.min(slice.toSeq, derived.toSeq, joint.range.toSeq);
-          if (fromSeq < toSeq) wanted.push(fromSeq + slice.shift, toSeq + slice.shift, joint.start + fromSeq);
-        }
+        const { owner, shift } = slice;
+        const at = owner.position;
+        if (at >= streams.length || streams[at] !== owner) continue;
+        const fromSeq = Math.max(slice.fromSeq, bounds[3 * at] as number);
+        const toSeq = Math.min(slice.toSeq, bounds[3 * at + 1] as number);
+        const start = bounds[3 * at + 2] as number;
+        if (hasHoles[at] === 1) {
+          for (const part of gapsOf({ fromSeq, toSeq }, owner.sealed.ranges))
+            wanted.push(part.fromSeq + shift, part.toSeq + shift, start + part.fromSeq);
+        } else if (fromSeq < toSeq) wanted.push(fromSeq + shift, toSeq + shift, start + fromSeq);
       }
       if (wanted.length > 0) files.push({ segment, wanted: new Float64Array(wanted) });
     }

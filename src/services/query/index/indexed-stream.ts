@@ -40,6 +40,8 @@ export class IndexedStream implements ShardName {
   view: StreamView;
   sealed = noSealedView;
   isReleased = false;
+  /** The stream's position among those of the last search that had it. The catalog reads this for each slice, where a map is slow. */
+  position = 0;
   /** Ranges on which a build has failed. A search meets any damage there as it would without an index. */
   skipped: readonly (SeqRange & { readonly untilMs: number })[] = [];
   /** The stream's end at the last survey, and the time at which that was found to have moved. */

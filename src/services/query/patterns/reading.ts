@@ -13,7 +13,7 @@ import type { QueryParts } from '../common/parts.js';
 import type { TimeRange } from '../common/records.js';
 import type { HitKey, ShardResult } from '../common/shard-search.js';
 import { shardsAtOnce } from '../fan-out/shard-searches.js';
-import type { QueryRun, ShardJob } from '../fan-out/query-run.js';
+import type { JointJob, QueryRun, ShardJob } from '../fan-out/query-run.js';
 import type { PinnedShard } from '../fan-out/shards.js';
 import { evaluateTask } from '../shard/pool-tasks.js';
 import { joinedScans, type Cell } from './cells.js';
@@ -69,36 +69,51 @@ export async function outermostNanos(
   return found;
 }
 
+/** The counts of this many topics are decoded at once, on the main thread. */
+const countedTogetherMax = 256;
+
 /** Returns the number of hits by step and shard. The last step may be shorter than the others. */
 export async function countsOf(source: PatternSource, range: TimeRange, stepMs: number): Promise<number[][]> {
   const { run, shards } = source;
   const whole = Number((range.endNanos - range.startNanos) / msToNanos(stepMs));
   const restMs = lengthMsOf(range) - whole * stepMs;
   const counts = Array.from({ length: whole + (restMs > 0 ? 1 : 0) }, () => shards.map(() => 0));
-  const jobsOf = (first: number, count: number, windowMs: number, endNanos: bigint): ShardJob[] => {
-    // The line break ends a comment. A line that a parser fails on is a hit, but would fail a metric query.
-    const text = `sum(count_over_time(${withoutMode(source.query)}\n| drop __error__, __error_details__ [${windowMs}ms]))`;
-    const query = isLokiMode(source.query) ? inLokiMode(text) : text;
-    // A window includes its end and excludes its start.
-    const steps = { firstNanos: endNanos - 1n, stepNanos: msToNanos(windowMs), count };
-    const limits = { series: source.limits.series, resultBytes: source.limits.resultBytes };
-    return shards.map((shard, rank) => ({
-      shard,
-      search: () => ({ type: 'samples', query, leaf: 0, steps }),
-      async take({ partial }) {
-        if (partial.length === 0) return;
-        const input = { query, steps, isInstant: false, limits, partials: [partial] };
-        const { messages } = await run.permit.workers.run(evaluateTask, input, [], run.context.signal);
-        for (const { timesUnixMs, values } of QueryResponse.decode(Buffer.concat(messages)).series) {
-          timesUnixMs.forEach((timeMs, at) => {
-            const step = Math.ceil((timeMs - Number(steps.firstNanos / 1_000_000n)) / windowMs);
-            (counts[first + Math.max(0, step)] as number[])[rank] = values[at] as number;
-          });
-        }
-      },
-    }));
-  };
-  await run.search([
+  // Topics of one shard are counted together, and told apart by their label, unless a stage may change that.
+  const keepsTopic = !/\|\s*(?:label_format|drop|keep|#)/.test(source.query);
+  const isOnly = ({ topic }: PinnedShard, rank: number): boolean =>
+    shards[rank - 1]?.topic !== topic && shards[rank + 1]?.topic !== topic;
+  const together = keepsTopic ? shards.filter(isOnly) : [];
+  const sets = shards.filter((shard, rank) => !keepsTopic || !isOnly(shard, rank)).map((shard) => [shard]);
+  while (together.length > 0) sets.push(together.splice(0, Math.min(countedTogetherMax, source.limits.series)));
+  const ranks = new Map(shards.map((shard, rank) => [shard, rank]));
+  const jobsOf = (first: number, count: number, windowMs: number, endNanos: bigint): JointJob[] =>
+    sets.map((own) => {
+      // The line break ends a comment. A line that a parser fails on is a hit, but would fail a metric query.
+      const counted = `count_over_time(${withoutMode(source.query)}\n| drop __error__, __error_details__ [${windowMs}ms])`;
+      const text = own.length > 1 ? `sum by (topic) (${counted})` : `sum(${counted})`;
+      const query = isLokiMode(source.query) ? inLokiMode(text) : text;
+      // A window includes its end and excludes its start.
+      const steps = { firstNanos: endNanos - 1n, stepNanos: msToNanos(windowMs), count };
+      const limits = { series: source.limits.series, resultBytes: source.limits.resultBytes };
+      return {
+        shards: own,
+        search: () => ({ type: 'samples', query, leaf: 0, steps }),
+        async take({ partial }) {
+          if (partial.length === 0) return;
+          const input = { query, steps, isInstant: false, limits, partials: [partial] };
+          const { messages } = await run.permit.workers.run(evaluateTask, input, [], run.context.signal);
+          for (const { labels, timesUnixMs, values } of QueryResponse.decode(Buffer.concat(messages)).series) {
+            const shard = own.find(({ topic }) => topic === labels[0]?.value) ?? own[0];
+            const rank = ranks.get(shard as PinnedShard) as number;
+            timesUnixMs.forEach((timeMs, at) => {
+              const step = Math.ceil((timeMs - Number(steps.firstNanos / 1_000_000n)) / windowMs);
+              (counts[first + Math.max(0, step)] as number[])[rank] = values[at] as number;
+            });
+          }
+        },
+      };
+    });
+  await run.searchTogether([
     ...(whole > 0 ? jobsOf(0, whole, stepMs, range.startNanos + msToNanos(stepMs)) : []),
     ...(restMs > 0 ? jobsOf(whole, 1, restMs, range.endNanos) : []),
   ]);

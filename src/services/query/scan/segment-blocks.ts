@@ -10,7 +10,7 @@ import { catchMissing, readFailureOf, type ReadFailure } from '../segment/fetche
 import { GroupReader } from '../segment/group-reader.js';
 import { unreadable } from '../segment/part.js';
 import type { SegmentFile } from '../segment/segment-file.js';
-import type { WantedRecords } from '../segment/wanted-records.js';
+import type { WantedRecords } from '../common/wanted-records.js';
 import { manyTopics } from '../records/fields.js';
 
 export type ScanFailure = ReadFailure | { readonly type: 'textless' };

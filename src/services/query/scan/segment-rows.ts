@@ -14,7 +14,7 @@ import { rowAttributesOf } from './row-attributes.js';
 import type { Lines, RowColumns, WantedColumns } from './row-columns.js';
 import { scanFailureOf, SegmentBlocks, type ScanFailure } from './segment-blocks.js';
 import type { SegmentWork } from './segment-search.js';
-import { wantedRangesOf, WantedRecords } from '../segment/wanted-records.js';
+import { wantedRangesOf, WantedRecords } from '../common/wanted-records.js';
 
 export interface BlocksInput extends Pick<SegmentWork, 'segment' | 'blocks'> {
   readonly query: string;

@@ -8,7 +8,7 @@ import { noSearchStats, type HitKey, type HitsSearch, type SearchStats } from '.
 import { bothSpans, touches } from '../common/spans.js';
 import { usesIndex } from '../filter/needles.js';
 import { oneShard, type JointSeqs } from '../common/joint-seqs.js';
-import { wantedRangesOf, WantedRecords } from '../segment/wanted-records.js';
+import { wantedRangesOf, WantedRecords } from '../common/wanted-records.js';
 import type { FetchedFile, MissingRanges } from '../../../lib/base/ports/segment-codec.js';
 import { catchMissing, FetchedBytes } from '../segment/fetched-bytes.js';
 import type { Run } from '../segment/group-reader.js';

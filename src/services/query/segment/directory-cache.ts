@@ -13,7 +13,7 @@ let blocks = 0;
 /** @param crc the directory's checksum from the file's trailer */
 export function cachedDirectory(path: string, crc: number, read: () => Directory): Directory {
   let entry = cached.get(path);
-  forget(path);
+  forgetDirectory(path);
   if (entry?.crc !== crc) {
     const directory = read();
     entry = {
@@ -23,11 +23,11 @@ export function cachedDirectory(path: string, crc: number, read: () => Directory
     };
   }
   cached.set(path, entry);
-  for (blocks += entry.blocks; blocks > blocksMax;) forget(cached.keys().next().value as string);
+  for (blocks += entry.blocks; blocks > blocksMax;) forgetDirectory(cached.keys().next().value as string);
   return entry.directory;
 }
 
-function forget(path: string): void {
+export function forgetDirectory(path: string): void {
   blocks -= cached.get(path)?.blocks ?? 0;
   cached.delete(path);
 }

@@ -11,6 +11,7 @@ import type { RowView } from './row-view.js';
 import { LabelTable, RunLabels } from './run-labels.js';
 import type { SegmentFile } from './segment-file.js';
 import { readValues, type ByteValues, type StoredColumn } from './values.js';
+import { runTotalsOf, type RunTotals } from './source-totals.js';
 
 /** The rows of one source in a block: from `from` up to `to`, counted in the group. */
 export interface Run {
@@ -77,7 +78,7 @@ export class GroupReader {
 
   /** A block has at least one run. */
   runsOf(block: Block): readonly Run[] {
-    const runs = this.#runs.get(block) ?? this.#readRuns(block);
+    const runs = this.#runs.get(block) ?? this.#cachedRuns(block) ?? this.#readRuns(block);
     this.#runs.set(block, runs);
     return runs;
   }
@@ -199,6 +200,27 @@ export class GroupReader {
     if (values[to] !== start + (blocks[block] as Block).text.size)
       throw unreadable('the values do not fill their block');
   };
+
+  /**
+   * A dashboard searches the derived files again and again, and each has the same sources with a few rows. So their labels are
+   * kept decoded, unless most rows have their own.
+   */
+  #cachedRuns(block: Block): Run[] | undefined {
+    if (!this.#file.hasManyTopics || 2 * block.runCount > block.rowCount) return undefined;
+    const number = this.#group.blocks.indexOf(block);
+    const totals = runTotalsOf(this.#file, this.#group, this.#topic)[number] as RunTotals;
+    let row = this.#firstRows[number] as number;
+    return totals.sources.map((source, at) => ({
+      from: row,
+      to: (row += totals.records[at] as number),
+      bytes: totals.bytes[at] as number,
+      minMs: totals.minMs[at] as number,
+      maxMs: totals.maxMs[at] as number,
+      labels: totals.labelSets.at(source),
+      labelsStart: totals.labelStarts[at] as number,
+      labelsEnd: totals.labelEnds[at] as number,
+    }));
+  }
 
   /**
    * Decodes only one block's labels, because decoding is slow, a group can have a label set per row, and a task may

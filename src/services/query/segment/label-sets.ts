@@ -39,6 +39,10 @@ export class LabelSets {
     return number;
   }
 
+  lengthOf(number: number): number {
+    return this.#encoded.end(number) - this.#encoded.start(number);
+  }
+
   /** @throws as `readLabels` */
   at(number: number): Labels {
     const known = this.#decoded[number];

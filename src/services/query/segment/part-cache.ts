@@ -10,7 +10,7 @@ import type { Part } from './part.js';
 export const cacheBytesMax = Math.min(48 * 2 ** 20, getHeapStatistics().heap_size_limit / 16);
 
 /** The entries, least recently used first. */
-const cached = new Map<Part, { readonly value: unknown; readonly bytes: number }>();
+const cached = new Map<Part, { readonly value: unknown; readonly bytes: number; readonly path: string }>();
 const entryBytes = 512;
 let bytes = 0;
 
@@ -19,8 +19,8 @@ let bytes = 0;
  *
  * @param growth the approximate memory of the decoded part, for each of its uncompressed bytes
  */
-export function cachedPart<Value>(part: Part, growth: number, decode: () => Value): Value {
-  const entry = cached.get(part) ?? { value: decode(), bytes: entryBytes + growth * part.size };
+export function cachedPart<Value>(path: string, part: Part, growth: number, decode: () => Value): Value {
+  const entry = cached.get(part) ?? { value: decode(), bytes: entryBytes + growth * part.size, path };
   forget(part);
   cached.set(part, entry);
   for (bytes += entry.bytes; bytes > cacheBytesMax && cached.size > 0;) forget(cached.keys().next().value as Part);
@@ -30,6 +30,10 @@ export function cachedPart<Value>(part: Part, growth: number, decode: () => Valu
 export function forgetParts(): void {
   cached.clear();
   bytes = 0;
+}
+
+export function forgetPartsOf(paths: ReadonlySet<string>): void {
+  for (const [part, { path }] of cached) if (paths.has(path)) forget(part);
 }
 
 function forget(part: Part): void {

@@ -1,13 +1,13 @@
 /** Opens segment files on the disk, in a worker. */
-import { closeSync, fstatSync, openSync, readSync } from 'node:fs';
+import { closeSync, existsSync, fstatSync, openSync, readSync } from 'node:fs';
 import { asBuffer } from '../../../lib/base/byte-buffer.js';
 import { isLogboomError, LogboomError } from '../../../lib/base/errors.js';
 import { ProtobufError } from '../../../lib/base/protobuf.js';
 import type { SearchSegment } from '../common/segments.js';
-import { cachedDirectory } from './directory-cache.js';
+import { cachedDirectory, forgetDirectory } from './directory-cache.js';
 import { readDirectory, requireName, type Directory } from './directory.js';
 import type { FetchedBytes } from './fetched-bytes.js';
-import { cachedPart } from './part-cache.js';
+import { cachedPart, forgetPartsOf } from './part-cache.js';
 import { PartFile, type FileBytes } from './part-file.js';
 import { unreadable, type Part, type PartReader } from './part.js';
 
@@ -53,12 +53,15 @@ export function withSegmentFile<Result>(
 export class SegmentFile extends PartFile {
   readonly directory: Directory;
   readonly hasManyTopics: boolean;
+  readonly #path: string;
   /** The decoded parts of a file in the repository. They are not kept, so that all workers ask for the same ranges. */
   readonly #fetchedParts: Map<Part, unknown> | undefined;
 
   /** @throws SegmentUnreadable */
   constructor(bytes: FileBytes, segment: SearchSegment) {
     super(bytes);
+    this.#path = segment.path;
+    if (segment.shared !== undefined) noteDerived(segment.path);
     this.#fetchedParts = bytes.require && new Map();
     const { directoryPart: part } = this;
     this.directory = cachedDirectory(segment.path, part.crc, () => readDirectory(this.read(part)));
@@ -78,7 +81,7 @@ export class SegmentFile extends PartFile {
    */
   decoded<Value>(part: Part, growth: number, decode: (input: PartReader) => Value): Value {
     const fetched = this.#fetchedParts;
-    if (fetched === undefined) return cachedPart(part, growth, () => decode(this.read(part)));
+    if (fetched === undefined) return cachedPart(this.#path, part, growth, () => decode(this.read(part)));
     if (!fetched.has(part)) fetched.set(part, decode(this.read(part)));
     return fetched.get(part) as Value;
   }
@@ -86,6 +89,23 @@ export class SegmentFile extends PartFile {
   /** Returns the bytes of a part of the index, like `decoded`. */
   indexBytes(part: Part): Buffer {
     return this.decoded(part, 1, withOwnMemory);
+  }
+}
+
+const derivedPaths = new Set<string>();
+const derivedPerCheck = 32;
+let derivedSeen = 0;
+
+/** Most derived files are merged within seconds, and would fill the caches with what no search can use. */
+function noteDerived(path: string): void {
+  if (derivedPaths.has(path)) return;
+  derivedPaths.add(path);
+  if (++derivedSeen % derivedPerCheck !== 0) return;
+  const deleted = new Set([...derivedPaths].filter((each) => !existsSync(each)));
+  forgetPartsOf(deleted);
+  for (const each of deleted) {
+    derivedPaths.delete(each);
+    forgetDirectory(each);
   }
 }
 

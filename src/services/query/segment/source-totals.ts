@@ -17,6 +17,12 @@ export interface SourceTotals {
   readonly maxMs: number[];
 }
 
+/** A run's encoded labels lie between these offsets of the group's part `runs`. */
+export interface RunTotals extends SourceTotals {
+  readonly labelStarts: number[];
+  readonly labelEnds: number[];
+}
+
 export interface IndexedSources {
   readonly totals: SourceTotals;
   readonly mayHaveAttribute: (name: string) => boolean;
@@ -31,10 +37,14 @@ export const noTotals = (labelSets: LabelSets): SourceTotals => ({
   maxMs: [],
 });
 
+/** Returns the runs of each block of the group, through the worker's cache. */
+export const runTotalsOf = (file: SegmentFile, group: RowGroup, topic: string): readonly RunTotals[] =>
+  file.decoded(group.parts.runs, 1, (input) => readRuns(input, group, labelSetsOf(topic)));
+
 /** Returns the runs of a block, in the order in which `GroupReader` has them. */
 export function sourcesOfBlock(file: SegmentFile, block: Block, topic: string): IndexedSources {
   const group = file.directory.groups.find(({ blocks }) => blocks.includes(block)) as RowGroup;
-  const all = file.decoded(group.parts.runs, 1, (input) => readRuns(input, group, labelSetsOf(topic)));
+  const all = runTotalsOf(file, group, topic);
   let fields: FieldList | undefined;
   return {
     totals: all[group.blocks.indexOf(block)] as SourceTotals,
@@ -42,13 +52,16 @@ export function sourcesOfBlock(file: SegmentFile, block: Block, topic: string): 
   };
 }
 
-function readRuns(input: PartReader, { blocks }: RowGroup, labelSets: LabelSets): SourceTotals[] {
+function readRuns(input: PartReader, { blocks }: RowGroup, labelSets: LabelSets): RunTotals[] {
   let minMs = 0;
   return blocks.map(({ rowCount, runCount }) => {
-    const totals = noTotals(labelSets);
+    const totals: RunTotals = { ...noTotals(labelSets), labelStarts: [], labelEnds: [] };
     let rowsLeft = rowCount;
     for (let run = 0; run < runCount; run += 1) {
-      totals.sources.push(labelSets.read(input));
+      const source = labelSets.read(input);
+      totals.sources.push(source);
+      totals.labelStarts.push(input.position - labelSets.lengthOf(source));
+      totals.labelEnds.push(input.position);
       const rows = input.atMost(rowsLeft);
       rowsLeft -= rows;
       totals.records.push(rows);

@@ -3,7 +3,7 @@ import type { TimeRange } from '../common/records.js';
 import { jointRangesOf, type JointSegments, type SearchIndex } from '../common/segments.js';
 import type { ShardMember } from '../common/shard-search.js';
 import { gapsOf, touches } from '../common/spans.js';
-import { wantedRangesOf } from '../segment/wanted-records.js';
+import { wantedRangesOf } from '../common/wanted-records.js';
 import { batchesPart, shardPartsOf, type BatchesPart, type SegmentPart, type ShardPart } from './parts.js';
 
 /** Parts that have no record of the time are only good for counting: they keep their shard's seqs, or are left out. */

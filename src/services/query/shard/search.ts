@@ -66,6 +66,7 @@ const sourcesTaskMs = 100;
 const segmentsMax = { first: 16, later: 64 };
 /** The number of segments that are read from the repository at once. Their jobs mostly wait, and hold no thread then. */
 const remoteJobsMax = 32;
+const smallSearchRecords = 200_000;
 const progressMs = 100;
 
 type MemberWalk = ShardWalk & ShardMember;
@@ -391,10 +392,17 @@ export class SearchPass {
     return within({ fromSeq, toSeq });
   }
 
+  /** Whether one task will probably do all. What it leaves is then split. */
+  get #isSmall(): boolean {
+    const { recordsTotal, recordsDone, blocksCounted, blocksScanned } = this.#stats;
+    return blocksCounted + blocksScanned === 0 && recordsTotal - recordsDone <= smallSearchRecords;
+  }
+
   async #searchSegments(): Promise<void> {
     // One task mostly lists all sources, and a second would cost more to merge than it saves.
     const isList = this.#taskInput.search.type === 'sources';
-    const tasks = isList ? 1 : Math.max(1, this.#options.configuration.query.threads - this.#segmentJobs);
+    const tasks =
+      isList || this.#isSmall ? 1 : Math.max(1, this.#options.configuration.query.threads - this.#segmentJobs);
     const share = Math.ceil(this.#frontier.size / tasks);
     const parts = this.#frontier.takeSegments(
       this.#effort < 2 ? segmentsMax.first : Math.min(segmentsMax.later, share),

@@ -29,7 +29,7 @@ import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { limits, seriesOf } from '../metrics/support.js';
 import { times } from '../naive/random-records.js';
 import { batchOf, writeBatches, type Line } from '../segment/support.js';
-import { WantedRecords } from '../../../../src/services/query/segment/wanted-records.js';
+import { WantedRecords } from '../../../../src/services/query/common/wanted-records.js';
 
 let folder = '';
 beforeEach(async () => void (folder = await temporaryDirectory()));

@@ -1,8 +1,8 @@
 /** The records that a search wants of a file. This class maps the file's own seqs to joint seqs, and to shards and their seqs. */
-import { oneShard, shardAt, type JointSeqs } from '../common/joint-seqs.js';
-import type { SeqRange } from '../common/records.js';
-import { usedRangeOf, type RecordSpan, type SearchSegment, type WantedRanges } from '../common/segments.js';
-import { overlap } from '../common/spans.js';
+import { oneShard, shardAt, type JointSeqs } from './joint-seqs.js';
+import type { SeqRange } from './records.js';
+import { usedRangeOf, type RecordSpan, type SearchSegment, type WantedRanges } from './segments.js';
+import { overlap } from './spans.js';
 
 /** Returns the ranges for a search of one shard. */
 export function wantedRangesOf(segment: SearchSegment, range: SeqRange, start = 0): WantedRanges {
