@@ -1,9 +1,8 @@
-/** Checks the free space at an interval, and reports it to the admission of appends, the metrics and the log. */
+/** Checks the free space at an interval, and reports it to the metrics and the log. */
 import type { Environment } from '../lib/base/ports/environment.js';
 import { PeriodicTask } from '../lib/async/periodic-task.js';
 import type { DiskSpace } from '../core/disk-space/disk-space.js';
 import type { DiskForecast } from '../server/api/admin/cluster-service.js';
-import type { AppendAdmission } from '../server/api/common/admission.js';
 import { DiskTrend } from './disk-trend.js';
 
 export interface FreeSpaceMonitorOptions {
@@ -15,18 +14,12 @@ export interface FreeSpaceMonitorOptions {
 export class FreeSpaceMonitor {
   readonly #environment: Environment;
   readonly #options: FreeSpaceMonitorOptions;
-  readonly #admission: Pick<AppendAdmission, 'setDiskFull'>;
   readonly #rounds: PeriodicTask;
   readonly #trend = new DiskTrend();
   #forecast: DiskForecast | undefined;
 
-  constructor(
-    environment: Environment,
-    admission: Pick<AppendAdmission, 'setDiskFull'>,
-    options: FreeSpaceMonitorOptions,
-  ) {
+  constructor(environment: Environment, options: FreeSpaceMonitorOptions) {
     this.#environment = environment;
-    this.#admission = admission;
     this.#options = options;
     this.#rounds = new PeriodicTask(environment.clock, options.checkIntervalMs, () => this.check());
   }
@@ -59,13 +52,11 @@ export class FreeSpaceMonitor {
     }
     metrics.gauge('logboom_disk_free_bytes', 'Free bytes of the file system of the data directory.').set(freeBytes);
     this.#followTrend(freeBytes);
-    const state = { freeBytes, lowWaterMarkBytes: space.floors.appends };
-    this.#admission.setDiskFull(space.isFull ? state : undefined);
     metrics
       .gauge('logboom_disk_full', '1 while appends are rejected because free space is below the low-water mark.')
       .set(space.isFull ? 1 : 0);
     if (space.isFull === wasFull) return;
-    const fields = { directory, ...state };
+    const fields = { directory, freeBytes, lowWaterMarkBytes: space.floors.appends };
     if (space.isFull)
       logger.warn('the disk has reached its low-water mark: appends are refused until there is space', fields);
     else logger.info('the disk has space again: appends are accepted', fields);

@@ -200,6 +200,7 @@ export class NodeServer {
       drain: this.#drain.signal,
       nodeFacts: () => this.#facts(),
       sealing: this.#storage.sealing,
+      space: this.#storage.space,
       replicaOf: (id) => this.#openedManager().replicaOf(id),
       repository: this.#storage.repository?.connection,
       cluster: cluster.access,
@@ -222,7 +223,7 @@ export class NodeServer {
     walHealth.onSpaceChanged = () => member.leadership.gossip.changed();
     const { space } = this.#storage;
     const monitoring = { space, directory: dataDirectory, checkIntervalMs: configuration.disk.checkIntervalMs };
-    const freeSpace = new FreeSpaceMonitor(environment, services.admission, monitoring);
+    const freeSpace = new FreeSpaceMonitor(environment, monitoring);
     this.#freeSpace = freeSpace;
     await freeSpace.run();
     this.#stops.push(() => freeSpace.stop());

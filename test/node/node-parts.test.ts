@@ -129,7 +129,6 @@ describe('disk watch', () => {
     clock: ManualClock;
   } {
     const clock = new ManualClock();
-    const admission = new AppendAdmission({ inFlightBytesMax: 10, inFlightItemsMax: 10 });
     const disk = {
       freeBytes: async () => {
         const value = freeBytes();
@@ -139,8 +138,9 @@ describe('disk watch', () => {
     };
     const environment = { clock, disk, logger: noLogger, metrics: noMetrics } as unknown as Environment;
     const space = new DiskSpace(environment, '/data', { appends: 1000 });
+    const admission = new AppendAdmission({ inFlightBytesMax: 10, inFlightItemsMax: 10, space });
     const options = { directory: '/data', space, checkIntervalMs: 100 };
-    return { space, watch: new FreeSpaceMonitor(environment, admission, options), admission, clock };
+    return { space, watch: new FreeSpaceMonitor(environment, options), admission, clock };
   }
 
   test('refuses below the mark, and recovers by itself a quarter above it', async () => {

@@ -10,6 +10,11 @@ export type OnWritten = (bytes: number) => void;
 export type Reservations = Pick<DiskSpace, 'reserve'>;
 export const noReservations: Reservations = { reserve: (_use, _bytes, write) => write(() => {}) };
 
+interface DisposableFiles {
+  readonly evict: (bytes: number) => void;
+  readonly heldBytes: () => number;
+}
+
 export class DiskSpace {
   readonly floors: Floors;
   /** This field and the next two are the result of the last `check`. */
@@ -20,7 +25,7 @@ export class DiskSpace {
   isExhausted = false;
   readonly #environment: Pick<Environment, 'disk' | 'clock'>;
   readonly #directory: string;
-  readonly #evictors = new Map<DisposableUse, (bytes: number) => void>();
+  readonly #disposables = new Map<DisposableUse, DisposableFiles>();
   /** The last refused write of each use. Disposable files make room for these. */
   readonly #waiting = new Map<SpaceUse, { readonly bytes: number; readonly untilMs: number }>();
   /** These totals only grow. Their difference is reserved and not written yet. */
@@ -44,11 +49,13 @@ export class DiskSpace {
       const isDisposable = use in evictedAt;
       const floorBytes = this.floors[use] + (isDisposable ? this.#waitingBytes : 0);
       if (unreservedBytes < bytes + floorBytes) {
-        if (!isDisposable)
+        // A write that would not fit anyway must not cost the node its index and its cache.
+        if (!isDisposable && unreservedBytes + this.#disposableBytes >= bytes + floorBytes)
           this.#waiting.set(use, { bytes, untilMs: this.#environment.clock.monotonicMs() + waitingMs });
         throw this.#refusal(bytes, floorBytes, Math.max(0, unreservedBytes));
       }
-      this.#waiting.delete(use);
+      // A smaller write of the same use is not the one that waits.
+      if (bytes >= (this.#waiting.get(use)?.bytes ?? 0)) this.#waiting.delete(use);
       this.#reservedBytes += bytes;
     });
     let leftBytes = bytes;
@@ -84,8 +91,8 @@ export class DiskSpace {
   }
 
   /** After each check that finds too little space, `evict` is called with the bytes that the use should delete. */
-  onShortage(use: DisposableUse, evict: (bytes: number) => void): void {
-    this.#evictors.set(use, evict);
+  onShortage(use: DisposableUse, evict: (bytes: number) => void, heldBytes: () => number): void {
+    this.#disposables.set(use, { evict, heldBytes });
   }
 
   /** The node calls this at an interval. Returns the free bytes. @throws DiskError */
@@ -95,7 +102,7 @@ export class DiskSpace {
       this.isFull = freeBytes < (this.isFull ? resumeMarkBytes(floors.appends) : floors.appends);
       this.isExhausted = freeBytes < floors.sealing && freeBytes >= (this.freeBytes ?? Infinity);
       this.freeBytes = freeBytes;
-      for (const [use, evict] of this.#evictors) {
+      for (const [use, { evict }] of this.#disposables) {
         const missingBytes = floors[evictedAt[use]] + this.#waitingBytes - unreservedBytes;
         if (missingBytes > 0) evict(missingBytes);
       }
@@ -109,6 +116,10 @@ export class DiskSpace {
     const releasedBytes = this.#releasedBytes;
     const freeBytes = await this.#environment.disk.freeBytes(this.#directory);
     return decide(freeBytes - (this.#reservedBytes - releasedBytes), freeBytes);
+  }
+
+  get #disposableBytes(): number {
+    return [...this.#disposables.values()].reduce((sum, { heldBytes }) => sum + heldBytes(), 0);
   }
 
   get #waitingBytes(): number {

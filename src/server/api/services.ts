@@ -4,6 +4,7 @@ import type { LogboomError } from '../../lib/base/errors.js';
 import type { NodeId, PartitionId } from '../../lib/base/ids.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import { Semaphore, waitingReads } from '../../lib/async/semaphore.js';
+import type { DiskSpace } from '../../core/disk-space/disk-space.js';
 import type { Sealing } from '../../core/sealing/sealing.js';
 import type { VerifyInWorker } from '../../core/streams/index.js';
 import { streamsLimitsOf } from '../cluster/common/partition-options.js';
@@ -64,6 +65,7 @@ export interface ServicesParts {
   readonly environment: Environment;
   readonly configuration: Configuration;
   readonly partitions: Partitions;
+  readonly space: DiskSpace;
   /** Aborts when the node drains: sessions and tails end. */
   readonly drain: AbortSignal;
   readonly nodeFacts: () => NodeFacts;
@@ -171,6 +173,7 @@ function sharedServices(parts: ServicesParts): SharedServices {
     // The largest batch must pass alone.
     inFlightBytesMax: append.inFlightBytes + requestOverheadBytes,
     inFlightItemsMax: append.inFlightItems,
+    space: parts.space,
   });
   const readBudget = new Semaphore(read.inFlightBytes, waitingReads(read.waitingItems));
   const remoteReadBudget = new Semaphore(read.inFlightBytes / 2, waitingReads(read.waitingItems));

@@ -12,9 +12,11 @@ function make(free: number) {
   const clock = new ManualClock();
   const floors = { sealing: 10, wal: 20, appends: 80, replica: 100, index: 150, cache: 200 };
   const space = new DiskSpace({ disk: disk as unknown as Disk, clock }, '/data', floors);
+  let asked: Record<string, number> = {};
+  const heldBytes = (): number => 25;
+  for (const use of ['cache', 'index'] as const) space.onShortage(use, (bytes) => (asked[use] = bytes), heldBytes);
   const evictions = async (): Promise<Record<string, number>> => {
-    const asked: Record<string, number> = {};
-    for (const use of ['cache', 'index'] as const) space.onShortage(use, (bytes) => (asked[use] = bytes));
+    asked = {};
     await space.check();
     return asked;
   };
@@ -81,10 +83,18 @@ test('written bytes count once, and a failed write gives back the rest', async (
 test.each(['succeeds', 'gives up'])('disposable files make room for a refused write until it %s', async (end) => {
   const { disk, clock, space, evictions } = make(1000);
   await expect(space.require('replica', 950)).rejects.toMatchObject(full);
+  await space.require('replica', 1);
   expect(await evictions()).toEqual({ cache: 100, index: 50 });
   disk.free += 50;
   await expect(space.require('index', 1)).rejects.toMatchObject(full);
   await (end === 'succeeds' ? space.require('replica', 950) : clock.advance(120_000));
   expect(await evictions()).toEqual({});
   await space.require('cache', 850);
+});
+
+test('disposable files stay, and may grow, if a refused write would not fit without them either', async () => {
+  const { space, evictions } = make(1000);
+  await expect(space.require('replica', 951)).rejects.toMatchObject(full);
+  expect(await evictions()).toEqual({});
+  await space.require('index', 1);
 });

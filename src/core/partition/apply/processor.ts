@@ -133,7 +133,6 @@ export class ApplyProcessor<Result> {
     machine: StateMachine<Result>;
     store: StateStore;
     openStore: () => Promise<StateStore>;
-    /** Free space on the store's file system. */
     space: DiskSpace;
     watermarks: Watermarks;
     metrics: PartitionMetrics;

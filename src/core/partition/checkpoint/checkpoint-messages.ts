@@ -8,6 +8,8 @@
  * short    u8 version = 1 | u8 5 | u64 lsn
  * purging  u8 version = 1 | u8 6 | u64 lsn
  * no-room  u8 version = 1 | u8 7 | u64 lsn
+ * behind   u8 version = 1 | u8 8 | u64 lsn
+ * needed   u8 version = 1 | u8 9 | u64 lsn
  * report   u8 version = 1 | u8 2 | u64 lsn | u8 known | known: u32 low, u32 high | u64 applied | u64 persisted | text repository id
  * ```
  */
@@ -25,6 +27,8 @@ const kinds = {
   'short-of-space': 5,
   purging: 6,
   'no-room': 7,
+  behind: 8,
+  needed: 9,
 } as const;
 
 /** The leader asks for a replica's state hash at a checkpoint. */
@@ -69,7 +73,15 @@ interface Purging {
   readonly lsn: Lsn;
 }
 
-export type CheckpointMessage = CheckpointRequest | CheckpointReport | CheckpointDispute | ShortOfSpace | Purging;
+/** A follower that drops entries for lack of space says that it is behind. A leader that cannot commit says that it is needed. */
+interface StalledCommit {
+  readonly type: 'behind' | 'needed';
+  /** The leader's commit LSN. */
+  readonly lsn: Lsn;
+}
+
+export type CheckpointMessage =
+  CheckpointRequest | CheckpointReport | CheckpointDispute | ShortOfSpace | Purging | StalledCommit;
 
 export function encodeCheckpointMessage(message: CheckpointMessage): Uint8Array {
   if (message.type !== 'request' && message.type !== 'compare' && message.type !== 'report')
@@ -95,7 +107,9 @@ export function decodeCheckpointMessage(bytes: Uint8Array): CheckpointMessage | 
     const reader = new LayoutReader('checkpoint message', bytes, version);
     const kind = reader.uint8();
     const lsn = asLsn(reader.uint64());
-    const type = (['disputed', 'short-of-space', 'purging', 'no-room'] as const).find((each) => kinds[each] === kind);
+    const type = (['disputed', 'short-of-space', 'purging', 'no-room', 'behind', 'needed'] as const).find(
+      (each) => kinds[each] === kind,
+    );
     if (type !== undefined) {
       reader.end();
       return { type, lsn };

@@ -5,19 +5,29 @@
  * Below its floor, a follower falls behind rather than use up the space that it needs to recover. It still stores a few
  * entries, which may be the deletion that frees its disk, and those that the group cannot commit without it.
  */
-import type { AppendEntriesRequest, RaftEntry } from '../../raft/types.js';
+import type { Lsn, ReplicaId } from '../../../lib/base/ids.js';
+import type { AppendEntriesRequest, RaftEntry, RaftStatus } from '../../raft/types.js';
+import { decodeCheckpointMessage } from '../checkpoint/checkpoint-messages.js';
+import type { StateAgreement } from '../checkpoint/state-agreement.js';
 import type { CoreDependencies } from './core-start.js';
 
+interface FollowerSpaceParts extends CoreDependencies {
+  readonly agreement: () => Pick<StateAgreement, 'send'>;
+  readonly raftStatus: () => RaftStatus;
+}
+
 const allowanceBytes = 256 * 1024;
-/** If a dropped entry is still not committed after this time, the group needs this replica. */
+/** If the leader commits nothing for this long while entries are dropped, the group may need this replica. */
 const neededAfterMs = 1000;
 
 export class FollowerSpace {
-  readonly #parts: CoreDependencies;
+  readonly #parts: FollowerSpaceParts;
   #allowedBytes = allowanceBytes;
-  #dropped: { readonly lsn: number; readonly atMs: number } | undefined;
+  #dropped: { readonly commit: Lsn; readonly atMs: number } | undefined;
+  /** The leader has said that it cannot get past this commit LSN. */
+  #neededAt: Lsn | undefined;
 
-  constructor(parts: CoreDependencies) {
+  constructor(parts: FollowerSpaceParts) {
     this.#parts = parts;
   }
 
@@ -28,20 +38,38 @@ export class FollowerSpace {
     if (!host.isShortOfSpace()) return true;
     // Entries that the log already holds need no space.
     const entries = message.entries.filter(({ lsn, term }) => lsn >= log.firstLsn && log.termAt(lsn) !== term);
-    return (!isBelowFloor || this.#allows(entries, message.commit)) && host.takeSpaceFor(entries);
+    return (!isBelowFloor || this.#allows(entries, message)) && host.takeSpaceFor(entries);
   }
 
-  #allows(entries: readonly RaftEntry[], commit: number): boolean {
-    const { environment, log } = this.#parts;
+  /** Handles a follower's question whether it is needed, and the leader's answer. */
+  onMessage(from: ReplicaId, payload: Uint8Array): void {
+    const message = decodeCheckpointMessage(payload);
+    if (message?.type === 'needed') this.#neededAt = message.lsn;
+    if (message?.type !== 'behind') return;
+    const { role, commit, lastLsn, progress } = this.#parts.raftStatus();
+    const isVoter = progress.some(({ replica, learner }) => replica === from && !learner);
+    if (role === 'leader' && isVoter && commit === message.lsn && commit < lastLsn)
+      this.#parts.agreement().send(from, { type: 'needed', lsn: commit });
+  }
+
+  #allows(entries: readonly RaftEntry[], { from, commit }: AppendEntriesRequest): boolean {
+    const { environment, log, agreement } = this.#parts;
+    if (commit === this.#neededAt) return true;
     const bytes = entries.reduce((sum, { data }) => sum + data.length, 0);
     if (bytes <= this.#allowedBytes) {
       this.#allowedBytes -= bytes;
       return true;
     }
-    const [lsn, nowMs] = [log.lastLsn + 1, environment.clock.monotonicMs()];
-    if (this.#dropped?.lsn !== lsn) this.#dropped = { lsn, atMs: nowMs };
-    const isNeeded = commit < lsn && nowMs - this.#dropped.atMs >= neededAfterMs;
-    if (isNeeded) this.#allowedBytes = allowanceBytes;
-    return isNeeded;
+    const nowMs = environment.clock.monotonicMs();
+    if (this.#dropped?.commit !== commit) this.#dropped = { commit, atMs: nowMs };
+    if (nowMs - this.#dropped.atMs < neededAfterMs) return false;
+    if (commit <= log.lastLsn) {
+      this.#allowedBytes = allowanceBytes;
+      return true;
+    }
+    // This replica is sent committed entries first, so only the leader can tell an idle group from a stuck one.
+    agreement().send(from, { type: 'behind', lsn: commit });
+    this.#dropped = { commit, atMs: nowMs };
+    return false;
   }
 }

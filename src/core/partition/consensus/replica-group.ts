@@ -51,11 +51,11 @@ export interface ReplicaGroupParts extends Pick<
 }
 
 export class ReplicaGroup {
+  readonly followerSpace: FollowerSpace;
   readonly #parts: ReplicaGroupParts;
   readonly #partitionId: PartitionId;
   readonly #core: RaftCore;
   readonly #driver: CoreDriver;
-  readonly #followerSpace: FollowerSpace;
   readonly #storageFaults: StorageFaults;
   readonly #transfer: GracefulTransfer;
   readonly #confDurability = new ConfDurability(() => this.#core);
@@ -78,7 +78,11 @@ export class ReplicaGroup {
       onFailed: (error) => this.#hasBegun && parts.onFault(error),
     });
     this.#core = makeCore(dependencies, { ...start, log, applied: watermarks.applied }, parts.isIdle);
-    this.#followerSpace = new FollowerSpace(dependencies);
+    this.followerSpace = new FollowerSpace({
+      ...dependencies,
+      agreement: parts.agreement,
+      raftStatus: () => this.raftStatus,
+    });
     this.#storageFaults = new StorageFaults({
       core: this.#core,
       host,
@@ -190,7 +194,7 @@ export class ReplicaGroup {
   }
 
   deliver(message: RaftMessage): void {
-    if (message.type === 'append' && !this.#followerSpace.accepts(message)) return;
+    if (message.type === 'append' && !this.followerSpace.accepts(message)) return;
     this.#driver.report(() => this.#core.step(message));
   }
 

@@ -403,7 +403,12 @@ export class Replica<Result, Machine extends StateMachine<Result>> implements Pa
   deliver(message: WireMessage): void {
     const { group, snapshots } = this.#components;
     if (message.type !== 'host') group.deliver(message);
-    else if (message.to === this.replicaId) group.report(() => snapshots.onMessage(message.from, message.payload));
+    else if (message.to === this.replicaId) {
+      group.report(() => {
+        group.followerSpace.onMessage(message.from, message.payload);
+        snapshots.onMessage(message.from, message.payload);
+      });
+    }
   }
 
   /** Messages sent to another replica of the group may be lost. */

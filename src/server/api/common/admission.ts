@@ -1,10 +1,12 @@
 /** Bounds the memory of appends in flight. */
 import { LogboomError } from '../../../lib/base/errors.js';
 import { assert } from '../../../lib/base/assert.js';
+import type { DiskSpace } from '../../../core/disk-space/disk-space.js';
 
 export interface AppendAdmissionOptions {
   readonly inFlightBytesMax: number;
   readonly inFlightItemsMax: number;
+  readonly space?: Pick<DiskSpace, 'isFull' | 'freeBytes' | 'floors'>;
   /** The retry delay that a refusal suggests. It is about the time that a full window takes to drain. */
   readonly retryAfterMs?: number;
 }
@@ -17,16 +19,17 @@ export class AppendAdmission {
   readonly #bytesMax: number;
   readonly #itemsMax: number;
   readonly #retryAfterMs: number;
+  readonly #space: AppendAdmissionOptions['space'];
   #bytes = 0;
   #items = 0;
   #closed = false;
-  #diskFull: { freeBytes: number; lowWaterMarkBytes: number } | undefined;
   #idle: (() => void)[] = [];
 
   constructor(options: AppendAdmissionOptions) {
     this.#bytesMax = options.inFlightBytesMax;
     this.#itemsMax = options.inFlightItemsMax;
     this.#retryAfterMs = options.retryAfterMs ?? 20;
+    this.#space = options.space;
   }
 
   get inFlight(): { readonly bytes: number; readonly items: number } {
@@ -62,12 +65,7 @@ export class AppendAdmission {
 
   /** Guards writes that are not appends. @throws LogboomError DISK_FULL */
   requireDiskSpace(): void {
-    if (this.#diskFull) throw diskFull(this.#diskFull);
-  }
-
-  /** Refuses appends with DISK_FULL until called with undefined. */
-  setDiskFull(state: { freeBytes: number; lowWaterMarkBytes: number } | undefined): void {
-    this.#diskFull = state;
+    if (this.#space?.isFull) throw diskFull(this.#space.freeBytes ?? 0, this.#space.floors.appends);
   }
 
   /** Refuses every further append; resolves when those in flight have finished. */
@@ -92,7 +90,7 @@ export function shuttingDown(): LogboomError {
   });
 }
 
-function diskFull({ freeBytes, lowWaterMarkBytes }: { freeBytes: number; lowWaterMarkBytes: number }): LogboomError {
+function diskFull(freeBytes: number, lowWaterMarkBytes: number): LogboomError {
   return new LogboomError(
     'DISK_FULL',
     `free disk space fell below disk.lowWaterMarkBytes (${lowWaterMarkBytes}) and is now ${freeBytes} bytes: appends are ` +

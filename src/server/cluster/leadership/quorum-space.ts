@@ -1,5 +1,5 @@
 /**
- * A follower stores every entry that its leader sends, even below the low-water mark. A leader with a larger disk could
+ * A follower stores every entry that its group needs, even below the low-water mark. A leader with a larger disk could
  * thus use up the reserve of a majority, and then not even a deletion could be committed. So the leader rejects appends
  * as soon as it could not commit them without the nodes that are short of space.
  */

@@ -85,7 +85,8 @@ export class Indexer implements SearchIndex {
       onUnreadable: (segment) => this.discard(segment),
     });
     this.#passes = new PeriodicTask(environment.clock, intervalMs, () => this.#exclusively(() => this.#pass()));
-    space.onShortage('index', (bytes) => this.#evict(bytes));
+    const heldBytes = (): number => [...this.#catalog.files.values()].reduce((sum, file) => sum + file.fileBytes, 0);
+    space.onShortage('index', (bytes) => this.#evict(bytes), heldBytes);
   }
 
   run(): void {

@@ -32,3 +32,16 @@ test('stores what the group cannot commit without it', () =>
     await appendMany(group, 30, 25_000);
     expect(leader.replica.status.appliedLsn).toBe(before + 30);
   }));
+
+test.each(['follower', 'leader'])('that is far behind catches up when the healthy %s fails', (failing) =>
+  three(3, options, async (group, leader) => {
+    const [full, other] = group.nodes.filter((node) => node !== leader) as [TestNode, TestNode];
+    await resize(full, 99 * mib);
+    await appendMany(group, 60, 25_000);
+    const { lastLsn } = leader.replica.raftStatus;
+    expect(full.replica.status.durableLsn).toBeLessThan(lastLsn - 45);
+    (failing === 'leader' ? leader : other).crash('process');
+    await Promise.race([appendMany(group, 1), group.world.sleep(10_000)]);
+    expect(full.replica.status.durableLsn).toBeGreaterThan(lastLsn);
+  }),
+);

@@ -1,4 +1,5 @@
 import { describe, expect, test } from 'vitest';
+import { noFloors } from '../../../../src/core/disk-space/rule.js';
 import { InvariantViolation } from '../../../../src/lib/base/assert.js';
 import { isLogboomError } from '../../../../src/lib/base/errors.js';
 import type { Reason } from '../../../../src/lib/base/errors.js';
@@ -45,13 +46,13 @@ describe('appends', () => {
   });
 
   test('are refused while the disk is full, and when the node stops', async () => {
-    const admission = make();
-    admission.setDiskFull({ freeBytes: 5, lowWaterMarkBytes: 10 });
+    const space = { isFull: true, freeBytes: 5, floors: { ...noFloors, appends: 10 } };
+    const admission = new AppendAdmission({ inFlightBytesMax: 100, inFlightItemsMax: 3, space });
     expect(reasonOf(() => admission.admit(1))).toBe('DISK_FULL');
     expect(reasonOf(() => admission.requireDiskSpace())).toBe('DISK_FULL');
-    admission.setDiskFull({ freeBytes: 11, lowWaterMarkBytes: 10 });
+    space.freeBytes = 11;
     expect(() => admission.admit(1)).toThrow(/fell below .*\(10\) and is now 11 bytes.*a quarter above/);
-    admission.setDiskFull(undefined);
+    space.isFull = false;
     const release = admission.admit(1);
     let drained = false;
     const closed = admission.close().then(() => (drained = true));

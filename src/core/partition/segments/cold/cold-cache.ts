@@ -82,7 +82,11 @@ export class ColdCache {
     this.#clock = environment.clock;
     this.#options = options;
     this.#files = new CacheFiles(environment, { directory, bytesMax: cacheBytes, space });
-    space.onShortage('cache', (bytes) => this.#evict(bytes));
+    space.onShortage(
+      'cache',
+      (bytes) => this.#evict(bytes),
+      () => this.#files.bytes,
+    );
     this.#memory = new Semaphore(memoryBytes);
     this.#hits = metrics.counter(
       'logboom_cold_cache_hits_total',
