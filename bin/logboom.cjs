@@ -15,7 +15,7 @@ if (!isAgent && !process.env.UV_THREADPOOL_SIZE) process.env.UV_THREADPOOL_SIZE 
 // Record bytes live outside V8's heap but count towards its limits: with a live heap of about 25 MB, V8 runs a full
 // collection for every 20 MB of them, ten a second at 50 MB/s, which took a third of the main thread. At four times the
 // live heap it takes 64 MB (docs/internals/performance.md).
-// A node sizes its heap by the load, once it has started (src/lib/platform/heap-sizing.ts).
+// A node sizes its heap by the load (src/lib/platform/heap-sizing.ts).
 // An agent is to stay small instead: it reuses its buffers, and keeps the young generation, which would grow to 32 MB, as it starts.
 var v8 = require('node:v8');
 if (isAgent) v8.setFlagsFromString('--semi-space-growth-factor=1');

@@ -1,8 +1,10 @@
 /** Runs a node as the main job of a process, with signal handling and an exit code. */
 import { StopRequests } from '../lib/async/stop-requests.js';
 import { OwnLog } from '../lib/own-logs/own-log.js';
+import { limitingGroup, thisMachine } from '../lib/platform/container.js';
 import { sizeHeapByLoad } from '../lib/platform/heap-sizing.js';
 import { returnFreedMemory } from '../lib/platform/malloc.js';
+import { memoryBytesMin } from '../server/config/index.js';
 import { nodeNameOf, startNode } from './node-process.js';
 import type { Logger } from '../lib/base/ports/logger.js';
 import type { Configuration } from '../server/config/index.js';
@@ -32,11 +34,7 @@ const stopSignals = ['SIGTERM', 'SIGINT'] as const;
 export async function runNode(configuration: Configuration, options: RunNodeOptions = {}): Promise<number> {
   const log = options.log ?? new OwnLog(configuration.log, nodeNameOf(configuration));
   const logger = options.logger ?? log.logger;
-  const error = returnFreedMemory();
-  if (error && process.platform === 'linux')
-    logger.info('freed memory stays with the node; giving it back needs glibc and the optional package koffi', {
-      cause: error.message.split('\n')[0],
-    });
+  manageMemory(logger);
   let node: RunningNode | undefined;
   let finish: (code: Promise<number>) => void = () => {};
   const finished = new Promise<number>((resolve) => (finish = resolve));
@@ -69,8 +67,6 @@ export async function runNode(configuration: Configuration, options: RunNodeOpti
   try {
     const { makeLinks } = options;
     node = await startNode(configuration, { logger, log, ...(makeLinks === undefined ? {} : { makeLinks }) });
-    // This waits for the start, because after a change of flags Node compiles its own modules instead of using their cache.
-    sizeHeapByLoad();
     options.onStarted?.(node);
     return await finished;
   } catch (error) {
@@ -81,4 +77,18 @@ export async function runNode(configuration: Configuration, options: RunNodeOpti
     clearInterval(alive);
     for (const signal of stopSignals) process.off(signal, onSignal);
   }
+}
+
+function manageMemory(logger: Logger): void {
+  sizeHeapByLoad();
+  const cause = returnFreedMemory()?.message.split('\n')[0];
+  if (cause !== undefined)
+    logger.info('freed memory stays with the node; giving it back needs glibc and the optional package koffi', {
+      cause,
+    });
+  const { limitBytes } = thisMachine();
+  if (limitBytes === undefined) return;
+  const fields = { limitBytes, cgroup: limitingGroup() };
+  if (limitBytes < memoryBytesMin) logger.warn('the memory limit is too low; give the node at least 512 MB', fields);
+  else logger.info('the node runs under a memory limit', fields);
 }

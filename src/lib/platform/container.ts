@@ -59,6 +59,11 @@ export function thisMachine(root = '/'): Machine {
   };
 }
 
+/** Returns the size for a cache that has no setting: `bytes`, but at most 1/32 of the container's limit. */
+export function cacheWithinLimit(bytes: number): number {
+  return Math.min(bytes, Math.floor((thisMachine().limitBytes ?? Infinity) / 32));
+}
+
 /**
  * Tells a child process whether it must end to keep the group from its limit. At the limit the kernel stalls the node,
  * and under Kubernetes it then kills all processes together. The limit is read each time, because a pod can be resized.

@@ -23,6 +23,6 @@ export function freeBytes(bytes: ArrayBufferView): void {
 /**
  * Returns the size to allocate for a large buffer that is soon freed. Up to 32 MiB, glibc reacts to a freed buffer by
  * keeping twice its size in the arena of every thread from then on. A larger one goes back to the kernel, and its
- * untouched pages cost nothing.
+ * untouched pages cost nothing. This matters only where malloc.ts cannot set glibc's thresholds.
  */
 export const returnedSizeOf = (bytes: number): number => (bytes < 2 ** 22 ? bytes : Math.max(bytes, 2 ** 25 + 2 ** 16));

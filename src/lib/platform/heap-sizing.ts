@@ -21,6 +21,8 @@ const growthPercent = { min: 30, max: 300 };
 /** With this flag, the next full collection also shrinks the young generation. V8 sets `--max-semi-space-size` with it. */
 const shrinking = '--optimize-for-size';
 const notShrinking = '--no-optimize-for-size --max-semi-space-size=0';
+/** A thread may be busy while the main thread allows no growth, so it starts with enough. `collectInPauses` calls `gc`. */
+const threadFlags = `${notShrinking} --min-semi-space-size=4 --expose-gc`;
 
 export class HeapSizing {
   #wantedYoungBytes = 0;
@@ -49,6 +51,7 @@ export class HeapSizing {
   }
 }
 
+let isSizing = false;
 let current = '';
 const startingThreads = new Set<Worker>();
 
@@ -59,7 +62,7 @@ function setFlags(flags: string): void {
 
 /** A thread that started while the heap shrinks would keep the smallest young generation for good. */
 export function withSteadyHeap(start: () => Worker): Worker {
-  if (current !== '') setFlags(notShrinking);
+  if (isSizing) setFlags(threadFlags);
   const thread = start();
   startingThreads.add(thread);
   for (const event of ['online', 'exit']) thread.once(event, () => startingThreads.delete(thread));
@@ -68,10 +71,12 @@ export function withSteadyHeap(start: () => Worker): Worker {
 
 /** The flags hold for all threads of the process, so only a program's main thread may call this. */
 export function sizeHeapByLoad(): void {
-  // A worker thread may be busy while the main thread allows no growth, so it starts with enough.
-  setFlagsFromString('--min-semi-space-size=4');
-  // Threads that start from now on get the function that `collectInPauses` calls.
-  setFlagsFromString('--expose-gc');
+  isSizing = true;
+  // This waits, because after a change of flags Node compiles its own modules instead of using their cache.
+  setTimeout(observeCollections, 1000).unref();
+}
+
+function observeCollections(): void {
   const sizing = new HeapSizing();
   new PerformanceObserver((list) => {
     const youngBytes = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')?.space_size ?? 0;

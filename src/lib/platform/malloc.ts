@@ -22,8 +22,9 @@ const parameters = {
   MALLOC_TRIM_THRESHOLD_: { id: -1, value: 4 * mib },
 };
 
-/** Returns the reason if it cannot: the system has no glibc, or the optional package is not installed. */
+/** Returns the reason if it cannot on Linux: the system has no glibc, or the optional package is not installed. */
 export function returnFreedMemory(): Error | undefined {
+  if (process.platform !== 'linux') return undefined;
   try {
     const libc = (require('koffi') as Koffi).load('libc.so.6');
     const mallopt = libc.func('int mallopt(int, int)');

@@ -207,7 +207,9 @@ export class WorkerPool implements Workers {
     this.#loading += 1;
     try {
       const worker = this.#start();
-      await new Promise((resolve, reject) => ([worker.onOutcome, worker.onEnded] = [resolve, reject]));
+      const timer = setTimeout(() => worker.host.kill(), this.#options.timeoutMs);
+      const loaded = new Promise((resolve, reject) => ([worker.onOutcome, worker.onEnded] = [resolve, reject]));
+      await loaded.finally(() => clearTimeout(timer));
       this.#endWhenIdle(worker);
       this.#idle.unshift(worker);
     } catch {

@@ -15,3 +15,4 @@ export { settingEntries } from './setting-entries.js';
 export type { SettingEntry } from './setting-entries.js';
 export type { Configuration } from './settings.js';
 export type { ListedNode } from './setting-kinds.js';
+export { memoryBytesMin } from './sizing.js';

@@ -27,10 +27,8 @@ const workerShares = { 'query.threads': 1, 'query.concurrent': 1, 'workers.threa
  */
 function budgetsWithin(limitBytes: number, valueOf: (key: string) => number): Record<string, number> {
   const part = (divisor: number, least = 0): number => Math.max(least, Math.floor(limitBytes / divisor / mib) * mib);
-  const workers = Math.floor(limitBytes / memoryBytesMin);
   return {
-    'workers.threads': workers,
-    'query.threads': workers,
+    'query.threads': Math.floor(limitBytes / memoryBytesMin),
     'append.inFlightBytes': part(32, valueOf('append.sessionInFlightBytes')),
     'ingest.inFlightBytes': part(32),
     'ingest.bodyBytes': part(16),
@@ -40,8 +38,9 @@ function budgetsWithin(limitBytes: number, valueOf: (key: string) => number): Re
     'stateStore.dirtyBudgetBytes': part(32, valueOf('stateStore.flushBytes')),
     'workers.heapBytes': part(16, 64 * mib),
     'query.heapBytes': part(16, 64 * mib),
-    // A query and a build each hold a few times as much.
-    'query.resultBytes': part(64),
+    // Queries that worked with 1 GiB, the minimum of release 0.3.0, must still work.
+    'query.resultBytes': part(limitBytes < gib ? 64 : 32),
+    // A build holds a few times as much.
     'sealing.segmentBytes': part(64),
     'query.concurrent': Math.max(1, Math.floor(limitBytes / (512 * mib))),
     // One statement gets the whole quarter, until that is enough for two of the default size.

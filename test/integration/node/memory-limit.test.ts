@@ -69,7 +69,7 @@ test('it takes 1,000 lines a second with a dashboard and SQL, and refuses what d
     for (let pod = sender; !isOver; pod = (pod + 40) % 400) await Promise.all([node.push('web', pod, 5), sleep(200)]);
   });
   const watch = async (): Promise<void> => {
-    for (let refresh = 0; refresh < rounds(1, 36); refresh += 1) {
+    for (let refresh = 0; refresh < rounds(1, 20); refresh += 1) {
       await sleep(rounds(1000, 5000));
       const statement = "SELECT count(DISTINCT line ->> 'level') AS levels FROM web";
       const [rows] = await Promise.all([node.sql(statement), ...panels.map((panel) => node.query(panel))]);

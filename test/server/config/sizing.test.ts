@@ -28,6 +28,11 @@ test('a large limit changes no default', () => {
   expect(load('--memory-bytes=16GiB')).toEqual({ ...load(), memoryBytes: 16 * gib });
 });
 
+test('1 GiB takes requests and results of the usual size', () => {
+  const { ingest, query } = load('--memory-bytes=1GiB');
+  expect([ingest.bodyBytes, query.resultBytes]).toEqual([64 * mib, 32 * mib]);
+});
+
 test('a budget that is given stays as it is', () => {
   const { query, workers } = load('--memory-bytes=1GiB', '--query-heap-bytes=512MiB');
   expect([query.heapBytes, workers.heapBytes]).toEqual([512 * mib, 64 * mib]);
@@ -43,7 +48,7 @@ test.each([
   [128, 512, undefined, [16, 8, 4, 16]],
   [16, 6, undefined, [6, 3, 2, 8]],
   [16, 64, gib, [2, 2, 2, 2]],
-  [16, 64, 512e6, [1, 1, 2, 1]],
+  [16, 64, 512e6, [1, 2, 2, 1]],
 ])('the workers of %i cores with %i GiB and a limit of %s', (cores, installed, limitBytes, expected) => {
   const machine = { cores, installedBytes: installed * gib, limitBytes };
   const { query, workers, sql } = loadConfiguration({ machine }).configuration;

@@ -1,4 +1,5 @@
 /** Reads sealed files in a worker thread. */
+import { cacheWithinLimit } from '../../../lib/platform/container.js';
 import type { BatchTable, PayloadsWanted, SegmentSource } from '../../../lib/base/ports/segment-codec.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { PartFile } from '../segment/part-file.js';
@@ -10,7 +11,8 @@ import { spansOf, batchTableOf } from './sealed-file.js';
 
 const mib = 2 ** 20;
 /** A whole segment of usual lines has 4 MiB of columns, and 24 MiB of text. */
-const cache = new FileCache({ columnBytes: 64 * mib, textBytes: 64 * mib, idleMs: 1000, forgetMs: 60_000 });
+const cacheBytes = cacheWithinLimit(64 * mib);
+const cache = new FileCache({ columnBytes: cacheBytes, textBytes: cacheBytes, idleMs: 1000, forgetMs: 60_000 });
 
 export type SealedReadOutput<Value> = { readonly value: Value } | ReadFailure;
 

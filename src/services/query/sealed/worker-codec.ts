@@ -8,6 +8,7 @@ import {
   type SegmentDraft,
   type SegmentLayout,
 } from '../../../lib/base/ports/segment-codec.js';
+import { cacheWithinLimit } from '../../../lib/platform/container.js';
 import { freeBytes, returnedSizeOf } from '../../../lib/platform/free-bytes.js';
 import type { TaskName, Workers } from '../../../lib/platform/worker-pool.js';
 import { packStored } from '../segment/batch-facts.js';
@@ -31,7 +32,7 @@ interface CodecWorkers {
 export function workerSegmentCodec({ builders, readers }: CodecWorkers): SegmentCodec {
   const prefetcher = new PayloadPrefetcher(
     async (source, wanted, signal) => valueOf(await readers.run(payloadsTask, { source, wanted }, [], signal)),
-    { bytes: 64 * 2 ** 20, readers: 256, idleMs: 5000, nextFileBytes: 2 ** 20 },
+    { bytes: cacheWithinLimit(64 * 2 ** 20), readers: 256, idleMs: 5000, nextFileBytes: 2 ** 20 },
   );
   return {
     searchVersion: derivedVersion,
