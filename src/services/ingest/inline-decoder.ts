@@ -10,6 +10,8 @@ import type { Write } from './write.js';
 
 /** This limit holds before and after decompression. `RecordWriter` derives its limit on the records from it. */
 const bodyBytesMax = 8 * 1024;
+/** A sender chooses options, such as a key or the names of fields, and a format may go through them for every record. */
+const optionCharactersMax = 1024;
 const groupBytesMax = 64 * 1024;
 /** Decoding spends a credit of time, which grows by this share of the time that the thread does not decode. */
 const creditRate = 0.5;
@@ -67,9 +69,16 @@ export class InlineDecoder {
   }
 }
 
-function isBounded({ body, encodings, timing }: Write): boolean {
-  if (body.bytes.length > bodyBytesMax) return false;
+function isBounded({ body, encodings, timing, options }: Write): boolean {
+  if (body.bytes.length > bodyBytesMax || charactersOf(options) > optionCharactersMax) return false;
   // The search for times in lines runs many regular expressions, and a time zone is slow to load.
   if ((timing.mode ?? 'none') !== 'none' || timing.zone !== undefined) return false;
   return encodings === undefined || encodings.every((name) => boundedEncodings.has(name));
+}
+
+/** Estimates the size of plain data. */
+function charactersOf(value: unknown): number {
+  if (typeof value === 'string') return value.length;
+  if (typeof value !== 'object' || value === null) return 0;
+  return Object.values(value).reduce<number>((sum, item) => sum + 8 + charactersOf(item), 0);
 }

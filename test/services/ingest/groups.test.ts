@@ -209,6 +209,7 @@ describe('decoding on the main thread', () => {
     ['is large', long, {}],
     ['unpacks to much', long, gzipped(long)],
     ['has its times searched for', 'a', { time: { mode: 'auto' } }],
+    ['comes with long options', 'a', { options: { labels: [['a', long]] } as never }],
     ['makes its format throw', 'a', { format: broken }],
   ])('a body that %s is left to a worker', async (_, text, request) => {
     const { write, tasks, texts } = inlineWorld();
