@@ -1,5 +1,5 @@
 /**
- * Stores writes to one topic together: one task parses them, and they share batches. Each write still gets its own
+ * Stores writes to one topic together: one decoder parses them, and they share batches. Each write still gets its own
  * result.
  */
 import { setMaxListeners } from 'node:events';

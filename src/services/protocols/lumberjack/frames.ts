@@ -39,7 +39,7 @@ export function windowTooLarge(bytesMax: number): LogboomError {
 type OnEvent = (bytes: Buffer, start: number, end: number, sequence: number) => void;
 
 /**
- * Walks whole event frames and compressed frames. It inflates, so it belongs in a worker thread.
+ * Walks whole event frames and compressed frames. It inflates, so the main thread may call it only with a small limit.
  *
  * @returns the size of the event frames after inflating
  * @throws LogboomError when a frame is damaged, or that size exceeds `bytesMax`

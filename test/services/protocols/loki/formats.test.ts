@@ -230,3 +230,22 @@ describe('properties', () => {
     );
   });
 });
+
+test('a push that is sent again has the same labels and marks', () => {
+  const pushOf = (labels: string, line: string) =>
+    Buffer.from(`{"streams":[{"stream":${labels},"values":[[${at},"${line}"]]}]}`, 'latin1');
+  for (const [body, mark] of [
+    [pushOf('{"a":"b"}', 'x'), /^$/],
+    [pushOf('{"a":"b"}', '\xff'), /line is not valid UTF-8/],
+    [pushOf('{"a":"b"}', 'x\\u0000'.repeat(8)), /UTF-16/],
+    [pushOf('{"a":"\xff"}', 'x'), /label or a field is not valid/],
+    [pushOf('"a=b"', 'x'), /labels of its stream are malformed/],
+  ] as const) {
+    const { records } = fromJson(body);
+    expect(records[0]?.attributes['parse_error'] ?? '').toMatch(mark);
+    expect(fromJson(body).records).toEqual(records);
+  }
+  // The same text is not a selector.
+  const { records } = fromProtobuf(snappyPush({ labels: '{"a":"b"}', entries: [{ line: 'x' }] }));
+  expect(records[0]?.labels).toEqual({ unparsed_labels: '{"a":"b"}' });
+});
