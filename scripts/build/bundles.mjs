@@ -12,7 +12,7 @@ const programs = {
   'query-worker': 'src/node/query-worker.ts',
   'index-worker': 'src/node/index-worker.ts',
   'sealed-worker': 'src/node/sealed-worker.ts',
-  'verify-worker': 'src/node/verify-worker.ts',
+  'verify-worker': 'src/services/ingest/verify-worker.ts',
   'sql-engine': 'src/services/sql/child/main.ts',
   'log-writer': 'src/lib/own-logs/writer.ts',
   watchdog: 'src/lib/platform/watchdog.ts',

@@ -22,7 +22,7 @@ import { nodeSearch } from '../services/erasure/search/node-search.js';
 import { alertPortsOf } from './alert-ports.js';
 import { exportPortsOf } from './export-ports.js';
 import { kafkaCluster } from './kafka-cluster.js';
-import { BatchVerifier } from './batch-verifier.js';
+import { BatchVerifier } from '../services/ingest/batch-verifier.js';
 import { Listeners } from './listeners.js';
 import { NodeLogTopic } from './log-topic.js';
 import { NodeServer } from './node-server.js';

@@ -52,6 +52,8 @@ export interface Api {
 
 /** Pipelined appends, to any streams. Those to one stream are stored in the order of the calls. */
 export interface AppendSession {
+  /** Whether the session has not ended, and is below its limits. */
+  readonly takesAppends: boolean;
   /**
    * Resolves when the batch is durable on a quorum. A refused append does not end the session, and later ones may be stored:
    * use a producer where no gap may arise.

@@ -47,6 +47,10 @@ export class LocalSession implements AppendSession {
     if (call.signal.aborted) this.#fail(call.signal.reason as LogboomError);
   }
 
+  get takesAppends(): boolean {
+    return this.#failure === undefined && !this.#isPaused;
+  }
+
   async append(append: RequestInit<'Append'>): Promise<ResponseOf<'Append'>> {
     if (this.#failure) throw this.#failure;
     if (this.#isPaused) throw sessionFull();

@@ -71,7 +71,7 @@ export class InlineDecoder {
 
 function isBounded({ body, encodings, timing, options }: Write): boolean {
   if (body.bytes.length > bodyBytesMax || charactersOf(options) > optionCharactersMax) return false;
-  // The search for times in lines runs many regular expressions, and a time zone is slow to load.
+  // The search for times in lines runs many regular expressions, and each zone that a sender names is slow to load.
   if ((timing.mode ?? 'none') !== 'none' || timing.zone !== undefined) return false;
   return encodings === undefined || encodings.every((name) => boundedEncodings.has(name));
 }

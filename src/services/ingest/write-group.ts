@@ -9,6 +9,7 @@ import { Codec } from '../../lib/base/ports/compressor.js';
 import { asBuffer } from '../../lib/base/byte-buffer.js';
 import { shardName } from '../../lib/base/shards.js';
 import { freeBytes } from '../../lib/platform/free-bytes.js';
+import { callerGaveUp } from '../../server/api/common/calls.js';
 import { isRateLimited, isTransient } from './errors.js';
 import { retrying, type RetryParts } from './retrying.js';
 import type { RequestContext } from '../../server/api/api.js';
@@ -75,6 +76,7 @@ export class WriteGroup {
   readonly #members: (Member | undefined)[] = [];
   /** The number of appends that are stored, or may be. */
   #appendCount = 0;
+  #hasFailedAppend = false;
   /** The refusal by a rate limit at which the group gave up. No append follows it. */
   #refusal: LogboomError | undefined;
 
@@ -116,6 +118,8 @@ export class WriteGroup {
       }
       const appends = shards.map((shard) => this.#appendAll(first, shard));
       await (appends.length === 1 ? appends[0] : Promise.all(appends));
+      // An append that was given up may still wait to be proposed, which the signal prevents.
+      if (this.#hasFailedAppend) this.#ended.abort(callerGaveUp);
       if (!this.#ended.signal.aborted && spareControllers.length < spareControllersMax)
         spareControllers.push(this.#ended);
     } catch (error) {
@@ -251,6 +255,7 @@ export class WriteGroup {
       if (this.#refusal !== undefined) throw this.#refusal;
       this.#appendCount += 1;
       return this.#parts.ingestApi.append(request, attempt).catch((error: unknown) => {
+        this.#hasFailedAppend = true;
         if (!isRateLimited(error)) throw error;
         // The debt is beyond the leader's credit. Later requests then wait, or are refused, before they take memory.
         onThrottled(error.retryAfterMs ?? 0);

@@ -13,7 +13,7 @@ const never = () => new Promise<unknown>(() => {});
 function world(type: 'local' | 'remote') {
   const clock = new ManualClock();
   const replica = { awaitLinearizable: vi.fn(never), machine: { streamByName: (name: string) => ({ name }) } };
-  const leader = { append: vi.fn(never), close: vi.fn() };
+  const leader = { append: vi.fn(never), close: vi.fn(never), takesAppends: true };
   const openAppendSession = vi.fn((_context: RequestContext) => ({ ...leader }));
   const caller = { ...anyone };
   const ingest = new IngestApi({
@@ -48,13 +48,25 @@ test('a local append needs its permission', async () => {
   expect([await append(), leader.append.mock.calls]).toEqual(['PERMISSION_DENIED', []]);
 });
 
-test('a session serves one token, is replaced after a failure, and is closed in the end', async () => {
+test('a session serves one token, is replaced when it has ended, and is closed in the end', async () => {
   const { clock, leader, openAppendSession, append } = world('remote');
-  leader.append.mockResolvedValue({}).mockRejectedValueOnce(new LogboomError('TOKEN_INVALID', 'it is unknown'));
-  for (const authorization of 'aaabab') await append({ authorization });
+  leader.append.mockResolvedValue({}).mockRejectedValueOnce(new LogboomError('STREAM_NOT_FOUND', 'it is gone'));
+  for (const authorization of 'aa') await append({ authorization });
+  Object.assign(openAppendSession.mock.results[0]?.value as object, { takesAppends: false });
+  for (const authorization of 'abab') await append({ authorization });
   expect(openAppendSession.mock.calls.map(([{ authorization }]) => authorization)).toEqual(['a', 'a', 'b']);
   await clock.advance(10_000);
   expect(leader.close).toHaveBeenCalledTimes(3);
+});
+
+test('a session without responses is cancelled at the last deadline of its appends', async () => {
+  const { clock, openAppendSession, append } = world('remote');
+  for (const ms of [30_000, 20_000]) void append({ deadlineUnixMs: clock.wallMs() + ms });
+  const signal = openAppendSession.mock.calls[0]?.[0].signal;
+  await clock.advance(29_999);
+  expect(signal?.aborted).toBe(false);
+  await clock.advance(1);
+  expect(signal?.aborted).toBe(true);
 });
 
 test('a follower describes streams only for a second after it was known to be current', async () => {

@@ -291,6 +291,17 @@ describe('faults', () => {
     expect(await held).toBe(gone);
   });
 
+  test('an append that has failed is cancelled, and the next one is not', async () => {
+    const { write, leader } = world();
+    const signals: (AbortSignal | undefined)[] = [];
+    leader.admit = ({ context }) => {
+      if (signals.push(context.signal) === 1) throw new LogboomError('TOKEN_INVALID', 'it was revoked');
+    };
+    await write('a');
+    await write('b');
+    expect(signals.map((signal) => signal?.aborted)).toEqual([true, false]);
+  });
+
   test('a shared append that may have been stored is not sent again', async () => {
     const { write, behindOne, leader } = world();
     const sent: string[] = [];

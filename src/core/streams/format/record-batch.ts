@@ -97,7 +97,7 @@ function readFields(bytes: Uint8Array): BatchFields {
   return fields;
 }
 
-/** Does what `verifyBatch` does for a compressed batch with a sound header, in another thread. */
+/** Does what `verifyBatch` does for a compressed batch with a valid header, in another thread. */
 export type VerifyInWorker = (batch: RecordBatch, limits: StreamsLimits) => Promise<Pick<VerifiedBatch, 'contentCrc'>>;
 
 /** Up to this size, the trip to a worker costs the main thread more than the check does. */

@@ -28,7 +28,7 @@ const cachedLabelBytesMax = 4096;
 
 /**
  * Returns the source whose labels are written in this range. A sender repeats them in every push, and parsing them
- * costs as much as several lines do, so sound labels are cached by their text.
+ * costs as much as several lines do, so valid labels are cached by their text.
  */
 export function sourceAt(
   bytes: Buffer,

@@ -67,12 +67,12 @@ class PushDecoder {
    */
   readonly #fields: JsonFields;
   /** The body is UTF-8 and has no NUL, which JSON must escape. Its lines then need no check of their own. */
-  readonly #isSoundText: boolean;
+  readonly #isValidText: boolean;
 
   constructor(body: Buffer, out: RecordWriter) {
     this.#body = body;
     this.#out = out;
-    this.#isSoundText = isUtf8(body) && !body.includes(escapedNul);
+    this.#isValidText = isUtf8(body) && !body.includes(escapedNul);
     const { scanner, fields } = readersFor(body, out.limits.nesting);
     this.#scanner = scanner;
     this.#fields = fields;
@@ -195,7 +195,7 @@ class PushDecoder {
       if (items < 2) {
         scanner.readValue();
         if (items === 0) this.#timestamp(scanner);
-        else if (this.#isSoundText) content.value(scanner.bytes, scanner.start, scanner.end);
+        else if (this.#isValidText) content.value(scanner.bytes, scanner.start, scanner.end);
         else writeLine(scanner.bytes, scanner.start, scanner.end, out, content);
       } else if (scanner.peek() === 'object') {
         fields.read();

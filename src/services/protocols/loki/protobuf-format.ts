@@ -100,7 +100,7 @@ function readEntry(bytes: Buffer, start: number, end: number, out: RecordWriter,
 }
 
 /** The parser multiplies without a BigInt. */
-const words = new TimeParser();
+const timeParser = new TimeParser();
 
 function decodeTime(time: ProtobufReader, out: RecordWriter): void {
   let seconds = 0;
@@ -110,8 +110,8 @@ function decodeTime(time: ProtobufReader, out: RecordWriter): void {
     else if (time.field === 2) nanos = time.int32();
     else time.skip();
   }
-  if (out.times.isUsual((seconds * 1e9) / 2 ** 32) && words.set(seconds, nanos))
-    return out.timestampWords(words.low, words.high);
+  if (out.times.isUsual((seconds * 1e9) / 2 ** 32) && timeParser.set(seconds, nanos))
+    return out.timestampWords(timeParser.low, timeParser.high);
   // A number of seconds this large must really be in a smaller unit.
   writeTime(seconds >= 1e12 ? BigInt(seconds) : BigInt(seconds) * 1_000_000_000n + BigInt(nanos), out);
 }
