@@ -49,3 +49,27 @@ test('answers are those of the naive evaluator, while topics in a shared file ar
     expect(sources.map((source) => source.records)).toEqual([own.length]);
   }
 });
+
+test('the work of a search does not tell which words another topic has', async () => {
+  const node = await startTestNode({ flags: ['--query-block-bytes=16KiB', '--query-index-interval-ms=10'] });
+  const client = clientOf(node);
+  // Only the last line makes them enough for a file.
+  for (const [topic, line] of Object.entries({ a: 'mine', b: 'ours', c: 'alice@example.com '.repeat(120) })) {
+    await client.topics.create(topic);
+    await client.append(topic, [line]);
+  }
+  await indexCaughtUp(node);
+  expect(derivedFilesIn(node.directory)).toMatchObject([{ segment: { toSeq: 3, blockCount: 1 } }]);
+  for (const topics of [['a'], ['a', 'b']]) {
+    for (const word of ['alice@example.com', 'nobody@nowhere.org']) {
+      const stats = {
+        blocksSkipped: 0,
+        recordsUnindexed: 0,
+        recordsScanned: topics.length,
+        bytesScanned: 4 * topics.length,
+      };
+      expect(await client.search.page(`{} |= "${word}"`, { topics })).toMatchObject({ hits: [], stats });
+    }
+  }
+  expect((await client.search.page('{} |= "nobody@nowhere.org"')).stats.blocksSkipped).toBe(1);
+});

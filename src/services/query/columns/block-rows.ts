@@ -190,6 +190,17 @@ export class BlockRows {
     return seqs.reduce((count, seq) => count + Number(wanted.has(seq)), 0);
   }
 
+  /** Returns the size of the text, without that of other shards. */
+  ownTextBytes(): number {
+    const { block, wanted, group } = this;
+    if (this.#isAllWanted || !this.#file.hasOthers) return block.text.size;
+    const { seqs, bounds } = group;
+    let bytes = 0;
+    for (let row = this.#firstRow; row < this.#firstRow + block.rowCount; row += 1)
+      if (wanted.has(seqs[row] as number)) bytes += (bounds[row + 1] as number) - (bounds[row] as number);
+    return bytes;
+  }
+
   /** Moves the run's rows from state `before` to state `after`. */
   change({ from, to }: Run, before: number, after: number): void {
     const { states } = this;

@@ -29,7 +29,12 @@ export interface SearchSegment extends RecordSpan {
    * A derived file is shared by many shards, and numbers its `records` from 0. Adding `shift` to a seq of this segment gives
    * that number. The times, the weight and the blocks are those of the whole file.
    */
-  readonly shared?: { readonly shift: number; readonly records: number };
+  readonly shared?: {
+    readonly shift: number;
+    readonly records: number;
+    /** Whether the file may have records of shards outside the search. */
+    readonly hasOthers?: boolean;
+  };
 }
 
 /**

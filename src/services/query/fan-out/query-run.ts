@@ -186,11 +186,11 @@ export class QueryRun {
     }
   }
 
-  /** Returns a job for each shard of a group that has failed, so that each gets its own retries, and its own gap or error. */
+  /** Returns smaller jobs for a group that has failed, so that a gap or an error names only the shard that causes it. */
   async #do({ job, group }: GroupJob, signal: AbortSignal, turn?: ShardTurn): Promise<GroupJob[]> {
     // A search listens once for each of its loads and scans.
     setMaxListeners(0, signal);
-    const { shards, ranks } = group;
+    const { shards } = group;
     if (shards.length > 1) await turn?.awaitSlot();
     const { authorization, deadlineUnixMs } = this.context;
     const search = job.search(group);
@@ -215,12 +215,11 @@ export class QueryRun {
     const result = await this.#searches.search(call).catch((error: unknown) => {
       signal.throwIfAborted();
       if (shards.length === 1) this.#fail(shards[0] as PinnedShard, error);
-      else if (!isLogboomError(error) || !(isGone(error) || isOfShard(error) || error.reason === 'QUEUE_FULL'))
-        throw error;
+      else if (!isLogboomError(error) || !(isGone(error) || isOfShard(error))) throw error;
     });
     if (result === undefined && shards.length > 1) {
       onProgress(noSearchStats);
-      return ranks.map((rank) => ({ job, group: groupOf(job.shards, [rank]) }));
+      return this.#searches.split(group).map((ranks) => ({ job, group: groupOf(job.shards, ranks) }));
     }
     onProgress({ ...(result?.work ?? noSearchStats), recordsDone: recordsOf(group) });
     if (result === undefined) return [];

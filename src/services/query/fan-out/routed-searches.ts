@@ -16,7 +16,7 @@ import type { ShardResult, ShardSearch, SearchStats } from '../common/shard-sear
 import { isUnreadable } from '../../../core/streams/index.js';
 import type { LocalSearches, AdmittedSearch } from './local-searches.js';
 import { shardRequestOf, ShardResponses } from './shard-messages.js';
-import { isUnreachable, finalErrorOf, type PinnedShard } from './shards.js';
+import { isUnreachable, finalErrorOf, type PinnedShard, type ShardGroup } from './shards.js';
 
 export interface RoutedSearch extends AdmittedSearch, Pick<CallContext, 'authorization' | 'deadlineUnixMs'> {
   /** Several shards must be a group of `groupsOf`. */
@@ -44,17 +44,18 @@ export class RoutedSearches {
   /** Splits the positions of the shards that have records into groups, one for each node that leads some and can search them together. */
   groupsOf(shards: readonly PinnedShard[]): number[][] {
     const { cluster, services } = this.#parts;
-    const byNode = new Map<number | 'local', number[]>();
+    const byNode = new Map<number | string, number[]>();
     const byPartition = new Map<PartitionId, number[] | undefined>();
-    const groupOf = (route: LeaderRoute | undefined): number[] | undefined => {
-      if (route === undefined || !this.#takesGroups(route)) return undefined;
-      const node = route.type === 'local' ? route.type : route.nodeId;
+    const groupOf = (partition: PartitionId): number[] | undefined => {
+      const route = cluster.leaders.routeOf(partition);
+      if (route !== undefined && !this.#takesGroups(route)) return undefined;
+      const node = route === undefined ? `leader of ${partition}` : route.type === 'local' ? route.type : route.nodeId;
       return byNode.set(node, byNode.get(node) ?? []).get(node);
     };
     const alone: number[][] = [];
     shards.forEach(({ stream, firstSeq, nextSeq, partition = services.router.partitionOf(stream) }, rank) => {
       if (nextSeq <= firstSeq) return;
-      if (!byPartition.has(partition)) byPartition.set(partition, groupOf(cluster.leaders.routeOf(partition)));
+      if (!byPartition.has(partition)) byPartition.set(partition, groupOf(partition));
       const group = byPartition.get(partition);
       if (group === undefined) alone.push([rank]);
       else group.push(rank);
@@ -64,12 +65,21 @@ export class RoutedSearches {
     return [...groups, ...alone];
   }
 
+  /** Splits a group that has failed: into its partitions, or into its shards if it has only one. Returns their ranks. */
+  split({ shards, ranks }: ShardGroup): number[][] {
+    const partitions = shards.map(({ stream }) => this.#parts.services.router.partitionOf(stream));
+    const groups = Array.from(new Set(partitions), (partition) =>
+      ranks.filter((_, at) => partitions[at] === partition),
+    );
+    return groups.length > 1 ? groups : ranks.map((rank) => [rank]);
+  }
+
   #takesGroups(route: LeaderRoute): boolean {
     return route.type === 'local' || this.#parts.cluster.levelOfNode(route.nodeId) >= fourthFeatureLevel;
   }
 
   /**
-   * Several shards are tried only once, because the caller can then search each by itself.
+   * A group waits only for what concerns all its shards. After any other failure, the caller splits it.
    *
    * @throws LogboomError as `ShardSearcher`; one that `isUnreachable`; UNIMPLEMENTED of a node of release 0.1.0
    */
@@ -79,9 +89,8 @@ export class RoutedSearches {
     const { signal, failed } = call;
     const shard = call.shards[0] as PinnedShard;
     const partition = services.router.partitionOf(shard.stream);
-    if (call.shards.length > 1) return this.#attempt(call, partition);
     const failure = failed.get(partition);
-    if (failure !== undefined && !this.#local.holds(shard)) throw failure;
+    if (failure !== undefined && !call.shards.every((each) => this.#local.holds(each))) throw failure;
     let untilMs: number | undefined;
     const onProgress = (work: SearchStats): void => {
       // A long search may meet more than one election.
@@ -94,6 +103,10 @@ export class RoutedSearches {
       } catch (error) {
         signal.throwIfAborted();
         if (isUnreachable(error)) {
+          const isOfAll =
+            !isUnreadable(error) &&
+            call.shards.every(({ stream }) => services.router.partitionOf(stream) === partition);
+          if (call.shards.length > 1 && !isOfAll) throw error;
           untilMs ??= clock.monotonicMs() + leaderWaitMs;
           if (clock.monotonicMs() >= untilMs) {
             const { gapReasons = [] } = call;
@@ -173,7 +186,8 @@ export class RoutedSearches {
     }
     if (responses.result === undefined) throw lost();
     // Leadership may have passed to a node of an earlier release, which has searched only the first shard.
-    if (responses.result.restFromSeqs.length !== call.shards.length) throw cluster.leaders.notLeader(partitionId);
+    if (responses.result.restFromSeqs.length !== call.shards.length)
+      throw new LogboomError('UNIMPLEMENTED', `node ${node.nodeId} searches only one shard at a time`);
     return responses.result;
   }
 }

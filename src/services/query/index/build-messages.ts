@@ -14,6 +14,7 @@ export interface StreamRange extends SeqRange {
 export interface SegmentBuildRequest {
   readonly folder: string;
   readonly blockBytes: number;
+  readonly finalWeight: number;
   /** The streams are sorted by topic and shard. */
   readonly streams: readonly (StreamIdentity & { readonly topic: string })[];
   /** The outputs of `packStored`, and the stream of each of their batches. A single stream stands for all. */

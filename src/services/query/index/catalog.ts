@@ -19,6 +19,7 @@ export class IndexedReplica {
   isVerified = false;
   isSurveyed = false;
   searchedAtMs = -Infinity;
+  #isReleased = false;
 
   constructor(replica: StreamsReplica) {
     this.replica = replica;
@@ -26,7 +27,7 @@ export class IndexedReplica {
   }
 
   /** @param view the stream's current state */
-  track(view: StreamView): IndexedStream {
+  #track(view: StreamView): IndexedStream {
     let stream = this.streams.get(view.id);
     if (stream?.matches(view) !== true) {
       const seenSeq = stream?.seenSeq ?? 0;
@@ -40,14 +41,16 @@ export class IndexedReplica {
 
   /** Returns the stream as it is now, or undefined if it is gone. */
   find(id: number): IndexedStream | undefined {
-    const view = this.replica.machine.streamById(id);
-    if (view !== undefined) return this.track(view);
+    // A pass may outlast the store. No purge would find a stream that it tracked here afterwards.
+    const view = this.#isReleased ? undefined : this.replica.machine.streamById(id);
+    if (view !== undefined) return this.#track(view);
     this.streams.get(id)?.release();
     this.streams.delete(id);
     return undefined;
   }
 
   release(): void {
+    this.#isReleased = true;
     for (const stream of this.streams.values()) stream.release();
   }
 }
@@ -111,10 +114,12 @@ export class Catalog {
     for (const { segment, slices } of this.files.values()) {
       if (time !== undefined && !touches(segment, time)) continue;
       const wanted: number[] = [];
+      let others = segment.toSeq;
       for (const slice of slices) {
         const { owner, shift } = slice;
         const at = owner.position;
         if (at >= streams.length || streams[at] !== owner) continue;
+        others -= slice.toSeq - slice.fromSeq;
         const fromSeq = Math.max(slice.fromSeq, bounds[3 * at] as number);
         const toSeq = Math.min(slice.toSeq, bounds[3 * at + 1] as number);
         const start = bounds[3 * at + 2] as number;
@@ -123,7 +128,8 @@ export class Catalog {
             wanted.push(part.fromSeq + shift, part.toSeq + shift, start + part.fromSeq);
         } else if (fromSeq < toSeq) wanted.push(fromSeq + shift, toSeq + shift, start + fromSeq);
       }
-      if (wanted.length > 0) files.push({ segment, wanted: new Float64Array(wanted) });
+      const shared = { shift: 0, records: segment.toSeq, hasOthers: others > 0 };
+      if (wanted.length > 0) files.push({ segment: { ...segment, shared }, wanted: new Float64Array(wanted) });
     }
     return {
       files,

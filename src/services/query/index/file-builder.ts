@@ -1,4 +1,5 @@
 /** Has a worker write one derived file at a time, from stored batches or from other files, and puts it into the catalog. */
+import { getHeapStatistics } from 'node:v8';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import type { Clock } from '../../../lib/base/ports/clock.js';
 import { loadWeightOf } from '../../../lib/base/ports/segment-codec.js';
@@ -27,6 +28,7 @@ export interface BuilderParts {
   readonly folder: IndexFolder;
   readonly blockBytes: number;
   readonly weightMax: number;
+  readonly finalWeight: number;
   readonly intervalMs: number;
   readonly signal: AbortSignal;
   readonly onDamagedBatch: (stream: string, problem: string) => void;
@@ -41,6 +43,9 @@ interface Loaded {
   hasMore: boolean;
 }
 
+/** A slice takes about a hundred bytes, and tens of thousands of slow shards can have millions. They get a tenth of the heap. */
+const slicesMax = getHeapStatistics().heap_size_limit / 1000;
+
 const isOfWorker = (error: unknown): boolean =>
   isLogboomError(error, 'WORKER_FAILED') || isLogboomError(error, 'DEADLINE_EXCEEDED');
 
@@ -52,15 +57,24 @@ export class FileBuilder {
   }
 
   /** Writes a file with as much of the gaps as a segment holds, unless that is too little. */
-  async build(gaps: readonly Gap[]): Promise<{ readonly records: number; readonly hasMore: boolean }> {
+  async build(
+    gaps: readonly Gap[],
+  ): Promise<{ readonly records: number; readonly weight: number; readonly hasMore: boolean }> {
+    let slices = 0;
+    for (const file of this.#parts.catalog.files.values()) slices += file.slices.length;
+    if (slices > slicesMax)
+      throw new Error(
+        'the index has no memory for more unsealed records; lower sealing.tailBatches, or use fewer topics',
+      );
     const { loads, ranges, weight, hasMore } = await this.#load(gaps);
-    if (weight < blocks.fileMin * this.#parts.blockBytes && !(hasMore && weight > 0)) return { records: 0, hasMore };
+    if (weight < blocks.fileMin * this.#parts.blockBytes && !(hasMore && weight > 0))
+      return { records: 0, weight, hasMore };
     try {
       const file = await this.#write(ranges, weight, [], (numberOf) => ({
         loads: loads.map(({ bytes, owners }) => ({ bytes, streams: owners.map(numberOf) })),
         merged: [],
       }));
-      return { records: file?.segment.toSeq ?? 0, hasMore: hasMore || file === undefined };
+      return { records: file?.segment.toSeq ?? 0, weight, hasMore: hasMore || file === undefined };
     } catch (error) {
       if (isOfWorker(error)) for (const range of ranges) this.#skip(range.owner, range);
       throw error;
@@ -164,7 +178,7 @@ export class FileBuilder {
     replaced: readonly DerivedFile[],
     inputOf: (numberOf: (owner: IndexedStream) => number) => Pick<SegmentBuildRequest, 'loads' | 'merged'>,
   ): Promise<DerivedFile | undefined> {
-    const { workers, space, catalog, folder, blockBytes, intervalMs, signal } = this.#parts;
+    const { workers, space, catalog, folder, blockBytes, finalWeight, intervalMs, signal } = this.#parts;
     const owners = [...new Set(ranges.map(({ owner }) => owner))].sort(compareShards);
     const numbers = new Map(owners.map((owner, at) => [owner, at]));
     const streams = owners.map(({ replica, view, stamp, topic }) => ({
@@ -173,7 +187,13 @@ export class FileBuilder {
       stamp,
       topic,
     }));
-    const request = { folder: folder.path, blockBytes, streams, ...inputOf((owner) => numbers.get(owner) as number) };
+    const request = {
+      folder: folder.path,
+      blockBytes,
+      finalWeight,
+      streams,
+      ...inputOf((owner) => numbers.get(owner) as number),
+    };
     const moved = request.loads.map(({ bytes }) => bytes.buffer as ArrayBuffer);
     const outcome = await space.reserve('index', weight, () =>
       workers.run<SegmentBuildRequest, SegmentOutcome>({ name: writeSegmentName }, request, moved, signal),

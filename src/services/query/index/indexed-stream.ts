@@ -118,7 +118,10 @@ export class IndexedStream implements ShardName {
     const slice = { file, owner: this, fromSeq, toSeq, shift };
     file.slices.push(slice);
     this.#slices.push(slice);
+    const known = this.#derived;
     this.#forget([slice]);
+    // A stream may have hundreds of slices, and gets one in each pass.
+    if (known !== undefined) this.#derived = joinSeqRanges([...known, ...gapsOf(slice, this.sealed.ranges)]);
   }
 
   remove(file: DerivedFile): void {
@@ -138,7 +141,12 @@ export class IndexedStream implements ShardName {
 }
 
 function segmentOf({ file: { segment }, fromSeq, toSeq, shift }: Slice): SearchSegment {
-  return { ...segment, fromSeq, toSeq, shared: { shift, records: segment.toSeq } };
+  return {
+    ...segment,
+    fromSeq,
+    toSeq,
+    shared: { shift, records: segment.toSeq, hasOthers: toSeq - fromSeq < segment.toSeq },
+  };
 }
 
 const retainedOf = (slice: Slice): SeqRange =>

@@ -1,6 +1,6 @@
 /**
  * Keeps one series of derived files for the node, with the records of all streams that no sealed segment makes
- * searchable. build-choice.ts has the rule. One thing happens at a time: a pass, a purge or an eviction.
+ * searchable. build-choice.ts has the rule. Passes and purges do not overlap, so one file is written at a time.
  */
 import { backoffMs } from '../../../lib/async/backoff.js';
 import { PeriodicTask } from '../../../lib/async/periodic-task.js';
@@ -63,6 +63,9 @@ export class Indexer implements SearchIndex {
   #sweepAtMs = 0;
   #failures = 0;
   #retryAtMs = 0;
+  #mergeAtMs = 0;
+  /** By how much the small gaps were overestimated when they last turned out too little for a file. */
+  #overestimate = 0;
   /** Large gaps are served round-robin by this count. */
   #largeBuilds = 0;
 
@@ -75,6 +78,7 @@ export class Indexer implements SearchIndex {
     this.#folder = new IndexFolder(environment, dataDirectory, this.#catalog);
     this.#builder = new FileBuilder({
       ...this.#rule,
+      finalWeight: finalWeightOf(blockBytes, configuration.sealing.segmentBytes),
       weightMax: fileWeightMaxOf(blockBytes, configuration.sealing.segmentBytes),
       workers,
       space,
@@ -183,9 +187,10 @@ export class Indexer implements SearchIndex {
       await this.#deleteFiles();
       if (state === this.#settled) return this.#metrics.rounds.add(1);
       this.#settled = undefined;
-      const survey = new Survey(this.#rule);
-      for (const own of replicas) await survey.add(own).catch(unlessUnavailable);
+      const survey = await this.#survey(replicas);
       this.#retireUnneeded();
+      // This also runs while builds fail, since it gives space back.
+      const hasRewritten = await this.#rewriteWasteful();
       await this.#folder.deleteRetired().catch(this.#warnOfFiles);
       const takesSmall = smallAtMs <= clock.monotonicMs();
       if (takesSmall) smallAtMs = clock.monotonicMs() + intervalMs;
@@ -194,6 +199,7 @@ export class Indexer implements SearchIndex {
         if (hasMoreSmall) smallAtMs = 0;
         return [hasMoreSmall, await this.#buildLarge(survey), await this.#merge()].includes(true);
       });
+      hasMore ||= hasRewritten;
       this.#report(survey, hasMore || this.#failures > 0);
       if (hasMore || survey.waitsForSealer) continue;
       if (takesSmall && this.#failures === 0) this.#settled = state;
@@ -201,7 +207,13 @@ export class Indexer implements SearchIndex {
     }
   }
 
-  /** Sealed files are damaged and repaired without an entry in the log. The sweep catches up with any other such change. */
+  async #survey(replicas: readonly IndexedReplica[]): Promise<Survey> {
+    const survey = new Survey(this.#rule);
+    for (const own of replicas) await survey.add(own).catch(unlessUnavailable);
+    return survey;
+  }
+
+  /** A pass is skipped while this text stays the same for all replicas, until the next sweep. */
   #stateOf(own: IndexedReplica): string {
     const { partitionId, lsns, segments } = own.replica;
     return [
@@ -218,6 +230,7 @@ export class Indexer implements SearchIndex {
     if (this.#sweepAtMs <= clock.monotonicMs()) {
       for (const { segment } of (await this.#folder.sweep().catch(this.#warnOfFiles)) ?? []) this.discard(segment);
       this.#sweepAtMs = clock.monotonicMs() + intervals.sweep * intervalMs;
+      this.#overestimate = 0;
       this.#settled = undefined;
     }
     await this.#folder.deleteRetired().catch(this.#warnOfFiles);
@@ -233,22 +246,28 @@ export class Indexer implements SearchIndex {
 
   /** Returns whether there may be more to do, as the next two methods do. */
   async #buildSmall(survey: Survey): Promise<boolean> {
-    if (survey.small.reduce((sum, gap) => sum + weightMaxOf(gap), 0) < blocks.fileMin * this.#rule.blockBytes)
-      return false;
-    const { records, hasMore } = await this.#builder.build(survey.small);
+    const estimate = survey.small.reduce((sum, gap) => sum + weightMaxOf(gap), 0);
+    if (estimate < this.#overestimate) this.#overestimate = 0;
+    if (estimate - this.#overestimate < blocks.fileMin * this.#rule.blockBytes) return false;
+    const { records, weight, hasMore } = await this.#builder.build(survey.small);
+    this.#overestimate = records === 0 && weight > 0 && !hasMore ? estimate - weight : 0;
     survey.unindexedRecords -= records;
     return hasMore;
   }
 
   async #buildLarge(survey: Survey): Promise<boolean> {
     const { large } = survey;
+    const { clock, intervalMs } = this.#rule;
+    const untilMs = clock.monotonicMs() + intervalMs;
+    let isUnfinished = false;
     for (let left = large.length; left > 0; left -= 1) {
       const at = this.#largeBuilds++ % large.length;
       const { records, hasMore } = await this.#builder.build(large.slice(at, at + 1));
       survey.unindexedRecords -= records;
-      if (records > 0 || hasMore) return hasMore || left > 1;
+      isUnfinished ||= hasMore;
+      if (records > 0 && left > 1 && clock.monotonicMs() >= untilMs) return true;
     }
-    return false;
+    return isUnfinished;
   }
 
   async #merge(): Promise<boolean> {
@@ -258,7 +277,16 @@ export class Indexer implements SearchIndex {
       files.filter(({ isUnmergeable, segment }) => isUnmergeable !== true && segment.hasText),
       finalWeightOf(blockBytes, this.#parts.configuration.sealing.segmentBytes),
     );
-    if (merged.length > 0) return this.#builder.merge(merged);
+    if (merged.length === 0 || clock.monotonicMs() < this.#mergeAtMs) return false;
+    const isMerged = await this.#builder.merge(merged);
+    // The file that replaces an unreadable one may be no better, and would be built and discarded in every pass.
+    if (!isMerged) this.#mergeAtMs = clock.monotonicMs() + intervals.sweep * intervalMs;
+    return isMerged;
+  }
+
+  async #rewriteWasteful(): Promise<boolean> {
+    const { clock, intervalMs } = this.#rule;
+    const files = [...this.#catalog.files.values()];
     const dueMs = clock.monotonicMs() - intervals.deleted * intervalMs;
     const wasteful = files.find(
       (file) => 2 * countsOf(file).needed < file.segment.toSeq || (file.staleSinceMs ?? Infinity) <= dueMs,
@@ -302,10 +330,16 @@ export class Indexer implements SearchIndex {
         }
         this.#settled = undefined;
         const stale = [...this.#catalog.files.values()].filter((file) => countsOf(file).retained < file.segment.toSeq);
+        const { clock, intervalMs } = this.#rule;
+        let smallAtMs = clock.monotonicMs() + intervalMs;
         for (const file of stale) {
           if (this.#catalog.files.has(file.segment.path)) await this.#rewrite(file);
           this.#stop.signal.throwIfAborted();
           await this.#folder.deleteRetired();
+          if (clock.monotonicMs() < smallAtMs) continue;
+          // A purge can take minutes, during which searches would have ever more to scan.
+          await this.#attempt(async () => this.#buildSmall(await this.#survey(await this.#replicas())));
+          smallAtMs = clock.monotonicMs() + intervalMs;
         }
         await this.#folder.purge();
       });

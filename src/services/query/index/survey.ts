@@ -35,9 +35,14 @@ const storedBytesOf = (gap: Gap): number => {
 export const weightMaxOf = (gap: Gap): number =>
   compressionMax * storedBytesOf(gap) + recordsIn(gap) * weightOf({ uncompressedBytes: 0, recordCount: 1 });
 
-/** Searches go to the leader, except that SQL reads the replica of the node that was asked. */
-export const needsIndex = ({ replica, searchedAtMs }: IndexedReplica, { clock, intervalMs }: SurveyParts): boolean =>
-  replica.isLeader || clock.monotonicMs() - searchedAtMs < intervals.searched * intervalMs;
+/**
+ * Searches go to the leader, except that SQL reads the replica of the node that was asked. Without sealing, a new leader
+ * would have the whole history to index.
+ */
+export const needsIndex = (
+  { replica, searchedAtMs }: IndexedReplica,
+  { clock, intervalMs, isSealing }: SurveyParts,
+): boolean => replica.isLeader || !isSealing() || clock.monotonicMs() - searchedAtMs < intervals.searched * intervalMs;
 
 export class Survey {
   /** Small gaps share a file, and large ones get their own. */

@@ -15,7 +15,6 @@ import { encodeSegment } from '../segment/write/encode.js';
 import { kernelAllocator } from '../segment/write/kernels.js';
 import { SegmentUnreadable } from '../../../lib/base/ports/segment-codec.js';
 import { withSegmentFile } from '../segment/segment-file.js';
-import { finalWeightOf } from './build-choice.js';
 import { writeSegmentName, type SegmentBuildRequest, type SegmentOutcome, type StreamRange } from './build-messages.js';
 import {
   encodeTable,
@@ -107,7 +106,7 @@ function addKept(
 
 function write(
   batches: readonly StreamBatch[],
-  { folder, streams, blockBytes, loads }: SegmentBuildRequest,
+  { folder, streams, blockBytes, finalWeight, loads }: SegmentBuildRequest,
 ): SegmentOutcome {
   const prefixes = streams.map(({ topic }) => topicPrefixOf(topic));
   const slices: StreamRange[] = [];
@@ -131,7 +130,7 @@ function write(
       topic: manyTopics,
       blockBytes,
       // A merge needs the text, and so may the searches of another stream.
-      textlessWeightMin: streams.length === 1 ? finalWeightOf(blockBytes) : Infinity,
+      textlessWeightMin: streams.length === 1 ? finalWeight : Infinity,
       nameOf: (facts) => segmentNameOf((table = encodeTable(facts, listed))),
     });
   } catch (error) {

@@ -70,7 +70,7 @@ export class SegmentBlocks {
     for (const [number, block] of this.all.entries()) {
       if (!this.wanted.hasAny(block) || !period.touches(block.minMs, block.maxMs)) continue;
       const error = catchMissing(() => {
-        if (filters.mayMeet(number, pipeline.requirements.condition)) numbers.push(number);
+        if (this.#hasOthers(block) || filters.mayMeet(number, pipeline.requirements.condition)) numbers.push(number);
       });
       needed ??= error;
     }
@@ -98,12 +98,23 @@ export class SegmentBlocks {
   rowsOf(number: number, asksIndex = false): BlockRows {
     const block = this.at(number);
     const mayMeet = (condition: IndexCondition): boolean => this.#filters.mayMeet(number, condition);
-    return new BlockRows(this.#file, this.#readerOf(number), block, this.wanted, asksIndex ? mayMeet : undefined);
+    return new BlockRows(
+      this.#file,
+      this.#readerOf(number),
+      block,
+      this.wanted,
+      asksIndex && !this.#file.hasOthers ? mayMeet : undefined,
+    );
   }
 
   /** No rows of the segment may be used afterwards. */
   close(): void {
     for (const group of this.#readers.keys()) this.#close(group);
+  }
+
+  /** The filters of such a block are not asked, or the work of a search would tell the caller which words another topic has. */
+  #hasOthers(block: Block): boolean {
+    return this.#file.hasOthers && !this.wanted.hasAll(block);
   }
 
   get #filters(): BlockFilters {

@@ -155,7 +155,9 @@ class RowsReader {
       bounds[2 * at + 1] = end - textStart;
       size += end - start;
     }
-    if (size >= Math.max(block.text.length, wholeTextShare * block.text.size)) {
+    // The statement's process must get no text of other topics.
+    const isOwn = !this.#file.hasOthers || rows.wanted.hasAll(block);
+    if (isOwn && size >= Math.max(block.text.length, wholeTextShare * block.text.size)) {
       // A part whose size is its length is checked, and left as it is stored.
       return { stored: this.#file.bytesOf({ ...block.text, size: block.text.length }), size: block.text.size, bounds };
     }

@@ -304,7 +304,7 @@ class SegmentSearch {
     if (!rows.isTextRead) return;
     if (this.#hasUnindexedNeedle) work.blocksUnfiltered += 1;
     work.recordsScanned += rows.countWanted();
-    work.bytesScanned += rows.block.text.size;
+    work.bytesScanned += rows.ownTextBytes();
   }
 
   #collect(rows: BlockRows, collector: ScanCollector): void {

@@ -53,6 +53,8 @@ export function withSegmentFile<Result>(
 export class SegmentFile extends PartFile {
   readonly directory: Directory;
   readonly hasManyTopics: boolean;
+  /** See `SearchSegment.shared`. */
+  readonly hasOthers: boolean;
   readonly #path: string;
   /** The decoded parts of a file in the repository. They are not kept, so that all workers ask for the same ranges. */
   readonly #fetchedParts: Map<Part, unknown> | undefined;
@@ -68,6 +70,7 @@ export class SegmentFile extends PartFile {
     requireName(this.directory, segment.path);
     const { fromSeq, toSeq, hasText } = this.directory;
     const { shared } = segment;
+    this.hasOthers = shared?.hasOthers === true;
     this.hasManyTopics = shared !== undefined;
     const expected = shared === undefined ? segment : { fromSeq: 0, toSeq: shared.records };
     if (fromSeq !== expected.fromSeq || toSeq !== expected.toSeq || hasText !== segment.hasText)

@@ -6,7 +6,7 @@ import { gapsOf, touches } from '../common/spans.js';
 import { wantedRangesOf } from '../common/wanted-records.js';
 import { batchesPart, shardPartsOf, type BatchesPart, type SegmentPart, type ShardPart } from './parts.js';
 
-/** Parts that have no record of the time are only good for counting: they keep their shard's seqs, or are left out. */
+/** The caller must skip the parts outside the time range, which are not converted to joint seqs. Derived files outside it are omitted. */
 export async function jointPartsOf(
   index: SearchIndex,
   members: readonly ShardMember[],

@@ -483,7 +483,10 @@ export class SearchPass {
     // The times of a sealed file are in its descriptor, and stay true whatever has happened to the file.
     const known =
       why === 'textless' ? part : part.segment.ordinal === undefined ? undefined : { ...part, blockCount: 0 };
-    this.#frontier.add(batchesInstead(part, known));
+    const parts = batchesInstead(part, known);
+    const together = new Set(parts.length > 1 ? parts.filter(isShort) : []);
+    this.#shortLoads.push(...inLoads([...together]));
+    this.#frontier.add(parts.filter((each) => !together.has(each)));
   }
 
   #addHits({ hits, restFromSeqs }: Pick<ScanOutput, 'hits' | 'restFromSeqs'>): void {

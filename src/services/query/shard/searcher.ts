@@ -11,7 +11,7 @@ import type {
 import { SearchPass, SegmentFailed, type SearcherOptions } from './search.js';
 import type { SearchSegment } from '../common/segments.js';
 
-/** After this many restarts, the search ignores segments and scans all batches. */
+/** After this many restarts, the search scans batches in place of all derived files. */
 const restartsMax = 3;
 
 export class Searcher implements ShardSearcher {
@@ -27,7 +27,8 @@ export class Searcher implements ShardSearcher {
     let needsText = search.type === 'hits' || search.type === 'shapes';
     for (let restarts = 0; ; restarts += 1) {
       signal.throwIfAborted();
-      const isUsable = ({ path }: SearchSegment): boolean => restarts <= restartsMax && !unreadable.has(path);
+      const isUsable = ({ path, ordinal }: SearchSegment): boolean =>
+        (restarts <= restartsMax || ordinal !== undefined) && !unreadable.has(path);
       const stop = new AbortController();
       // Each job adds a listener, and a search of the repository has many jobs.
       setMaxListeners(0, stop.signal);

@@ -559,6 +559,17 @@ describe('trouble costs only speed:', () => {
     expect(await bench.indexed('three')).toBe(4);
   });
 
+  it('a deleted stream leaves a shared file also while no file can be written', async () => {
+    const bench = new Bench(await temporaryDirectory());
+    for (const name of ['a', 'b']) await bench.append(name, 1);
+    await bench.settle();
+    bench.freeBytes = 440e6;
+    bench.partition.run(deleteStreamCommand(bench.partition.view('b')));
+    await bench.append('a', 1);
+    await bench.settle();
+    expect(bench.files()).toEqual([]);
+  });
+
   it('the oldest files give way when the disk runs short', async () => {
     const bench = await indexedBench(70);
     bench.freeBytes = 100e6 - 1;

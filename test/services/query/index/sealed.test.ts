@@ -212,6 +212,13 @@ describe('beside the sealer, the indexer', () => {
     expect(bench.builds).toEqual([[0, 40]]);
   });
 
+  it('builds on a follower when sealing is off', async () => {
+    const bench = await benchWith(5);
+    bench.isLeader = bench.isSealing = false;
+    await bench.pass();
+    expect(bench.builds).toEqual([[0, 10]]);
+  });
+
   it('builds on a follower for an hour after it was searched', async () => {
     const bench = await benchWith(5);
     bench.isLeader = false;

@@ -73,7 +73,13 @@ export const orderOf = (
   batches: readonly StoredBatch[],
   rest: Partial<SegmentBuildRequest> = {},
 ): SegmentBuildRequest => ({
-  ...{ folder, streams: [{ topic: 'web', partition: 1, id: 1, stamp: 'web' }], blockBytes: 2 ** 20, merged: [] },
+  ...{
+    folder,
+    streams: [{ topic: 'web', partition: 1, id: 1, stamp: 'web' }],
+    blockBytes: 2 ** 20,
+    finalWeight: Infinity,
+    merged: [],
+  },
   loads: [{ bytes: packStored(batches), streams: [0] }],
   ...rest,
 });
