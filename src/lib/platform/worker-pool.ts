@@ -99,8 +99,8 @@ export interface WorkerPoolOptions {
 }
 
 const idleMsDefault = 60_000;
-/** A shorter burst ends before another worker could have started. */
-const burstMsDefault = 400;
+/** A shorter burst, such as the refresh of a dashboard, ends before another worker could start and warm up. */
+const burstMsDefault = 700;
 /** A task that nobody waits for may run this much longer: most end sooner than a new worker would be ready. */
 const abandonedMs = 500;
 const graceMsMax = 20;

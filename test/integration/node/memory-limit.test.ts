@@ -3,7 +3,7 @@ import { createHash } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { expect, test, type TestContext } from 'vitest';
 import { isSoak, rounds } from '../../support/rounds.js';
-import { memoryCgroup } from '../support/memory-cgroup.js';
+import { memoryCgroup } from './memory-cgroup.js';
 import { launcher, ServerHost } from '../support/server-process.js';
 
 const panels = [

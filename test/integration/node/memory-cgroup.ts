@@ -3,7 +3,7 @@ import { existsSync, mkdtempSync, readFileSync, rmdirSync, writeFileSync } from 
 import path from 'node:path';
 import { onTestFinished, vi, type TestContext } from 'vitest';
 import { patienceMs } from '../../support/patience.js';
-import { temporaryDirectory } from './temporary-directory.js';
+import { temporaryDirectory } from '../support/temporary-directory.js';
 
 export interface MemoryCgroup {
   /** With these flags, Node.js enters the group before it runs its program. */
