@@ -14,6 +14,8 @@ const panels = [
 ];
 const largeStatement = "SELECT length(string_agg(repeat('x', 100000) || i, '')) FROM range(20000) AS t(i)";
 const namesALimit = /(query|sql|read)\.\w+|container's memory limit/;
+/** A large answer is rendered while it is sent. After its status, the server can refuse it only by aborting it. */
+const cutOff = 'the answer was cut off';
 
 const noise = (seed: number, length: number): string =>
   createHash('shake128', { outputLength: length / 2 })
@@ -27,7 +29,7 @@ async function limitedNode(context: TestContext) {
   const call = async (path: string, init?: RequestInit): Promise<string> => {
     const response = await fetch(`http://127.0.0.1:${host.port + 3}${path}`, init);
     if (!response.ok) throw new Error(await response.text());
-    return (await response.text()).slice(0, 4096);
+    return (await response.text().catch(() => Promise.reject(new Error(cutOff)))).slice(0, 4096);
   };
   let sent = 0;
   const line = (id: number, length: number): string =>
@@ -107,8 +109,9 @@ test.runIf(isSoak)(
     const burst = requests.flatMap((request) => Array.from({ length: 8 }, request));
     const outcomes = await Promise.allSettled([...burst, node.push('web0', 0, 1000)]);
     await node.expectUnharmed();
-    for (const outcome of outcomes)
-      if (outcome.status === 'rejected') expect(String(outcome.reason)).toMatch(namesALimit);
+    const errors = outcomes.flatMap((each) => (each.status === 'rejected' ? [(each.reason as Error).message] : []));
+    expect(errors.filter((message) => message !== cutOff && !namesALimit.test(message))).toEqual([]);
+    expect(outcomes.at(-1)?.status).toBe('fulfilled');
   },
   600_000,
 );
