@@ -73,7 +73,7 @@ const onesThenZeros = i32(memory.data<i64>([-1, -1, 0, 0]));
 
 /** Loads eight bytes, and zeroes those beyond `count`, which is from -8 to 16. @inline */
 export function loadFirst(at: i32, count: i32): u64 {
-  return load<u64>(at) & load<u64>(onesThenZeros + 16 - count);
+  return load<u64>(at) & load<u64>(16 - count, onesThenZeros);
 }
 
 export function isAscii(at: i32, end: i32): boolean {

@@ -19,3 +19,5 @@ export declare function foldBeyondAscii(start: i32, end: i32): i32;
 export declare function unescapeLogfmt(start: i32, end: i32, out: i32): i32;
 /** Writes the attributes among some fields in their usual encoding, or throws if they are damaged. */
 export declare function rewriteAttributes(start: i32, end: i32, out: i32): i32;
+/** Throws, which ends the build. */
+export declare function failForMemory(): void;

@@ -1,4 +1,5 @@
 /** Allocates memory that lives as long as a segment or as one of its groups. Nothing is freed on its own. */
+import * as host from './host';
 
 export const enum Lifetime {
   Segment,
@@ -60,9 +61,9 @@ export function allocateForSegment(bytes: i32): i32 {
   const address = top;
   top = (top + bytes + slackBytes + 15) & ~15;
   // Addresses are signed, so a build fails at 2 GiB.
-  if (bytes < 0 || top < 0) unreachable();
+  if (bytes < 0 || top < 0) host.failForMemory();
   const missingPages = (top >> pageBits) + 1 - memory.size();
-  if (missingPages > 0 && memory.grow(max(missingPages, 64)) < 0) unreachable();
+  if (missingPages > 0 && memory.grow(max(missingPages, 64)) < 0) host.failForMemory();
   return address;
 }
 

@@ -99,10 +99,10 @@ export class Column {
     return this.texts > count && f64(this.texts) > share * f64(this.values);
   }
 
-  writeCodes(out: Bytes): void {
+  writeCodes(out: Bytes, entryCount: i32): void {
     const rowCount = this.rowCount;
     const codes = this.codes;
-    if (firstCode + entryCountOf(this) <= byteCodes) {
+    if (firstCode + entryCount <= byteCodes) {
       const start = out.extend(rowCount);
       if (ASC_FEATURE_SIMD) {
         for (let row = 0; row < rowCount; row += 16)
@@ -176,6 +176,6 @@ export function writeColumn(column: Column): Bytes {
   out.number(count);
   for (let entry = 0; entry < count; entry++) out.number(dictionary.entry(entry).length);
   if (count > 0) out.raw(dictionary.content.start, dictionary.content.end);
-  column.writeCodes(out);
+  column.writeCodes(out, count);
   return out;
 }

@@ -101,6 +101,7 @@ export class KeyedColumns {
 
   private noteCompound(key: Key, field: Field): void {
     host.noteCompound(this.kind, key.number, field.keyStart, field.keyEnd);
+    // A key's first report may fill the list, after which a report of any key marks it as incomplete.
     key.compoundRevision = key.compoundRevision === 0 ? this.revision++ : this.revision;
   }
 

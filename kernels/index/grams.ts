@@ -11,9 +11,8 @@ const caseBits: u32 = 0x20202020;
 const firstFactor: u32 = 0x9e3779b1;
 const secondFactor: u32 = 0x85ebca6b;
 const lowHash: u32 = 0x10000000;
-/** V8 keeps a vector in a register only if it does not know it as a constant. */
+/** V8 builds a constant vector anew at each use, which costs more than loading it. */
 const constants = i32(memory.data<u32>([caseBits, firstFactor, secondFactor, lowHash]));
-const wordPlaces = i32(memory.data<u8>([0, 1, 2, 3, 1, 2, 3, 4, 2, 3, 4, 5, 3, 4, 5, 6], 16));
 
 /** Each choice among four lanes has the swizzle that moves them to the front. */
 const compactions = i32(memory.data(16 * 16, 16));
@@ -26,7 +25,7 @@ export function addGrams(keys: KeySet, start: i32, end: i32): void {
   // Chunks overlap, so that every window lies whole in one of them.
   for (let at = start; at < gramsEnd; at += waitingMax - gramBytes) {
     const chunkEnd = min(at + waitingMax, gramsEnd);
-    if (ASC_FEATURE_SIMD) keys.addUpTo(sampleByFours(at, chunkEnd, keys.waitingEnd));
+    if (ASC_FEATURE_SIMD) keys.addUpTo(sampleBySixteens(at, chunkEnd, keys.waitingEnd));
     else keys.addUpTo(sample(at, chunkEnd, keys.waitingEnd));
   }
 }
@@ -53,52 +52,72 @@ function sample(at: i32, end: i32, out: i32): i32 {
   return out;
 }
 
-function sampleByFours(at: i32, end: i32, out: i32): i32 {
-  const places = v128.load(wordPlaces);
-  const cases = v128.load32_splat(constants);
-  const firstFactors = v128.load32_splat(constants, 4);
-  const secondFactors = v128.load32_splat(constants, 8);
-  const lows = v128.load32_splat(constants, 12);
-  let tails = v128.or(i8x16.swizzle(v128.load(at), places), cases);
-  let lastHashes = i32x4.splat(0);
-  let lastThrees = lastHashes;
-  let earlierThrees = lastHashes;
-  let lastNines = lastHashes;
-  let chosen: i32;
+/** Takes the grams in four groups of four. Each lane has a group, and the vectors `a` to `d` have its grams in their order. */
+function sampleBySixteens(at: i32, end: i32, out: i32): i32 {
+  // These are the least hashes from each gram to the end of its group, in the round before.
+  let lastFromA = i32x4.splat(0);
+  let lastFromB = lastFromA;
+  let lastFromC = lastFromA;
+  let lastFromD = lastFromA;
+  let lastWindowD = lastFromA;
   do {
-    const heads = i32x4.mul(tails, firstFactors);
-    tails = v128.or(i8x16.swizzle(v128.load(at, 4), places), cases);
-    const hashes = i32x4.shr_u(i32x4.mul(v128.xor(v128.xor(heads, i32x4.shr_u(heads, 15)), tails), secondFactors), 1);
-    // These are the least of the three, and of the nine, hashes that end with each gram.
-    const threes = leastOf(
-      hashes,
-      v128.shuffle<i32>(lastHashes, hashes, 3, 4, 5, 6),
-      v128.shuffle<i32>(lastHashes, hashes, 2, 3, 4, 5),
-    );
-    const nines = leastOf(
-      threes,
-      v128.shuffle<i32>(lastThrees, threes, 1, 2, 3, 4),
-      v128.shuffle<i32>(earlierThrees, lastThrees, 2, 3, 4, 5),
-    );
-    // A low hash is a key. Otherwise the window's least is, unless it was taken for being low or in the window before.
-    const areLow = i32x4.lt_s(hashes, lows);
-    const areTaken = v128.or(i32x4.lt_s(nines, lows), i32x4.eq(nines, v128.shuffle<i32>(lastNines, nines, 3, 4, 5, 6)));
-    chosen = i32x4.bitmask(v128.andnot(areTaken, areLow)) ^ 15;
-    v128.store(out, i8x16.swizzle(i32x4.max_s(v128.and(hashes, areLow), nines), v128.load(compactions + 16 * chosen)));
-    out += 4 * popcnt(chosen);
-    lastHashes = hashes;
-    earlierThrees = lastThrees;
-    lastThrees = threes;
-    lastNines = nines;
-    at += 4;
+    const a = hashesAt(at);
+    const b = hashesAt(at + 1);
+    const c = hashesAt(at + 2);
+    const d = hashesAt(at + 3);
+    const fromC = i32x4.min_s(c, d);
+    const fromB = i32x4.min_s(b, fromC);
+    const fromA = i32x4.min_s(a, fromB);
+    // The window that ends with a gram has the start of its group, the group before, and the rest of the one before that.
+    let recent = i32x4.min_s(a, oneGroupAgo(lastFromA, fromA));
+    const windowA = i32x4.min_s(recent, twoGroupsAgo(lastFromA, fromA));
+    const windowB = i32x4.min_s((recent = i32x4.min_s(recent, b)), twoGroupsAgo(lastFromB, fromB));
+    const windowC = i32x4.min_s((recent = i32x4.min_s(recent, c)), twoGroupsAgo(lastFromC, fromC));
+    const windowD = i32x4.min_s(i32x4.min_s(recent, d), twoGroupsAgo(lastFromD, d));
+    const valid = validLanes + 16 - min(end - at, 16);
+    out = writeKeys(out, a, windowA, oneGroupAgo(lastWindowD, windowD), byteAt(valid));
+    out = writeKeys(out, b, windowB, windowA, byteAt(valid + 1));
+    out = writeKeys(out, c, windowC, windowB, byteAt(valid + 2));
+    out = writeKeys(out, d, windowD, windowC, byteAt(valid + 3));
+    lastFromA = fromA;
+    lastFromB = fromB;
+    lastFromC = fromC;
+    lastFromD = d;
+    lastWindowD = windowD;
+    at += 16;
   } while (at < end);
-  // The keys of the lanes beyond the end are dropped.
-  return out - 4 * popcnt(chosen >> (4 - (at - end)));
+  return out;
+}
+
+/** This table has the lanes of a vector that lie before the end, by how many of its 16 bytes do not. */
+const validLanes = i32(memory.data<u8>([15, 15, 15, 15, 7, 7, 7, 7, 3, 3, 3, 3, 1, 1, 1, 1, 0, 0, 0]));
+
+/** Returns the hashes of every fourth gram. @inline */
+function hashesAt(at: i32): v128 {
+  const cases = v128.load32_splat(constants);
+  const heads = i32x4.mul(v128.or(v128.load(at), cases), v128.load32_splat(constants, 4));
+  const mixed = v128.xor(v128.xor(heads, i32x4.shr_u(heads, 15)), v128.or(v128.load(at, 4), cases));
+  return i32x4.shr_u(i32x4.mul(mixed, v128.load32_splat(constants, 8)), 1);
+}
+
+/** A low hash is a key. Otherwise the window's least is, unless it was taken for being low or in the window before. @inline */
+function writeKeys(out: i32, hashes: v128, leasts: v128, leastsBefore: v128, lanes: i32): i32 {
+  const lows = v128.load32_splat(constants, 12);
+  const areLow = i32x4.lt_s(hashes, lows);
+  const areTaken = v128.or(i32x4.lt_s(leasts, lows), i32x4.eq(leasts, leastsBefore));
+  const chosen = ~i32x4.bitmask(v128.andnot(areTaken, areLow)) & lanes;
+  v128.store(out, i8x16.swizzle(i32x4.max_s(v128.and(hashes, areLow), leasts), v128.load(16 * chosen, compactions)));
+  return out + 4 * popcnt(chosen);
 }
 
 /** @inline */
-function leastOf(a: v128, b: v128, c: v128): v128 {
-  return i32x4.min_s(a, i32x4.min_s(b, c));
+function oneGroupAgo(last: v128, current: v128): v128 {
+  return v128.shuffle<i32>(last, current, 3, 4, 5, 6);
+}
+
+/** @inline */
+function twoGroupsAgo(last: v128, current: v128): v128 {
+  return v128.shuffle<i32>(last, current, 2, 3, 4, 5);
 }
 
 /** Adds the two keys of `name=value`, which are hashes of UTF-16. */

@@ -56,6 +56,8 @@ export let shapes = unset<Dictionary>();
 export let recordCount = 0;
 let records = 0;
 let lastShape = -1;
+/** This is the size of all batches, until `shapes` has got room for it. */
+let contentBytes = 0;
 let topicPrefix = unset<Bytes>();
 // These buffers serve one batch or one record at a time.
 let setsOfBatch = unset<Bytes>();
@@ -63,7 +65,8 @@ let setNumbers = unset<Bytes>();
 let shape = unset<Bytes>();
 let otherFields = unset<Bytes>();
 
-export function beginRecords(capacity: i32): void {
+export function beginRecords(capacity: i32, totalBytes: i32): void {
+  contentBytes = totalBytes;
   if (u32(capacity) > u32(i32.MAX_VALUE / recordBytes)) unreachable();
   records = allocate(recordBytes * capacity, Lifetime.Segment);
   recordCount = 0;
@@ -97,8 +100,13 @@ export function addSource(start: i32, end: i32): i32 {
 }
 
 export function addShape(start: i32, end: i32): i32 {
-  if (lastShape < 0 || !shapes.is(lastShape, start, end)) lastShape = shapes.add(start, end);
-  return lastShape;
+  if (lastShape >= 0 && shapes.is(lastShape, start, end)) return lastShape;
+  if (shapes.content.length > contentBytes >> 4) {
+    // Distinct attributes can be most of a segment. Each growth would leave a copy behind, but untouched room costs nothing.
+    shapes.content.reserve(contentBytes);
+    contentBytes = 0;
+  }
+  return (lastShape = shapes.add(start, end));
 }
 
 /** Adds a record that TypeScript has split. */
@@ -135,6 +143,8 @@ export function addBatch(
     const tag = byteAt(at);
     if ((at = readDelimited(at, end)) === unreadable) return null;
     if (tag === labelSetTag && hasLabelSets) {
+      // With more sets than records, some are unused.
+      if (setsOfBatch.length > labelSetBytes * count) return null;
       addLabelSet(contentStart, at, added);
       continue;
     }

@@ -1,6 +1,7 @@
 /** Writes the parts that describe a range of rows, as docs/formats/segments.md defines them. */
 import { type Bytes, newResult } from '../base/bytes';
-import { Column, firstCode, writeColumn } from '../columns/column';
+import { allocate, Lifetime } from '../base/memory';
+import { Column, firstCode } from '../columns/column';
 import { endOfRun, type Extent, extentOf, rowAt } from './order';
 import { labelSets, recordAt, recordCount, shapes } from './records';
 
@@ -35,16 +36,32 @@ export function writeNanos(from: i32, to: i32): Bytes {
   return out;
 }
 
+/** The shapes are distinct already, so the column needs no dictionary. Meanwhile a shape's note is its code. */
 export function writeShapes(from: i32, to: i32): Bytes {
   const column = Column.create(to - from);
-  for (let row = from, shape = -1, code = 0; row < to; row++) {
-    if (rowAt(row).shape !== shape) {
-      shape = rowAt(row).shape;
-      code = firstCode + column.dictionary.add(shapes.start(shape), shapes.end(shape));
+  const used = allocate(4 * (to - from), Lifetime.Group);
+  let count = 0;
+  let bytes = 0;
+  for (let row = from; row < to; row++) {
+    const entry = shapes.entry(rowAt(row).shape);
+    if (entry.note === 0) {
+      store<i32>(used + 4 * count, rowAt(row).shape);
+      entry.note = firstCode + count++;
+      bytes += entry.length;
     }
-    column.setCode(row - from, code);
+    column.setCode(row - from, entry.note);
   }
-  return writeColumn(column);
+  const out = newResult();
+  out.number(count);
+  for (let index = 0; index < count; index++) out.number(shapes.entry(load<i32>(used + 4 * index)).length);
+  out.reserve(bytes + 3 * (to - from));
+  for (let index = 0; index < count; index++) {
+    const shape = load<i32>(used + 4 * index);
+    out.raw(shapes.start(shape), shapes.end(shape));
+    shapes.entry(shape).note = 0;
+  }
+  column.writeCodes(out, count);
+  return out;
 }
 
 /** Writes what a run and the summary have in common, and returns the rows' extent. */

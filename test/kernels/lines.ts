@@ -1,7 +1,7 @@
 /** Lines that are made of the pieces on which the parsers decide, in any order, and often damaged. */
 import { keyList, levelSpellings } from '../../src/lib/parsers/level.js';
 import type { SeededRandom } from '../integration/support/random.js';
-import type { Line } from '../services/query/segment/support.js';
+import { randomHex, type Line } from '../services/query/segment/support.js';
 
 const levels = levelSpellings.flatMap((word) => [word, word.toUpperCase(), word[0]!.toUpperCase() + word.slice(1)]);
 const levelKeys = [...keyList.flatMap(([names]) => names.split(' ')), '@l', '@t', 'L', 'PRIORITY', 'Category'];
@@ -79,3 +79,18 @@ export const linesAtLimits: string[] = [
   ...[4091, 4092].map((length) => `${' '.repeat(length)}ERROR`),
   `{"${'k'.repeat(200)}":${repeated(6000)}}`,
 ];
+
+/** These lines have more shapes, keys and ids than a block or a group remembers, and shapes that differ only in their holes. */
+export function linesBeyondCaches(): Line[] {
+  const hex = randomHex(7);
+  return Array.from({ length: 3000 }, (_, at) => ({
+    value: JSON.stringify({
+      level: 'info',
+      id: hex(at % 8 === 0 ? 16 : 1),
+      [`key${at % 1100}`]: at % 3 === 0 ? [] : 1,
+    }),
+    labels: { pod: `web-${(at >> 9) % 3}` },
+    attributes: at % 50 < 3 ? {} : { request: `number ${at >> 1}` },
+    ...(at % 2 === 0 && { timeNanos: BigInt(at) }),
+  }));
+}

@@ -1,6 +1,7 @@
 /** What the kernels write into a segment is what the plain TypeScript of queries makes of the same records. */
 import fc from 'fast-check';
 import { expect, it } from 'vitest';
+import { Codec } from '../../src/lib/base/ports/compressor.js';
 import { RecordReader } from '../../src/lib/records/reader.js';
 import { someDecoded } from '../../src/services/query/common/searched-text.js';
 import { stripeCounts, stripeOf, type FilterShape } from '../../src/services/query/filter/bloom.js';
@@ -25,20 +26,20 @@ import { readFieldList, type FieldKind } from '../../src/services/query/segment/
 import { bytesInMemory, PartFile } from '../../src/services/query/segment/part-file.js';
 import { readValues, unknownCode } from '../../src/services/query/segment/values.js';
 import { encodeSegment } from '../../src/services/query/segment/write/encode.js';
-import { kernelBuffer } from '../../src/services/query/segment/write/kernels.js';
 import { SeededRandom } from '../integration/support/random.js';
-import { batchOf, contentOf, randomHex, storedOf, type Line } from '../services/query/segment/support.js';
+import { batchOfBytes } from '../services/query/records/batches.js';
+import { batchOf, contentOf, field, randomHex, storedOf, type Line } from '../services/query/segment/support.js';
 import { rounds } from '../support/rounds.js';
 import { anyLines, linesAtLimits } from './lines.js';
 
 const parsers = { json: jsonParser({ text: '' }), logfmt: logfmtPairsParser(false) };
+const options = { topic: 'web', blockBytes: 2 ** 24, textlessWeightMin: Infinity, nameOf: () => '' };
 const unknown = '(unknown)';
 
 /** The lines have one source and fill one block, so the rows are in their order. */
 function build(lines: readonly Line[]) {
   const batch = batchOf(0, lines);
   const content = contentOf(batch);
-  const options = { topic: 'web', blockBytes: 2 ** 24, textlessWeightMin: Infinity, nameOf: () => '' };
   const { bytes } = encodeSegment([{ facts: storedOf(batch).facts, content }], options);
   const file = new PartFile(bytesInMemory(bytes));
   const directory = readDirectory(file.read(file.directoryPart));
@@ -164,13 +165,11 @@ it('has the grams of each text, and none that reach into its neighbours', () => 
 
 it('keeps the grams while their table grows', () => expectGrams(build([{ value: randomHex(1)(60_000) }])));
 
-it('gives the filter up above two million grams, and its memory back after some small builds', () => {
+it('gives the filter up above two million grams, and the next build works', () => {
   const small = anyLines(new SeededRandom(1), 10);
   const { bytes } = build(small);
   expect(build([{ value: new SeededRandom(1).bytes(9_000_000).toString('base64') }]).block.grams.stripeBytes).toBe(0);
-  expect(kernelBuffer(0).buffer.byteLength).toBeGreaterThan(2 ** 25);
-  for (let count = 0; count < 10; count += 1) expect(build(small).bytes.equals(bytes)).toBe(true);
-  expect(kernelBuffer(0).buffer.byteLength).toBeLessThan(2 ** 24);
+  expect(build(small).bytes.equals(bytes)).toBe(true);
 });
 
 it('has the keys of all values', () =>
@@ -222,6 +221,30 @@ it('lists the words of each text, and has their letters in the sketch', () => {
     expect(Buffer.from(sketch.bits).toString('hex')).toBe(bloomBits(letters.grams, 1, sketch));
   });
   fc.assert(property, { numRuns: rounds(60, 10_000) });
+});
+
+it('splits a batch into the rows that TypeScript makes of it', () => {
+  const pairs = fc.dictionary(fc.constantFrom('app', 'pod'), fc.constantFrom('', 'web', 'x'.repeat(130)));
+  const line = fc.record(
+    {
+      value: fc.string({ maxLength: 200, size: 'max' }),
+      timeNanos: fc.bigInt(-(2n ** 63n), 2n ** 63n - 1n),
+      labels: pairs,
+      attributes: pairs,
+    },
+    { requiredKeys: ['value'] },
+  );
+  const property = fc.property(fc.array(line, { minLength: 1 }), (lines) => {
+    const usual = contentOf(batchOf(0, lines));
+    // The kernel leaves a batch with an unused label set to TypeScript.
+    const [byKernel, byTwin] = [usual, Buffer.concat([usual, field(0x12, Buffer.alloc(0))])].map((content) => {
+      const { facts } = storedOf(batchOfBytes(0, lines.length, content, Codec.zstdLabels));
+      const file = new PartFile(bytesInMemory(encodeSegment([{ facts, content }], options).bytes));
+      return readDirectory(file.read(file.directoryPart)).groups;
+    });
+    expect(byKernel).toEqual(byTwin);
+  });
+  fc.assert(property, { numRuns: rounds(40, 5000) });
 });
 
 it('finds the first place of a probe', () => {

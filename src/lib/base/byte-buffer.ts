@@ -85,11 +85,12 @@ export class ByteBuffer {
     let lower = low | 0;
     let upper = high | 0;
     bytes[at++] = tag;
-    while ((upper | (lower >>> 7)) !== 0) {
-      bytes[at++] = (lower & 0x7f) | 0x80;
-      lower = (lower >>> 7) | (upper << 25);
-      upper >>>= 7;
+    // Today's timestamps take nine bytes, of which this writes four at a time.
+    for (; upper !== 0; at += 4, lower = (lower >>> 28) | (upper << 4), upper >>>= 28) {
+      const spread = (lower & 0x7f) | ((lower << 1) & 0x7f00) | ((lower << 2) & 0x7f0000) | ((lower << 3) & 0x7f000000);
+      this.#view.setInt32(at, spread | 0x80808080, true);
     }
+    for (; lower >>> 7 !== 0; lower >>>= 7) bytes[at++] = lower | 0x80;
     bytes[at++] = lower;
     this.length = at;
   }

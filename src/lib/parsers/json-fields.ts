@@ -13,8 +13,6 @@ const stride = 5;
 const keyIsCopy = 1;
 const valueIsCopy = 2;
 const valueIsNull = 4;
-/** The bits above the flags hold the field's depth. */
-const depthShift = 3;
 
 /**
  * `{"a":{"b":1.50},"c":["x"],"d":"\u00e9"}` has the fields `a.b` = `1.50`, `c` = `["x"]` and `d` = `é`. Arrays, empty objects,
@@ -45,7 +43,7 @@ export class JsonFields {
     this.count = 0;
     this.#used = 0;
     this.#flattenedKeyBytes = 0;
-    this.#readObject(0, 0, -1, 0);
+    this.#readObject(0, 0, -1);
   }
 
   keyBytes(index: number): Buffer {
@@ -77,11 +75,6 @@ export class JsonFields {
     return (this.#flags(index) & valueIsNull) !== 0;
   }
 
-  /** Distinguishes `{"a":{"b":1}}`, whose field has the depth 1, from `{"a.b":1}`. */
-  depth(index: number): number {
-    return this.#flags(index) >> depthShift;
-  }
-
   hasKey(index: number, key: Buffer): boolean {
     return isSame(this.keyBytes(index), this.keyStart(index), this.keyEnd(index), key);
   }
@@ -106,12 +99,12 @@ export class JsonFields {
    * The key of the object itself is `[parentStart, parentEnd)`, in the input or in the copies. The top-level object has
    * `parentEnd` -1.
    */
-  #readObject(parentFlags: number, parentStart: number, parentEnd: number, depth: number): void {
+  #readObject(parentFlags: number, parentStart: number, parentEnd: number): void {
     const { scanner } = this;
     const { input } = scanner;
     for (scanner.enterObject(); scanner.nextKey();) {
       let { start: keyStart, end: keyEnd } = scanner;
-      let flags = depth << depthShift;
+      let flags = 0;
       if (parentEnd >= 0 || scanner.bytes !== input) {
         keyStart = this.#used;
         if (parentEnd >= 0)
@@ -122,7 +115,7 @@ export class JsonFields {
       if (scanner.peek() === 'object') {
         const { count } = this;
         const { position } = scanner;
-        this.#readObject(flags, keyStart, keyEnd, depth + 1);
+        this.#readObject(flags, keyStart, keyEnd);
         if (this.count === count) this.#add(keyStart, keyEnd, position, scanner.position, flags);
         continue;
       }

@@ -226,7 +226,7 @@ export function joinRecordSet(
   let index = 0;
   for (let at = 0; at < numbers.length; at += 2) {
     for (const end = index + (numbers[at + 1] as number); index < end; index += 1) {
-      if (written < labelSets.length) writeLabelSets(index);
+      if (written < labelSets.length && labelSets[written]?.recordsBefore === index) writeLabelSets(index);
       parts.moveTo(index);
       writeRecord(out, parts, numbers[at] as number, errorOf);
     }
@@ -250,12 +250,15 @@ function writeRecord(out: ByteBuffer, parts: RecordParts, labelSet: number, erro
   out.head(recordTag, bytes);
   let from = fieldsStart;
   for (let kinds = shapes[shapeStart] as number, at = shapeStart + 1; kinds !== 0; kinds >>= 2) {
-    const before = readVarint(shapes, at, errorOf);
-    const to = fieldsStart + before;
-    if (to < from || to > shapeEnd) throw errorOf('a shape has a hole outside of it');
-    if (to > from) out.copy(shapes, from, to);
-    from = to;
-    at += varintBytes(before);
+    // Most shapes have nothing but holes.
+    if (fieldsStart < shapeEnd) {
+      const before = readVarint(shapes, at, errorOf);
+      const to = fieldsStart + before;
+      if (to < from || to > shapeEnd) throw errorOf('a shape has a hole outside of it');
+      if (to > from) out.copy(shapes, from, to);
+      from = to;
+      at += varintBytes(before);
+    }
     if ((kinds & 3) === hole.timestamp) out.words(timestampTag, low, high);
     else if ((kinds & 3) === hole.number) out.head(labelSetNumberTag, labelSet);
     else {

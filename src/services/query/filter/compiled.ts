@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: 2bf45b56c6954c2aa433a437e5932d7a
+// `npm run generate` compiles this from kernels/. Digest of the sources: ca1e2b5fd7aaa7fd9751e49779b2e353
 
 export interface KernelFunctions {
   readonly probe: (at: number, end: number, fold: number, a: number, b: number, c: number, toB: number, toC: number) => number;

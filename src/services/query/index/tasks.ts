@@ -6,7 +6,7 @@ import { Codec } from '../../../lib/base/ports/compressor.js';
 import { isLogboomError } from '../../../lib/base/errors.js';
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
-import { corruptBatch, RecordReader } from '../../../lib/records/reader.js';
+import { corruptBatch, readAttributes, RecordReader } from '../../../lib/records/reader.js';
 import { decompressRecordSet } from '../../../lib/zstd/sync.js';
 import { manyTopics, topicPrefixOf } from '../records/fields.js';
 import { unpackStored, type StoredBatch, type WholeBatch } from '../segment/batch-facts.js';
@@ -161,8 +161,14 @@ function write(
 function damageIn(batch: StreamBatch): Damage[] {
   try {
     const { codec, recordCount } = batch.facts;
-    for (const reader = new RecordReader().open(batch.content, codec === Codec.zstdLabels, recordCount); reader.next();)
+    for (
+      const reader = new RecordReader().open(batch.content, codec === Codec.zstdLabels, recordCount);
+      reader.next();
+    ) {
       reader.enter();
+      readAttributes(batch.content, reader.labelsStart(), reader.labelsEnd());
+      readAttributes(batch.content, reader.attributesStart, reader.attributesEnd);
+    }
     return [];
   } catch (error) {
     return [damageOf(error, batch)];

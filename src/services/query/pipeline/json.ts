@@ -69,7 +69,6 @@ export function jsonParser({ text }: Pick<StagePosition, 'text'>): BytesParser {
     name: (index) => nameOfKey(fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     hasName: (index, name) => isKeyOf(name, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     value: (index) => (isSkipped(index) ? '' : fields.valueText(index)),
-    depth: (index) => fields.depth(index),
     showKey: (index, into) => setLineRange(into, fields.keyBytes(index), fields.keyStart(index), fields.keyEnd(index)),
     showValue(index, into) {
       const start = fields.valueStart(index);

@@ -29,14 +29,12 @@ export interface StageParser {
 export type MutableLine = { -readonly [Field in keyof LineBytes]: LineBytes[Field] };
 
 /**
- * A parser that also exposes its fields as bytes, from which a segment's columns are made. The bytes are valid until
+ * A parser that also exposes its fields as bytes, from which a query makes columns. The bytes are valid until
  * the parser's next call.
  */
 export interface BytesParser extends StageParser {
   /** Points `into` at the raw key, which `nameOfKey` turns into the field's name. */
   showKey(index: number, into: MutableLine): void;
-  /** Returns the number of objects between the line's own and the field. */
-  depth?(index: number): number;
   /** Points `into` at the bytes of `value(index)`. */
   showValue(index: number, into: MutableLine): void;
 }

@@ -14,7 +14,7 @@ import type { StoredBatch, WholeBatch } from '../segment/batch-facts.js';
 import type { DecodeOptions } from '../segment/decode.js';
 import { derivedVersion, isKnownDerivedVersion } from '../segment/directory.js';
 import { encodeSegment, looksMostlyRandom } from '../segment/write/encode.js';
-import { kernelBuffer } from '../segment/write/kernels.js';
+import { endBuild, kernelBuffer } from '../segment/write/kernels.js';
 import { bytesInMemory, PartFile } from '../segment/part-file.js';
 import { unreadable } from '../segment/part.js';
 import { encodePlain, PlainDecoder } from './plain-file.js';
@@ -39,6 +39,7 @@ export function buildSealed(batches: readonly SealedBatch[], layout: SegmentLayo
   const name = nameOfSealed(id);
   const built = withColumns(batches, layout, name);
   if (built !== undefined) return built;
+  endBuild();
   const bytes = encodePlain(batches, name);
   try {
     requireBatches(bytes, batches, name);

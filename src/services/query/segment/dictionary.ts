@@ -28,7 +28,7 @@ export class Dictionary {
    *
    * @param view a view of `bytes`, with which long entries are found faster
    */
-  add(bytes: Uint8Array, start: number, end: number, view?: DataView, mayAdd = true): number {
+  add(bytes: Uint8Array, start: number, end: number, view?: DataView): number {
     let hash = seed + end - start;
     let at = start;
     if (view !== undefined) for (; at + 4 <= end; at += 4) hash = mixed(hash, view.getInt32(at, true));
@@ -43,10 +43,9 @@ export class Dictionary {
     const mask = slots.length - 2;
     let slot = (hash ^ (hash >>> 16)) & mask;
     for (let found = slots[slot + 1] as number; found !== 0; found = slots[slot + 1] as number) {
-      if (slots[slot] === hash && this.is(found - 1, bytes, start, end, view)) return found - 1;
+      if (slots[slot] === hash && this.#is(found - 1, bytes, start, end, view)) return found - 1;
       slot = (slot + 2) & mask;
     }
-    if (!mayAdd) return -1;
     this.content.reserve(end - start);
     this.content.copy(bytes, start, end);
     slots[slot] = hash;
@@ -54,11 +53,6 @@ export class Dictionary {
     this.bounds[this.size] = this.content.length;
     if (this.size === this.bounds.length - 1) this.#grow();
     return this.size - 1;
-  }
-
-  /** Returns the entry's number, or -1. */
-  find(bytes: Uint8Array, start: number, end: number): number {
-    return this.add(bytes, start, end, undefined, false);
   }
 
   start(entry: number): number {
@@ -70,7 +64,7 @@ export class Dictionary {
   }
 
   /** Whether the entry has these bytes. */
-  is(entry: number, bytes: Uint8Array, start: number, end: number, view?: DataView): boolean {
+  #is(entry: number, bytes: Uint8Array, start: number, end: number, view?: DataView): boolean {
     const own = this.content.bytes;
     const shift = (this.start(entry) - start) | 0;
     if (this.end(entry) !== end + shift) return false;

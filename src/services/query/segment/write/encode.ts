@@ -12,7 +12,7 @@ import { otherFields } from '../field-list.js';
 import { SegmentFileWriter } from './file-writer.js';
 import { writeGroup, type SegmentWriteState } from './group-writer.js';
 import { groupRows } from './grouping.js';
-import { noPart, PartWriter, type Part } from '../part.js';
+import { noPart, type Part, type PartWriter } from '../part.js';
 import { withKernels, type Kernels } from './kernels.js';
 import { addBatches } from './records.js';
 
@@ -60,10 +60,14 @@ function writeFile(
 ): EncodedSegment {
   const { call } = kernels;
   const isVersion2 = derivedVersion >= 2;
-  const file = new SegmentFileWriter();
-  const staged = isVersion2 ? new SegmentFileWriter() : file;
+  const weight = weightOfAll(batches);
+  const file = new SegmentFileWriter(Math.ceil(weight / 4) + Math.min(weight, blockBytes));
+  const staged = isVersion2 ? new SegmentFileWriter(Math.ceil(weight / 8)) : file;
   const recordCount = sum(batches, ({ facts }) => facts.recordCount);
-  call.beginRecords(recordCount);
+  call.beginRecords(
+    recordCount,
+    sum(batches, ({ facts }) => facts.uncompressedBytes),
+  );
   const frames = addBatches(kernels, batches, starts, (content) =>
     file.storeBytes(hasText ? content : Buffer.alloc(0)),
   );
@@ -80,6 +84,7 @@ function writeFile(
           staged,
           places.map((blocks) => writeGroup(draft, blocks)),
         );
+  if (staged !== file) staged.discard();
   const spans = groups.flatMap(({ blocks }) => blocks.map(spanOf));
   // A segment without rows matches no search, whatever its times are.
   const emptyNanos = nanosOf(batches[0]?.facts.appendTimeMs ?? 0, 0);
@@ -90,7 +95,7 @@ function writeFile(
     minNanos: spans.map(({ minNanos }) => minNanos).reduce((a, b) => (a < b ? a : b), first.minNanos),
     maxNanos: spans.map(({ maxNanos }) => maxNanos).reduce((a, b) => (a > b ? a : b), first.maxNanos),
     blockCount: spans.length,
-    weight: weightOfAll(batches),
+    weight,
     hasText,
   };
   const name = nameOf(facts);
@@ -111,8 +116,10 @@ function writeFile(
   return { facts, name, bytes: file.finish({ ...facts, ...parts, name, derivedVersion, groups, packs: [] }) };
 }
 
-export const looksMostlyRandom = (batches: readonly WholeBatch[]): boolean =>
-  sum(batches, ({ content }) => (looksRandom(content) ? content.length : 0)) >= weightOfAll(batches) / 2;
+export function looksMostlyRandom(batches: readonly WholeBatch[]): boolean {
+  let spareBytes = sum(batches, ({ content }) => content.length) - weightOfAll(batches) / 2;
+  return spareBytes >= 0 && batches.every(({ content }) => looksRandom(content) || (spareBytes -= content.length) >= 0);
+}
 
 const weightOfAll = (batches: readonly WholeBatch[]): number => sum(batches, ({ facts }) => weightOf(facts));
 
@@ -123,11 +130,12 @@ const sum = (batches: readonly WholeBatch[], of: (batch: WholeBatch) => number):
 function storeStripes({ file, filters: all }: SegmentWriteState, kind: FilterKind): Part[] {
   const filters = all.map((ofBlock) => ofBlock[kind]);
   if (kind !== 'grams' && filters.every(({ stripeBytes }) => stripeBytes === 0)) return [];
-  const stripe = new PartWriter(1024);
+  const stripe = new Uint8Array(filters.reduce((bytes, { stripeBytes }) => bytes + stripeBytes, 0));
   return Array.from({ length: stripeCounts[kind] }, (_, index) => {
-    stripe.reset(0);
-    for (const { bits, stripeBytes } of filters) stripe.raw(bits, index * stripeBytes, (index + 1) * stripeBytes);
-    return file.storeAsIs(stripe.written);
+    let end = 0;
+    for (const { bits, stripeBytes } of filters)
+      for (let at = index * stripeBytes, to = at + stripeBytes; at < to; at += 1) stripe[end++] = bits[at] as number;
+    return file.storeAsIs(stripe);
   });
 }
 

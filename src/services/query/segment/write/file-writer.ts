@@ -1,5 +1,6 @@
 /** Writes a segment file, part by part. */
 import { crc32 } from '@node-rs/crc32';
+import { freeBytes } from '../../../../lib/platform/free-bytes.js';
 import { level } from '../../../../lib/zstd/bindings.js';
 import { zstdBytesMax } from '../../../../lib/zstd/frame.js';
 import { compressZstdInto } from '../../../../lib/zstd/sync.js';
@@ -7,8 +8,13 @@ import { formatVersion, magic, trailerBytes, writeDirectory, type Contents, type
 import { PartWriter, type Part } from '../part.js';
 
 export class SegmentFileWriter {
-  readonly #file = new PartWriter(2 ** 16);
-  readonly #part = new PartWriter(2 ** 16);
+  readonly #file: PartWriter;
+  readonly #part = new PartWriter(2 ** 12);
+
+  /** Capacity that is never written costs no memory, but each growth leaves a dead copy behind. */
+  constructor(capacity = 2 ** 16) {
+    this.#file = new PartWriter(capacity);
+  }
 
   /** Writes one part at a time: `write` must not store another. */
   readonly store = (write: (out: PartWriter) => void): Part => {
@@ -46,6 +52,11 @@ export class SegmentFileWriter {
     const offset = this.#file.length;
     this.#file.raw(source.#file.bytes, part.offset, part.offset + part.length);
     return { ...part, offset };
+  }
+
+  /** Ends a writer whose parts were copied to another. */
+  discard(): void {
+    freeBytes(this.#file.bytes);
   }
 
   finish(directory: Contents | Directory): Buffer {

@@ -45,7 +45,8 @@ function rankSources(kernels: Kernels, topic: string): number[] {
   const sources = Array.from({ length: kernels.call.sourceCount() }, (_, source) => source);
   const labelSets = sources.length > sortedMax.sources ? 0 : kernels.call.writeSources(sortedMax.labelBytes);
   if (labelSets === 0) return sources;
-  const input = new PartReader(kernels.bytes(labelSets));
+  // The reader of labels keeps its last input, and a view would keep all of the kernels' memory alive.
+  const input = new PartReader(Buffer.from(kernels.bytes(labelSets)));
   const hasManyTopics = topic === manyTopics;
   const all = sources.map(() =>
     readLabels(hasManyTopics ? topic : '', input.bytes, input.skip(input.number()), input.position),

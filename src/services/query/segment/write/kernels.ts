@@ -32,7 +32,11 @@ const hashSeed = (Math.random() * 2 ** 32) | 1;
 let module: object | undefined;
 let current: Kernels | undefined;
 
-const kernelsOfThread = (): Kernels => (current ??= new Kernels());
+function kernelsOfThread(): Kernels {
+  // Only a full collection frees a memory that was given up, and a builder makes too little garbage to cause one.
+  if (current === undefined && module !== undefined) globalThis.gc?.();
+  return (current ??= new Kernels());
+}
 
 /**
  * Returns a buffer in the kernels' memory, whose contents `encodeSegment` takes without a copy. The buffer is valid only
@@ -60,8 +64,13 @@ export function withKernels<Result>(
   try {
     return build(kernels, kernels.place(contents));
   } finally {
-    if (!kernels.endBuild()) current = undefined;
+    endBuild();
   }
+}
+
+/** Gives the memory up if it has long been too large. A build without `withKernels` must call this itself. */
+export function endBuild(): void {
+  if (current?.endBuild() === false) current = undefined;
 }
 
 export class Kernels {
@@ -112,6 +121,7 @@ export class Kernels {
   endBuild(): boolean {
     this.columnHosts = [];
     const isSmall = this.heap.length > Math.max(keptBytes, 3 * this.call.usedBytes());
+    this.reset(0);
     this.#smallBuilds = isSmall ? this.#smallBuilds + 1 : 0;
     return this.#smallBuilds < smallBuildsMax;
   }
@@ -143,6 +153,11 @@ export class Kernels {
     const hostOf = (kind: number): ColumnHost => this.columnHosts[kind] as ColumnHost;
     const rewritten = new PartWriter(256);
     return {
+      failForMemory: () => {
+        throw new RangeError(
+          `a segment's build needs more than the ${this.heap.length} bytes that it could get; lower sealing.segmentBytes`,
+        );
+      },
       columnOfKey: (kind, key, start, end, depth) => hostOf(kind).columnOfKey(key, start, end, depth),
       seedOfKey: (kind, key, start, end) => hostOf(kind).seedOfKey(key, start, end),
       noteCompound: (kind, key, start, end) => hostOf(kind).noteCompound(key, start, end),
@@ -160,7 +175,7 @@ export class Kernels {
       unescapeLogfmt: (start, end, out) =>
         out + this.heap.write(unescapeLogfmt(this.heap.toString('utf8', start, end)), out),
       rewriteAttributes: (start, end, out) => {
-        const attributes = readAttributes(this.heap.subarray(start, end), 0, end - start);
+        const attributes = readAttributes(Buffer.from(this.heap.subarray(start, end)), 0, end - start);
         rewritten.reset(0);
         writeAttributes(
           rewritten,
