@@ -11,9 +11,19 @@ import type * as checks from './index-checks.js';
 const file = (name: string): string => `src/services/query/${name}.ts`;
 const kernel = (name: string): string => `kernels/${name}.ts`;
 
-/** CI runs the first two mutants of each check. Those of kernels come later, because compiling them takes long. */
+/** CI runs the first mutants of each check, one for each part of the index. */
 const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
   checkWords: {
+    'the list forgets a block of a known word': replace(
+      kernel('index/word-list'),
+      'last.to = block + 1;',
+      'last.to = block + 1; else if (block > 0) return;',
+    ),
+    'the filter of letters lacks the first three of a word': replace(
+      kernel('index/letters'),
+      'letters === 3 ||',
+      'end === at + 1 || letters > 3 &&',
+    ),
     'the text keeps its case beyond ASCII': replace(
       file('segment/write/kernels'),
       'foldBeyondAscii(this.heap, start, end)',
@@ -25,16 +35,6 @@ const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
       'alphabets.all : 0',
     ),
     'a dot at the edge of a needle ends a word': remove(file('filter/words'), String.raw`.replaceAll(/^\.|\.$/g, '')`),
-    'the list forgets a block of a known word': replace(
-      kernel('index/word-list'),
-      'last.to = block + 1;',
-      'last.to = block + 1; else if (block > 0) return;',
-    ),
-    'the filter of letters lacks the first three of a word': replace(
-      kernel('index/letters'),
-      'letters === 3 ||',
-      'end === at + 1 || letters > 3 &&',
-    ),
     'the sketch lacks the first letter of each word': replace(
       kernel('index/word-list'),
       'addLetters(listed.start(word),',
@@ -47,15 +47,16 @@ const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
     ),
   },
   checkValues: {
-    'values are keyed by the raw key': replace(
-      file('segment/write/field-columns'),
-      'return seedOf(name);',
-      'return seedOf(text);',
-    ),
+    'a line that is cut off has no keys': replace(kernel('rows/group'), 'jsonColumns.indexParsed();', 'return;'),
     'a number skips the values that are none': replace(
       file('filter/needles'),
       '[...keys, ...seeds.map(keyOfOtherValues)]',
       'keys',
+    ),
+    'values are keyed by the raw key': replace(
+      file('segment/write/field-columns'),
+      'return seedOf(name);',
+      'return seedOf(text);',
     ),
     'rows are narrowed whose attribute has the value': replace(
       file('columns/value-test'),
@@ -69,7 +70,6 @@ const mutants: Record<keyof typeof checks, Record<string, Patch>> = {
       'false ?',
     ),
     'colours are overlooked': replace(file('segment/write/group-writer'), 'text.includes(0x1b)', 'false'),
-    'a line that is cut off has no keys': replace(kernel('rows/group'), 'jsonColumns.indexParsed();', 'return;'),
     'lines with long keys count as keyed': remove(kernel('rows/group'), 'else addTrait(Trait.UnkeyedValues);'),
     'decoded forms have no words': replace(
       kernel('index/block-index'),
