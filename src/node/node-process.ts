@@ -172,8 +172,9 @@ class NodeProcess implements RunningNode {
       module: programFile('index-worker'),
       wording: { section: 'query', advice: 'lower query.blockBytes' },
       logger: this.#environment.logger,
+      threads,
       // Builds come with appends, for which the main thread needs a core.
-      threads: Math.max(1, threads - 1),
+      sparesCore: true,
       // A build is no query: limits that are set low to tame queries must not stop it.
       heapBytes: Math.max(heapBytes, indexHeapBytesMin),
       timeoutMs: Math.max(timeoutMs, indexTimeoutMsMin),

@@ -93,6 +93,8 @@ export interface WorkerPoolOptions {
   readonly idleMs?: number;
   /** One worker is enough for tasks that keep it busy for this long. */
   readonly burstMs?: number;
+  /** Whether the last of several workers starts only while the thread that owns the pool has little to do. */
+  readonly sparesCore?: boolean;
   /** The words for error messages: the section of the settings that these limits are from, and what helps against them. */
   readonly wording: { readonly section: string; readonly advice: string };
   readonly logger: Logger;
@@ -105,6 +107,8 @@ const burstMsDefault = 700;
 const abandonedMs = 500;
 const graceMsMax = 20;
 const growthCheckMs = 50;
+/** A thread needs no core of its own if it is busy for a smaller share of this time. */
+const quiet = { shareMax: 1 / 3, ms: 1000 };
 
 interface Failure {
   readonly cause: Ending['cause'] | 'late' | 'abandoned';
@@ -192,13 +196,18 @@ export class WorkerPool implements Workers {
   }
 
   #growLater(): void {
-    if (this.#isStopped || this.#size === this.#options.threads) return;
-    this.#growthTimer ??= setTimeout(() => {
+    const { threads, sparesCore = false } = this.#options;
+    if (this.#isStopped || this.#size === threads || this.#growthTimer !== undefined) return;
+    const usualSizeMax = sparesCore ? threads - 1 : threads;
+    const since = this.#size < usualSizeMax ? undefined : performance.eventLoopUtilization();
+    const check = (): void => {
       this.#growthTimer = undefined;
-      const size = Math.min(this.#options.threads, this.#demand.needed(performance.now(), this.#queue.waiting));
-      while (this.#size < size) void this.#grow();
+      const isQuiet = since !== undefined && performance.eventLoopUtilization(since).utilization < quiet.shareMax;
+      const needed = this.#demand.needed(performance.now(), this.#queue.waiting);
+      while (this.#size < Math.min(needed, isQuiet ? threads : usualSizeMax)) void this.#grow();
       if (this.#queue.isAwaited) this.#growLater();
-    }, growthCheckMs).unref();
+    };
+    this.#growthTimer = setTimeout(check, since === undefined ? growthCheckMs : quiet.ms).unref();
   }
 
   /** No task waits for the new worker in particular, because a running one may be free sooner. */

@@ -9,7 +9,7 @@ export const querySettings = {
       min: 1,
       max: 256,
       description:
-        'Maximum number of worker processes that run searches, each on one core, and of segments that are being built, by one thread fewer. They start on demand. The default grows with the cores, up to 16.',
+        'Maximum number of worker processes that run searches, each on one core, and of segments that are being built, by one thread fewer on a busy node. They start on demand. The default grows with the cores, up to 16.',
     }),
     heapBytes: bytes({
       default: 512 * mib,

@@ -43,6 +43,7 @@ async function poolOf(
   module = source,
   idleMs = 60_000,
   threads = 1,
+  sparesCore = false,
 ): Promise<WorkerPool> {
   const file = path.join(await temporaryDirectory(), 'worker.mjs');
   writeFileSync(file, module);
@@ -50,6 +51,7 @@ async function poolOf(
     module: pathToFileURL(file),
     inProcesses,
     threads,
+    sparesCore,
     heapBytes: 32 * 2 ** 20,
     timeoutMs,
     idleMs,
@@ -178,6 +180,27 @@ test('a second worker starts only when tasks keep waiting, and ends although sho
   expect(sizes).toEqual([2, 2, 1]);
   vi.useRealTimers();
   await expect.poll(() => [first!, second].filter(isRunning)).toHaveLength(1);
+});
+
+test('a pool that spares a core starts its last worker once its owner is quiet', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const owner = { idle: 0, active: 0, utilization: 0.9 };
+  performance.eventLoopUtilization = () => owner;
+  const pool = await poolOf(false, 600_000, source, 600_000, 2, true);
+  await pool.run({ name: 'count' }, 0);
+  const onWorker = vi.fn();
+  process.on('worker', onWorker);
+  onTestFinished(() => void process.off('worker', onWorker));
+
+  pool.run({ name: 'hang' }, 0).catch(() => {});
+  const waiting = pool.run({ name: 'double' }, 4);
+  await vi.advanceTimersByTimeAsync(10_000);
+  expect(onWorker).not.toHaveBeenCalled();
+  owner.utilization = 0.1;
+  await vi.advanceTimersByTimeAsync(1000);
+  expect(onWorker).toHaveBeenCalledOnce();
+  expect(await waiting).toBe(8);
 });
 
 test('a worker frees its dead buffers in a pause', async () => {
