@@ -87,6 +87,10 @@ export function startProcess({ module, heapBytes, onMessage }: HostOptions): Hos
     `--max-semi-space-size=${youngGenerationMib / 3}`,
     // Buffers count towards the heap's growth, so V8's own choice would collect too often.
     '--heap-growing-percent=150',
+    // A pool has up to a process for each core, so further threads for V8's compiler and collector would only hold up tasks.
+    '--v8-pool-size=1',
+    // With V8's limit of 920, compiling takes as much time as a dashboard's queries do in their first minutes.
+    '--max-inlined-bytecode-size-cumulative=200',
     // The stack is about as large as a thread's.
     '--stack-size=3900',
     '--expose-gc',
