@@ -41,7 +41,7 @@ export class BlockRows {
   readonly #file: SegmentFile;
   readonly #isAllWanted: boolean;
   readonly #firstRow: number;
-  readonly #view = new RowView();
+  #madeView: RowView | undefined;
   #text: Buffer | undefined;
   #lineColumns: LineColumns | undefined;
   /** The runs as they were before `joinRuns`. */
@@ -151,7 +151,9 @@ export class BlockRows {
     let last: (typeof joined)[number] | undefined;
     for (const run of this.runs) {
       if (last === undefined || !agree(run.labels, last.labels, names)) {
-        joined.push((last = { ...run }));
+        // A spread would give the copy another hidden class, and so slow down all code that reads runs.
+        const { from, to, bytes, minMs, maxMs, labels, labelsStart, labelsEnd } = run;
+        joined.push((last = { from, to, bytes, minMs, maxMs, labels, labelsStart, labelsEnd }));
         continue;
       }
       last.to = run.to;
@@ -247,6 +249,10 @@ export class BlockRows {
 
   jointSeqAt(row: number): number {
     return this.wanted.jointSeqOf(this.group.seqs[row] as number);
+  }
+
+  get #view(): RowView {
+    return (this.#madeView ??= new RowView());
   }
 
   #ownRun(run: Run, row: number): Run {

@@ -44,7 +44,7 @@ export class ColumnSamples {
     let from = run.from;
     if (!period.holds(run.minMs, run.maxMs)) {
       const { times } = rows.group;
-      for (let row = from; (row = nextOutside(times, row, run.to, period)) < run.to; row += 1) {
+      for (let row = from; (row = nextOutside(rows.states, times, row, run.to, period)) < run.to; row += 1) {
         const next = this.#periodOf(rows.group, row);
         if (next === period) continue;
         if (from < row) this.#add(rows, run, from, row, period, numbers);
@@ -128,12 +128,19 @@ function leaveFailed(rows: BlockRows, run: Run, errors: Column): void {
     if (codes[row] !== noCode && states[row] === passed) states[row] = unsure;
 }
 
-/** Returns the first row from `from` on that is not certain to be in the period. */
-function nextOutside(times: Float64Array, from: number, to: number, { start, end }: KeyedPeriod): number {
+/** Returns the first row from `from` on that has passed, and is not certain to be in the period. */
+function nextOutside(
+  states: Int32Array,
+  times: Float64Array,
+  from: number,
+  to: number,
+  { start, end }: KeyedPeriod,
+): number {
   const startMs = start.ms;
   const endMs = end.ms;
   let row = from;
-  while (row < to && (times[row] as number) > startMs && (times[row] as number) < endMs) row += 1;
+  while (row < to && (((times[row] as number) > startMs && (times[row] as number) < endMs) || states[row] !== passed))
+    row += 1;
   return row;
 }
 

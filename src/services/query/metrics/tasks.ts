@@ -1,12 +1,10 @@
 /** The query pool's tasks for the part of a metric query that follows the scan. */
-import { assert } from '../../../lib/base/assert.js';
 import { freeBytes } from '../../../lib/platform/free-bytes.js';
 import type { Task } from '../../../lib/platform/worker-pool.js';
 import { QueryResponse, ResultType } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { resultMessageBytes } from '../common/messages.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
-import type { MetricQuery } from '../common/syntax.js';
-import { parseQuery } from '../logql/parse.js';
+import { metricQueryOf } from '../scan/compiled.js';
 import { evaluate, sampleBytes, scalarOf } from './evaluate.js';
 import type { MetricEvaluation } from './evaluate.js';
 import { compareLabelSets, labelSetOf, type SeriesLabels } from './label-sets.js';
@@ -42,22 +40,11 @@ interface TimedSeries {
   readonly values: number[];
 }
 
-/** Parsing takes longer than evaluating a small result. */
-let last: { readonly text: string; readonly query: MetricQuery } | undefined;
-
-function parseMetricQuery(text: string): MetricQuery {
-  if (last?.text === text) return last.query;
-  const query = parseQuery(text);
-  assert(query.type !== 'log', () => 'a log query has no samples');
-  last = { text, query };
-  return query;
-}
-
 /** Merges the partial results of one range aggregation, which may come in any order. */
 export const mergeSamplesTask: Task<MergeSamplesInput, Uint8Array> = {
   name: 'merge-samples',
   run({ query, leaf, limits, partials, asJson = false }) {
-    const table = new SampleTable(leafAt(parseMetricQuery(query), leaf).range, limits);
+    const table = new SampleTable(leafAt(metricQueryOf(query), leaf).range, limits);
     for (const partial of partials) table.addPartial(partial);
     const isJson = asJson === 'sums' ? table.accumulator.isSum === true : asJson;
     const merged = isJson ? encodeJsonPartial(table) : table.toPartial();
@@ -70,7 +57,7 @@ export const mergeSamplesTask: Task<MergeSamplesInput, Uint8Array> = {
 export const evaluateTask: Task<EvaluateInput, EvaluateOutput> = {
   name: 'evaluate',
   run(input) {
-    const query = parseMetricQuery(input.query);
+    const query = metricQueryOf(input.query);
     const instant = scalarOf(query) === undefined ? ResultType.RESULT_TYPE_VECTOR : ResultType.RESULT_TYPE_SCALAR;
     const timesMs = timesMsOf(input.steps);
     const series = evaluate(input.query, query, input).map(({ labels, steps, values }) => ({

@@ -42,14 +42,16 @@ export function scopeAttributeOf(name: string): string | undefined {
   return isReserved || isDerived(name) || !/^\D/.test(name) ? undefined : attribute;
 }
 
-let last: { readonly text: string; readonly names: ReadonlySet<string> } | undefined;
+const knownNames = new Map<string, ReadonlySet<string>>();
+const knownQueriesMax = 32;
 
 /**
- * Returns every word of the query that may be a label name. The result is cached, because each range aggregation asks
+ * Returns every word of the query that may be a label name. The result is cached, because each task asks
  * for it.
  */
 export function labelNamesIn(text: string): ReadonlySet<string> {
-  if (last?.text === text) return last.names;
+  const known = knownNames.get(text);
+  if (known !== undefined) return known;
   const tokens = tokenize(withoutMode(text));
   const replacesLabels = tokens.some((token) => token.text.toLowerCase() === 'label_replace');
   const names = new Set(
@@ -58,7 +60,8 @@ export function labelNamesIn(text: string): ReadonlySet<string> {
       return replacesLabels || token.value.includes('{{') ? (token.value.match(/\w+/g) ?? []) : [];
     }),
   );
-  last = { text, names };
+  if (knownNames.size === knownQueriesMax) knownNames.clear();
+  knownNames.set(text, names);
   return names;
 }
 

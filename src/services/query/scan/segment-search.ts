@@ -313,6 +313,7 @@ class SegmentSearch {
     this.#halfCollected += 1;
     for (const run of rows.runs) {
       collector.addRun(rows, run);
+      if (!rows.hasUnsureIn(run)) continue;
       for (let row = run.from; row < run.to; row += 1) {
         if (states[row] !== unsure) continue;
         const entry = pipeline.run(rows.recordAt(run, row));

@@ -40,9 +40,12 @@ function streamsOf(hits: readonly Hit[], { isCategorized, listing }: ResultJob):
   const streams: Stream[] = [];
   const places = new Map<string, number>();
   let last = { place: 0, time: '' };
+  // Neighbouring hits mostly have the same fields.
+  let named = namedStream([]);
   for (const { timeUnixNanos: time, line, labels, attributes, parsed } of hits) {
-    const stream = objectOf(isCategorized ? labels : [...labels, ...attributes, ...parsed]);
-    const key = JSON.stringify(Object.entries(stream).sort(([one], [other]) => (one < other ? -1 : 1)));
+    const fields = isCategorized ? labels : labels.concat(attributes, parsed);
+    if (!areEqual(fields, named.fields)) named = namedStream(fields);
+    const { stream, key } = named;
     let place = places.get(key);
     if (place === undefined || (place < last.place && (listing !== undefined || time === last.time))) {
       place = streams.push({ stream, values: [] }) - 1;
@@ -55,6 +58,18 @@ function streamsOf(hits: readonly Hit[], { isCategorized, listing }: ResultJob):
     last = { place, time };
   }
   return streams;
+}
+
+type Fields = Hit['labels'];
+
+const areEqual = (some: Fields, others: Fields): boolean =>
+  some.length === others.length &&
+  some.every(({ key, value }, at) => key === others[at]?.key && value === others[at].value);
+
+/** The key does not depend on the order of the fields. */
+function namedStream(fields: Fields): Pick<Stream, 'stream'> & { readonly fields: Fields; readonly key: string } {
+  const stream = objectOf(fields);
+  return { fields, stream, key: JSON.stringify(stream, Object.keys(stream).sort()) };
 }
 
 export function samplesOf({ timesUnixMs, values }: Omit<Series, 'labels'>): [seconds: number, value: string][] {

@@ -54,10 +54,11 @@ function rankSources(kernels: Kernels, topic: string): number[] {
   const ranks = rankNames(all);
   // A search of one topic should read few blocks.
   if (hasManyTopics) ranks.set(topicLabel, -1);
+  const byRank = (a: string, b: string): number => (ranks.get(a) ?? 0) - (ranks.get(b) ?? 0);
   const keys = all.map((labels) =>
-    [...labels]
-      .sort(([a], [b]) => (ranks.get(a) ?? 0) - (ranks.get(b) ?? 0))
-      .map(([name, value]) => `${name}\0${value}`)
+    [...labels.keys()]
+      .sort(byRank)
+      .map((name) => `${name}\0${labels.get(name) as string}`)
       .join('\0'),
   );
   return sources.sort((a, b) => compare(keys[a] as string, keys[b] as string) || a - b);
