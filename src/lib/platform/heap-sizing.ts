@@ -23,6 +23,11 @@ const shrinking = '--optimize-for-size';
 const notShrinking = '--no-optimize-for-size --max-semi-space-size=0';
 /** A thread may be busy while the main thread allows no growth, so it starts with enough. `collectInPauses` calls `gc`. */
 const threadFlags = `${notShrinking} --min-semi-space-size=4 --expose-gc`;
+/**
+ * A small young generation is collected sooner than other threads can be woken to help. And with V8's own limit on
+ * inlining, compiling takes a fifth of the CPU time in a node's first minutes.
+ */
+const frugalFlags = '--no-parallel-scavenge --max-inlined-bytecode-size-cumulative=200';
 
 export class HeapSizing {
   #wantedYoungBytes = 0;
@@ -77,6 +82,7 @@ export function sizeHeapByLoad(): void {
 }
 
 function observeCollections(): void {
+  setFlagsFromString(frugalFlags);
   const sizing = new HeapSizing();
   new PerformanceObserver((list) => {
     const youngBytes = getHeapSpaceStatistics().find(({ space_name }) => space_name === 'new_space')?.space_size ?? 0;
