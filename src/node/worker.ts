@@ -1,7 +1,6 @@
 /** This is the entry point of the ingest worker threads. */
 import { decodeTask } from '../services/ingest/decode-task.js';
 import { serveTasks } from '../lib/platform/worker-pool.js';
-import { preferNativeZstd } from '../lib/zstd/sync.js';
 import { jsonFormat } from '../services/protocols/http/records/json-format.js';
 import { linesFormat } from '../services/protocols/http/records/lines-format.js';
 import { renderTask } from '../services/protocols/http/records/render-task.js';
@@ -28,5 +27,4 @@ const formats: readonly Format<never>[] = [
   ownLogFormat,
 ];
 
-preferNativeZstd();
 serveTasks([decodeTask(formats), renderTask, countEvents, produceTask, fetchTask]);

@@ -6,7 +6,7 @@
  *   at once get each other's data, or crash. So only a server's main thread calls them.
  * - The native streaming classes have a context per object. But each call takes 128 KiB for its output until V8
  *   collects them, which at a thousand small batches a second doubles the tail latency.
- * - The WebAssembly build has an instance per thread. With large input it takes half as long again, which direct.ts avoids.
+ * - The WebAssembly build has an instance per thread. With large input it is a quarter slower.
  */
 import { createRequire } from 'node:module';
 import { pathToFileURL } from 'node:url';

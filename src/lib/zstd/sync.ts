@@ -3,7 +3,6 @@ import { asBuffer } from '../base/byte-buffer.js';
 import { Codec, CompressionError } from '../base/ports/compressor.js';
 import { corruptBatch } from '../records/reader.js';
 import { level, loadWasm } from './bindings.js';
-import { loadDirect, type DirectZstd } from './direct.js';
 import { zstdBytesMax } from './frame.js';
 
 const { compress, raw: wasm } = await loadWasm();
@@ -11,31 +10,13 @@ const { compress, raw: wasm } = await loadWasm();
 /** The result of `ZSTD_decompressBound` for bytes that are not valid frames. */
 const noBound = 2 ** 32 - 2;
 
-/** A direct call makes a context of its own, which less content is not worth. */
-const directBytesMin = 16 * 1024;
-let direct: DirectZstd | undefined;
-
-/**
- * Lets this thread use native code for large content, and returns whether it can. That gives the same bytes in two thirds
- * of the time, but takes a few megabytes to load.
- */
-export function preferNativeZstd(): boolean {
-  direct ??= loadDirect();
-  return direct !== undefined;
-}
-
 export function compressZstd(bytes: Uint8Array): Uint8Array {
-  if (direct?.compress === undefined || bytes.length < directBytesMin) return compress(bytes, level);
-  const capacity = zstdBytesMax(bytes.length);
-  // The module's memory serves as scratch space, so that the result has exactly its size.
-  return withMemory(capacity, (at) => wasm.HEAPU8.slice(at, compressZstdInto(wasm.HEAPU8, at, bytes, level)));
+  return compress(bytes, level);
 }
 
 /** Writes one frame at `at`, and returns where it ends. `target` must have `zstdBytesMax` bytes of space there. */
 export function compressZstdInto(target: Uint8Array, at: number, bytes: Uint8Array, ownLevel: number): number {
   const capacity = zstdBytesMax(bytes.length);
-  if (direct?.compress !== undefined && bytes.length >= directBytesMin)
-    return at + direct.compress(bytes, target.subarray(at, at + capacity), ownLevel);
   return withMemory(bytes.length + capacity, (source) => {
     const frame = (source + bytes.length) as Pointer;
     wasm.HEAPU8.set(bytes, source);
@@ -75,14 +56,12 @@ export function decompressZstd(bytes: Uint8Array, bytesMax: number): Uint8Array 
  * @throws CompressionError
  */
 export function decompressZstdInto(bytes: Uint8Array, content: Uint8Array): void {
-  if (direct !== undefined && content.length >= directBytesMin)
-    return requireFilled(content, direct.decompress(bytes, content));
   withMemory(bytes.length + content.length, (source) => {
     const target = (source + bytes.length) as Pointer;
     wasm.HEAPU8.set(bytes, source);
     const size = wasm._decompress(target, content.length, source, bytes.length);
     if (wasm._ZSTD_isError(size)) throw new CompressionError(wasm.UTF8ToString(wasm._ZSTD_getErrorName(size)));
-    requireFilled(content, size);
+    if (size !== content.length) throw new CompressionError(`it has ${size} bytes, not ${content.length}`);
     content.set(wasm.HEAPU8.subarray(target, target + size));
   });
 }
@@ -106,10 +85,6 @@ export function decompressRecordSet(
     throw error instanceof CompressionError ? errorOf(error.message) : error;
   }
   return content;
-}
-
-function requireFilled({ length }: Uint8Array, size: number): void {
-  if (size !== length) throw new CompressionError(`it has ${size} bytes, not ${length}`);
 }
 
 type Pointer = ReturnType<typeof wasm._malloc>;

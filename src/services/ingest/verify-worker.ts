@@ -4,7 +4,7 @@ import { verifyBatch, type RecordBatch, type VerificationTools } from '../../cor
 import { scratchAllocator } from '../../lib/base/byte-buffer.js';
 import { serveTasks, type Task } from '../../lib/platform/worker-pool.js';
 import { zstdContentBytes } from '../../lib/zstd/frame.js';
-import { decompressZstdInto, preferNativeZstd } from '../../lib/zstd/sync.js';
+import { decompressZstdInto } from '../../lib/zstd/sync.js';
 import type { StreamsLimits } from '../../core/streams/index.js';
 
 /** A worker runs one task at a time, so one buffer serves them all. */
@@ -26,5 +26,4 @@ const verifyTask: Task<{ batch: RecordBatch; limits: StreamsLimits }, { contentC
   },
 };
 
-preferNativeZstd();
 serveTasks([verifyTask]);
