@@ -66,6 +66,7 @@ const areas = {
       'partition',
       'parsers/time/time-zone.ts',
       'own-logs/limits.ts',
+      'platform/container.ts',
     ],
     pipelines: [...basics, 'content', 'parsers'],
     auth: [...basics, 'client/common/tls-credentials.ts', 'transport', 'config'],
