@@ -34,13 +34,23 @@ const asAssemblyScript = (source: string): string =>
     .replaceAll(/@inline(\s+\*\/)/g, '$1 @inline')
     .replaceAll(/^import [^;]+;/gm, (statement) => statement.replaceAll(/\btype /g, ''));
 
+/** The name is in a variable so that TypeScript does not load the package's types, which redefine globals such as `Array.at`. */
+const compilerPackage = 'assemblyscript/asc';
+
+interface Compiler {
+  readonly main: (
+    flags: string[],
+    files: { readFile(file: string): string | null; writeFile(file: string, contents: string | Uint8Array): void },
+  ) => Promise<{ error: Error | null; stderr: { toString(): string } }>;
+}
+
 /** @param patched has texts that replace those of files, by absolute path */
 export async function compile(
   name: KernelModule,
   flags: readonly string[],
   patched: ReadonlyMap<string, string> = new Map(),
 ): Promise<{ readonly base64: string; readonly declarations: string }> {
-  const { main } = await import('assemblyscript/asc');
+  const { main } = (await import(compilerPackage)) as Compiler;
   const outputs = new Map<string, Buffer>();
   // `--debug` keeps the names of functions, for profiles and stack traces.
   const common = '--runtime stub --use abort= --noAssert --debug --bindings raw -o out.wasm';
@@ -51,7 +61,7 @@ export async function compile(
     },
     writeFile: (file, contents) => void outputs.set(path.basename(file), Buffer.from(contents)),
   });
-  const messages = (stderr as { toString(): string }).toString();
+  const messages = stderr.toString();
   if (error !== null || messages !== '') throw new Error(`kernels/${name}.ts does not compile cleanly:\n${messages}`);
   return { base64: outputs.get('out.wasm')?.toString('base64') ?? '', declarations: String(outputs.get('out.d.ts')) };
 }

@@ -1,4 +1,4 @@
-// `npm run generate` compiles this from kernels/. Digest of the sources: ca1e2b5fd7aaa7fd9751e49779b2e353
+// `npm run generate` compiles this from kernels/. Digest of the sources: a0742944f802725ef403676f42683c61
 
 export interface KernelFunctions {
   readonly reset: (hashSeed: number) => void;
