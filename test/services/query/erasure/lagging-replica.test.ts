@@ -11,7 +11,7 @@ test('a replica that has all records of a query, but not their erasure, does not
   partition.featureLevel = 3;
   partition.create('web');
   await partition.mustAppend('web', ['secret']);
-  const router = { partitionOf: () => 1, replicaOfStream: () => partition };
+  const router = { partitionOf: () => 1, replica: () => partition };
   const parts = { services: { router, hasReplica: () => true } } as never;
   const { id: streamId, epoch } = partition.view('web');
   const listed = { ...shardOf('web'), epoch, firstSeq: 0, nextSeq: 1, erasedLsn: partition.log.length + 1 };
