@@ -4,7 +4,7 @@ import type { Task } from '../../../lib/platform/worker-pool.js';
 import { QueryResponse, ResultType } from '../../../lib/proto/generated/logboom/v1/query.js';
 import { resultMessageBytes } from '../common/messages.js';
 import type { EvaluationSteps } from '../common/shard-search.js';
-import { metricQueryOf } from '../scan/compiled.js';
+import { metricQueryOf } from '../pipeline/query-cache.js';
 import { evaluate, sampleBytes, scalarOf } from './evaluate.js';
 import type { MetricEvaluation } from './evaluate.js';
 import { compareLabelSets, labelSetOf, type SeriesLabels } from './label-sets.js';
