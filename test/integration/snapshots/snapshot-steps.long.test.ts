@@ -64,7 +64,7 @@ const collecting: readonly DeadlyStep[] = [
 const fetching: readonly DeadlyStep[] = [
   step('a snapshot is found', 'core/partition/install/bootstrap.js', 'await restore(archive, manifest, {'),
   step('a segment is fetched', 'core/partition/install/segment-target.js', 'await files.store(segment,'),
-  step('a segment is on the disk', 'core/snapshot/restore/restorer.js', 'this.#bytesDone += item.fileBytes;'),
+  step('a segment is on the disk', 'core/snapshot/restore/restorer.js', 'this.#advance(item.fileBytes);'),
   step('a chunk is fetched', 'core/snapshot/read/archived-objects.js', 'return this.#getNamed(this.objectOf(chunk),'),
   step(
     'the store is built',
