@@ -13,7 +13,9 @@ async function ledBy(
   release: Build,
   lines: string[],
 ): Promise<{ cluster: ClusterHosts; stream: { name: string; partition: number }; holder: number }> {
-  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3, cluster: { replicationFactor: 2 } });
+  // With the default timeout, a busy machine can elect another leader in the middle of a test.
+  const steady = { replicationFactor: 2, electionTimeoutMs: 3000 };
+  const cluster = await ClusterHosts.make({ ...smallSettings, partitions: 3, cluster: steady });
   cluster.node(3).program = release.server;
   await cluster.start();
   const client = cluster.client();
