@@ -39,7 +39,7 @@ export class IngestApi {
   readonly #parts: IngestApiParts;
   readonly #errors: ErrorReporter;
   readonly #sessions: SessionPool;
-  /** For each partition, the time as of which this node's follower has applied everything. */
+  /** This map has, for each partition, the last time at which this node's follower was known to be up to date. */
   readonly #confirmedMs = new Map<PartitionId, number>();
   readonly #confirming = new Set<PartitionId>();
 

@@ -64,7 +64,7 @@ export class Indexer implements SearchIndex {
   #failures = 0;
   #retryAtMs = 0;
   #mergeAtMs = 0;
-  /** By how much the small gaps were overestimated when they last turned out too little for a file. */
+  /** The indexer keeps the error of its last estimate, so that it does not load too few records for a file in every pass. */
   #overestimate = 0;
   /** Large gaps are served round-robin by this count. */
   #largeBuilds = 0;
