@@ -54,7 +54,7 @@ export const sealingMutants = {
       before(
         'src/core/partition/replica/replica.ts',
         'const stores = new StoreGenerations(parts.openStore);',
-        'Object.assign(parts.machine.clearing ?? {}, { look: () => files.noteMissing([]) });',
+        'Object.assign(parts.machine.clearing ?? {}, { look: () => files.noteMissing(() => []) });',
       ),
       before(segmentCommands, 'clearing.sealedBelow(stream.id, segment.toSeq);', 'clearing.look().catch(() => {});'),
     ],
@@ -69,8 +69,8 @@ export const sealingMutants = {
     provenBy: 'apply-needs-no-segment',
     patches: [
       remove(
-        segmentCommands,
-        'transaction.putIndex(segmentKey(stream.id, segment.toSeq), encodeSegmentValue(segment));',
+        'src/core/streams/state/segment-table.ts',
+        'transaction.putIndex(segmentKey(segment.streamId, segment.toSeq), encodeSegmentValue(segment));',
       ),
     ],
   },

@@ -27,7 +27,8 @@ export const tieringMutants = {
     provenBy: 'files-go-only-when-asked',
     patches: [
       withoutAssertion,
-      replace(tiers, 'if (!isTiered(stream.config)) return 0;', 'if (!isTiered(stream.config)) return stream.nextSeq;'),
+      remove(tiers, '|| !isTiered(stream.config)'),
+      replace(tiers, 'Math.max(seq,', 'Math.max(isTiered(stream.config) ? seq : stream.nextSeq,'),
     ],
   },
   'gives-up-within-the-limits': {

@@ -13,7 +13,7 @@ import { isDiskError } from '../../lib/base/ports/disk.js';
 import type { Environment } from '../../lib/base/ports/environment.js';
 import type { Replica } from '../partition/index.js';
 import type { PurgeStage, StateStore } from '../state-store/common/types.js';
-import type { StreamsResult, StreamsStateMachine } from '../streams/index.js';
+import { firstIndexWhere, type StreamsResult, type StreamsStateMachine } from '../streams/index.js';
 
 export type PurgedReplica = Pick<
   Replica<StreamsResult, StreamsStateMachine>,
@@ -41,10 +41,10 @@ interface Goal {
    */
   readonly store: StateStore;
   /**
-   * The segments that were live at `lsn`. Their files may stay even if they are retired later, so that a busy stream
+   * The ascending ids that were live at `lsn`. Their files may stay even if they are retired later, so that a busy stream
    * cannot keep the purge from ending.
    */
-  readonly segmentIds: ReadonlySet<number>;
+  readonly segmentIds: Float64Array;
   readonly unclearedStream: () => number | undefined;
   isStorePurged: boolean;
   isReached: boolean;
@@ -106,7 +106,7 @@ export class ReplicaPurge {
 
   #goalNow(store: StateStore): Goal {
     const { segments, clearing } = this.#parts.replica.machine;
-    const segmentIds = new Set(Array.from(segments.all(), ({ id }) => id));
+    const segmentIds = segments.ids();
     const unclearedStream = clearing.watch();
     return { lsn: store.appliedLsn, store, segmentIds, unclearedStream, isStorePurged: false, isReached: false };
   }
@@ -168,13 +168,14 @@ export class ReplicaPurge {
   }
 
   #keeps({ lsn, segmentIds }: Goal, id: number): boolean {
-    return id > lsn || segmentIds.has(id) || this.#parts.replica.machine.segments.byId(id) !== undefined;
+    const at = firstIndexWhere(segmentIds.length, (index) => (segmentIds[index] as number) >= id);
+    return id > lsn || segmentIds[at] === id || this.#parts.replica.machine.segments.byId(id) !== undefined;
   }
 
   #whyUncleared(streamId: number): string {
     const { machine, segments } = this.#parts.replica;
     const fromSeq = machine.clearing.storedFrom(streamId);
-    const next = machine.segments.of(streamId).find(({ toSeq }) => toSeq > fromSeq);
+    const next = machine.segments.of(streamId).above(fromSeq);
     return next === undefined || segments.files.has(next)
       ? `is deleting the hidden batches of stream ${streamId}`
       : `needs the file of segment ${next.id} before it can delete the batches in it`;

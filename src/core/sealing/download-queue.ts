@@ -3,11 +3,11 @@
  * limits were raised. Meanwhile they are read from the repository.
  */
 import { assert } from '../../lib/base/assert.js';
-import type { SealedSegment } from '../streams/index.js';
+import type { FileFacts } from './tiers.js';
 
 export class DownloadQueue {
   /** The queued segments by id, in download order. */
-  readonly #segments = new Map<number, SealedSegment>();
+  readonly #segments = new Map<number, FileFacts>();
   /** The queued file bytes of each stream id. */
   readonly #streamBytes = new Map<number, number>();
   #bytes = 0;
@@ -21,12 +21,12 @@ export class DownloadQueue {
   }
 
   /** The iterator is live: it reflects segments that are added or deleted meanwhile. */
-  values(): Iterable<SealedSegment> {
+  values(): Iterable<FileFacts> {
     return this.#segments.values();
   }
 
   /** Queues the segments newest first, because most reads are of recent records. */
-  add(segments: readonly SealedSegment[]): void {
+  add(segments: readonly FileFacts[]): void {
     for (const segment of segments.toSorted((one, other) => other.id - one.id)) {
       if (this.#segments.has(segment.id)) continue;
       this.#segments.set(segment.id, segment);
@@ -34,8 +34,10 @@ export class DownloadQueue {
     }
   }
 
-  delete(segment: SealedSegment): void {
-    if (this.#segments.delete(segment.id)) this.#count(segment, -segment.fileBytes);
+  delete({ id }: Pick<FileFacts, 'id'>): void {
+    const segment = this.#segments.get(id);
+    this.#segments.delete(id);
+    if (segment !== undefined) this.#count(segment, -segment.fileBytes);
   }
 
   clear(): void {
@@ -44,7 +46,7 @@ export class DownloadQueue {
     this.#bytes = 0;
   }
 
-  #count({ streamId }: SealedSegment, bytes: number): void {
+  #count({ streamId }: FileFacts, bytes: number): void {
     const sum = this.bytesOf(streamId) + bytes;
     assert(sum >= 0, () => `stream ${streamId} has ${sum} bytes to download, after a change by ${bytes}`);
     if (sum === 0) this.#streamBytes.delete(streamId);

@@ -10,11 +10,11 @@ import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { asLsn, type ReplicaId } from '../../lib/base/ids.js';
 import { LogRate } from '../../lib/base/log-rate.js';
 import { SegmentUnreadable } from '../../lib/base/ports/segment-codec.js';
-import { decodeSegmentValue, type SealedSegment } from '../streams/index.js';
+import { decodeSegmentValue, someId, type SealedSegment, type SegmentSummary } from '../streams/index.js';
 import { requireOwnBatches } from './copy-check.js';
 import { DownloadQueue } from './download-queue.js';
 import { isInStore, SegmentRebuilds } from './rebuild.js';
-import type { Tiers } from './tiers.js';
+import { factsOf, type FileFacts, type Tiers } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 
 export interface MissingSegment {
@@ -40,8 +40,8 @@ export class FileReconciler {
   readonly #parts: ReplicaSealingParts;
   readonly #tiers: Tiers;
   readonly #rebuilds: SegmentRebuilds;
-  /** The lost objects for which a rebuild was tried. */
-  readonly #triedLost = new WeakSet<SealedSegment>();
+  /** The ids of the lost objects for which a rebuild was tried. */
+  readonly #triedLost = new Set<number>();
   /** The key is the segment id. */
   readonly #missing = new Map<number, MissingSegment>();
   readonly #logRate = new LogRate(logEveryMs);
@@ -68,7 +68,7 @@ export class FileReconciler {
     await withAnySignal([signal, this.#parts.signal], async (either) => {
       // A segment's id is the LSN of its `begin-segment` entry, which follows all of its batches in the log.
       await replica.awaitApplied(asLsn(Math.max(segment.id, segment.sealLsn)), either);
-      const sealed = replica.machine.segments.byId(segment.id);
+      const sealed = replica.machine.segments.current(segment);
       if (sealed !== undefined) return this.recover(sealed, holder);
       const bytesOf = (): Promise<Uint8Array> => replica.segments.fetch(segment, this.#parts.signal, holder);
       await this.#store(segment, bytesOf, this.#parts.fetches, either);
@@ -93,8 +93,15 @@ export class FileReconciler {
     await replica.segments.files.sweep(() => {
       const { segments } = replica.machine;
       const { applied: appliedLsn, persisted: persistedLsn } = replica.lsns;
-      return { appliedLsn, persistedLsn, sealed: (id) => segments.byId(id), isBegun: (id) => segments.begun.has(id) };
+      return { appliedLsn, persistedLsn, sealed: (id) => this.#claimOf(id), isBegun: (id) => segments.begun.has(id) };
     });
+  }
+
+  /** A load goes by the ids of the files, so only the sweep finds that one has another hash than its segment. */
+  #claimOf(id: number): SealedSegment | undefined {
+    const segment = this.#parts.replica.machine.segments.byId(id);
+    if (segment !== undefined && this.#isNeeded(segment)) this.#noteMissing(segment);
+    return segment;
   }
 
   /**
@@ -119,9 +126,11 @@ export class FileReconciler {
     if (environment.clock.monotonicMs() < this.#downloadAtMs) return;
     this.downloadProblem = '';
     // Queued segments may have fallen outside the local limits again while downloads were paused.
-    for (const segment of this.downloads.values()) if (!this.#isNeeded(segment)) this.downloads.delete(segment);
-    for (const segment of this.downloads.values()) {
+    for (const queued of this.downloads.values()) if (!this.#belongsHere(queued)) this.downloads.delete(queued);
+    for (const queued of this.downloads.values()) {
       if (signal.aborted) return;
+      const segment = this.#parts.replica.machine.segments.current(queued);
+      if (segment === undefined) continue;
       // These segments can be read from the repository, so they must not take the space that appends need.
       if (this.#isNeeded(segment) && (await space.isShort())) {
         this.downloadProblem = 'the disk is nearly full; enlarge it, or lower the local limits of a topic';
@@ -145,10 +154,9 @@ export class FileReconciler {
   /** The log may still have a segment whose object was lost soon after its eviction. The repository is then repaired from the file. */
   async #rebuildLostObjects(): Promise<void> {
     const { replica, fetches, signal } = this.#parts;
-    for (const id of [...replica.segments.remote.lost.keys()]) {
-      const segment = replica.machine.segments.byId(id);
-      if (segment === undefined || this.#triedLost.has(segment) || replica.segments.files.has(segment)) continue;
-      this.#triedLost.add(segment);
+    for (const segment of replica.machine.segments.withIds(replica.segments.remote.lost)) {
+      if (this.#triedLost.has(segment.id) || replica.segments.files.has(segment)) continue;
+      this.#triedLost.add(segment.id);
       const bytes = await this.#rebuilds.rebuild(segment);
       if (bytes !== undefined) await this.#store(segment, () => Promise.resolve(bytes), fetches, signal);
     }
@@ -157,35 +165,46 @@ export class FileReconciler {
   #applyChanges(): void {
     const { machine, segments } = this.#parts.replica;
     const { files } = segments;
-    const { isReloaded, sealed, retired } = machine.segments.takeChanges();
+    const { isReloaded, sealed, retiredIds } = machine.segments.takeChanges();
     if (isReloaded) {
       files.markAllForSweep();
       this.#tiers.forget();
       this.downloads.clear();
     }
-    for (const segment of retired) {
-      files.markForSweep(segment);
-      this.downloads.delete(segment);
+    for (const id of retiredIds) {
+      files.markForSweep({ id });
+      this.downloads.delete({ id });
     }
     // A rewritten segment lies among older ones, which eviction may have passed already.
     for (const segment of sealed) if (segment.generation > 0) this.#tiers.noteStored(segment);
-    const damaged = files.damaged.flatMap(({ segment }) => machine.segments.byId(segment.id) ?? []);
     const localAgain = this.#tiers.applyLimits();
-    const downloads: SealedSegment[] = [];
-    for (const segment of [...(isReloaded ? machine.segments.all() : sealed), ...localAgain, ...damaged]) {
-      if (this.#missing.has(segment.id) || !this.#isNeeded(segment)) continue;
-      const isReleased = segment.toSeq <= machine.clearing.storedFrom(segment.streamId);
-      if (isReleased && segments.remote.holds(segment) && !files.takesSpace(segment)) downloads.push(segment);
-      else this.#missing.set(segment.id, { segment, failures: 0, retryAtMs: 0, problem: '' });
+    const lacksFile = (span: SegmentSummary): boolean =>
+      !this.#tiers.isRemote(factsOf(span)) && someId(span, (id) => !files.hasId(id));
+    const lacking = isReloaded ? machine.segments.summaries(lacksFile) : localAgain.filter(lacksFile);
+    const damaged = machine.segments.withIds(new Set(files.damaged.map(({ segment }) => segment.id)));
+    const needed = [...sealed, ...damaged].filter((segment) => this.#isNeeded(segment));
+    const downloads: FileFacts[] = [];
+    for (const file of [...Array.from(lacking, factsOf), ...needed]) {
+      if (this.#missing.has(file.id)) continue;
+      const isReleased = file.toSeq <= machine.clearing.storedFrom(file.streamId);
+      if (isReleased && segments.remote.holds(file) && !files.hasId(file.id)) downloads.push(file);
+      else this.#noteMissing(file);
     }
     this.downloads.add(downloads);
     for (const [id, { segment }] of this.#missing) if (!this.#isNeeded(segment)) this.#missing.delete(id);
   }
 
+  #noteMissing(file: FileFacts): void {
+    const segment = this.#missing.has(file.id) ? undefined : this.#parts.replica.machine.segments.current(file);
+    if (segment !== undefined) this.#missing.set(segment.id, { segment, failures: 0, retryAtMs: 0, problem: '' });
+  }
+
+  #belongsHere(file: FileFacts): boolean {
+    return this.#parts.replica.machine.segments.isLive(file) && !this.#tiers.isRemote(file);
+  }
+
   #isNeeded(segment: SealedSegment): boolean {
-    const { machine, segments } = this.#parts.replica;
-    const isLive = machine.segments.byId(segment.id) !== undefined;
-    return isLive && !this.#tiers.isRemote(segment) && !segments.files.has(segment);
+    return this.#belongsHere(segment) && !this.#parts.replica.segments.files.has(segment);
   }
 
   async #fetch({ segment, failures }: MissingSegment): Promise<void> {

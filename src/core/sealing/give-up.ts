@@ -57,10 +57,9 @@ function namedSegments({ replica }: ReplicaSealingParts, ids: readonly number[])
 
 async function suspects({ replica }: ReplicaSealingParts, reconciler: FileReconciler): Promise<SealedSegment[]> {
   const { files, remote } = replica.segments;
-  await files.noteMissing(replica.machine.segments.all());
+  await files.noteMissing((ids) => replica.machine.segments.withIds(ids));
   const here = [...reconciler.missing, ...files.damaged].map(({ segment }) => segment.id);
-  const ids = [...new Set([...here, ...remote.lost.keys()])].sort((one, other) => one - other);
-  return ids.flatMap((id) => replica.machine.segments.byId(id) ?? []);
+  return replica.machine.segments.withIds(new Set([...here, ...remote.lost.keys()])).sort((one, other) => one.id - other.id);
 }
 
 async function examine(

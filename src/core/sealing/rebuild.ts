@@ -25,7 +25,7 @@ export const isInStore = ({ replica }: ReplicaSealingParts, { streamId, fromSeq 
 export class SegmentRebuilds {
   readonly #parts: ReplicaSealingParts;
   /** A replay may read the whole log, and would fail for these segments again. */
-  readonly #failed = new WeakSet<SealedSegment>();
+  readonly #failed = new Set<number>();
 
   constructor(parts: ReplicaSealingParts) {
     this.#parts = parts;
@@ -34,15 +34,15 @@ export class SegmentRebuilds {
   /** Returns undefined if the batches are gone or the hash differs. @throws LogboomError if that is not known */
   async rebuild(segment: SealedSegment): Promise<Uint8Array | undefined> {
     if (isInStore(this.#parts, segment)) return this.#fromState(segment, this.#parts.replica.reader);
-    if (this.#failed.has(segment)) return undefined;
+    if (this.#failed.has(segment.id)) return undefined;
     const bytes = (await this.#fromOwnHistory(segment)) ?? (await this.#fromLeftHistories(segment));
-    if (bytes === undefined) this.#failed.add(segment);
+    if (bytes === undefined) this.#failed.add(segment.id);
     return bytes;
   }
 
   /** Has the next rebuild replay the log again, since an earlier snapshot may have been put back. */
   forgetFailure(segment: SealedSegment): void {
-    this.#failed.delete(segment);
+    this.#failed.delete(segment.id);
   }
 
   /** Goes back one generation at a time, because from each seal on, a snapshot has that descriptor in place of what came before. */

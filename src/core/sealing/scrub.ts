@@ -15,12 +15,15 @@ const shares = { scan: 1 / 16, checks: 7 / 8 };
 
 /** A listing finds deleted files. Its pause grows with their number, so that its cost for each second does not. */
 const listing = { intervalsMin: 10, msPerFile: 10 };
+/** One step passes over at most this many files that have gone, or are about to go. */
+const skipsMax = 64;
 
 export class Scrub {
   readonly #parts: ReplicaSealingParts;
   readonly #tiers: Pick<Tiers, 'isRemote'>;
-  /** The ids of the segments, with the least recently checked first. */
-  readonly #queue = new Set<number>();
+  /** The ids of the files, in a ring. The least recently checked one is at `#nextAt`. */
+  #queue = new Float64Array(0);
+  #nextAt = 0;
   #scannedAtMs = Number.NEGATIVE_INFINITY;
   #listAtMs = 0;
   #checkedAtMs = Number.NEGATIVE_INFINITY;
@@ -33,11 +36,11 @@ export class Scrub {
   /** Checks one file, if that is due. @throws LogboomError while the replica cannot be read; DiskError */
   async step(): Promise<void> {
     const { replica, environment, options } = this.#parts;
-    if (replica.machine.segments.count === 0) return this.#queue.clear();
+    if (replica.machine.segments.count === 0) return;
     const nowMs = environment.clock.monotonicMs();
     if (nowMs >= this.#scannedAtMs + shares.scan * options.scrubIntervalMs) await this.#scan();
     else if (nowMs >= this.#listAtMs) await this.#list();
-    const dueMs = this.#checkedAtMs + (shares.checks * options.scrubIntervalMs) / Math.max(1, this.#queue.size);
+    const dueMs = this.#checkedAtMs + (shares.checks * options.scrubIntervalMs) / Math.max(1, this.#queue.length);
     const segment = nowMs < dueMs ? undefined : this.#next();
     if (segment === undefined) return;
     // Count from the due time. Otherwise the wait for the next round would lengthen every pause.
@@ -52,30 +55,30 @@ export class Scrub {
   async #scan(): Promise<void> {
     const { replica, environment } = this.#parts;
     this.#scannedAtMs = environment.clock.monotonicMs();
-    const all = [...replica.machine.segments.all()].filter((segment) => !this.#tiers.isRemote(segment));
+    const here = new Set(replica.segments.files.ids());
+    const known = [...this.#queue.subarray(this.#nextAt), ...this.#queue.subarray(0, this.#nextAt)];
+    const kept = known.filter((id) => here.delete(id));
+    this.#queue = new Float64Array([...kept, ...here]);
     // The first pass begins at a random file, so that a node which is often restarted gets to all of them.
-    const start = this.#queue.size === 0 && all.length > 0 ? nextInteger(environment.random, all.length) : 0;
-    for (const { id } of [...all.slice(start), ...all.slice(0, start)]) this.#queue.add(id);
+    this.#nextAt = kept.length === 0 && here.size > 0 ? nextInteger(environment.random, here.size) : 0;
     await this.#list();
   }
 
   async #list(): Promise<void> {
     const { replica, environment, options } = this.#parts;
     const { files } = replica.segments;
-    const ids = files.ids();
-    const pauseMs = Math.max(listing.intervalsMin * options.intervalMs, listing.msPerFile * ids.length);
+    const pauseMs = Math.max(listing.intervalsMin * options.intervalMs, listing.msPerFile * files.ids().length);
     this.#listAtMs = environment.clock.monotonicMs() + pauseMs;
-    await files.noteMissing(ids.flatMap((id) => replica.machine.segments.byId(id) ?? []));
+    await files.noteMissing((ids) => replica.machine.segments.withIds(ids));
   }
 
   #next(): SealedSegment | undefined {
-    const { segments } = this.#parts.replica.machine;
-    for (const id of this.#queue) {
-      this.#queue.delete(id);
-      const segment = segments.byId(id);
-      if (segment === undefined || this.#tiers.isRemote(segment)) continue;
-      this.#queue.add(id);
-      return segment;
+    const { machine, segments } = this.#parts.replica;
+    for (let tries = Math.min(skipsMax, this.#queue.length); tries > 0; tries -= 1) {
+      const id = this.#queue[this.#nextAt] as number;
+      this.#nextAt = (this.#nextAt + 1) % this.#queue.length;
+      const segment = segments.files.hasId(id) ? machine.segments.byId(id) : undefined;
+      if (segment !== undefined && !this.#tiers.isRemote(segment)) return segment;
     }
     return undefined;
   }

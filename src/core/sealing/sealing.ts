@@ -260,10 +260,10 @@ class ReplicaSealing {
 
   get #lost(): SealingStatus['lost'] {
     const { machine, segments } = this.#replica;
-    return [...segments.remote.lost].flatMap(([id, problem]) => {
-      const segment = machine.segments.byId(id);
-      return segment === undefined || segments.files.has(segment) ? [] : [{ segment, problem }];
-    });
+    const { lost } = segments.remote;
+    return machine.segments
+      .withIds(lost)
+      .flatMap((segment) => (segments.files.has(segment) ? [] : [{ segment, problem: lost.get(segment.id) ?? '' }]));
   }
 
   #report(): Promise<void> {

@@ -18,7 +18,7 @@ export class Takeover {
   readonly #parts: ReplicaSealingParts;
   readonly #rewriter: Rewriter;
   /** The lost segments that no other history has. */
-  readonly #hopeless = new WeakSet<SealedSegment>();
+  readonly #hopeless = new Set<number>();
   /** An LSN at which the last takeover was sealed; 0 if there was none. */
   #sealLsn = asLsn(0);
   #retryAtMs = 0;
@@ -35,11 +35,11 @@ export class Takeover {
     // Until the next snapshot, a restore would take these segments for lost.
     if (!remote.holds({ sealLsn: this.#sealLsn })) replica.askToPurge(this.#sealLsn);
     if (environment.clock.monotonicMs() < this.#retryAtMs) return;
-    for (const id of [...remote.lost.keys()]) {
-      const segment = replica.machine.segments.byId(id);
-      if (segment === undefined || files.has(segment) || this.#hopeless.has(segment)) continue;
+    for (const segment of replica.machine.segments.withIds(remote.lost)) {
+      const { id } = segment;
+      if (files.has(segment) || this.#hopeless.has(id)) continue;
       try {
-        if (!(await this.takeOver(segment, signal))) this.#hopeless.add(segment);
+        if (!(await this.takeOver(segment, signal))) this.#hopeless.add(id);
       } catch (error) {
         if (error instanceof InvariantViolation) throw error;
         if (signal.aborted) return;

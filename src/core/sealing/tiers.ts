@@ -4,8 +4,16 @@
  */
 import { assert } from '../../lib/base/assert.js';
 import { isLogboomError } from '../../lib/base/errors.js';
-import { indexAbove, isTiered, type SealedSegment, type StreamView } from '../streams/index.js';
+import { isTiered, someId, type SealedSegment, type SegmentList, type SegmentSummary, type StreamView } from '../streams/index.js';
 import type { ReplicaSealingParts } from './types.js';
+
+/** The fields of a descriptor that decide where its file belongs. */
+export type FileFacts = Pick<SealedSegment, 'id' | 'streamId' | 'toSeq' | 'sealLsn' | 'fileBytes'>;
+
+/** For a run, `Tiers.isRemote` holds of the result only if it holds of all the run's segments. */
+export function factsOf({ idMin: id, streamId, toSeq, sealLsnMax: sealLsn, fileBytes }: SegmentSummary): FileFacts {
+  return { id, streamId, toSeq, sealLsn, fileBytes };
+}
 
 interface Boundary {
   /** The segments that end at or below this seq are beyond the limits. */
@@ -16,13 +24,25 @@ interface Boundary {
    */
   readonly fullSeq: number;
   readonly localBytes: number;
+  /** The boundary stays where it is while the following hold, so that a round reads nothing of a quiet stream. */
+  readonly localAgeMs: number;
+  readonly runs: SegmentList['runs'];
+  readonly bytesThroughMax: number;
+  readonly fromMs: number;
+  readonly untilMs: number;
 }
 
-const noBoundary: Boundary = { coldSeq: 0, fullSeq: 0, localBytes: 0 };
-
-interface StreamTiers extends Boundary {
+interface StreamTiers {
+  readonly boundary: Boundary;
   /** Eviction resumes at this seq. The segments below it have no local file to evict. */
   localSeq: number;
+  /** The segment at `localSeq`, and the bytes below it, for as long as neither that seq nor the runs change. */
+  known?: {
+    readonly runs: SegmentList['runs'];
+    readonly localSeq: number;
+    readonly next: FileFacts | undefined;
+    readonly remoteBytes: number;
+  };
 }
 
 /** Eviction pauses for this many intervals after the repository has failed, or has not returned an intact object. */
@@ -30,7 +50,7 @@ const pauseIntervals = 30;
 
 export class Tiers {
   readonly #parts: ReplicaSealingParts;
-  /** The streams that have segments beyond their limits, by stream id. */
+  /** The streams that have segments and local limits, by stream id. */
   readonly #streams = new Map<number, StreamTiers>();
   #retryAtMs = 0;
 
@@ -44,30 +64,37 @@ export class Tiers {
   }
 
   /** Applies the current limits. Returns the segments that were beyond the limits and now belong on the disk again. */
-  applyLimits(): SealedSegment[] {
+  applyLimits(): SegmentSummary[] {
     const { machine } = this.#parts.replica;
-    const returned: (readonly SealedSegment[])[] = [];
+    const returned: SegmentSummary[][] = [];
     for (const id of new Set([...this.#streams.keys(), ...machine.segments.streamIds()])) {
-      const [boundary, segments] = [this.#boundaryOf(id), machine.segments.of(id)];
-      const { coldSeq } = boundary;
-      const before = this.#streams.get(id) ?? { coldSeq: 0, localSeq: 0 };
-      if (coldSeq < before.coldSeq)
-        returned.push(segments.slice(indexAbove(segments, coldSeq), indexAbove(segments, before.coldSeq)));
-      if (coldSeq === 0) this.#streams.delete(id);
-      else this.#streams.set(id, { ...boundary, localSeq: Math.min(before.localSeq, coldSeq) });
+      const [boundary, before] = [this.#boundaryOf(id), this.#streams.get(id)];
+      const [fromSeq, toSeq] = [boundary?.coldSeq ?? 0, this.coldSeqOf(id)];
+      if (fromSeq < toSeq) {
+        const hasFiles = ({ lostCount, count }: SegmentSummary): boolean => lostCount < count;
+        returned.push([...machine.segments.of(id).summaries(hasFiles, { fromSeq, toSeq })]);
+      }
+      if (boundary === undefined) this.#streams.delete(id);
+      else if (boundary !== before?.boundary)
+        this.#streams.set(id, { boundary, localSeq: Math.min(before?.localSeq ?? 0, boundary.coldSeq) });
       this.#nextToEvict(id);
     }
     return returned.flat();
+  }
+
+  /** Returns the seq at or below which the stream's segments are beyond its limits; 0 if none are. */
+  coldSeqOf(streamId: number): number {
+    return this.#streams.get(streamId)?.boundary.coldSeq ?? 0;
   }
 
   /**
    * Whether the replica can do without the file. A replica that still has the batches needs the file before it may
    * delete them.
    */
-  isRemote(segment: SealedSegment): boolean {
+  isRemote(segment: FileFacts): boolean {
     const { machine, segments } = this.#parts.replica;
     const { streamId, toSeq } = segment;
-    const coldSeq = this.#streams.get(streamId)?.coldSeq ?? 0;
+    const coldSeq = this.coldSeqOf(streamId);
     return toSeq <= Math.min(coldSeq, machine.clearing.storedFrom(streamId)) && segments.remote.holds(segment);
   }
 
@@ -80,13 +107,17 @@ export class Tiers {
   /** Returns the size of the stream's files that were evicted, or never fetched because they are beyond the limits. */
   remoteBytesOf(streamId: number): number {
     const tiers = this.#streams.get(streamId);
-    if (tiers === undefined) return 0;
-    const table = this.#parts.replica.machine.segments;
-    const segments = table.of(streamId);
-    let bytes = table.fileBytesOf(streamId);
-    for (let at = indexAbove(segments, tiers.localSeq); at < segments.length; at += 1)
-      bytes -= segments[at]?.fileBytes ?? 0;
-    return bytes;
+    return tiers === undefined ? 0 : this.#knownOf(streamId, tiers).remoteBytes;
+  }
+
+  #knownOf(streamId: number, tiers: StreamTiers): NonNullable<StreamTiers['known']> {
+    const segments = this.#parts.replica.machine.segments.of(streamId);
+    const [{ runs }, { localSeq, known }] = [segments, tiers];
+    if (known?.runs === runs && known.localSeq === localSeq) return known;
+    let remoteBytes = segments.total?.fileBytes ?? 0;
+    for (const span of segments.spans((run) => run.fromSeq >= localSeq, { fromSeq: localSeq })) remoteBytes -= span.fileBytes;
+    const next = segments.summaryAt(segments.indexAbove(localSeq));
+    return (tiers.known = { runs, localSeq, next: next && factsOf(next), remoteBytes });
   }
 
   get remoteBytes(): number {
@@ -110,30 +141,40 @@ export class Tiers {
     }
   }
 
-  #boundaryOf(streamId: number): Boundary {
+  #boundaryOf(streamId: number): Boundary | undefined {
     const { replica, environment } = this.#parts;
     const [stream, segments] = [replica.machine.streamById(streamId), replica.machine.segments.of(streamId)];
-    if (stream === undefined) return noBoundary;
-    const { localBytes = 0 } = stream.config;
-    const before = this.#streams.get(streamId);
+    if (stream === undefined || !isTiered(stream.config)) return undefined;
+    const { localBytes = 0, localAgeMs = 0 } = stream.config;
+    const [before, nowMs] = [this.#streams.get(streamId)?.boundary, environment.clock.wallMs()];
+    const hasSameLimits = before?.localBytes === localBytes && before.localAgeMs === localAgeMs;
+    const isSame = hasSameLimits && before.runs === segments.runs && stream.bytesThrough <= before.bytesThroughMax;
+    if (isSame && before.fromMs <= nowMs && nowMs < before.untilMs) return before;
+    const { seq, bytesThroughMax } = sizeBoundaryOf(stream, segments);
     // Under an unchanged limit, `fullSeq` never decreases. Sealing shrinks the tail, but files that were downloaded
     // into that space would be evicted again as the next tail grows.
-    const fullSeq = Math.max(fullSeqOf(stream, segments), before?.localBytes === localBytes ? before.fullSeq : 0);
-    return { coldSeq: coldSeqOf(stream, segments, fullSeq, environment.clock.wallMs()), fullSeq, localBytes };
+    const fullSeq = Math.max(seq, before?.localBytes === localBytes ? before.fullSeq : 0);
+    const { coldSeq, untilMs } = coldBoundaryOf(segments, { fullSeq, localAgeMs }, nowMs);
+    return { coldSeq, fullSeq, localBytes, localAgeMs, runs: segments.runs, bytesThroughMax, fromMs: nowMs, untilMs };
   }
 
   /** Skips segments without a local file, and damaged files that are the last remaining copy of their segment. */
   #nextToEvict(streamId: number): SealedSegment | undefined {
     const { machine, segments: own } = this.#parts.replica;
     const tiers = this.#streams.get(streamId);
-    if (tiers === undefined) return undefined;
-    const segments = machine.segments.of(streamId);
-    for (let at = indexAbove(segments, tiers.localSeq); ; at += 1) {
-      const segment = segments[at];
-      if (segment === undefined || !this.isRemote(segment)) return undefined;
-      if (own.files.has(segment) || (own.files.takesSpace(segment) && !own.remote.lost.has(segment.id))) return segment;
-      tiers.localSeq = segment.toSeq;
+    if (tiers === undefined || tiers.localSeq >= tiers.boundary.coldSeq) return undefined;
+    const { next } = this.#knownOf(streamId, tiers);
+    if (next === undefined || !this.isRemote(next)) return undefined;
+    const hasNoFile = (span: SegmentSummary): boolean => !someId(span, (id) => own.files.hasId(id));
+    const isEvicted = (run: SegmentSummary): boolean => this.isRemote(factsOf(run)) && hasNoFile(run);
+    for (const span of machine.segments.of(streamId).spans(isEvicted, { fromSeq: tiers.localSeq })) {
+      if (!this.isRemote(factsOf(span))) break;
+      const segment = span.count > 1 || hasNoFile(span) ? undefined : machine.segments.current(factsOf(span));
+      if (segment && (own.files.has(segment) || (own.files.takesSpace(segment) && !own.remote.lost.has(segment.id))))
+        return segment;
+      tiers.localSeq = span.toSeq;
     }
+    return undefined;
   }
 
   /** Returns false if the file must stay: the repository has not returned an intact copy, or the limits were raised. */
@@ -149,7 +190,7 @@ export class Tiers {
       release();
     }
     // The limits may have been raised while the object was read.
-    if (segment.toSeq > this.#boundaryOf(segment.streamId).coldSeq || !this.isRemote(segment)) return false;
+    if (segment.toSeq > (this.#boundaryOf(segment.streamId)?.coldSeq ?? 0) || !this.isRemote(segment)) return false;
     this.#assertEvictable(segment);
     await replica.segments.files.giveUp(segment);
     metrics.count('givenUp');
@@ -173,21 +214,35 @@ export class Tiers {
 
 /**
  * Returns the `toSeq` of the newest segment that does not fit into `localBytes` together with the newer segments and
- * the tail; 0 if there is none.
+ * the tail, or 0 if there is none. The others fit until the stream has grown beyond `bytesThroughMax`.
  */
-function fullSeqOf(stream: StreamView, segments: readonly SealedSegment[]): number {
+function sizeBoundaryOf(stream: StreamView, segments: SegmentList): { seq: number; bytesThroughMax: number } {
   const { localBytes = 0 } = stream.config;
-  if (localBytes === 0) return 0;
-  let bytes = stream.bytesThrough - (segments.at(-1)?.bytesThrough ?? 0);
-  return segments.findLast(({ fileBytes }) => (bytes += fileBytes) > localBytes)?.toSeq ?? 0;
+  const last = localBytes === 0 ? undefined : segments.at(-1);
+  if (last === undefined) return { seq: 0, bytesThroughMax: Infinity };
+  let bytesThroughMax = last.bytesThrough + localBytes;
+  const fits = ({ fileBytes }: SegmentSummary): boolean => stream.bytesThrough + fileBytes <= bytesThroughMax;
+  for (const span of segments.spans(fits, { isReverse: true })) {
+    if (!fits(span)) return { seq: span.toSeq, bytesThroughMax: span.toSeq === last.toSeq ? Infinity : bytesThroughMax };
+    bytesThroughMax -= span.fileBytes;
+  }
+  return { seq: 0, bytesThroughMax };
 }
 
-/** Returns the `toSeq` of the newest segment that is beyond the local age or size limit; 0 if there is none. */
-function coldSeqOf(stream: StreamView, segments: readonly SealedSegment[], fullSeq: number, nowMs: number): number {
-  if (!isTiered(stream.config)) return 0;
-  const { localAgeMs = 0 } = stream.config;
-  const cold = segments.findLast(
-    ({ toSeq, last }) => toSeq <= fullSeq || (localAgeMs > 0 && last.appendTimeMs + localAgeMs <= nowMs),
-  );
-  return cold?.toSeq ?? 0;
+/**
+ * Returns the `toSeq` of the newest segment that is beyond the local age or size limit, or 0 if there is none, and the time
+ * at which a newer one gets too old.
+ */
+function coldBoundaryOf(
+  segments: SegmentList,
+  { fullSeq, localAgeMs }: Pick<Boundary, 'fullSeq' | 'localAgeMs'>,
+  nowMs: number,
+): Pick<Boundary, 'coldSeq' | 'untilMs'> {
+  const hasOld = (span: SegmentSummary): boolean => localAgeMs > 0 && span.lastAppendMsMin + localAgeMs <= nowMs;
+  let untilMs = Infinity;
+  for (const span of segments.spans((run) => run.fromSeq >= fullSeq && !hasOld(run), { isReverse: true })) {
+    if (span.toSeq <= fullSeq || hasOld(span)) return { coldSeq: span.toSeq, untilMs };
+    if (localAgeMs > 0) untilMs = Math.min(untilMs, span.lastAppendMsMin + localAgeMs);
+  }
+  return { coldSeq: 0, untilMs };
 }

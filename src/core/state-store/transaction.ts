@@ -101,13 +101,17 @@ export class ApplyTransaction implements StateTransaction {
     this.#entryRecords.push({ lsn, buffers, crc32: crc32OfAll(this.#crc32, buffers) });
   }
 
-  /** Ends the transaction and returns the batch for the store. At least one entry must have ended. */
-  finish(): AppliedBatch {
+  /**
+   * Ends the transaction and returns the batch for the store. At least one entry must have ended.
+   *
+   * @param localWrites are not hashed, and have keys that no entry writes
+   */
+  finish(localWrites: readonly IndexWrite[] = []): AppliedBatch {
     assert(this.#open === undefined, () => `entry ${this.#open} has not ended`);
     assert(this.#appliedLsn > this.#reader.appliedLsn, () => `no entry after ${this.#reader.appliedLsn} was applied`);
     return {
       records: this.#records,
-      index: [...this.#newest.values()],
+      index: [...this.#newest.values(), ...localWrites],
       appliedLsn: this.#appliedLsn,
       stateHash: this.#stateHash,
     };

@@ -6,7 +6,7 @@ import type { StreamsCommand } from './commands/commands.js';
 import { Keyspace, keyStreamId } from './format/keys.js';
 import { encodeStoredHead } from './format/stored-records.js';
 import type { BatchEntry } from './state/batch-index.js';
-import { firstIndexWhere } from './state/segment-table.js';
+import { firstIndexWhere } from './state/segment-list.js';
 import { StreamsStateMachine } from './streams-state-machine.js';
 
 /**

@@ -3,6 +3,7 @@ import { assert } from '../../lib/base/assert.js';
 import { LogboomError } from '../../lib/base/errors.js';
 import { asSeq, type Lsn } from '../../lib/base/ids.js';
 import type {
+  IndexWrite,
   LogicalView,
   StateMachine,
   StateReader,
@@ -32,14 +33,15 @@ import { applyUpdateProducer } from './commands/update-producer.js';
 import { applyUpdateStream } from './commands/update-stream.js';
 import { forkedEpoch, forksKept } from './common/fork.js';
 import { EntryTime } from './commands/entry-time.js';
-import { loadSegments, loadStreams } from './state/load.js';
+import { loadStreams } from './state/load.js';
+import { loadSegments } from './state/load-segments.js';
 import { logicalViewOf } from './state/logical-view.js';
 import { ProducerTable } from './state/producer-table.js';
-import { SegmentTable, type PublishedSegments } from './state/segment-table.js';
+import { SegmentTable, type PublishedSegments, type SegmentTableSizes } from './state/segment-table.js';
 import { StreamTable } from './state/stream-table.js';
 import type { StreamsResult, StreamView } from './common/types.js';
 
-export interface StreamsStateMachineOptions {
+export interface StreamsStateMachineOptions extends SegmentTableSizes {
   /** The number of producer states to cache; others are read from the store. The default is 10,000 (about 2 MB). */
   readonly producersCachedMax?: number;
 }
@@ -47,10 +49,9 @@ export interface StreamsStateMachineOptions {
 const producersCachedDefault = 10_000;
 
 /**
- * Keeps all streams of its partition in memory, and the descriptors of their segments (about 0.5 KB each), and the most recently used
- * producers.
+ * Keeps all streams of its partition in memory, with summaries of their segments, and the most recently used producers.
  *
- * Invariant: apply reads only in-memory state as of the entries applied so far, or reads through the transaction. No
+ * Invariant: apply reads only in-memory state as of the entries applied so far, or reads the applied index. No
  * result depends on data that physical deletion may have removed. So the same entries give the same writes and results,
  * regardless of how they are grouped, of restarts, and of the progress of physical deletion.
  */
@@ -58,12 +59,15 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
   /** The pending work of physical deletion; see physical-deletion.ts. */
   readonly clearing = new ClearingWork();
   readonly #streams = new StreamTable();
-  readonly #segments = new SegmentTable();
+  readonly #sizes: SegmentTableSizes;
+  #segments: SegmentTable;
   readonly #producers: ProducerTable;
   readonly #time = new EntryTime(this.#streams);
   #appliedLsn = 0;
 
   constructor(options: StreamsStateMachineOptions = {}) {
+    this.#sizes = options;
+    this.#segments = new SegmentTable(undefined, options);
     this.#producers = new ProducerTable(options.producersCachedMax ?? producersCachedDefault);
   }
 
@@ -71,12 +75,13 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
     this.#producers.clear();
     this.clearing.clear();
     this.#streams.clear();
-    this.#segments.clear();
+    const segments = new SegmentTable(reader, this.#sizes);
     this.#time.load(reader, await loadStreams(reader, this.#streams, this.clearing));
-    await loadSegments(reader, this.#streams, this.#segments, this.clearing);
+    await loadSegments(reader, this.#streams, segments, this.clearing);
     this.#appliedLsn = reader.appliedLsn;
     this.#streams.publishLoaded();
-    this.#segments.publishLoaded();
+    segments.publish();
+    this.#segments = segments;
   }
 
   apply(lsn: Lsn, command: Uint8Array, transaction: StateTransaction): StreamsResult {
@@ -129,6 +134,10 @@ export class StreamsStateMachine implements StateMachine<StreamsResult> {
       loseSegments(stream, lostIds, { lsn, streams: this.#streams, segments: this.#segments, transaction });
     }
     this.#appliedLsn = lsn;
+  }
+
+  localWrites(appliedLsn: Lsn): readonly IndexWrite[] {
+    return this.#segments.localWrites(appliedLsn);
   }
 
   publish(): Iterable<number> {

@@ -66,6 +66,11 @@ export interface StateMachine<Result> {
   /** Returns the wall time with which the leader stamped a command. Without one, the time of the apply is used. */
   timeOf?(command: Uint8Array): number | undefined;
   /**
+   * Returns index writes that are local to the replica and outside the state hash. The caller stores them together with the
+   * group of entries that ends at `appliedLsn`, before `publish`. A machine works without them, but may then load more slowly.
+   */
+  localWrites?(appliedLsn: Lsn): readonly IndexWrite[];
+  /**
    * Makes the applied effects visible to readers, and is called once they are in the store. Returns the notification
    * keys that changed since the last call, such as stream ids, so that waiting readers can be woken.
    */

@@ -73,10 +73,10 @@ export async function lostRecordsOf(
   if (ids.size === 0) return [];
   const names = new Map(manifest.segments.map(({ id, name }) => [id, name]));
   const snapshot = await readSnapshotStreams(archive, manifest, signal);
+  const segments = await snapshot.segmentsWith(ids);
   return snapshot.streams.flatMap((stream) =>
-    snapshot
-      .segmentsOf(stream)
-      .filter(({ id }) => ids.has(id))
+    segments
+      .filter(({ streamId }) => streamId === stream.id)
       .map(({ id, fromSeq, toSeq, firstAppendTimeMs, appendTimeMsMax }) => ({
         topic: topicOfStream(stream.name),
         shard: shardIndexOf(stream.name),

@@ -4,11 +4,11 @@ import type { Lsn } from '../../lib/base/ids.js';
 import type { IndexEntry, StateReader } from '../../lib/base/state-machine.js';
 import { readIndexEntries, readRecordsEntries } from '../../core/snapshot/index.js';
 import type { Manifest, PartitionArchive } from '../../core/snapshot/index.js';
-import { readBatches, StreamsStateMachine, type SealedSegment, type StreamView } from '../../core/streams/index.js';
+import { forEachDescriptor, readBatches, StreamsStateMachine, type SealedSegment, type StreamView } from '../../core/streams/index.js';
 
 export interface SnapshotStreams {
   readonly streams: readonly StreamView[];
-  segmentsOf(stream: StreamView): readonly SealedSegment[];
+  segmentsWith(ids: ReadonlySet<number>): Promise<SealedSegment[]>;
   /** Yields the batches of one of the streams, as they are stored. */
   payloadsOf(stream: StreamView): AsyncIterable<Uint8Array>;
 }
@@ -26,7 +26,13 @@ export async function readSnapshotStreams(
   await machine.load(reader);
   return {
     streams: [...machine.streams()],
-    segmentsOf: ({ id }) => machine.segments.of(id),
+    async segmentsWith(ids) {
+      const found: SealedSegment[] = [];
+      await forEachDescriptor(reader, (segment) => {
+        if (ids.has(segment.id)) found.push(segment);
+      });
+      return found;
+    },
     async *payloadsOf({ id, firstSeq, nextSeq }) {
       for (let fromSeq: number = firstSeq; fromSeq < nextSeq;) {
         const range = { fromSeq, toSeq: nextSeq, storedBytesMax: readBytesMax };

@@ -315,7 +315,7 @@ export class ApplyProcessor<Result> {
       await this.#reopenUnreadable(error);
       return;
     }
-    const batch = transaction.finish();
+    const batch = transaction.finish(this.#machine.localWrites?.(transaction.appliedLsn));
     let storeCapacity: Promise<void> | undefined;
     try {
       storeCapacity = this.#store.write(batch);

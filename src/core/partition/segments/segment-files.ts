@@ -9,12 +9,13 @@ import { LogboomError } from '../../../lib/base/errors.js';
 import { isDiskError } from '../../../lib/base/ports/disk.js';
 import type { Environment } from '../../../lib/base/ports/environment.js';
 import type { SegmentRef } from '../../../lib/base/ports/segment-codec.js';
+import { FileNames, idOf, isFileName, nameOf } from './file-names.js';
 
 export const segmentsDirectory = (stateDirectory: string): string => `${stateDirectory}.segments`;
 
-const nameOf = ({ id, sha256 }: SegmentRef): string => `${id}-${sha256.slice(0, 16)}.seg`;
-const namePattern = /^(\d+)-[0-9a-f]{16}\.seg$/;
 const partSuffix = '.part';
+/** A lookup in the state may read the store. So a sweep makes a bounded number, and takes the files of a start a few at a time. */
+const perSweep = { lookups: 1024, unchecked: 256 };
 
 /** The files that the replica's state refers to at one applied LSN. */
 export interface SegmentClaims {
@@ -32,7 +33,9 @@ export interface SegmentDamage {
 export class SegmentFiles {
   readonly directory: string;
   readonly #environment: Pick<Environment, 'disk' | 'sha256' | 'logger'>;
-  readonly #names = new Set<string>();
+  #names = new FileNames([]);
+  /** The files below this id have not been candidates since the state was loaded. */
+  #uncheckedBelowId = Infinity;
   /**
    * The damaged files, by name. Each stays until an intact copy replaces it, because most of a damaged file can still
    * be read.
@@ -59,11 +62,8 @@ export class SegmentFiles {
     const names = await files.#list();
     // A process that was killed after a rename leaves a name that is visible but not durable.
     if (names.length > 0) await files.#syncNames();
-    for (const name of names) {
-      if (namePattern.test(name)) files.#names.add(name);
-      else if (name.endsWith(partSuffix)) await disk.removeFile(`${directory}/${name}`);
-    }
-    files.markAllForSweep();
+    files.#names = new FileNames(names.filter(isFileName));
+    for (const name of names) if (name.endsWith(partSuffix)) await disk.removeFile(`${directory}/${name}`);
     return files;
   }
 
@@ -80,6 +80,11 @@ export class SegmentFiles {
   /** Whether the file may be on disk, damaged or not. */
   takesSpace(segment: SegmentRef): boolean {
     return this.#names.has(nameOf(segment));
+  }
+
+  /** Works like `takesSpace` without a descriptor. In rare cases the file is from another history, until a sweep finds that. */
+  hasId(id: number): boolean {
+    return this.#names.hasId(id);
   }
 
   /**
@@ -198,13 +203,14 @@ export class SegmentFiles {
   }
 
   /** Makes the file a candidate for deletion, because the state may no longer refer to it. */
-  markForSweep(segment: SegmentRef): void {
-    const name = nameOf(segment);
-    if (this.#names.has(name) || this.#storing.has(name)) this.#deletionCandidates.set(name, undefined);
+  markForSweep({ id }: Pick<SegmentRef, 'id'>): void {
+    for (const name of [...this.#names.between(id, id + 1), ...this.#storing.keys()])
+      if (idOf(name) === id) this.#deletionCandidates.set(name, undefined);
   }
 
   markAllForSweep(): void {
-    for (const name of this.#names) this.#deletionCandidates.set(name, undefined);
+    for (const name of this.#deletionCandidates.keys()) this.#deletionCandidates.set(name, undefined);
+    this.#uncheckedBelowId = Infinity;
   }
 
   /**
@@ -214,27 +220,37 @@ export class SegmentFiles {
    * @param claimsNow is called again after each wait
    */
   async sweep(claimsNow: () => SegmentClaims): Promise<void> {
+    const fromId = this.#names.ids[this.#names.countBelow(this.#uncheckedBelowId) - perSweep.unchecked] ?? 0;
+    for (const name of this.#names.between(fromId, this.#uncheckedBelowId))
+      if (!this.#deletionCandidates.has(name)) this.#deletionCandidates.set(name, undefined);
+    this.#uncheckedBelowId = fromId;
+    let lookups = 0;
     for (const name of [...this.#deletionCandidates.keys()]) {
-      const claims = claimsNow();
-      const id = Number(namePattern.exec(name)?.[1]);
-      const sealed = claims.sealed(id);
-      if (sealed !== undefined && nameOf(sealed) === name) this.#deletionCandidates.delete(name);
-      else if (id <= claims.appliedLsn && !claims.isBegun(id) && !this.#storing.has(name))
-        await this.#retire(name, claims);
+      const [claims, id] = [claimsNow(), idOf(name)];
+      const isDecided = id <= claims.appliedLsn && !claims.isBegun(id) && !this.#storing.has(name);
+      if (!isDecided) continue;
+      // No later entry names a file again, so one lookup is enough.
+      if (this.#deletionCandidates.get(name) === undefined) {
+        if (++lookups > perSweep.lookups) return;
+        const sealed = claims.sealed(id);
+        if (sealed !== undefined && nameOf(sealed) === name) {
+          this.#deletionCandidates.delete(name);
+          continue;
+        }
+      }
+      await this.#retire(name, claims);
     }
   }
 
   /** Frees space by deleting the files of an unfinished import. @param lastLsn the last LSN of the replica's log */
   async discardAbove(lastLsn: number): Promise<void> {
-    for (const name of [...this.#names]) {
-      if (Number(namePattern.exec(name)?.[1]) > lastLsn) await this.#remove(name);
-    }
+    for (const name of this.#names.between(lastLsn + 1, Infinity)) await this.#remove(name);
   }
 
   /** Returns the ids of the files that are here, are being written, or are being deleted. */
   ids(): number[] {
-    const names = [this.#names, this.#storing.keys(), this.#deletionCandidates.keys(), this.#removals.keys()];
-    return names.flatMap((some) => Array.from(some, (name) => Number.parseInt(name, 10)));
+    const names = [this.#storing.keys(), this.#deletionCandidates.keys(), this.#removals.keys()];
+    return [...this.#names.ids, ...names.flatMap((some) => Array.from(some, idOf))];
   }
 
   /** Deletes the temporary files of failed writes, and makes all deletions durable. @throws DiskError */
@@ -251,10 +267,12 @@ export class SegmentFiles {
   }
 
   /** Records the files that were deleted from outside as damaged. */
-  async noteMissing(segments: Iterable<SegmentRef>): Promise<void> {
-    const known = [...segments].filter((segment) => this.has(segment));
-    const listed = new Set(await this.#list());
-    for (const segment of known) if (!listed.has(nameOf(segment))) this.noteDamage(segment, 'the file is gone');
+  async noteMissing(segmentsWith: (ids: ReadonlySet<number>) => Iterable<SegmentRef>): Promise<void> {
+    const gone = new Set(this.#names.between(0, Infinity));
+    for (const name of [...(await this.#list()), ...this.#damaged.keys()]) gone.delete(name);
+    if (gone.size === 0) return;
+    for (const segment of segmentsWith(new Set(Array.from(gone, idOf))))
+      if (gone.has(nameOf(segment))) this.noteDamage(segment, 'the file is gone');
   }
 
   async #retire(name: string, { appliedLsn, persistedLsn }: SegmentClaims): Promise<void> {

@@ -4,11 +4,11 @@ import type { HeaderField, HeaderReader } from '../../../lib/base/header-reader.
 import { refused, streamGone } from './apply-context.js';
 import type { ApplyContext } from './apply-context.js';
 import type { AbortSegmentsCommand, BeginSegmentCommand, LoseSegmentCommand, SealSegmentCommand } from './commands.js';
+import { someId } from '../common/segment-summary.js';
 import type { SealedSegment, StreamsResult } from '../common/types.js';
 import { decodeBatchValue, encodeNumberValue } from '../format/index-values.js';
-import { batchKey, begunSegmentKey, lastErasureKey, segmentKey } from '../format/keys.js';
+import { batchKey, begunSegmentKey, lastErasureKey } from '../format/keys.js';
 import { decodeSegmentValue, encodeSegmentValue } from '../format/segment-values.js';
-import { indexAbove } from '../state/segment-table.js';
 import type { StreamState } from '../state/stream-table.js';
 
 export const beginSegmentType = 20;
@@ -68,14 +68,13 @@ export function applySealSegment(command: SealSegmentCommand, context: ApplyCont
     return refused('SEQ_MISMATCH', `Segment ${segment.id} cannot be sealed: ${misfit}.`, { next_seq: stream.nextSeq });
   }
   endBegun(segment.id, context);
-  transaction.putIndex(segmentKey(stream.id, segment.toSeq), encodeSegmentValue(segment));
   if (isRewrite) {
-    segments.replace(segment);
+    segments.replace(segment, transaction);
     // Readers that cache a stream's segments watch the stream, and must learn of the replacement.
     streams.changed(stream);
     return { type: 'segment-sealed' };
   }
-  segments.set(stream.id, [...segments.applying(stream.id), segment]);
+  segments.add(segment, transaction);
   if (segment.isLost) noteLoss(stream, context);
   // A load takes the next seq from the newest batch, which may be gone from now on.
   streams.store(stream, transaction);
@@ -85,8 +84,7 @@ export function applySealSegment(command: SealSegmentCommand, context: ApplyCont
 
 function misfitOfRewrite(segment: SealedSegment, { segments }: ApplyContext): string | undefined {
   if (!segments.isBegun(segment.id)) return 'it was aborted, or is sealed already';
-  const all = segments.applying(segment.streamId);
-  const old = all[indexAbove(all, segment.fromSeq)];
+  const old = segments.applying(segment.streamId).above(segment.fromSeq);
   const isSuccessor =
     old?.fromSeq === segment.fromSeq && old.toSeq === segment.toSeq && old.generation + 1 === segment.generation;
   return isSuccessor ? undefined : `the stream has another segment at seq ${segment.fromSeq}, or none`;
@@ -131,17 +129,15 @@ export function loseSegments(
   ids: ReadonlySet<number>,
   { lsn, streams, segments, transaction }: Pick<ApplyContext, 'lsn' | 'streams' | 'segments' | 'transaction'>,
 ): boolean {
-  const isChosen = ({ id, isLost }: SealedSegment): boolean => ids.has(id) && !isLost;
-  const before = segments.applying(stream.id);
-  if (!before.some(isChosen)) return false;
-  const after = before.map((segment) => {
-    if (!isChosen(segment)) return segment;
+  const isChosen = (id: number, isLost: boolean): boolean => ids.has(id) && !isLost;
+  const list = segments.applying(stream.id);
+  const chosen = [...list.where((span) => someId(span, (id) => isChosen(id, span.lostCount === span.count)))];
+  if (chosen.length === 0) return false;
+  for (const segment of chosen) {
     // The new generation refuses a rewrite that is under way.
     const lost = { ...segment, isLost: true, fileBytes: 0, sealLsn: lsn, generation: segment.generation + 1 } as const;
-    transaction.putIndex(segmentKey(stream.id, lost.toSeq), encodeSegmentValue(lost));
-    return lost;
-  });
-  segments.replaceAll(stream.id, after);
+    segments.replace(lost, transaction);
+  }
   noteLoss(stream, { lsn, streams, transaction });
   return true;
 }

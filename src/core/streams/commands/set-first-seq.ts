@@ -6,7 +6,6 @@ import { asSeq } from '../../../lib/base/ids.js';
 import { decodeBatchValue } from '../format/index-values.js';
 import { batchKey } from '../format/keys.js';
 import { retireSegments } from './segment-commands.js';
-import { indexAbove } from '../state/segment-table.js';
 import type { StreamState } from '../state/stream-table.js';
 import type { StreamsResult } from '../common/types.js';
 
@@ -29,8 +28,7 @@ export function applySetFirstSeq(command: SetFirstSeqCommand, context: ApplyCont
   const stream = streams.applyingById(command.streamId);
   if (stream === undefined) return streamGone(command.streamId);
   if (command.firstSeq > stream.firstSeq) {
-    const segments = context.segments.applying(stream.id);
-    const segment = segments[indexAbove(segments, command.firstSeq)];
+    const segment = context.segments.applying(stream.id).above(command.firstSeq);
     const isInside = segment !== undefined && segment.fromSeq < command.firstSeq;
     if (isInside && command.bytesBefore === undefined) {
       return refused('SEGMENT_UNAVAILABLE', `Seq ${command.firstSeq} was sealed meanwhile; try again.`);

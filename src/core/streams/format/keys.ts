@@ -16,6 +16,9 @@
  *     0x1b | segment id u64                                            segment that is begun
  *     0x1c | stream id u64 | LSN u64                                   mark of an erasure
  *     0x1d | stream id u64                                             LSN of the stream's last erasure
+ *     0x30                                                             local: LSN at which the segment directory is current
+ *     0x31 | stream id u64 | first seq u64                             local: run of segments
+ *     0x32 | stream id u64 | first seq u64                             local: page of that run
  *
  * Stream ids and producer LSNs (the LSN that created the producer's state) are never reused. So physical deletion,
  * which runs concurrently with apply, never deletes a key that apply may write again.
@@ -37,6 +40,9 @@ export const Keyspace = {
   begunSegment: 0x1b,
   erasureMark: 0x1c,
   lastErasure: 0x1d,
+  directoryStamp: 0x30,
+  run: 0x31,
+  runPage: 0x32,
 } as const;
 type Keyspace = (typeof Keyspace)[keyof typeof Keyspace];
 
@@ -62,6 +68,9 @@ export const begunSegmentKey = (id: number): Uint8Array => integerKey(Keyspace.b
 export const erasureMarkKey = (streamId: number, lsn: number): Uint8Array =>
   integerKey(Keyspace.erasureMark, streamId, lsn);
 export const lastErasureKey = (streamId: number): Uint8Array => integerKey(Keyspace.lastErasure, streamId);
+export const directoryStampKey: Uint8Array = new Uint8Array([Keyspace.directoryStamp]);
+export const runKey = (streamId: number, fromSeq: number): Uint8Array => integerKey(Keyspace.run, streamId, fromSeq);
+export const runPageKey = (streamId: number, fromSeq: number): Uint8Array => integerKey(Keyspace.runPage, streamId, fromSeq);
 
 export function producerKey(streamId: number, producerId: string): Uint8Array {
   const id = encodeUtf8(producerId);
@@ -119,9 +128,9 @@ export function producerBatchRange(streamId: number, producerLsn: number, from: 
   return { from: producerBatchKey(streamId, producerLsn, from), to: producerBatchKey(streamId, producerLsn, to) };
 }
 
-/** Returns the stream of any key but `entryTimeKey` and that of a begun segment. */
+/** Returns the stream of any key but `entryTimeKey`, `directoryStampKey` and that of a begun segment. */
 export const keyStreamId = (key: Uint8Array): number => readUint64(key, 1);
-/** Returns the first seq of a batch key. */
+/** Returns the first seq of a batch key or a run key. */
 export const keyFirstSeq = (key: Uint8Array): number => readUint64(key, 9);
 /** Returns one above the last seq of a sealed segment. */
 export const keyEndSeq = (key: Uint8Array): number => readUint64(key, 9);

@@ -2,7 +2,7 @@
 import { appendTimeOf } from '../common/time-reset.js';
 import type { SealedSegment, StreamView } from '../common/types.js';
 import type { BatchEntry } from '../state/batch-index.js';
-import { firstIndexWhere, indexAbove } from '../state/segment-table.js';
+import { firstIndexWhere } from '../state/segment-list.js';
 import { isUnreadable, scanBatches, scanBatchesBackward, unreadableSegmentOf } from './batch-source.js';
 import { boundaryOf, type HistoryReader } from './history.js';
 import { lastEntryOf } from './sealed-batches.js';
@@ -17,7 +17,7 @@ export async function batchHolding(
   seq: number,
 ): Promise<BatchBounds | undefined> {
   const { segments } = boundaryOf(reader, stream.id);
-  const segment = segments[indexAbove(segments, seq)];
+  const segment = segments.above(seq);
   // The newest batch is requested often, and a segment's last batch can be described without reading the file.
   const last = segment && lastEntryOf(segment);
   const [batch] = last && last.firstSeq <= seq ? [last] : await scanBatchesBackward(reader, stream.id, 0, seq + 1, 1);
@@ -62,9 +62,9 @@ export async function findBatch(
   { mayFallShort = false } = {},
 ): Promise<number> {
   const { segments } = boundaryOf(reader, stream.id);
-  const at = firstIndexWhere(segments.length, (index) => holds(lastEntryOf(segments[index] as SealedSegment)));
-  const high = Math.min(stream.nextSeq, segments[at]?.toSeq ?? Infinity);
-  const low = Math.min(high, Math.max(stream.firstSeq, segments[at - 1]?.toSeq ?? 0));
+  const at = firstIndexWhere(segments.length, (index) => holds(lastEntryOf(segments.at(index) as SealedSegment)));
+  const high = Math.min(stream.nextSeq, segments.summaryAt(at)?.toSeq ?? Infinity);
+  const low = Math.min(high, Math.max(stream.firstSeq, segments.summaryAt(at - 1)?.toSeq ?? 0));
   try {
     return await findBetween(reader, stream.id, { low, high }, holds);
   } catch (error) {

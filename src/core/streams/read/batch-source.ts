@@ -3,10 +3,11 @@ import { headerAt } from '../../../lib/base/ports/segment-codec.js';
 import { LogboomError } from '../../../lib/base/errors.js';
 import type { Lsn } from '../../../lib/base/ids.js';
 import { markOverlaps } from '../common/erasures.js';
+import { someId } from '../common/segment-summary.js';
 import type { SealedSegment } from '../common/types.js';
 import { decodeStoredRecords, type StoredRecords } from '../format/stored-records.js';
 import { scanStoredBatches, scanStoredBatchesBackward, type BatchEntry } from '../state/batch-index.js';
-import { indexAbove } from '../state/segment-table.js';
+import type { SegmentList, SegmentScan } from '../state/segment-list.js';
 import { erasedContent } from './erased-batches.js';
 import { atOneBoundary, type Boundary, type HistoryReader, type SealedHistory } from './history.js';
 import { entryAt, indexFrom } from './sealed-batches.js';
@@ -22,9 +23,8 @@ export function scanBatches(
   return atOneBoundary(reader, streamId, async ({ segments, storeSeq }) => {
     const found: BatchEntry[] = [];
     const sealedTo = Math.min(to, storeSeq);
-    for (let at = indexAbove(segments, from); from < sealedTo && found.length < limit; at += 1) {
-      const segment = segments[at];
-      if (segment === undefined || segment.fromSeq >= sealedTo) break;
+    for (const segment of segmentsFor(segments, { fromSeq: from, toSeq: sealedTo }, limit)) {
+      if (found.length === limit) break;
       const table = await batchTableOf(reader, segment);
       const first = indexFrom(table, from);
       const end = Math.min(indexFrom(table, sealedTo), first + limit - found.length);
@@ -49,9 +49,9 @@ export function scanBatchesBackward(
     const found = await scanStoredBatchesBackward(reader, streamId, Math.max(from, storeSeq), to, limit);
     const lowestSeq = to <= storeSeq ? Infinity : found.length === limit ? (found.at(-1)?.firstSeq ?? 0) : from;
     const sealedTo = Math.min(to, storeSeq);
-    for (let at = indexAbove(segments, sealedTo - 1); from < sealedTo && found.length < limit; at -= 1) {
-      const segment = segments[at];
-      if (segment === undefined || segment.toSeq <= from || segment.fromSeq >= sealedTo) break;
+    const scan = { fromSeq: from, toSeq: sealedTo, isReverse: true };
+    for (const segment of segmentsFor(segments, scan, limit - found.length)) {
+      if (found.length === limit) break;
       const table = await batchTableOf(reader, segment);
       const end = indexFrom(table, sealedTo);
       const first = Math.max(indexFrom(table, from), end - (limit - found.length));
@@ -59,6 +59,19 @@ export function scanBatchesBackward(
     }
     return { found, lowestSeq };
   });
+}
+
+/** Returns enough of the scan's segments for `limit` batches. They are listed at once, so that no merge can make them overlap. */
+function segmentsFor(segments: SegmentList, scan: SegmentScan, limit: number): SealedSegment[] {
+  const listed: SealedSegment[] = [];
+  if (limit === 0 || segments.length === 0) return listed;
+  let batches = 0;
+  for (const segment of segments.where(() => true, scan)) {
+    // The scan may want no batch of its first segment, and a single batch may stand in for a lost one.
+    if (listed.push(segment) > 1) batches += segment.isLost ? 1 : segment.batchCount;
+    if (batches >= limit) break;
+  }
+  return listed;
 }
 
 export interface BatchPlace {
@@ -120,22 +133,21 @@ async function getSealed(
   { segments, storeSeq }: Boundary,
   places: readonly BatchPlace[],
 ): Promise<Map<number, StoredRecords>> {
-  const seqsBySegment = new Map<SealedSegment, number[]>();
+  const byId = new Map<number, { readonly segment: SealedSegment; readonly seqs: number[] }>();
+  let holder: SealedSegment | undefined;
   for (const { firstSeq } of places) {
-    const segment = segments[indexAbove(segments, firstSeq)];
-    if (segment === undefined || firstSeq < segment.fromSeq || firstSeq >= storeSeq) continue;
-    const seqs = seqsBySegment.get(segment);
-    if (seqs === undefined) seqsBySegment.set(segment, [firstSeq]);
-    else seqs.push(firstSeq);
+    if (firstSeq >= storeSeq) continue;
+    if (holder === undefined || firstSeq < holder.fromSeq || firstSeq >= holder.toSeq) holder = segments.above(firstSeq);
+    if (holder === undefined || firstSeq < holder.fromSeq) continue;
+    if (byId.get(holder.id)?.seqs.push(firstSeq) === undefined) byId.set(holder.id, { segment: holder, seqs: [firstSeq] });
   }
   const { files, isCompact, signal, usage } = reader.sealed as SealedHistory;
   const found = new Map<number, StoredRecords>();
-  for (const [segment, seqs] of seqsBySegment) {
+  for (const { segment, seqs } of byId.values()) {
     const table = await batchTableOf(reader, segment);
     const indexes = seqs.map((seq) => indexFrom(table, seq));
-    const place = indexAbove(segments, segment.fromSeq);
     const neighbour = (distance: number): SealedSegment | undefined => {
-      const other = segments[place + distance];
+      const other = segments.neighbourOf(segment, distance);
       return other !== undefined && other.fromSeq < storeSeq && !other.isLost ? other : undefined;
     };
     const payloads = await files.payloads(segment, { indexes, isCompact, neighbour, usage }, signal);
@@ -181,6 +193,7 @@ export function unreadableSegmentOf(
   streamId: number,
   error: unknown,
 ): SealedSegment | undefined {
-  if (!(error instanceof LogboomError)) return undefined;
-  return reader.sealed?.segmentsOf(streamId).find(({ id }) => id === error.facts['segment']);
+  if (!isUnreadable(error) || reader.sealed === undefined) return undefined;
+  const [segment] = reader.sealed.segmentsOf(streamId).where((span) => someId(span, (id) => id === error.facts.segment));
+  return segment;
 }

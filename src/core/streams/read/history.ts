@@ -3,9 +3,9 @@ import type { Lsn } from '../../../lib/base/ids.js';
 import type { ColdUsage, SegmentReader } from '../../../lib/base/ports/segment-codec.js';
 import type { IndexEntry, StateReader } from '../../../lib/base/state-machine.js';
 import type { ErasureMark } from '../common/erasures.js';
-import type { SealedSegment } from '../common/types.js';
 import type { ClearingWork } from '../state/clearing-work.js';
-import { indexAbove, type PublishedSegments } from '../state/segment-table.js';
+import { indexAbove, type SegmentList } from '../state/segment-list.js';
+import { noSegments, type PublishedSegments } from '../state/segment-table.js';
 import type { StreamLookup } from '../state/stream-table.js';
 import type { BatchTools } from './erased-batches.js';
 import { withLostSegments } from './lost-batches.js';
@@ -23,7 +23,7 @@ export interface SealedHistory {
   readonly isCompact: boolean;
   readonly usage?: ColdUsage | undefined;
   /** Returns the current segments, whatever view of the stream the reader began with. */
-  segmentsOf(streamId: number): readonly SealedSegment[];
+  segmentsOf(streamId: number): SegmentList;
   /** Returns the current erasure marks, whatever view of the stream the reader began with. */
   marksOf(streamId: number): readonly ErasureMark[];
   readonly batchTools: BatchTools;
@@ -85,7 +85,7 @@ class ReplicaHistory implements HistoryReader, SealedHistory {
     return withLostSegments(this.#gate === undefined ? reads : behindGate(reads, this.#gate), batchTools.crc32);
   }
 
-  segmentsOf(streamId: number): readonly SealedSegment[] {
+  segmentsOf(streamId: number): SegmentList {
     return this.#machine.segments.of(streamId);
   }
 
@@ -125,27 +125,28 @@ class ReplicaHistory implements HistoryReader, SealedHistory {
 
 /** Where a stream's batches are read at one moment: below `storeSeq` in the segments, and from it on in the store. */
 export interface Boundary {
-  readonly segments: readonly SealedSegment[];
+  readonly segments: SegmentList;
   readonly storeSeq: number;
 }
 
-const allInStore: Boundary = { segments: [], storeSeq: 0 };
+const allInStore: Boundary = { segments: noSegments, storeSeq: 0 };
 
 /** The store is preferred for as long as it has a batch: it is cheaper to read, and the file may not be here yet. */
 export function boundaryOf({ sealed }: HistoryReader, streamId: number): Boundary {
   if (sealed === undefined) return allInStore;
   const segments = sealed.segmentsOf(streamId);
-  const last = segments.at(-1);
+  const last = segments.runs.at(-1);
   if (last === undefined) return allInStore;
   const storeSeq = Math.min(last.toSeq, sealed.storedFrom(streamId));
   // The batches that stand in for a lost segment end elsewhere than those in the store, so the two must not meet inside of it.
-  const next = segments[indexAbove(segments, storeSeq)];
-  return { segments, storeSeq: next?.isLost && next.fromSeq <= storeSeq ? next.toSeq : storeSeq };
+  const { lost } = segments;
+  const next = lost[indexAbove(lost, storeSeq)];
+  return { segments, storeSeq: next !== undefined && next.fromSeq <= storeSeq ? next.toSeq : storeSeq };
 }
 
 /**
  * Reads at one boundary. A read is repeated if the store has released batches that it looked for there, or if it fails
- * while retention retires a segment, or a rewrite replaces one.
+ * while retention retires a segment, or a rewrite or a merge replaces one.
  *
  * @param read `lowestSeq` in its result is the lowest seq that it looked for
  */
@@ -156,14 +157,14 @@ export async function atOneBoundary<Found>(
 ): Promise<Found> {
   for (let boundary = boundaryOf(reader, streamId); ;) {
     const before = boundary;
+    const { revision } = before.segments;
     try {
       const { found, lowestSeq } = await read(before);
       boundary = boundaryOf(reader, streamId);
       if (boundary.storeSeq <= Math.max(before.storeSeq, lowestSeq)) return found;
     } catch (error) {
+      if (before.segments.revision === revision) throw error;
       boundary = boundaryOf(reader, streamId);
-      const { segments } = boundary;
-      if (before.segments === segments || before.segments.every((segment, at) => segment === segments[at])) throw error;
     }
   }
 }

@@ -5,10 +5,11 @@ import type { AppendCommand, RepeatedBatch, SealedRepeat } from '../commands/com
 import type { SealedSegment } from '../common/types.js';
 import { decodeBatchValue, decodeProducerBatchValue } from '../format/index-values.js';
 import { batchKey, keyFirstNumber, producerBatchKey, producerBatchRange } from '../format/keys.js';
+import { firstIndexWhere } from '../state/segment-list.js';
 import { getBatches, batchTableOf } from './batch-source.js';
 import { hasErased } from './erased-batches.js';
 import { atOneBoundary, type Boundary, type HistoryReader } from './history.js';
-import { segmentsWith, type ProducerSpan } from './producer-spans.js';
+import { segmentsWith, type Candidates, type ProducerSpan } from './producer-spans.js';
 import { batchCountOf } from './sealed-batches.js';
 
 export interface ProducerBatch extends Pick<BatchHeader, 'lsn' | 'firstSeq' | 'recordCount' | 'uncompressedBytes'> {
@@ -73,30 +74,36 @@ async function scanSealed(
   boundary: Boundary,
   scan: ProducerScan,
 ): Promise<(ProducerBatch & BatchHeader)[]> {
-  const { producerLsn, number, seq, lastSeq = Infinity, isReverse, limit } = scan;
+  const { producerLsn, isReverse, limit } = scan;
+  // The number moves on with each batch that is found, because a merge may bring that batch up again.
+  let { number } = scan;
   const isWanted = (firstNumber: number): boolean => (isReverse ? firstNumber < number : firstNumber >= number);
-  const candidates = boundary.segments.filter(
-    ({ fromSeq, toSeq, last }) =>
-      last.lsn >= producerLsn &&
-      fromSeq < boundary.storeSeq &&
-      (isReverse ? fromSeq < seq : toSeq > seq && fromSeq <= lastSeq),
-  );
   const found: (ProducerBatch & BatchHeader)[] = [];
   const hasWanted = (span: ProducerSpan): boolean => isWanted(isReverse ? span.from : span.to - 1);
-  for await (const segment of segmentsWith(
-    reader,
-    isReverse ? candidates.reverse() : candidates,
-    producerLsn,
-    hasWanted,
-  )) {
+  for await (const segment of segmentsWith(reader, candidatesOf(boundary, scan), producerLsn, hasWanted)) {
     const headers = await headersIn(reader, segment, producerLsn);
     for (const header of isReverse ? headers.reverse() : headers) {
       const firstNumber = header.producer?.firstRecordNumber ?? 0;
       if (header.firstSeq >= boundary.storeSeq || !isWanted(firstNumber)) continue;
       if (found.push({ ...header, firstNumber }) === limit) return found;
+      number = isReverse ? firstNumber : firstNumber + header.recordCount;
     }
   }
   return found;
+}
+
+function candidatesOf({ segments, storeSeq }: Boundary, scan: ProducerScan): Candidates {
+  const { producerLsn, seq, lastSeq = Infinity, isReverse } = scan;
+  const endSeq = Math.min(storeSeq, isReverse ? seq : lastSeq + 1);
+  const isLateEnough = (segment: SealedSegment | undefined): boolean => (segment?.last.lsn ?? 0) >= producerLsn;
+  const kept = (segment: SealedSegment | undefined): SealedSegment | undefined =>
+    segment !== undefined && segment.fromSeq < endSeq && isLateEnough(segment) ? segment : undefined;
+  const behind: Candidates['behind'] = (range, distance) =>
+    kept(segments.neighbourOf(range, isReverse ? -distance : distance));
+  if (isReverse) return { first: behind({ fromSeq: endSeq, toSeq: endSeq }, 1), behind };
+  const from = segments.indexAbove(seq);
+  const skipped = firstIndexWhere(segments.length - from, (index) => isLateEnough(segments.at(from + index)));
+  return { first: kept(segments.at(from + skipped)), behind };
 }
 
 /**

@@ -11,6 +11,12 @@ export interface ProducerSpan {
   readonly to: number;
 }
 
+/** The segments that may have the batches, in the order of the scan. They are found by seqs, because indexes change meanwhile. */
+export interface Candidates {
+  readonly first: SealedSegment | undefined;
+  readonly behind: (range: Pick<SealedSegment, 'fromSeq' | 'toSeq'>, distance: number) => SealedSegment | undefined;
+}
+
 const prefetchMax = 32;
 
 /**
@@ -20,29 +26,31 @@ const prefetchMax = 32;
  */
 export async function* segmentsWith(
   reader: HistoryReader,
-  segments: readonly SealedSegment[],
+  { first, behind }: Candidates,
   producerLsn: number,
   isWanted: (span: ProducerSpan) => boolean,
 ): AsyncGenerator<SealedSegment, void, void> {
   if (reader.sealed === undefined) return;
   const { files, signal } = reader.sealed;
-  const spanAt = async (at: number): Promise<ProducerSpan | undefined> =>
-    spanOf(await files.producerSpans(segments[at] as SealedSegment, signal), producerLsn);
+  const spanIn = async (segment: SealedSegment): Promise<ProducerSpan | undefined> =>
+    spanOf(await files.producerSpans(segment, signal), producerLsn);
   // A prefetched segment may never be needed, so its error counts only when the scan reaches it.
-  const peek = (at: number): Promise<ProducerSpan | undefined> => spanAt(at).catch(() => undefined);
+  const peek = async (segment: SealedSegment | undefined): Promise<ProducerSpan | undefined> =>
+    segment && spanIn(segment).catch(() => undefined);
   let [peekedTo, gaps] = [0, 0];
-  for (let at = 0; at < segments.length; at += 1) {
-    const segment = segments[at] as SealedSegment;
-    const span = await spanAt(at);
+  for (let [at, segment] = [0, first]; segment !== undefined; [at, segment] = [at + 1, behind(segment, 1)]) {
+    const span = await spanIn(segment);
     if (span !== undefined && isWanted(span)) yield segment;
     else if (!files.isRemote(segment)) continue;
     else if (span === undefined) {
-      const end = Math.min(segments.length, at + 1 + Math.min(prefetchMax, 2 ** (gaps += 1)));
-      for (peekedTo = Math.max(peekedTo, at + 1); peekedTo < end; peekedTo += 1) void peek(peekedTo);
+      const end = at + 1 + Math.min(prefetchMax, 2 ** (gaps += 1));
+      for (peekedTo = Math.max(peekedTo, at + 1); peekedTo < end; peekedTo += 1) void peek(behind(segment, peekedTo - at));
     } else {
-      for (let stride = 2; at + stride < segments.length; stride *= 2) {
-        const further = await peek(at + stride);
-        if (further === undefined || isWanted(further)) break;
+      for (let stride = 2; ; stride *= 2) {
+        const further = behind(segment, stride);
+        const furtherSpan = await peek(further);
+        if (further === undefined || furtherSpan === undefined || isWanted(furtherSpan)) break;
+        segment = further;
         at += stride;
       }
     }

@@ -7,6 +7,7 @@ import type { StreamView } from '../common/types.js';
 import { decodeBatchValue } from '../format/index-values.js';
 import { batchKey } from '../format/keys.js';
 import { decodeStoredRecords } from '../format/stored-records.js';
+import type { PublishedSegments } from '../state/segment-table.js';
 import type { LoadedBatch } from './slice-cutter.js';
 
 export interface ShortRange {
@@ -23,7 +24,7 @@ export interface ReadBudget {
 
 interface Source {
   readonly reader: StateReader;
-  readonly machine: { readonly segments: { of(streamId: number): readonly { readonly toSeq: number }[] } };
+  readonly machine: { readonly segments: Pick<PublishedSegments, 'of'> };
 }
 
 /**
@@ -56,7 +57,7 @@ function lsnsOf(
   budget: ReadBudget,
 ): Lsn[] | undefined {
   // The store may still have sealed batches as they were before an erasure.
-  const tailSeq = Math.max(stream.firstSeq, machine.segments.of(stream.id).at(-1)?.toSeq ?? 0);
+  const tailSeq = Math.max(stream.firstSeq, machine.segments.of(stream.id).runs.at(-1)?.toSeq ?? 0);
   if (fromSeq < tailSeq || stream.erasures.marks.length > 0) return undefined;
   const lsns: Lsn[] = [];
   let seq = fromSeq;

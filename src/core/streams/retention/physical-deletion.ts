@@ -20,7 +20,8 @@ import type { IndexWrite, PhysicalDeletion, StateReader } from '../../../lib/bas
 import { scanStoredBatches } from '../state/batch-index.js';
 import type { BatchEntry } from '../state/batch-index.js';
 import type { ClearingTask, ClearingWork } from '../state/clearing-work.js';
-import { indexAbove, type PublishedSegments } from '../state/segment-table.js';
+import type { SegmentList } from '../state/segment-list.js';
+import type { PublishedSegments } from '../state/segment-table.js';
 import type { SealedSegment } from '../common/types.js';
 import { encodeNumberValue } from '../format/index-values.js';
 import {
@@ -84,8 +85,8 @@ export async function nextPhysicalDeletion(
  * Releases one segment at a time, and only once all earlier batches are gone, because those may be hidden by an entry
  * that is not persisted yet.
  */
-function releasableSeq(segments: readonly SealedSegment[], clearedSeq: number, budget: PhysicalDeletionBudget): number {
-  const segment = segments[indexAbove(segments, clearedSeq)];
+function releasableSeq(segments: SegmentList, clearedSeq: number, budget: PhysicalDeletionBudget): number {
+  const segment = segments.above(clearedSeq);
   if (segment === undefined || segment.fromSeq > clearedSeq) return clearedSeq;
   if (segment.isLost && segment.sealLsn <= budget.persistedLsn) return segment.toSeq;
   return segment.sealLsn <= budget.persistedLsn && budget.hasFile?.(segment) === true ? segment.toSeq : clearedSeq;

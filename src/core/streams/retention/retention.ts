@@ -3,7 +3,6 @@ import type { StateReader } from '../../../lib/base/state-machine.js';
 import { batchHolding, findBatch, seqAtTime, type BatchBounds } from '../read/batch-search.js';
 import { isUnreadable, scanBatches } from '../read/batch-source.js';
 import { boundaryOf, type HistoryReader } from '../read/history.js';
-import { indexAbove } from '../state/segment-table.js';
 import type { BatchEntry } from '../state/batch-index.js';
 import type { DropProducersCommand, SetFirstSeqCommand } from '../commands/commands.js';
 import { isExpired, isIdle } from '../commands/drop-producers.js';
@@ -59,7 +58,7 @@ const timeOf = (stream: StreamView, batch: TimedBatch): number =>
 /** A segment that cannot be read must expire all the same. It is as old as its last batch then. */
 async function oldestBatch(reader: HistoryReader, stream: StreamView): Promise<TimedBatch | undefined> {
   const { id, firstSeq, nextSeq } = stream;
-  const [segment] = boundaryOf(reader, id).segments;
+  const segment = boundaryOf(reader, id).segments.at(0);
   if (segment?.fromSeq === firstSeq || segment?.isLost) return { firstSeq, appendTimeMs: segment.firstAppendTimeMs };
   try {
     return (await scanBatches(reader, id, firstSeq, nextSeq, 1))[0];
@@ -96,7 +95,7 @@ export async function firstSeqCommand(
 ): Promise<SetFirstSeqCommand> {
   const command = { type: 'set-first-seq', streamId: stream.id, firstSeq } as const;
   const { segments } = boundaryOf(reader, stream.id);
-  const isInside = (segments[indexAbove(segments, firstSeq)]?.fromSeq ?? Infinity) < firstSeq;
+  const isInside = (segments.above(firstSeq)?.fromSeq ?? Infinity) < firstSeq;
   const batch = isInside ? await batchHolding(reader, stream, firstSeq) : undefined;
   return batch?.firstSeq === firstSeq ? { ...command, bytesBefore: batch.bytesThrough - batch.storedBytes } : command;
 }

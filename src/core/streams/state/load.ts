@@ -1,10 +1,8 @@
 /** Loads the in-memory tables from the state store. */
 import type { IndexEntry, StateReader, StateScan } from '../../../lib/base/state-machine.js';
-import { scanStoredBatches } from './batch-index.js';
 import type { ClearingWork } from './clearing-work.js';
 import { decodeBatchValue, decodeNumberValue, decodeStreamValue } from '../format/index-values.js';
 import {
-  keyBegunId,
   keyFirstSeq,
   keyMarkLsn,
   keyProducerLsn,
@@ -14,12 +12,9 @@ import {
   streamRange,
 } from '../format/keys.js';
 import { decodeMarkValue } from '../format/erasure-values.js';
-import { decodeSegmentValue } from '../format/segment-values.js';
 import { decodeTimeResetsValue } from '../format/time-values.js';
 import { noErasures, type ErasureMark, type StreamErasures } from '../common/erasures.js';
 import type { TimeReset } from '../common/time-reset.js';
-import type { SealedSegment } from '../common/types.js';
-import type { SegmentTable } from './segment-table.js';
 import type { StreamState, StreamTable } from './stream-table.js';
 
 const scanLimit = 1000;
@@ -70,34 +65,6 @@ async function loadErasures(reader: StateReader): Promise<Map<number, StreamEras
       erasures.get(keyStreamId(key))?.marks.push({ lsn: keyMarkLsn(key), ranges: decodeMarkValue(value) });
   });
   return erasures;
-}
-
-/** The streams must be loaded first. */
-export async function loadSegments(
-  reader: StateReader,
-  streams: StreamTable,
-  segments: SegmentTable,
-  clearing: ClearingWork,
-): Promise<void> {
-  await forEachEntry(reader, Keyspace.begunSegment, async (entries) => {
-    for (const { key } of entries) segments.setBegun(keyBegunId(key), true);
-  });
-  const byStream = new Map<number, SealedSegment[]>();
-  await forEachEntry(reader, Keyspace.segment, async (entries) => {
-    for (const segment of entries.map(({ value }) => decodeSegmentValue(value))) {
-      const { streamId, toSeq } = segment;
-      if (toSeq <= (streams.applyingById(streamId)?.firstSeq ?? Infinity)) clearing.segmentsRetired(0, streamId, toSeq);
-      else if (byStream.get(streamId)?.push(segment) === undefined) byStream.set(streamId, [segment]);
-    }
-  });
-  for (const [streamId, sealed] of byStream) {
-    const { toSeq } = sealed.at(-1) as SealedSegment;
-    segments.set(streamId, sealed);
-    // A store that was installed from a snapshot never had the sealed batches, and has no record of clearing them.
-    const [oldest] = await scanStoredBatches(reader, streamId, clearing.storedFrom(streamId), toSeq, 1);
-    clearing.clearedBelow(streamId, oldest?.firstSeq ?? toSeq);
-    clearing.sealedBelow(streamId, toSeq);
-  }
 }
 
 /** Returns the stored stream, brought up to its newest batch. */

@@ -2,25 +2,26 @@
  * Finds where the logical state still has the bytes of marked records: in a stream's tail, or in segments that are
  * older than the mark.
  */
-import { markedFrom, type ErasureMark } from '../common/erasures.js';
+import { markedFrom, markOverlaps, type ErasureMark } from '../common/erasures.js';
 import type { SealedSegment, StreamView } from '../common/types.js';
-import { indexAbove, type PublishedSegments } from './segment-table.js';
+import type { SegmentList } from './segment-list.js';
+import type { PublishedSegments } from './segment-table.js';
 
 /** Returns the first segment that must be rewritten for the mark. */
-export function markedSegment(mark: ErasureMark, segments: readonly SealedSegment[]): SealedSegment | undefined {
-  for (let seq = markedFrom(mark, segments[0]?.fromSeq ?? Infinity); ;) {
-    const segment = segments[indexAbove(segments, seq)];
-    if (segment === undefined || (segment.id < mark.lsn && !segment.isLost)) return segment;
-    seq = markedFrom(mark, segment.toSeq);
-  }
+export function markedSegment(mark: ErasureMark, segments: SegmentList): SealedSegment | undefined {
+  const [first] = segments.where(
+    (span) => span.idMin < mark.lsn && span.lostCount < span.count && markOverlaps(mark, span.fromSeq, span.toSeq),
+    { fromSeq: mark.ranges[0] ?? 0, toSeq: mark.ranges.at(-1) ?? 0 },
+  );
+  return first;
 }
 
 export function hasBytes(
   mark: ErasureMark,
   { firstSeq }: { readonly firstSeq: number },
-  segments: readonly SealedSegment[],
+  segments: SegmentList,
 ): boolean {
-  const tailSeq = segments.at(-1)?.toSeq ?? firstSeq;
+  const tailSeq = segments.runs.at(-1)?.toSeq ?? firstSeq;
   return markedFrom(mark, tailSeq) < Infinity || markedSegment(mark, segments) !== undefined;
 }
 

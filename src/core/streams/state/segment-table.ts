@@ -1,78 +1,163 @@
 /**
- * A partition's sealed segments, and those that are begun, in memory. Like the streams, they have two versions: as applied, and as
- * published to readers.
+ * A partition's sealed segments, and those that are begun. Like the streams, they have two versions: as applied, and as published
+ * to readers. The descriptors are in the store. Memory has a summary of each run of consecutive segments; see
+ * docs/decisions/0056-descriptors-stay-in-the-store.md.
  *
  * Invariant: a stream's segments follow each other without a gap, and the first holds its first seq. A lost segment keeps its
- * place among them. It has no file, so only `of` and `lostOf` return it, and the changes report its loss as a retirement.
+ * place among them. It has no file, so only the lists and `sealedAfter` return it, and the changes report its loss as a retirement.
+ *
+ * Invariant: the store has the published descriptors, because a group of entries is written and published in one tick. A table
+ * serves one instance of the store, and a reload makes another.
  */
+import { assert } from '../../../lib/base/assert.js';
+import type { IndexWrite, StateReader, StateTransaction } from '../../../lib/base/state-machine.js';
+import { indexOfId, someId, summaryOf, type SegmentRun, type SegmentSummary } from '../common/segment-summary.js';
 import type { SealedSegment } from '../common/types.js';
+import { segmentKey } from '../format/keys.js';
+import { encodeSegmentValue } from '../format/segment-values.js';
+import { nameOfSegment, SegmentDirectory, type SegmentPlace } from './segment-directory.js';
+import {
+  indexAbove,
+  noRuns,
+  SegmentList,
+  type SegmentSource,
+  type StreamRuns,
+  type SummaryTest,
+} from './segment-list.js';
 
 /** The changes that have been published since they were last taken. */
 export interface SegmentChanges {
-  /** Whether the state was reloaded, in which case anything may have changed. */
+  /** Whether the state was reloaded, in which case anything may have changed, and the lists are empty. */
   readonly isReloaded: boolean;
-  readonly sealed: readonly SealedSegment[];
-  readonly retired: readonly SealedSegment[];
+  /** Some of these may be retired again. */
+  readonly sealed: SealedSegment[];
+  readonly retiredIds: number[];
 }
 
-const none: readonly SealedSegment[] = [];
+/** Neither size changes a result. */
+export interface SegmentTableSizes {
+  /** The greatest number of segments in a run. The default is 128. */
+  readonly runSegmentsMax?: number;
+  /** The memory for cached descriptors and pages. The default is 1 MiB. */
+  readonly segmentCacheBytes?: number;
+}
 
-const isLost = (segment: SealedSegment): boolean => segment.isLost === true;
+type Writes = Pick<StateTransaction, 'putIndex' | 'deleteIndex'>;
+
+const noChanges = (isReloaded = false): SegmentChanges => ({ isReloaded, sealed: [], retiredIds: [] });
 
 export class SegmentTable {
-  /**
-   * The segments of each stream, keyed by stream id. The lists are replaced and never modified, because readers hold
-   * them.
-   */
-  readonly #applying = new Map<number, readonly SealedSegment[]>();
+  readonly directory: SegmentDirectory;
+  readonly runSegmentsMax: number;
+  /** The streams that have segments, keyed by stream id. */
+  readonly #published = new Map<number, StreamRuns>();
+  /** What apply has changed since the last `publish`. */
+  readonly #changedStreams = new Map<number, StreamRuns>();
+  readonly #written = new Map<string, SealedSegment>();
+  #retiredIds: number[] = [];
   readonly #applyingBegun = new Set<number>();
-  readonly #changedStreams = new Set<number>();
-  readonly #rewrittenStreams = new Set<number>();
   #hasChangedBegun = false;
-  readonly #published = new Map<number, readonly SealedSegment[]>();
-  readonly #publishedById = new Map<number, SealedSegment>();
-  readonly #lost = new Map<number, readonly SealedSegment[]>();
-  /** The total size of each stream's files, keyed by stream id. */
-  readonly #fileBytes = new Map<number, number>();
-  #allFileBytes = 0;
   #publishedBegun: ReadonlySet<number> = new Set();
-  #changes = { isReloaded: true, sealed: [] as SealedSegment[], retired: [] as SealedSegment[] };
+  #revisions = 0;
+  #count = 0;
+  #fileBytes = 0;
+  #changes = noChanges(true);
+  readonly #asPublished: SegmentSource = {
+    runsOf: (streamId) => this.#published.get(streamId) ?? noRuns,
+    pageOf: (run) => this.directory.pageOf(run),
+    descriptorAt: (place) => this.directory.descriptorAt(place),
+  };
+  readonly #asApplied: SegmentSource = {
+    runsOf: (streamId) => this.#changedStreams.get(streamId) ?? this.#asPublished.runsOf(streamId),
+    pageOf: (run) => this.directory.pageOf(run),
+    descriptorAt: (place) => this.#written.get(nameOfSegment(place)) ?? this.directory.descriptorAt(place),
+  };
 
-  // Apply uses the following methods.
+  constructor(
+    reader?: Pick<StateReader, 'getIndex'>,
+    { runSegmentsMax = 128, segmentCacheBytes = 2 ** 20 }: SegmentTableSizes = {},
+  ) {
+    this.directory = new SegmentDirectory(reader, segmentCacheBytes);
+    this.runSegmentsMax = runSegmentsMax;
+  }
 
-  applying(streamId: number): readonly SealedSegment[] {
-    return this.#applying.get(streamId) ?? none;
+  // Apply and load use the following methods.
+
+  applying(streamId: number): SegmentList {
+    return new SegmentList(this.#asApplied, streamId);
   }
 
   /** Returns the seq from which the stream's retained batches are in the store of every replica. */
   tailSeq(stream: { readonly id: number; readonly firstSeq: number }): number {
-    return this.applying(stream.id).at(-1)?.toSeq ?? stream.firstSeq;
+    return this.#asApplied.runsOf(stream.id).runs.at(-1)?.toSeq ?? stream.firstSeq;
   }
 
-  set(streamId: number, segments: readonly SealedSegment[]): void {
-    if (segments.length === 0) this.#applying.delete(streamId);
-    else this.#applying.set(streamId, segments);
-    this.#changedStreams.add(streamId);
+  setLoaded(streamId: number, runs: readonly SegmentRun[]): void {
+    this.#changedStreams.set(streamId, { runs, revision: ++this.#revisions });
   }
 
-  /** Replaces the segment that has the same range. */
-  replace(segment: SealedSegment): void {
-    const segments = this.applying(segment.streamId);
-    this.replaceAll(segment.streamId, segments.with(indexAbove(segments, segment.fromSeq), segment));
+  /** Stores the descriptor of a segment that continues the stream's others. */
+  add(segment: SealedSegment, transaction: Writes): void {
+    const { length } = this.applying(segment.streamId).runs;
+    this.#put(segment, transaction);
+    this.#splice(segment.streamId, length, length, [summaryOf(segment)]);
   }
 
-  /** @param segments have the same ranges as the stream's present ones */
-  replaceAll(streamId: number, segments: readonly SealedSegment[]): void {
-    this.set(streamId, segments);
-    this.#rewrittenStreams.add(streamId);
+  /** Stores the descriptor in place of all that its range covers. The range must cut no segment, and may begin below the first. */
+  replace(segment: SealedSegment, transaction: Writes): void {
+    const { id, streamId, fromSeq, toSeq } = segment;
+    const { runs } = this.applying(streamId);
+    const [from, to] = [indexAbove(runs, fromSeq), indexAbove(runs, toSeq - 1) + 1];
+    const rows = runs.slice(from, to).flatMap((run) => this.directory.pageOf(run).rows());
+    const first = indexAbove(rows, fromSeq);
+    const covered = rows.splice(first, indexAbove(rows, toSeq) - first, summaryOf(segment));
+    assert(
+      covered.at(-1)?.toSeq === toSeq && covered.every((old) => old.fromSeq >= fromSeq),
+      () => `segment ${id}, from seq ${fromSeq} to ${toSeq}, covers no whole segments of stream ${streamId}`,
+    );
+    for (const old of covered) {
+      if (old.toSeq !== toSeq) transaction.deleteIndex(segmentKey(streamId, old.toSeq));
+      this.#retiredIds.push(old.idMin);
+    }
+    this.#put(segment, transaction);
+    this.#splice(streamId, from, to, rows);
   }
 
-  /** Forgets the segments that end at or below `seq`, and returns whether there were any. */
+  /** Forgets the segments that end at or below `seq`, and returns whether there were any. Their keys stay. */
   retire(streamId: number, seq: number): boolean {
-    const segments = this.applying(streamId);
-    const count = indexAbove(segments, seq);
-    if (count > 0) this.set(streamId, segments.slice(count));
-    return count > 0;
+    const { runs } = this.applying(streamId);
+    const at = indexAbove(runs, seq);
+    const rows = runs.slice(at, at + 1).flatMap((run) => this.directory.pageOf(run).rows());
+    const gone = rows.splice(0, indexAbove(rows, seq));
+    if (at + gone.length === 0) return false;
+    for (const { idMin, idOffsets } of runs.slice(0, at))
+      for (const offset of idOffsets) this.#retiredIds.push(idMin + offset);
+    for (const { idMin } of gone) this.#retiredIds.push(idMin);
+    this.#splice(streamId, 0, at + 1, rows);
+    return true;
+  }
+
+  #put(segment: SealedSegment, transaction: Writes): void {
+    transaction.putIndex(segmentKey(segment.streamId, segment.toSeq), encodeSegmentValue(segment));
+    this.#written.set(nameOfSegment(segment), segment);
+  }
+
+  /** Puts the rows in place of the runs in `[from, to)`. They take in a neighbouring run that fits, so that runs stay few. */
+  #splice(streamId: number, from: number, to: number, rows: SegmentSummary[]): void {
+    const { directory, runSegmentsMax } = this;
+    const { runs, revision } = this.#asApplied.runsOf(streamId);
+    const fits = (at: number): boolean => rows.length + (runs[at]?.count ?? Infinity) <= runSegmentsMax;
+    let [low, high] = [from, to];
+    if (fits(low - 1)) rows.unshift(...directory.pageOf(runs[--low] as SegmentRun).rows());
+    if (fits(high)) rows.push(...directory.pageOf(runs[high++] as SegmentRun).rows());
+    for (const run of runs.slice(low, high)) directory.removeRun(run);
+    const added: SegmentRun[] = [];
+    while (rows.length > 0) added.push(directory.addRun(rows.splice(0, runSegmentsMax)));
+    const keepsAll = from === to && runs.length > 0;
+    this.#changedStreams.set(streamId, {
+      runs: runs.toSpliced(low, high - low, ...added),
+      revision: keepsAll ? revision : ++this.#revisions,
+    });
   }
 
   get hasBegun(): boolean {
@@ -89,87 +174,58 @@ export class SegmentTable {
     this.#hasChangedBegun = true;
   }
 
-  clear(): void {
-    for (const streamId of this.#published.keys()) this.#changedStreams.add(streamId);
-    this.#applying.clear();
-    this.#applyingBegun.clear();
-    this.#hasChangedBegun = true;
-  }
-
-  publishLoaded(): void {
-    this.#publishedById.clear();
-    this.#published.clear();
-    this.#lost.clear();
-    this.#fileBytes.clear();
-    this.#allFileBytes = 0;
-    this.publish();
-    this.#changes = { isReloaded: true, sealed: [], retired: [] };
+  /** See `StateMachine.localWrites`. An empty directory needs no stamp, because building it again costs nothing. */
+  localWrites(appliedLsn: number): IndexWrite[] {
+    return this.directory.takeWrites(this.#published.size + this.#changedStreams.size > 0 ? appliedLsn : undefined);
   }
 
   publish(): void {
     if (this.#hasChangedBegun) this.#publishedBegun = new Set(this.#applyingBegun);
     this.#hasChangedBegun = false;
+    this.directory.publish(this.#written.values());
     if (this.#changedStreams.size === 0) return;
-    for (const streamId of this.#changedStreams) this.#publish(streamId);
+    for (const [streamId, now] of this.#changedStreams) {
+      this.#addToTotals(streamId, -1);
+      if (now.runs.length === 0) this.#published.delete(streamId);
+      else this.#published.set(streamId, now);
+      this.#addToTotals(streamId, 1);
+    }
+    if (!this.#changes.isReloaded) {
+      for (const segment of this.#written.values()) if (!segment.isLost) this.#changes.sealed.push(segment);
+      for (const id of this.#retiredIds) this.#changes.retiredIds.push(id);
+    }
     this.#changedStreams.clear();
+    this.#written.clear();
+    this.#retiredIds = [];
   }
 
-  /** Segments are added at the end and retired from the front, so the work does not grow with the rest, unless one was replaced. */
-  #publish(streamId: number): void {
-    const [before, now] = [this.of(streamId), this.applying(streamId)];
-    const keptFrom = indexAbove(before, now[0]?.fromSeq ?? Infinity);
-    const retired = before.slice(0, keptFrom);
-    const sealed = now.slice(indexAbove(now, before.at(-1)?.toSeq ?? 0));
-    if (this.#rewrittenStreams.delete(streamId)) {
-      before.slice(keptFrom).forEach((segment, at) => {
-        if (now[at] === segment) return;
-        retired.push(segment);
-        sealed.push(...now.slice(at, at + 1));
-      });
-    }
-    if (retired.some(isLost) || sealed.some(isLost)) this.#lost.set(streamId, now.filter(isLost));
-    if (this.#lost.get(streamId)?.length === 0) this.#lost.delete(streamId);
-    for (const segment of retired) {
-      if (segment.isLost) continue;
-      this.#publishedById.delete(segment.id);
-      this.#changes.retired.push(segment);
-      this.#addFileBytes(streamId, -segment.fileBytes);
-    }
-    for (const segment of sealed) {
-      if (segment.isLost) continue;
-      this.#publishedById.set(segment.id, segment);
-      this.#changes.sealed.push(segment);
-      this.#addFileBytes(streamId, segment.fileBytes);
-    }
-    if (now.length === 0) this.#published.delete(streamId);
-    else this.#published.set(streamId, now);
+  #addToTotals(streamId: number, sign: 1 | -1): void {
+    const { count = 0, lostCount = 0, fileBytes = 0 } = this.of(streamId).total ?? {};
+    this.#count += sign * (count - lostCount);
+    this.#fileBytes += sign * fileBytes;
   }
 
-  #addFileBytes(streamId: number, bytes: number): void {
-    const sum = this.fileBytesOf(streamId) + bytes;
-    if (sum === 0) this.#fileBytes.delete(streamId);
-    else this.#fileBytes.set(streamId, sum);
-    this.#allFileBytes += bytes;
-  }
+  // Readers use the following methods. Those that return descriptors throw as `SegmentList` does.
 
-  // Readers use the following methods.
+  get count(): number {
+    return this.#count;
+  }
 
   get fileBytes(): number {
-    return this.#allFileBytes;
+    return this.#fileBytes;
   }
 
   fileBytesOf(streamId: number): number {
-    return this.#fileBytes.get(streamId) ?? 0;
+    return this.of(streamId).total?.fileBytes ?? 0;
   }
 
-  /** Returns the stream's segments in ascending order. */
-  of(streamId: number): readonly SealedSegment[] {
-    return this.#published.get(streamId) ?? none;
+  of(streamId: number): SegmentList {
+    return new SegmentList(this.#asPublished, streamId);
   }
 
   /** Returns the stream's lost segments in ascending order. */
   lostOf(streamId: number): readonly SealedSegment[] {
-    return this.#lost.get(streamId) ?? none;
+    return this.of(streamId).lost;
   }
 
   /** Returns the ids of the streams that have segments. */
@@ -177,16 +233,70 @@ export class SegmentTable {
     return this.#published.keys();
   }
 
+  /** Returns whether the segment is neither retired, replaced nor lost. */
+  isLive({ id, streamId, toSeq }: SegmentPlace & { readonly id: number }): boolean {
+    const { runs } = this.of(streamId);
+    const run = runs[indexAbove(runs, toSeq - 1)];
+    return run !== undefined && this.#indexOfFile(run, id) >= 0;
+  }
+
+  /** Returns the descriptor if the segment is live. */
+  current(segment: SegmentPlace & { readonly id: number }): SealedSegment | undefined {
+    return this.isLive(segment) ? this.directory.descriptorAt(segment) : undefined;
+  }
+
+  /** This method searches the ids of all runs, so a caller that knows the segment's place uses `current`. */
   byId(id: number): SealedSegment | undefined {
-    return this.#publishedById.get(id);
+    for (const { runs } of this.#published.values()) {
+      for (const run of runs) {
+        const index = this.#indexOfFile(run, id);
+        if (index >= 0) return this.directory.descriptorAt(this.directory.pageOf(run).rowAt(index));
+      }
+    }
+    return undefined;
   }
 
+  /** Returns the live segments among the ids, with one pass over the runs. */
+  withIds(ids: Pick<ReadonlySet<number>, 'has' | 'size'>): SealedSegment[] {
+    return ids.size === 0 ? [] : [...this.where((span) => someId(span, (id) => ids.has(id)))];
+  }
+
+  #indexOfFile(run: SegmentRun, id: number): number {
+    const index = indexOfId(run, id);
+    return index >= 0 && run.lostCount > 0 && this.directory.pageOf(run).rowAt(index).lostCount > 0 ? -1 : index;
+  }
+
+  /** Returns the ids of the live segments in ascending order. */
+  ids(): Float64Array {
+    const ids = new Float64Array(this.#count);
+    let count = 0;
+    for (const run of [...this.#published.values()].flatMap(({ runs }) => runs)) {
+      for (const offset of run.idOffsets)
+        if (run.lostCount === 0 || this.#indexOfFile(run, run.idMin + offset) >= 0) ids[count++] = run.idMin + offset;
+    }
+    return ids.sort();
+  }
+
+  /** Works like `SegmentList.summaries`, over the live segments of all streams. */
+  *summaries(test: SummaryTest): Generator<SegmentSummary, void, void> {
+    for (const streamId of this.streamIds())
+      yield* this.of(streamId).summaries((summary) => summary.lostCount < summary.count && test(summary));
+  }
+
+  *where(test: SummaryTest): Generator<SealedSegment, void, void> {
+    for (const summary of this.summaries(test)) yield this.directory.descriptorAt(summary);
+  }
+
+  /** This method reads every descriptor from the store, so no recurring task may use it. */
   all(): Iterable<SealedSegment> {
-    return this.#publishedById.values();
+    return this.where(() => true);
   }
 
-  get count(): number {
-    return this.#publishedById.size;
+  /** Yields the descriptors that were stored by an entry above `lsn`, in the order of their keys. */
+  *sealedAfter(lsn: number): Generator<SealedSegment, void, void> {
+    const changed = [...this.streamIds()].filter((id) => (this.of(id).total?.sealLsnMax ?? 0) > lsn);
+    for (const id of changed.sort((one, other) => one - other))
+      yield* this.of(id).where(({ sealLsnMax }) => sealLsnMax > lsn);
   }
 
   /** The ids of the segments that are neither sealed nor aborted yet. */
@@ -197,31 +307,15 @@ export class SegmentTable {
   /** Returns and resets the changes. Only the task that maintains the replica's files may call this. */
   takeChanges(): SegmentChanges {
     const changes = this.#changes;
-    this.#changes = { isReloaded: false, sealed: [], retired: [] };
+    this.#changes = noChanges();
     return changes;
   }
 }
 
 export type PublishedSegments = Pick<
   SegmentTable,
-  'of' | 'lostOf' | 'streamIds' | 'byId' | 'all' | 'count' | 'fileBytes' | 'fileBytesOf' | 'begun' | 'takeChanges'
+  | ('of' | 'lostOf' | 'streamIds' | 'count' | 'fileBytes' | 'fileBytesOf' | 'begun' | 'takeChanges')
+  | ('isLive' | 'current' | 'byId' | 'withIds' | 'ids' | 'summaries' | 'where' | 'all' | 'sealedAfter')
 >;
 
-/** Returns the index of the first segment that ends above `seq`, or the number of segments if there is none. */
-export function indexAbove(segments: readonly { readonly toSeq: number }[], seq: number): number {
-  return firstIndexWhere(segments.length, (index) => (segments[index]?.toSeq as number) > seq);
-}
-
-/**
- * Returns the first index below `count` for which `holds` is true, or else `count`. The search is binary, so `holds`
- * must be true for all later indexes.
- */
-export function firstIndexWhere(count: number, holds: (index: number) => boolean): number {
-  let [low, high] = [0, count];
-  while (low < high) {
-    const middle = (low + high) >>> 1;
-    if (holds(middle)) high = middle;
-    else low = middle + 1;
-  }
-  return low;
-}
+export const noSegments: SegmentList = new SegmentTable().of(0);

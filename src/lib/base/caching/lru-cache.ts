@@ -2,13 +2,13 @@
 import type { Clock } from '../ports/clock.js';
 
 export class LruCache<Value> {
-  readonly #clock: Clock;
+  readonly #clock: Pick<Clock, 'monotonicMs'>;
   readonly #bytesMax: number;
   readonly #ageMsMax: number;
   readonly #items = new Map<string, { readonly value: Value; readonly bytes: number; readonly sinceMs: number }>();
   #bytes = 0;
 
-  constructor(clock: Clock, { bytesMax, ageMsMax }: { readonly bytesMax: number; readonly ageMsMax: number }) {
+  constructor(clock: Pick<Clock, 'monotonicMs'>, { bytesMax, ageMsMax }: { readonly bytesMax: number; readonly ageMsMax: number }) {
     this.#clock = clock;
     this.#bytesMax = bytesMax;
     this.#ageMsMax = ageMsMax;

@@ -275,7 +275,7 @@ export interface ColdReadOptions {
  */
 export interface ColdSegments {
   /** Whether the segment was put in the repository. */
-  holds(segment: PlacedSegment): boolean;
+  holds(segment: Pick<PlacedSegment, 'sealLsn'>): boolean;
   /**
    * Fetches ranges concurrently, and nearby ones in one request. Nothing is checked. The results may share their memory
    * with each other and with other callers, so they must not be changed or moved to another thread.

@@ -32,8 +32,7 @@ export function localShard(replica: StreamsReplica, streamId: number): LocalShar
 }
 
 function archivedAt(replica: StreamsReplica, streamId: number, seq: number): ArchivedFile | undefined {
-  const all = replica.machine.segments.of(streamId);
-  const sealed = all[indexAbove(all, seq)];
+  const sealed = replica.machine.segments.of(streamId).above(seq);
   if (sealed === undefined || sealed.isLost || seq < sealed.fromSeq) return undefined;
   const { cold, files } = replica.segments;
   const { fromSeq, toSeq, fileBytes } = sealed;

@@ -16,15 +16,11 @@ export interface SearchSegment extends RecordSpan {
   readonly weight: number;
   /** A segment of compressed or encrypted values has only their columns, because a second copy would be as large as the first. */
   readonly hasText: boolean;
-  /** Only this range is searched in the file, because sealed segments cover the rest. */
+  /** Only this range is searched in the file, because other segments cover the rest. */
   readonly used?: SeqRange;
   /** Whether the file still contains erased records, or is lost. Then only its time bounds are used, and its batches are scanned. */
   readonly isMarked?: boolean;
-  /**
-   * The position of a sealed segment in its stream, which stays the same when older ones are retired. Derived segments
-   * have none.
-   */
-  readonly ordinal?: number;
+  readonly isSealed?: true;
   /**
    * A derived file is shared by many shards, and numbers its `records` from 0. Adding `shift` to a seq of this segment gives
    * that number. The times, the weight and the blocks are those of the whole file.
@@ -35,6 +31,21 @@ export interface SearchSegment extends RecordSpan {
     /** Whether the file may have records of shards outside the search. */
     readonly hasOthers?: boolean;
   };
+}
+
+/** Consecutive sealed segments whose descriptors are not read yet. The time bounds may be wider than those of the records. */
+export interface SegmentBundle extends RecordSpan {
+  readonly blockCount: number;
+  /** Returns the segments that the range has by then. @throws LogboomError while the replica cannot be read */
+  open(): readonly SearchSegment[];
+}
+
+export type ListedSegment = SearchSegment | SegmentBundle;
+
+/** The part of a stream that a search wants. An undefined time range rules nothing out. */
+export interface SearchScope {
+  readonly range: SeqRange;
+  readonly time: TimeRange | undefined;
 }
 
 /**
@@ -62,12 +73,12 @@ export interface JointRange {
 
 export interface JointSegments {
   /** Each stream's sealed segments, and the ranges that derived files have where those have none. */
-  readonly streams: readonly { readonly sealed: readonly SearchSegment[]; readonly derived: readonly SeqRange[] }[];
+  readonly streams: readonly { readonly sealed: readonly ListedSegment[]; readonly derived: readonly SeqRange[] }[];
   /** The derived files that have some of those ranges, and may have records of the time. */
   readonly files: readonly { readonly segment: SearchSegment; readonly wanted: WantedRanges }[];
 }
 
-export const usedRangeOf = (segment: SearchSegment): SeqRange => segment.used ?? segment;
+export const usedRangeOf = (segment: SeqRange & Pick<SearchSegment, 'used'>): SeqRange => segment.used ?? segment;
 
 /** The weight of a whole segment is that of 32 blocks. Large blocks do not raise it further, because a build holds all of it in memory. */
 export const segmentWeightOf = (blockBytes: number): number => 32 * Math.min(blockBytes, 2 ** 20);
@@ -76,9 +87,9 @@ export interface SearchIndex {
   /**
    * Returns the sealed and derived segments in seq order. Their used ranges do not overlap, need not cover the stream,
    * and may begin below its `firstSeq` or end above its `nextSeq`. If a file is gone or damaged by the time it is read,
-   * its batches are scanned.
+   * its batches are scanned. Sealed segments outside the scope's range are left out, and those outside its time are bundled.
    */
-  segmentsOf(stream: StreamView): Promise<readonly SearchSegment[]>;
+  segmentsOf(stream: StreamView, scope: SearchScope): Promise<readonly ListedSegment[]>;
   /** Returns the same for sorted shards together, with each derived file once. */
   jointSegmentsOf(ranges: readonly JointRange[], time: TimeRange | undefined): Promise<JointSegments>;
   /** Reports an unreadable segment, so that it is rebuilt or, if it is sealed, repaired. */

@@ -133,8 +133,8 @@ export class Catalog {
     }
     return {
       files,
-      streams: streams.map((stream) => ({
-        sealed: stream ? combined(stream.sealed, none) : none,
+      streams: streams.map((stream, at) => ({
+        sealed: stream ? combined(stream, { range: (ranges[at] as JointRange).range, time }, none, streams.length) : none,
         derived: stream?.derived ?? none,
       })),
     };

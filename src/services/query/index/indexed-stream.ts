@@ -4,7 +4,7 @@ import type { StreamsReplica } from '../../../server/cluster/common/partitions.j
 import type { StreamView } from '../../../core/streams/index.js';
 import type { ShardName } from '../common/joint-seqs.js';
 import type { SeqRange } from '../common/records.js';
-import type { SearchSegment } from '../common/segments.js';
+import type { ListedSegment, SearchScope, SearchSegment } from '../common/segments.js';
 import { gapsOf, joinSeqRanges, overlap, recordsIn, recordsInAll } from '../common/spans.js';
 import { combined } from './combined-segments.js';
 import { noSealedView, sealedViewOf } from './sealed-view.js';
@@ -82,8 +82,8 @@ export class IndexedStream implements ShardName {
   }
 
   /** See `SearchIndex.segmentsOf`. */
-  get segments(): readonly SearchSegment[] {
-    return combined(this.sealed, this.#slices.toSorted((a, b) => a.fromSeq - b.fromSeq).map(segmentOf));
+  segmentsIn(scope: SearchScope): readonly ListedSegment[] {
+    return combined(this, scope, this.#slices.toSorted((a, b) => a.fromSeq - b.fromSeq).map(segmentOf));
   }
 
   /** The retained ranges that no segment has. */

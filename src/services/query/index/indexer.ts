@@ -16,7 +16,7 @@ import type { StreamView } from '../../../core/streams/index.js';
 import type { StreamsReplica } from '../../../server/cluster/common/partitions.js';
 import type { Configuration } from '../../../server/config/index.js';
 import type { TimeRange } from '../common/records.js';
-import type { JointRange, JointSegments, SearchIndex, SearchSegment } from '../common/segments.js';
+import type { JointRange, JointSegments, ListedSegment, SearchIndex, SearchScope, SearchSegment } from '../common/segments.js';
 import { blocks, fileWeightMaxOf, finalWeightOf, intervals, toBeMerged } from './build-choice.js';
 import { Catalog, unlessUnavailable, type IndexedReplica } from './catalog.js';
 import { FileBuilder } from './file-builder.js';
@@ -121,9 +121,9 @@ export class Indexer implements SearchIndex {
     return progress;
   }
 
-  async segmentsOf(stream: StreamView): Promise<readonly SearchSegment[]> {
+  async segmentsOf(stream: StreamView, scope: SearchScope): Promise<readonly ListedSegment[]> {
     await this.#open();
-    return find(this.#searched(stream), stream)?.segments ?? [];
+    return find(this.#searched(stream), stream)?.segmentsIn(scope) ?? [];
   }
 
   async jointSegmentsOf(ranges: readonly JointRange[], time: TimeRange | undefined): Promise<JointSegments> {

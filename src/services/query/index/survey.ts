@@ -95,7 +95,7 @@ export class Survey {
     this.unindexedRecords += recordsInAll(gaps);
     owner.skipped = owner.skipped.filter(({ untilMs }) => untilMs > this.#nowMs);
     // Sealing repairs a missing file, and replaces a marked one.
-    const left = [...owner.skipped, ...sealed.absent, ...markedRanges(sealed.sealed, view)];
+    const left = [...owner.skipped, ...sealed.absent, ...markedRanges(owner.replica, view)];
     for (const { fromSeq, toSeq } of left.length === 0 ? gaps : gaps.flatMap((gap) => gapsOf(gap, left))) {
       const gap = { owner, fromSeq, toSeq };
       (weightMaxOf(gap) > blocks.large * this.#parts.blockBytes ? perhapsLarge : this.small).push(gap);
@@ -104,7 +104,7 @@ export class Survey {
 
   #isLeftToSealer({ owner, toSeq }: Gap): boolean {
     const { isSealing, intervalMs } = this.#parts;
-    const sealedSeq = owner.sealed.sealed.at(-1)?.toSeq ?? 0;
+    const sealedSeq = owner.sealed.runs.at(-1)?.toSeq ?? 0;
     if (!isSealing() || toSeq <= sealedSeq) return false;
     if (owner.wait?.sealedSeq !== sealedSeq) owner.wait = { sinceMs: this.#nowMs, sealedSeq };
     if (this.#nowMs - owner.wait.sinceMs >= intervals.sealer * intervalMs) return false;

@@ -14,7 +14,7 @@ export async function jointPartsOf(
 ): Promise<ShardPart[]> {
   const [only] = members;
   if (only !== undefined && members.length === 1)
-    return [...shardPartsOf(only.range, await index.segmentsOf(only.stream))];
+    return [...shardPartsOf(only.range, await index.segmentsOf(only.stream, { range: only.range, time }))];
   const { streams, files } = await index.jointSegmentsOf(members, time);
   const parts: ShardPart[] = files.map(sharedPart);
   streams.forEach(({ sealed, derived }, at) => {

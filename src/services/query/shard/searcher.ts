@@ -27,8 +27,8 @@ export class Searcher implements ShardSearcher {
     let needsText = search.type === 'hits' || search.type === 'shapes';
     for (let restarts = 0; ; restarts += 1) {
       signal.throwIfAborted();
-      const isUsable = ({ path, ordinal }: SearchSegment): boolean =>
-        (restarts <= restartsMax || ordinal !== undefined) && !unreadable.has(path);
+      const isUsable = ({ path, isSealed = false }: SearchSegment): boolean =>
+        (restarts <= restartsMax || isSealed) && !unreadable.has(path);
       const stop = new AbortController();
       // Each job adds a listener, and a search of the repository has many jobs.
       setMaxListeners(0, stop.signal);

@@ -39,9 +39,6 @@ export type PlannedPart = SegmentPart | BatchesPart | (SeqRange & { readonly typ
 export const loadBytes = 2 ** 20;
 const reservedBytesMin = 2 ** 20;
 
-const listSegments = ({ shard, index, signal }: ShardWalk): Promise<readonly SearchSegment[]> =>
-  orAborted(index.segmentsOf(shard.stream()), signal);
-
 export const isRuledOut = (part: ShardPart, { time }: PartFilter): boolean =>
   time !== undefined && !touches(part, time);
 
@@ -64,7 +61,8 @@ export async function partsInOrder(
       else yield part ?? { type: 'skipped', fromSeq: listed.fromSeq, toSeq: listed.toSeq };
     }
   }
-  return planned(shardPartsOf(range, await listSegments(walk)));
+  const listed = walk.index.segmentsOf(walk.shard.stream(), { range, time: filter.time });
+  return planned(shardPartsOf(range, await orAborted(listed, walk.signal)));
 }
 
 /** Loads the first batches of a range that is not empty. @throws as `LocalShard.load` */
@@ -73,7 +71,7 @@ export const loadFirstBatches = ({ shard, signal, usage }: ShardWalk, range: Seq
 
 /** Returns the repository's copy of the segment, or undefined if there is none or the file was replaced. */
 function archivedFileOf(shard: LocalShard, segment: SearchSegment): ArchivedFile | undefined {
-  const file = segment.ordinal === undefined ? undefined : shard.archivedAt(segment.toSeq - 1);
+  const file = segment.isSealed ? shard.archivedAt(segment.toSeq - 1) : undefined;
   return file?.path === segment.path ? file : undefined;
 }
 

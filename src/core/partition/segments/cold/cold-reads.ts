@@ -51,7 +51,7 @@ export class ColdReads implements ColdSegments {
     return this.#cache.prefetchBytes;
   }
 
-  holds(segment: PlacedSegment): boolean {
+  holds(segment: Pick<PlacedSegment, 'sealLsn'>): boolean {
     return this.#remote().holds(segment);
   }
 

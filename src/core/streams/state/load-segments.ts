@@ -1,0 +1,100 @@
+/** Loads the table of segments: from the stored directory if that is current, or else from the descriptors. */
+import type { StateReader, StateScan } from '../../../lib/base/state-machine.js';
+import { summaryOf, type SegmentRun, type SegmentSummary } from '../common/segment-summary.js';
+import type { SealedSegment } from '../common/types.js';
+import { decodeRunValue } from '../format/directory-values.js';
+import { decodeNumberValue } from '../format/index-values.js';
+import {
+  directoryStampKey,
+  keyBegunId,
+  keyEndSeq,
+  keyFirstSeq,
+  Keyspace,
+  keyspaceRange,
+  keyStreamId,
+  segmentKey,
+} from '../format/keys.js';
+import { decodeSegmentValue } from '../format/segment-values.js';
+import { scanStoredBatches } from './batch-index.js';
+import type { ClearingWork } from './clearing-work.js';
+import { forEachEntry } from './load.js';
+import type { SegmentTable } from './segment-table.js';
+import type { StreamTable } from './stream-table.js';
+
+/** Returns a seq above all others for a stream that is deleted. */
+type FirstSeqOf = (streamId: number) => number;
+
+/** The streams must be loaded first. */
+export async function loadSegments(
+  reader: StateReader,
+  streams: StreamTable,
+  segments: SegmentTable,
+  clearing: ClearingWork,
+): Promise<void> {
+  await forEachEntry(reader, Keyspace.begunSegment, async (entries) => {
+    for (const { key } of entries) segments.setBegun(keyBegunId(key), true);
+  });
+  const firstSeqOf: FirstSeqOf = (id) => streams.applyingById(id)?.firstSeq ?? Number.MAX_SAFE_INTEGER - 1;
+  const stamp = reader.getIndex(directoryStampKey);
+  const isCurrent = stamp !== undefined && decodeNumberValue(stamp) === reader.appliedLsn;
+  const byStream = new Map<number, SegmentRun[]>();
+  for (const run of isCurrent ? await storedRuns(reader) : await rebuiltRuns(reader, segments, firstSeqOf))
+    if (byStream.get(run.streamId)?.push(run) === undefined) byStream.set(run.streamId, [run]);
+  for (const [streamId, runs] of byStream) {
+    const { toSeq } = runs.at(-1) as SegmentRun;
+    segments.setLoaded(streamId, runs);
+    // A store that was installed from a snapshot never had the sealed batches, and has no record of clearing them.
+    const [oldest] = await scanStoredBatches(reader, streamId, clearing.storedFrom(streamId), toSeq, 1);
+    clearing.clearedBelow(streamId, oldest?.firstSeq ?? toSeq);
+    clearing.sealedBelow(streamId, toSeq);
+  }
+  await noteRetired(reader, firstSeqOf, clearing);
+}
+
+/** Visits the stored descriptors in the order of their keys, also those of retired segments. */
+export function forEachDescriptor(state: StateScan, visit: (segment: SealedSegment) => void): Promise<void> {
+  return forEachEntry(state, Keyspace.segment, async (entries) => {
+    for (const { value } of entries) visit(decodeSegmentValue(value));
+  });
+}
+
+async function storedRuns(reader: StateReader): Promise<SegmentRun[]> {
+  const runs: SegmentRun[] = [];
+  await forEachEntry(reader, Keyspace.run, async (entries) => {
+    for (const { value } of entries) runs.push(decodeRunValue(value));
+  });
+  return runs;
+}
+
+async function rebuiltRuns(
+  reader: StateReader,
+  { directory, runSegmentsMax }: SegmentTable,
+  firstSeqOf: FirstSeqOf,
+): Promise<SegmentRun[]> {
+  await forEachEntry(reader, Keyspace.run, async (entries) => {
+    for (const { key } of entries) directory.removeRun({ streamId: keyStreamId(key), fromSeq: keyFirstSeq(key) });
+  });
+  const runs: SegmentRun[] = [];
+  const rows: SegmentSummary[] = [];
+  const endRun = (): void => {
+    if (rows.length > 0) runs.push(directory.addRun(rows.splice(0)));
+  };
+  await forEachDescriptor(reader, (segment) => {
+    if (segment.toSeq <= firstSeqOf(segment.streamId)) return;
+    if (rows.length === runSegmentsMax || rows[0]?.streamId !== segment.streamId) endRun();
+    rows.push(summaryOf(segment));
+  });
+  endRun();
+  return runs;
+}
+
+/** Finds the retired descriptors that physical deletion has left, by looking at the first one of each stream. */
+async function noteRetired(reader: StateReader, firstSeqOf: FirstSeqOf, clearing: ClearingWork): Promise<void> {
+  const { to } = keyspaceRange(Keyspace.segment);
+  for (let streamId = 0; ; streamId += 1) {
+    const [first] = await reader.scanIndex({ from: segmentKey(streamId, 0), to, limit: 1 });
+    if (first === undefined) return;
+    streamId = keyStreamId(first.key);
+    if (keyEndSeq(first.key) <= firstSeqOf(streamId)) clearing.segmentsRetired(0, streamId, firstSeqOf(streamId));
+  }
+}
