@@ -9,8 +9,9 @@ import { InvariantViolation } from '../../lib/base/assert.js';
 import { isLogboomError, LogboomError } from '../../lib/base/errors.js';
 import { fourthFeatureLevel, requireFeatureLevel } from '../../lib/base/feature-level.js';
 import { topicOfStream } from '../../lib/base/shards.js';
-import type { SealedSegment } from '../streams/index.js';
+import { someId, type SegmentSummary } from '../streams/index.js';
 import type { Rewriter } from './rewriter.js';
+import { factsOf, type FileFacts } from './tiers.js';
 import type { ReplicaSealingParts } from './types.js';
 import { UnarchivedFiles } from './unarchived-files.js';
 
@@ -32,7 +33,7 @@ export interface ReindexRequest {
 }
 
 export interface OutdatedSegment {
-  readonly segment: SealedSegment;
+  readonly segment: FileFacts;
   readonly topic: string;
   readonly isRemote: boolean;
 }
@@ -41,7 +42,7 @@ export interface ReindexStep {
   /** The segments that the request covers, as they were before the step, in the order of their ids. */
   readonly outdated: readonly OutdatedSegment[];
   /** The step has tried nothing in a dry run, when nothing is left, and while it waits for a snapshot. */
-  readonly tried: SealedSegment | undefined;
+  readonly tried: FileFacts | undefined;
   /** The reason why that segment is left as it was; empty if it is not. */
   readonly problem: string;
 }
@@ -119,7 +120,7 @@ export class Reindexer {
   async step({ topics, belowId, dryRun }: ReindexRequest, signal: AbortSignal): Promise<ReindexStep> {
     const { replica, featureLevel } = this.#parts;
     requireFeatureLevel('reindexing', fourthFeatureLevel, featureLevel());
-    const outdated = this.#outdated().filter(
+    const outdated = this.#outdated('each').filter(
       ({ segment, topic }) =>
         (belowId === 0 || segment.id < belowId) && (topics.length === 0 || topics.includes(topic)),
     );
@@ -152,22 +153,34 @@ export class Reindexer {
       });
   }
 
-  /** A topic whose index is switched off keeps its files as they are. */
-  #outdated(): OutdatedSegment[] {
+  /**
+   * A topic whose index is switched off keeps its files as they are.
+   *
+   * @param detail with `remote-runs`, one item may stand for many segments that only the repository has
+   */
+  #outdated(detail: 'each' | 'remote-runs'): OutdatedSegment[] {
     const { machine, segments } = this.#parts.replica;
+    const damaged = new Set(segments.files.damaged.map(({ segment }) => segment.id));
+    const isOld = (version: number): boolean => version < segments.codec.searchVersion;
+    const isRemote = (span: SegmentSummary): boolean =>
+      segments.remote.holds(factsOf(span)) && !someId(span, (id) => segments.files.hasId(id) && !damaged.has(id));
+    const isAlike = (run: SegmentSummary): boolean =>
+      !isOld(run.searchVersionMin) ||
+      (detail === 'remote-runs' && run.plainCount === 0 && isOld(run.searchVersionMax) && isRemote(run));
     const outdated: OutdatedSegment[] = [];
-    for (const segment of machine.segments.all()) {
-      if (segment.search === undefined || segment.search.version >= segments.codec.searchVersion) continue;
-      const stream = machine.streamById(segment.streamId);
+    for (const streamId of machine.segments.streamIds()) {
+      const stream = machine.streamById(streamId);
       if (stream === undefined || stream.config.indexDisabled === true) continue;
-      outdated.push({ segment, topic: topicOfStream(stream.name), isRemote: segments.reads.isRemote(segment) });
+      const topic = topicOfStream(stream.name);
+      for (const span of machine.segments.of(streamId).spans(isAlike))
+        if (isOld(span.searchVersionMin)) outdated.push({ segment: factsOf(span), topic, isRemote: isRemote(span) });
     }
     return outdated.sort((a, b) => a.segment.id - b.segment.id);
   }
 
   #scan(): void {
     const { environment, options } = this.#parts;
-    const outdated = this.#outdated();
+    const outdated = this.#outdated('remote-runs');
     this.#local = outdated.filter(({ isRemote }) => !isRemote);
     this.#remoteBytes = bytesOf(outdated) - bytesOf(this.#local);
     this.#scanAtMs = environment.clock.monotonicMs() + intervals.scan * options.intervalMs;
@@ -209,9 +222,11 @@ export class Reindexer {
   }
 
   /** A segment that was deleted or replaced meanwhile counts as done. */
-  async #reindex(old: SealedSegment, mayFetch: boolean, signal: AbortSignal): Promise<void> {
+  async #reindex(file: FileFacts, mayFetch: boolean, signal: AbortSignal): Promise<void> {
     const { replica, throttle, metrics } = this.#parts;
     const { reads, remote } = replica.segments;
+    const old = replica.machine.segments.current(file);
+    if (old === undefined) return;
     // A repository that hangs must not hold the throttle's permit, which sealing needs too.
     if (mayFetch && reads.isRemote(old)) await reads.payloads(old, { indexes: [0], isCompact: false }, signal);
     const release = await throttle.acquire(signal);
@@ -223,7 +238,7 @@ export class Reindexer {
       if (wasArchived) this.#unarchived.add(segment);
       metrics.count('reindexed');
     } catch (error) {
-      if (!isLogboomError(error) || replica.machine.segments.byId(old.id) !== undefined) throw error;
+      if (!isLogboomError(error) || replica.machine.segments.isLive(old)) throw error;
     } finally {
       release();
     }

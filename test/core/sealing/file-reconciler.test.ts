@@ -35,7 +35,7 @@ test('the log has the path at which a file that cannot be fetched belongs', asyn
   onTestFinished(() => warn.mockRestore());
   const path = node.segments.files.pathOf(node.sealed[0]!);
   await node.disk.removeFile(path);
-  await node.segments.files.noteMissing(node.sealed);
+  await node.segments.files.noteMissing(() => node.sealed);
   await node.tick(5);
   expect(warn).toHaveBeenCalledWith(expect.stringContaining('cannot be fetched'), expect.objectContaining({ path }));
 });
@@ -47,7 +47,7 @@ test('the files of a deleted stream go while the repair of another waits for a p
   node.voters = [1, 2];
   node.ask = vi.fn(never);
   await node.disk.removeFile(node.segments.files.pathOf(lost));
-  await node.segments.files.noteMissing([lost]);
+  await node.segments.files.noteMissing(() => [lost]);
   await node.tick();
   expect(node.ask).toHaveBeenCalled();
 
@@ -62,7 +62,7 @@ test('a file goes if its segment was retired while its name was synced', async (
   const { files } = node.segments;
   const other = { ...segment, sha256: 'f'.repeat(64) };
   vi.spyOn(node.disk, 'syncDirectory').mockImplementationOnce(async () => {
-    await files.sweep(() => ({ appliedLsn: 0, persistedLsn: 0, sealed: () => other, isBegun: () => false }));
+    await files.sweep(() => ({ appliedLsn: other.id, persistedLsn: 0, sealed: () => other, isBegun: () => false }));
     files.markForSweep(other);
   });
   await files.store(other, { bytes: async () => Uint8Array.of(1) });

@@ -24,7 +24,7 @@ async function upgraded(segments: number, options: Partial<SealingOptions> = {})
   await node.tick(5 + segments);
   await partition.release();
   buildWith({});
-  const versions = () => partition.machine.segments.of(streamId).map(({ search }) => search?.version);
+  const versions = () => [...partition.machine.segments.of(streamId)].map(({ search }) => search?.version);
   await node.tick(5);
   expect(versions()).toEqual(Array(segments).fill(1));
   node.featureLevel = 4;
@@ -53,7 +53,7 @@ async function upgraded(segments: number, options: Partial<SealingOptions> = {})
 test('local segments are reindexed with the same batches, and their old files go', async () => {
   const { node, partition, streamId, sent, versions, read } = await upgraded(3);
   const headers = () =>
-    Promise.all(partition.machine.segments.of(streamId).map((each) => node.segments.reads.table(each)));
+    Promise.all([...partition.machine.segments.of(streamId)].map((each) => node.segments.reads.table(each)));
   const before = await headers();
   await node.tick(5);
   expect(versions()).toEqual([2, 2, 2]);
@@ -184,6 +184,6 @@ test('a segment that is given up during its build stays lost, and is not tried a
     return { ...begun, finish };
   };
   await node.tick(100);
-  expect(partition.machine.segments.of(streamId)).toMatchObject([{ id, isLost: true }]);
+  expect([...partition.machine.segments.of(streamId)]).toMatchObject([{ id, isLost: true }]);
   expect([builds, node.status.outdatedLocalBytes, await node.fileNames()]).toEqual([1, 0, []]);
 });

@@ -32,11 +32,11 @@ async function started(batches: number, options = {}, indexDisabled = true) {
 
 test('only marked segments are written anew, and the tail is sealed although it is small', async () => {
   const { node, partition, streamId, erase, inFiles, finish } = await started(7);
-  const before = partition.machine.segments.of(streamId);
+  const before = [...partition.machine.segments.of(streamId)];
   erase(5, 7, 13, 14);
   await finish();
   expect(await inFiles()).toEqual([0, 1, 2, 3, 4, 7, 8, 9, 10, 11, 12]);
-  const after = partition.machine.segments.of(streamId);
+  const after = [...partition.machine.segments.of(streamId)];
   expect(after.map(({ generation }) => generation)).toEqual([0, 1, 0, 0]);
   expect([after[0], after[2]]).toEqual([before[0], before[2]]);
   expect(after[1]).toMatchObject({ fromSeq: 4, toSeq: 8, bytesThrough: before[1]!.bytesThrough });
@@ -45,7 +45,7 @@ test('only marked segments are written anew, and the tail is sealed although it 
     fileBytes: after.reduce((sum, { fileBytes }) => sum + fileBytes, 0),
   });
   await partition.restart();
-  expect(partition.machine.segments.of(streamId)).toEqual(after);
+  expect([...partition.machine.segments.of(streamId)]).toEqual(after);
 });
 
 test.each([true, false])('readers get the same from the new files, without marks (plain: %s)', async (isPlain) => {

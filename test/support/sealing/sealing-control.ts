@@ -9,7 +9,6 @@ import { Sealing } from '../../../src/core/sealing/sealing.js';
 import { Tiers } from '../../../src/core/sealing/tiers.js';
 import { isSystemStream, isUnlisted } from '../../../src/lib/base/shards.js';
 import type { OwnStreamsReplica } from '../../../src/server/cluster/common/replicas.js';
-import { Indexer } from '../../../src/services/query/index/indexer.js';
 import { patienceMs } from '../patience.js';
 
 export class SealingControl {
@@ -46,12 +45,6 @@ export class SealingControl {
     );
     this.#wrap(RemoteReads.prototype, 'readRange', (read, ...args) => ((this.remoteReads += 1), read(...args)));
     this.#wrap(RemoteReads.prototype, 'readWhole', (read, ...args) => ((this.remoteReads += 1), read(...args)));
-    // Searches and SQL open the files by paths that the indexer remembers.
-    this.#wrap(Indexer.prototype, 'segmentsOf', async (segmentsOf, stream) => {
-      const segments = await segmentsOf(stream);
-      for (const { path } of segments) counted(path);
-      return segments;
-    });
   }
 
   restore(): void {

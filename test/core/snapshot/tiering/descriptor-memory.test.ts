@@ -7,7 +7,6 @@ import { ArchivedNames } from '../../../../src/core/partition/archive/archived-n
 import { encodeManifest, parseManifest } from '../../../../src/core/snapshot/format/manifest.js';
 import { segmentObjectName } from '../../../../src/core/snapshot/format/names.js';
 import { decodeSegmentValue, encodeSegmentValue } from '../../../../src/core/streams/format/segment-values.js';
-import { SegmentTable } from '../../../../src/core/streams/state/segment-table.js';
 import { asLsn } from '../../../../src/lib/base/ids.js';
 import { rounds } from '../../../support/rounds.js';
 import { seededRandom } from '../../state-store/support.js';
@@ -26,7 +25,6 @@ test('a segment takes less than 1 KiB, and nothing once it is retired', async ()
   const history = await History.of(1, { localBytes: 1 });
   const { manifest } = await history.write(await history.repository.archive());
   const model = [...history.log.machine.segments.all()][0]!;
-  const table = new SegmentTable();
   const names = new ArchivedNames({ state: undefined as never }, new AbortController().signal, () => {});
   const register = (): void => {
     const segments = Array.from({ length: count }, (_, at) => {
@@ -34,8 +32,6 @@ test('a segment takes less than 1 KiB, and nothing once it is retired', async ()
       const seqs = { fromSeq: at * 2 ** 20, toSeq: (at + 1) * 2 ** 20 };
       return decodeSegmentValue(encodeSegmentValue({ ...model, ...seqs, id, sha256, sealLsn: id + 1 }));
     });
-    table.set(model.streamId, segments);
-    table.publishLoaded();
     const [lsn, random] = [asLsn(2 * count), seededRandom(1)];
     const named = segments.map((one) => ({
       ...one,
@@ -48,11 +44,8 @@ test('a segment takes less than 1 KiB, and nothing once it is retired', async ()
   const before = heapBytes();
   register();
   expect((heapBytes() - before) / count).toBeLessThan(1024);
-  expect([table.count, names.known(1)?.place]).toEqual([count, 'remote']);
+  expect(names.known(1)?.place).toBe('remote');
 
-  table.retire(model.streamId, Infinity);
-  table.publish();
-  table.takeChanges();
   names.note('empty', { ...manifest, segments: [] });
   expect((heapBytes() - before) / count).toBeLessThan(200);
 });

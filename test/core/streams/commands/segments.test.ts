@@ -170,8 +170,9 @@ describe('retention', () => {
     const { partition } = await filled(12);
     for (let count = 0; count < 12; count += 1) await partition.seal('app', 1);
     partition.machine.segments.takeChanges();
+    const ids = Array.from(partition.machine.segments.of(1), ({ id }) => id);
     partition.run({ type: 'set-first-seq', streamId: 1, firstSeq: 10 });
-    expect(partition.machine.segments.takeChanges().retired.map(({ toSeq }) => toSeq)).toEqual([2, 4, 6, 8, 10]);
+    expect(partition.machine.segments.takeChanges().retiredIds).toEqual(ids.slice(0, 5));
     await partition.release();
     expect(keysOf(partition, Keyspace.segment)).toBe(7);
     partition.run({ type: 'delete-stream', streamId: 1, expectedEpoch: undefined });

@@ -74,7 +74,7 @@ test('a large lost segment is read in several batches', async () => {
 test('a loss retires the file, needs feature level 4, and happens once', async () => {
   const { partition, segments, streamId, lose } = await partitionWithLoss();
   const { segments: table } = partition.machine;
-  expect(table.takeChanges().retired).toMatchObject([{ id: lose.id, fileBytes: 1 }]);
+  expect(table.takeChanges().retiredIds).toEqual([lose.id]);
   expect(partition.run(lose)).toMatchObject({ type: 'refused' });
   await partition.release();
   expect(partition.machine.clearing.storedFrom(streamId)).toBe(18);

@@ -24,6 +24,7 @@ export class FakeRepository implements ColdSegments {
   readonly #reads: SegmentReader;
   readonly #bytes = new Map<number, Uint8Array>();
   #calls = 0;
+  #archivedLsn = -1;
 
   constructor(objects: SegmentFiles, reads: SegmentReader) {
     this.#objects = objects;
@@ -33,10 +34,11 @@ export class FakeRepository implements ColdSegments {
   async put(segment: PlacedSegment, bytes: Uint8Array): Promise<void> {
     await this.#objects.store(segment, { bytes: () => Promise.resolve(bytes) });
     this.#bytes.set(segment.id, bytes);
+    this.#archivedLsn = Math.max(this.#archivedLsn, segment.sealLsn);
   }
 
-  holds({ id }: PlacedSegment): boolean {
-    return this.#bytes.has(id);
+  holds({ sealLsn }: Pick<PlacedSegment, 'sealLsn'>): boolean {
+    return sealLsn <= this.#archivedLsn;
   }
 
   async ranges(

@@ -31,6 +31,7 @@ import { rounds } from '../../../support/rounds.js';
 import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { contentOf, randomHex } from '../segment/support.js';
 import { tablePathOf } from '../../../../src/services/query/index/file-table.js';
+import { allSegments } from './all-segments.js';
 
 const hourMs = 3_600_000;
 
@@ -157,7 +158,7 @@ class Bench {
   }
 
   segments(name: string): Promise<readonly SearchSegment[]> {
-    return this.indexer.segmentsOf(this.partition.view(name));
+    return allSegments(this.indexer, this.partition.view(name));
   }
 
   files(): string[] {

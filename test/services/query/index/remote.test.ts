@@ -1,15 +1,16 @@
 /** Searches and the indexer, when sealed segments have left the disk. */
 import { rmSync } from 'node:fs';
 import { describe, expect, it } from 'vitest';
-import type { SealedSegment, StreamView } from '../../../../src/core/streams/index.js';
+import type { StreamView } from '../../../../src/core/streams/index.js';
 import { Semaphore } from '../../../../src/lib/async/semaphore.js';
 import { ListSourcesResponse } from '../../../../src/lib/proto/generated/logboom/v1/query.js';
 import { allTime } from '../../../../src/services/query/common/records.js';
+import { usedRangeOf } from '../../../../src/services/query/common/segments.js';
 import type { HitsSearch, ShardResult, ShardSearch } from '../../../../src/services/query/common/shard-search.js';
 import { combined } from '../../../../src/services/query/index/combined-segments.js';
 import { sealedViewOf } from '../../../../src/services/query/index/sealed-view.js';
-import { derivedVersion } from '../../../../src/services/query/segment/directory.js';
 import { shardPartsOf } from '../../../../src/services/query/shard/parts.js';
+import { descriptorOf, StoredTable } from '../../../core/streams/support/stored-table.js';
 import { SealedBench } from './sealed-bench.js';
 
 const nanos = (ms: number): bigint => BigInt(ms) * 1_000_000n;
@@ -151,41 +152,58 @@ it('a lost object does not fail a page that ends before it', async () => {
   expect([seqsOf(page), page.gaps, page.hasMore]).toEqual([between(0, 15), [], true]);
 });
 
-it('of 100,000 descriptors, a seal, a retirement and a file that comes late look at few', () => {
-  let looks = 0;
-  const descriptor = (id: number) => {
-    const search = { version: derivedVersion, minNanos: BigInt(id), maxNanos: BigInt(id), blockCount: 1, weight: 1 };
-    return { id, streamId: 1, fromSeq: id, toSeq: id + 1, search } as SealedSegment;
-  };
-  let sealed = between(0, 100_000).map(descriptor);
-  let lateId = -1;
-  const has = ({ id }: SealedSegment): boolean => ++looks > 0 && id >= 99_000 && id !== lateId;
-  const files = { has, problemOf() {}, pathOf: ({ id }: SealedSegment) => `${id}.seg`, damaged: [] };
-  const cold = { holds: ({ id }: SealedSegment) => ++looks > 0 && id < 99_900 };
-  const replica = { machine: { segments: { of: () => sealed } }, segments: { files, cold } } as never;
+describe('of 20,000 segments', () => {
   const stream = {
     id: 1,
     timeResets: [],
     erasures: { lastLsn: 0, marks: [] },
     config: { localBytes: 1 },
   } as unknown as StreamView;
-  let view = sealedViewOf(replica, stream);
-  const bundleStarts = (): number[] => {
-    const parts = [...shardPartsOf({ fromSeq: sealed[0]!.fromSeq, toSeq: sealed.at(-1)!.toSeq }, combined(view, []))];
-    expect(parts.length).toBeLessThan(1700);
-    return parts.filter(({ type }) => type === 'bundle').map(({ fromSeq }) => fromSeq);
-  };
-  const before = bundleStarts();
+  const range = { fromSeq: 0, toSeq: 20_000 };
 
-  looks = 0;
-  expect(sealedViewOf(replica, stream, view)).toBe(view);
-  [sealed, lateId] = [[...sealed.slice(3), descriptor(100_000)], 100_000];
-  view = sealedViewOf(replica, stream, view);
-  expect(view.absent).toHaveLength(1);
-  lateId = -1;
-  view = sealedViewOf(replica, stream, view);
-  expect(looks).toBeLessThan(200);
-  expect(view).toMatchObject({ absent: [], localSeq: 99_000, blockCount: 99_998 });
-  // The bounds of a bundle are kept by its first segment.
-  expect(bundleStarts()).toEqual(before.slice(1));
+  /** Each segment has one record, whose time in ms is its seq. The record at seq 700 has the time 15,001. */
+  async function history() {
+    const stored = await StoredTable.with(
+      between(0, 20_000).map((seq) => descriptorOf({ id: seq + 1, fromSeq: seq }, seq === 700 ? 15_001 : seq)),
+    );
+    const state = { looks: 0, lateId: -1 };
+    const hasId = (id: number): boolean => ++state.looks > 0 && id > 19_000 && id !== state.lateId;
+    const files = { hasId, has: ({ id }: { id: number }) => hasId(id), pathOf: () => 'a file', damaged: [] };
+    const cold = { holds: ({ sealLsn }: { sealLsn: number }) => sealLsn < 19_900 };
+    const replica = { machine: { segments: stored.table, streamById: () => stream }, segments: { files, cold } } as never;
+    return { stored, state, replica, view: stream, sealed: sealedViewOf(replica, stream) };
+  }
+
+  it('a seal, a retirement and a file that comes late look at few', async () => {
+    const { stored, state, replica, sealed } = await history();
+    state.looks = 0;
+    expect(sealedViewOf(replica, stream, sealed)).toBe(sealed);
+    stored.retire(1, 3);
+    stored.table.add(descriptorOf({ id: (state.lateId = 20_001), fromSeq: 20_000 }), stored.transaction);
+    stored.commit();
+    const late = sealedViewOf(replica, stream, sealed);
+    expect(late.absent).toHaveLength(1);
+    state.lateId = -1;
+    expect(sealedViewOf(replica, stream, late)).toMatchObject({ absent: [], localSeq: 19_000, blockCount: 19_998 });
+    expect(state.looks).toBeLessThan(200);
+    expect(stored.reads.descriptors).toBe(0);
+  });
+
+  it('a search reads the descriptors of its time alone, and a bundle keeps its range through a merge', async () => {
+    const viewed = await history();
+    const { stored } = viewed;
+    const time = { startNanos: nanos(15_000), endNanos: nanos(15_003) };
+    const parts = [...shardPartsOf(range, combined(viewed, { range, time }, []))];
+    expect(parts.map(({ type, fromSeq }) => `${type} ${fromSeq}`).join(', ')).toBe(
+      'bundle 0, segment 700, bundle 701, segment 15000, segment 15001, segment 15002, bundle 15003',
+    );
+    expect(parts.reduce((sum, { blockCount }) => sum + blockCount, 0)).toBe(20_000);
+    const bundles = combined(viewed, { range, time: undefined }, []);
+    expect(stored.reads.descriptors).toBe(4);
+
+    stored.table.replace(descriptorOf({ id: 20_001, fromSeq: 1, toSeq: 255 }), stored.transaction);
+    stored.commit();
+    const opened = bundles.slice(0, 2).flatMap((bundle) => ('open' in bundle ? bundle.open() : []));
+    expect(opened.map(usedRangeOf).map(({ fromSeq, toSeq }) => `${fromSeq}-${toSeq}`)).toEqual(['0-1', '1-128', '128-255', '255-256']);
+  });
 });

@@ -35,6 +35,7 @@ import { temporaryDirectory } from '../../../support/temporary-directory.js';
 import { FakeRepository } from './fake-repository.js';
 import { randomHex } from '../segment/support.js';
 import { alone } from '../shard/alone.js';
+import { allSegments } from './all-segments.js';
 
 const { disk, sha256, crc32 } = nodeEnvironmentParts;
 const batchTools = { compressor: testCompressor, crc32 };
@@ -115,7 +116,7 @@ export class SealedBench {
   }
 
   get sealed(): readonly SealedSegment[] {
-    return this.partition.machine.segments.of(this.stream.id);
+    return [...this.partition.machine.segments.of(this.stream.id)];
   }
 
   restart(): Indexer {
@@ -259,7 +260,7 @@ export class SealedBench {
 
   /** What a search is told, such as `sealed 0-20`. */
   async layout(): Promise<string[]> {
-    return (await this.indexer.segmentsOf(this.stream)).map((segment) => {
+    return (await allSegments(this.indexer, this.stream)).map((segment) => {
       const { fromSeq, toSeq } = usedRangeOf(segment);
       return `${segment.path.startsWith(this.files.directory) ? 'sealed' : 'derived'} ${fromSeq}-${toSeq}`;
     });

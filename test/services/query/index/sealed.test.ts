@@ -9,6 +9,7 @@ import type { HitsSearch } from '../../../../src/services/query/common/shard-sea
 import { testSeed } from '../../../integration/support/random.js';
 import { rounds } from '../../../support/rounds.js';
 import { SealedBench } from './sealed-bench.js';
+import { allSegments } from './all-segments.js';
 
 const nanos = (ms: number): bigint => BigInt(ms) * 1_000_000n;
 const all: HitsSearch = { type: 'hits', query: '{}', time: allTime, direction: 'forward', limit: 1000, bytesMax: 1e9 };
@@ -147,7 +148,7 @@ describe('the segments of a search', () => {
   it('keep a sound sealed file that a search has failed on', async () => {
     const bench = await benchWith(5);
     await bench.seal(5);
-    bench.indexer.discard((await bench.indexer.segmentsOf(bench.stream))[0]!);
+    bench.indexer.discard((await allSegments(bench.indexer, bench.stream))[0]!);
     await bench.indexer.stop();
     expect(await bench.layout()).toEqual(['sealed 0-10']);
   });
@@ -223,7 +224,7 @@ describe('beside the sealer, the indexer', () => {
     const bench = await benchWith(5);
     bench.isLeader = false;
     await bench.pass();
-    await bench.indexer.segmentsOf(bench.stream);
+    await allSegments(bench.indexer, bench.stream);
     await bench.pass();
     bench.clock.nowMs += 3_589_000;
     await bench.append(1);

@@ -102,7 +102,7 @@ export class FakeShard implements LocalShard, SearchIndex {
 
   lostIn(): undefined {}
 
-  segmentsOf(): Promise<readonly SearchSegment[]> {
+  segmentsOf(): ReturnType<SearchIndex['segmentsOf']> {
     return Promise.resolve(this.segments);
   }
 

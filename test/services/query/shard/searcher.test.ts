@@ -418,6 +418,11 @@ test.each([[['whole']], [[...Array<SegmentState>(150).fill('whole'), 'absent', '
     const late = 140;
     const lines = linesOf(600, (seq) => (seq === late ? { timeNanos: 590n * second } : {}));
     const shard = new FakeShard(folder, lines, { batchRecords: 2, segmentBatches: 1, blockBytes: 1024, states });
+    const bundles = Array.from({ length: Math.ceil(shard.segments.length / 50) }, (_, at) => {
+      const segments = shard.segments.slice(50 * at, 50 * (at + 1));
+      return { ...segments.reduce<RecordSpan>(bothSpans, segments[0]!), blockCount: segments.length, open: () => segments };
+    });
+    shard.segmentsOf = async () => bundles;
     const time = { startNanos: 590n * second, endNanos: 593n * second };
     const found = await run(shard, hitsOf({ time, direction: 'forward' }));
     expect(found.hits.map(({ seq }) => seq)).toEqual([late, 590, 591, 592]);
@@ -425,7 +430,6 @@ test.each([[['whole']], [[...Array<SegmentState>(150).fill('whole'), 'absent', '
     const whole = await run(shard, hitsOf({ limit: 1000 }), { fromSeq: 3, toSeq: 511 });
     expect([whole.hits.length, new Set(whole.hits.map(({ seq }) => seq)).size]).toEqual([508, 508]);
 
-    // The bounds of the bundles are known by now.
     let looks = 0;
     for (const segment of shard.segments) {
       const { maxNanos } = segment;

@@ -1,0 +1,84 @@
+/** A table of segments on a store in memory, driven as the processor drives it, with made-up descriptors. */
+import { Keyspace, segmentKey } from '../../../../src/core/streams/format/keys.js';
+import { encodeSegmentValue, nextPhysicalDeletion, type SealedSegment } from '../../../../src/core/streams/index.js';
+import { ClearingWork } from '../../../../src/core/streams/state/clearing-work.js';
+import { loadSegments } from '../../../../src/core/streams/state/load-segments.js';
+import { SegmentTable, type SegmentTableSizes } from '../../../../src/core/streams/state/segment-table.js';
+import { asLsn } from '../../../../src/lib/base/ids.js';
+import { MemoryStore, MemoryTransaction } from './memory-store.js';
+
+export function descriptorOf(fields: Partial<SealedSegment> & { id: number; fromSeq: number }, timeMs = 0): SealedSegment {
+  const nanos = BigInt(timeMs) * 1_000_000n;
+  return {
+    sealLsn: fields.id,
+    generation: 0,
+    streamId: 1,
+    toSeq: fields.fromSeq + 1,
+    batchCount: 1,
+    bytesBefore: 0,
+    bytesThrough: 0,
+    firstAppendTimeMs: 1,
+    appendTimeMsMax: 3,
+    last: { lsn: 1, recordCount: 1, storedBytes: 1, appendTimeMs: 2 },
+    fileBytes: 1 + (fields.id % 97),
+    sha256: 'a'.repeat(64),
+    search: { version: 1, blockBytes: 1, blockCount: 1, weight: 1, minNanos: nanos, maxNanos: nanos },
+    ...fields,
+  };
+}
+
+export class StoredTable {
+  readonly store = new MemoryStore();
+  /** The reads by key since the last load. */
+  readonly reads = { descriptors: 0, pages: 0 };
+  transaction = new MemoryTransaction(this.store);
+  table: SegmentTable;
+  #clearing = new ClearingWork();
+  readonly #firstSeqs = new Map<number, number>();
+  readonly #sizes: SegmentTableSizes;
+
+  constructor(sizes: SegmentTableSizes = {}) {
+    this.#sizes = sizes;
+    this.table = new SegmentTable(this, sizes);
+  }
+
+  /** Opens a store that has descriptors and no directory, as that of release 0.3.0. */
+  static async with(segments: readonly SealedSegment[]): Promise<StoredTable> {
+    const stored = new StoredTable();
+    stored.store.write(segments.map((each) => ({ key: segmentKey(each.streamId, each.toSeq), value: encodeSegmentValue(each) })));
+    await stored.load();
+    return stored;
+  }
+
+  getIndex(key: Uint8Array): Uint8Array | undefined {
+    this.reads[key[0] === Keyspace.segment ? 'descriptors' : 'pages'] += 1;
+    return this.store.getIndex(key);
+  }
+
+  retire(streamId: number, seq: number): void {
+    this.#firstSeqs.set(streamId, seq);
+    if (this.table.retire(streamId, seq)) this.#clearing.segmentsRetired(0, streamId, seq);
+  }
+
+  commit({ savesDirectory = true } = {}): void {
+    this.transaction.lsn = asLsn(this.store.appliedLsn + 1);
+    if (savesDirectory) this.store.write(this.table.localWrites(this.transaction.lsn));
+    this.transaction.commit();
+    this.table.publish();
+    this.transaction = new MemoryTransaction(this.store);
+  }
+
+  async load(): Promise<void> {
+    const streams = { applyingById: (id: number) => ({ firstSeq: this.#firstSeqs.get(id) ?? 0 }) };
+    this.store.scanned = this.reads.descriptors = this.reads.pages = 0;
+    [this.table, this.#clearing] = [new SegmentTable(this, this.#sizes), new ClearingWork()];
+    await loadSegments(this.store, streams as never, this.table, this.#clearing);
+    this.table.publish();
+  }
+
+  async deletePhysically(): Promise<void> {
+    const [machine, budget] = [{ clearing: this.#clearing, segments: this.table }, { persistedLsn: this.store.appliedLsn }];
+    for (let step; (step = await nextPhysicalDeletion(machine, this.store, budget)) !== undefined; step.done())
+      this.store.deletePhysically(step.deletion);
+  }
+}
