@@ -23,6 +23,7 @@ async function partitionWithLoss(batchRecords = 2) {
   const { id, streamId } = segments[1]!;
   partition.lacking.add(id);
   await partition.release();
+  partition.machine.segments.takeChanges();
   const lose = { type: 'lose-segment', streamId, id } as const;
   expectResult(partition.run(lose), 'segment-lost');
   return { partition, segments, streamId, lose };

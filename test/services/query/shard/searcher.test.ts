@@ -13,6 +13,8 @@ import type {
   ShardSearch,
   SearchStats,
 } from '../../../../src/services/query/common/shard-search.js';
+import type { RecordSpan } from '../../../../src/services/query/common/segments.js';
+import { bothSpans } from '../../../../src/services/query/common/spans.js';
 import { evaluateTask } from '../../../../src/services/query/metrics/tasks.js';
 import type { ScanInput } from '../../../../src/services/query/scan/batch-scan.js';
 import { unpackBatches } from '../../../../src/services/query/scan/packing.js';
